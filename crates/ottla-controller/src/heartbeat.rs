@@ -38,15 +38,19 @@ pub enum Standing {
     Active,
     /// The broker is fenced. It asks to be [unfenced](ottla_metadata::UnfenceBroker), or stops if it wants to.
     Fenced,
-    /// Another start of the broker has registered, or the broker was unregistered. This one is no part of the cluster any more.
+    /// Another start of the broker has registered. This one is no part of the cluster any more.
     Superseded,
+    /// The metadata does not have this registration: an operator has removed it, or the quorum was [recovered](crate::recover) from a
+    /// controller that had not heard of it.
+    Unregistered,
 }
 
 impl Heartbeat {
     /// The place of the sender in the cluster of `image`.
     pub(crate) fn standing(&self, image: &Image) -> Standing {
-        match image.brokers.get(self.broker_id).filter(|broker| broker.broker_epoch == self.broker_epoch) {
-            None => Standing::Superseded,
+        match image.brokers.get(self.broker_id).filter(|broker| broker.broker_epoch >= self.broker_epoch) {
+            None => Standing::Unregistered,
+            Some(broker) if broker.broker_epoch > self.broker_epoch => Standing::Superseded,
             Some(broker) if broker.fenced => Standing::Fenced,
             Some(_) => Standing::Active,
         }

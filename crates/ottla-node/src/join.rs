@@ -75,7 +75,9 @@ pub(crate) async fn unfence(
         return unfenced.await;
     }
     let in_time = timer::timeout(UNFENCE_MAX, unfenced).await;
-    in_time.context("this node was not let in by the active controller in time")?
+    in_time.with_context(|| {
+        format!("the active controller did not unfence this node within {} s", UNFENCE_MAX.as_secs())
+    })?
 }
 
 async fn ask_to_be_unfenced(
@@ -112,6 +114,8 @@ pub(crate) async fn settle(replicas: &Replicas, image: &Image) {
     let led = replicas.all().into_iter().filter(|partition| partition.leader_epoch().is_ok() && is_alone(partition));
     let settled = join_all(led.map(|partition| partition.wait_for_high_watermark(partition.log().log_end_offset())));
     if timer::timeout(SETTLE_MAX, settled).await.is_err() {
-        tracing::warn!("the disk is slow: some records of the last run are seen later");
+        tracing::warn!(
+            "the disk is slow: consumers see the last records from before the stop only once they are on disk"
+        );
     }
 }

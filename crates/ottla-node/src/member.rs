@@ -28,6 +28,12 @@ const SILENCE_MIN: Duration = Duration::from_secs(3);
 /// Pause after an attempt to be unfenced that was refused.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
+const SUPERSEDED: &str =
+    "another process with this node.id has joined the cluster, and this one must stop: give one of them another id";
+
+const UNREGISTERED: &str = "the cluster has no registration of this process, after `ottla quorum recover` or `ottla broker \
+                            unregister`: start the node again, and it joins with its records";
+
 /// The membership of this run of the broker.
 #[derive(Debug)]
 pub(crate) struct Member {
@@ -36,8 +42,8 @@ pub(crate) struct Member {
     heartbeats: Heartbeats,
     /// `controlled.shutdown.enable`.
     hands_over: bool,
-    /// True once another run has taken this broker's place.
-    is_superseded: watch::Receiver<bool>,
+    /// The reason for the operator, once this run is no part of the cluster any more.
+    exclusion: watch::Receiver<Option<&'static str>>,
     /// The task that brings the broker back.
     returning: AbortHandle,
 }
@@ -54,7 +60,7 @@ impl Member {
         scope: &TaskScope,
     ) -> Member {
         let (mut answers, images) = (heartbeats.answers(), published.clone());
-        let (superseded, is_superseded) = watch::channel(false);
+        let (excluded, exclusion) = watch::channel(None);
         let returning = scope.spawn(async move {
             let mut unfenced_at = timer::now();
             while answers.changed().await.is_ok() {
@@ -62,7 +68,11 @@ impl Member {
                 match last.filter(|last| last.sent_at >= unfenced_at).map(|last| last.answer.standing) {
                     None | Some(Standing::Active) => {}
                     Some(Standing::Superseded) => {
-                        superseded.send_replace(true);
+                        excluded.send_replace(Some(SUPERSEDED));
+                        return;
+                    }
+                    Some(Standing::Unregistered) => {
+                        excluded.send_replace(Some(UNREGISTERED));
                         return;
                     }
                     Some(Standing::Fenced) => {
@@ -85,7 +95,7 @@ impl Member {
             published: images,
             heartbeats,
             hands_over,
-            is_superseded,
+            exclusion,
             returning: returning.abort_handle(),
         }
     }
@@ -113,10 +123,13 @@ impl Member {
         }
     }
 
-    /// Resolves when another run has taken this broker's place, so that this one is no part of the cluster any more.
-    pub(crate) async fn superseded(&self) {
-        if self.is_superseded.clone().wait_for(|is_superseded| *is_superseded).await.is_err() {
-            std::future::pending().await
+    /// Resolves when this run is no part of the cluster any more, with the reason. A run has one broker epoch, so only a new start can
+    /// register again.
+    pub(crate) async fn excluded(&self) -> &'static str {
+        let reason = self.exclusion.clone().wait_for(Option::is_some).await.ok().and_then(|reason| *reason);
+        match reason {
+            Some(reason) => reason,
+            None => std::future::pending().await,
         }
     }
 

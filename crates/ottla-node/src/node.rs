@@ -15,6 +15,8 @@ use std::time::Duration;
 use anyhow::anyhow;
 use futures_util::future::join_all;
 use ottla_base::{BrokerEpoch, Clock, Entropy, Lane, Workers};
+use ottla_controller::Submit;
+use ottla_metadata::Image;
 use ottla_net::transport::Transport;
 use ottla_net::{TaskScope, offload, timer};
 use ottla_server::Coordinators;
@@ -100,6 +102,16 @@ impl Node {
         &self.addresses
     }
 
+    /// The newest metadata that the node has. It may not have applied it to its partitions yet.
+    pub fn image(&self) -> Arc<Image> {
+        self.quorum.image()
+    }
+
+    /// The node's way to the active controller.
+    pub fn submissions(&self) -> Arc<dyn Submit> {
+        self.quorum.submissions.clone()
+    }
+
     /// Resolves when the node can no longer go on, with the reason.
     pub async fn failed(&self) -> anyhow::Error {
         let mut failures = self.failures.clone();
@@ -110,15 +122,13 @@ impl Node {
                 Ok(outage) => anyhow::anyhow!("{}", outage.fatal.as_deref().unwrap_or_default()),
                 Err(_) => std::future::pending().await,
             },
-            () = self.superseded() => anyhow!(
-                "another process with this node.id has joined the cluster, and this one must stop: give one of them another id"
-            ),
+            reason = self.excluded() => anyhow!(reason),
         }
     }
 
-    async fn superseded(&self) {
+    async fn excluded(&self) -> &'static str {
         match &self.member {
-            Some(member) => member.superseded().await,
+            Some(member) => member.excluded().await,
             None => std::future::pending().await,
         }
     }

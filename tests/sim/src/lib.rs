@@ -5,11 +5,12 @@
 //! - `options.rs`: settings, workload and faults, as the seed chooses them. `client/`: the clients. `nemesis/`: fault injection.
 //! - `group_options.rs`, `group_run.rs`, `group_finale.rs`, `group_ledger.rs`: the same for groups: their options and clients, the
 //!   behaviour that they must show after the last fault, and their history.
+//! - `power_cut.rs`: the options and the fault of worlds in which all nodes lose their power at once.
 //! - `journal.rs`: the recorded events. `invariants/`: the properties that must hold. `verdict.rs`: the history for the checker of
 //!   `tests/history`. `stored.rs`: reads the replicas from the disks after the end.
 //! - `run.rs`: the run of one seed. `seeds.rs`: the runs of many seeds, each with a limit of real time.
 //!
-//! To see the events of a seed: `cargo run -p sim -- --seed N --trace`, with `--groups` for a world of groups.
+//! To see the events of a seed: `cargo run -p sim -- --seed N --trace`, with `--kind groups` for a world of groups.
 
 mod client;
 mod clock;
@@ -22,6 +23,7 @@ mod journal;
 mod nemesis;
 mod node;
 mod options;
+mod power_cut;
 mod run;
 mod seeds;
 mod stored;
@@ -38,7 +40,8 @@ pub use journal::{Entry, Event, Journal, PartitionId, PolledRecord, RunLog, Sent
 pub use nemesis::Fault;
 pub use node::{CONTROLLER_PORT, NodeEvent, NodeOptions, PORT, SimNode};
 pub use options::{Options, ProducerPlan, Promise, TopicPlan};
-pub use run::{Outcome, Workload, record_panics, run};
+pub use run::{Kind, Outcome, Workload, record_panics, run};
 pub use seeds::{Summary, first_difference, run_guarded, run_seeds};
+pub use stored::read_replica;
 pub use workers::SimWorkers;
 pub use world::{World, simulate};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use clap::Parser;
-use sim::{Outcome, Summary, Workload, record_panics, run_guarded, run_seeds};
+use sim::{Kind, Outcome, Summary, Workload, record_panics, run_guarded, run_seeds};
 
 /// Interval of progress messages, in seeds.
 const PROGRESS: u64 = 20;
@@ -14,9 +14,9 @@ const PROGRESS: u64 = 20;
 /// Whole nodes in one thread from one seed, with faults.
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// Worlds of groups and their offsets instead of records.
-    #[arg(long)]
-    groups: bool,
+    /// The clients and faults.
+    #[arg(long, value_enum, default_value_t = Kind::Records)]
+    kind: Kind,
     /// The number of nodes.
     #[arg(long, default_value_t = 1)]
     nodes: u8,
@@ -51,7 +51,7 @@ fn main() -> ExitCode {
 
 impl Arguments {
     fn workload(&self) -> Workload {
-        Workload { has_groups: self.groups, nodes: self.nodes }
+        Workload { kind: self.kind, nodes: self.nodes }
     }
 }
 

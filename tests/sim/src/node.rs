@@ -10,8 +10,8 @@ use anyhow::Context;
 use ottla_base::{Entropy, SeededEntropy};
 use ottla_net::timer;
 use ottla_net::transport::{SimNetwork, SimTransport};
-use ottla_node::{Environment, Node};
-use ottla_settings::load;
+use ottla_node::{Environment, Node, recover_quorum};
+use ottla_settings::{Configuration, load};
 use ottla_storage::disk::Disk;
 use ottla_storage::disk::sim::SimDisk;
 use tokio::runtime::Handle;
@@ -94,6 +94,22 @@ impl SimNode {
         &self.disk
     }
 
+    /// Replaces the disk of a machine that is off.
+    pub fn replace_disk(&mut self, disk: Arc<SimDisk>) {
+        assert!(self.is_off(), "a node keeps its disk while it runs");
+        self.disk = disk;
+    }
+
+    /// The settings of the next start, each as `name=value`. Of two with one name, the later one counts.
+    pub fn settings_mut(&mut self) -> &mut Vec<String> {
+        &mut self.options.settings
+    }
+
+    /// The node, if one is running.
+    pub fn running(&self) -> Option<&Node> {
+        self.running.as_ref()
+    }
+
     /// Its clock.
     pub fn clock(&self) -> &SimClock {
         &self.clock
@@ -143,7 +159,20 @@ impl SimNode {
         self.network.power_on(self.transport.address());
         let workers = SimWorkers::new(self.entropy.fork(), self.options.worker_delay_max);
         self.workers = Some(workers.clone());
-        let environment = Environment {
+        let (environment, configuration) = (self.environment(workers), self.configuration());
+        self.starting = Some(Box::pin(async move { Node::start(environment, configuration?).await }));
+    }
+
+    /// Runs `ottla quorum recover` on a machine that is off.
+    pub fn recover_quorum(&mut self) -> anyhow::Result<()> {
+        let workers = SimWorkers::new(self.entropy.fork(), self.options.worker_delay_max);
+        let recovered = recover_quorum(&self.environment(workers), &self.configuration()?);
+        self.disk = self.disk.kill();
+        recovered.map(drop)
+    }
+
+    fn environment(&self, workers: SimWorkers) -> Environment {
+        Environment {
             clock: self.clock.clone(),
             entropy: Arc::new(self.entropy.fork()) as Arc<dyn Entropy>,
             workers: Arc::new(workers),
@@ -152,14 +181,15 @@ impl SimNode {
             transport: Arc::new(self.transport.clone()),
             data: Arc::new([Handle::current()]),
             control: Handle::current(),
-        };
+        }
+    }
+
+    fn configuration(&self) -> anyhow::Result<Configuration> {
         let address = self.transport.address();
         let listeners = format!("listeners=PLAINTEXT://{address}:{PORT},CONTROLLER://{address}:{CONTROLLER_PORT}");
         let own = [listeners, "admin.listeners=".to_owned(), "log.dirs=/data".to_owned()];
         let settings: Vec<_> = own.into_iter().chain(self.options.settings.iter().cloned()).collect();
-        self.starting = Some(Box::pin(async move {
-            Node::start(environment, load(None, &settings).context("the world's own settings")?).await
-        }));
+        load(None, &settings).context("the world's own settings")
     }
 
     /// Waits until a start has ended, or until a running node fails. Never resolves if the machine is off.

@@ -26,7 +26,7 @@ use crate::nemesis::{Nemesis, has_fault};
 use crate::node::SimNode;
 use crate::options::{Options, Promise};
 use crate::world::{World, simulate};
-use crate::{stored, verdict};
+use crate::{power_cut, stored, verdict};
 
 /// Time after the last fault within which every client must have been served.
 const SERVED_WITHIN: Duration = Duration::from_secs(60);
@@ -74,12 +74,24 @@ pub fn record_panics() {
     }));
 }
 
-/// The kind of a world.
+/// The clients and faults of a world.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Kind {
+    /// Producers, consumers, and clients that create and delete topics, under a minute of faults.
+    Records,
+    /// Groups and their committed offsets, with only a few records.
+    Groups,
+    /// All nodes lose their power under load, and return, often one of them late.
+    PowerCut,
+    /// All nodes lose their power under load, and one never returns.
+    PowerCutWithLoss,
+}
+
+/// The kind and size of a world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Workload {
-    /// True for groups and their committed offsets, with only a few records. Else there are producers and consumers, and clients that
-    /// create and delete topics.
-    pub has_groups: bool,
+    /// The clients and faults.
+    pub kind: Kind,
     /// The number of nodes.
     pub nodes: u8,
 }
@@ -89,15 +101,16 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
     PANICS.take();
     simulate(seed, || async move {
         let entropy = SeededEntropy::new(seed);
-        let options = match workload.has_groups {
-            false => Options::draw(&entropy, workload.nodes),
-            true => Options::draw_with_groups(&entropy, workload.nodes),
+        let options = match workload.kind {
+            Kind::Records => Options::draw(&entropy, workload.nodes),
+            Kind::Groups => Options::draw_with_groups(&entropy, workload.nodes),
+            Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
         let mut world = World::new(options, entropy, prints);
         world.journal.trace(format_args!("seed {seed}: {:?}", world.options));
         let monitor = Monitor::new(world.journal.clone());
         let groups = world.options.groups.clone().map(|plan| GroupRun::new(&world, plan, monitor.clone()));
-        let mut run = Run { monitor, groups, drains: Vec::new() };
+        let mut run = Run { kind: workload.kind, monitor, groups, drains: Vec::new() };
         let report = run.execute(&mut world).await;
         let committed = run.groups.map_or(0, |groups| groups.ledger.counts().0);
         outcome(seed, &world, report, committed)
@@ -105,6 +118,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
 }
 
 struct Run {
+    kind: Kind,
     monitor: Monitor,
     groups: Option<GroupRun>,
     /// The start time and the contents of each drain.
@@ -123,7 +137,12 @@ impl Run {
         let (addresses, tasks): (Vec<_>, Vec<_>) = clients.into_iter().unzip();
         let mut nemesis = Nemesis::new(world, addresses);
         let until = world.elapsed() + world.options.fault_duration;
-        Box::pin(nemesis.inject_faults(world, until)).await;
+        match self.kind {
+            Kind::Records | Kind::Groups => Box::pin(nemesis.inject_faults(world, until)).await,
+            Kind::PowerCut | Kind::PowerCutWithLoss => {
+                Box::pin(power_cut::inject(world, &mut nemesis, self.kind)).await
+            }
+        }
         Box::pin(nemesis.heal(world)).await;
         phase.send_replace(Phase::Healed);
         let served_by = timer::now() + SERVED_WITHIN;

@@ -13,7 +13,7 @@ use ottla_storage::disk::{Disk, read_file};
 const FILE_LEN_MAX: u64 = 1 << 30;
 
 /// Reads the replica in the folder `name` of any log directory; `None` if there is no such folder. Errors: a file is damaged.
-pub(crate) fn read_replica(disk: &SimDisk, node: usize, name: &str) -> Result<Option<Replica>, String> {
+pub fn read_replica(disk: &SimDisk, node: usize, name: &str) -> Result<Option<Replica>, String> {
     let directories = disk.list(Path::new("/")).map_err(|error| error.to_string())?;
     let mut folders = directories.iter().map(|directory| Path::new("/").join(&directory.name).join(name));
     let Some(folder) = folders.find(|folder| matches!(disk.entry(folder), Ok(Some(_)))) else {

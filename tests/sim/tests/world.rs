@@ -2,13 +2,13 @@
 
 mod seeds;
 
-use sim::Workload;
+use sim::{Kind, Workload};
 
-const WORKLOAD: Workload = Workload { has_groups: false, nodes: 1 };
+const WORKLOAD: Workload = Workload { kind: Kind::Records, nodes: 1 };
 
 #[test]
 fn no_seed_loses_or_invents_anything() {
-    seeds::assert_no_violations(WORKLOAD);
+    seeds::assert_no_violations(WORKLOAD, 100);
 }
 
 #[test]

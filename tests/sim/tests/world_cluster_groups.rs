@@ -2,13 +2,13 @@
 
 mod seeds;
 
-use sim::Workload;
+use sim::{Kind, Workload};
 
-const WORKLOAD: Workload = Workload { has_groups: true, nodes: 3 };
+const WORKLOAD: Workload = Workload { kind: Kind::Groups, nodes: 3 };
 
 #[test]
 fn no_seed_takes_back_a_commit() {
-    seeds::assert_no_violations(WORKLOAD);
+    seeds::assert_no_violations(WORKLOAD, 40);
 }
 
 #[test]

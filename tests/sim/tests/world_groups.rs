@@ -2,13 +2,13 @@
 
 mod seeds;
 
-use sim::Workload;
+use sim::{Kind, Workload};
 
-const WORKLOAD: Workload = Workload { has_groups: true, nodes: 1 };
+const WORKLOAD: Workload = Workload { kind: Kind::Groups, nodes: 1 };
 
 #[test]
 fn no_seed_loses_a_commit_or_a_member() {
-    seeds::assert_no_violations(WORKLOAD);
+    seeds::assert_no_violations(WORKLOAD, 100);
 }
 
 #[test]

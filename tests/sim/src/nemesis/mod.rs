@@ -139,6 +139,11 @@ impl Nemesis {
         self.start_all(world).await;
     }
 
+    /// Keeps a machine from being started; `None` lets all return.
+    pub(crate) fn set_lost_machine(&mut self, index: Option<usize>) {
+        self.lost_machine = index;
+    }
+
     /// Stops every running node in order, and returns their indexes.
     pub(crate) async fn stop_all(&mut self, world: &mut World) -> Vec<usize> {
         let running: Vec<_> = (0..world.nodes.len()).filter(|index| world.nodes[*index].is_running()).collect();
@@ -415,7 +420,7 @@ impl Nemesis {
     }
 
     /// Starts every node that is off, all at once, and waits until they run. The nodes of a cluster need each other to start.
-    async fn start_all(&mut self, world: &mut World) {
+    pub(crate) async fn start_all(&mut self, world: &mut World) {
         let missing = |(index, node): &(usize, &mut SimNode)| !node.is_running() && self.lost_machine != Some(*index);
         let starts = world
             .nodes

@@ -1,14 +1,9 @@
-//! Runs of seeds, shared by the tests of both workloads. Each seed is a whole world. `cargo test` runs a sample, and a proof
+//! Runs of seeds, shared by the tests of all workloads. Each seed is a whole world. `cargo test` runs a sample, and a proof
 //! (`PROVE_CASES`) as many as it asks for.
 
-use sim::{Outcome, Summary, Workload, first_difference, record_panics, run_guarded, run_seeds};
+use clap::ValueEnum;
+use sim::{Kind, Outcome, Summary, Workload, first_difference, record_panics, run_guarded, run_seeds};
 use testkit::proof;
-
-/// The number of seeds that a machine with two cores runs in a minute with an optimised build.
-const SEEDS: u64 = 100;
-
-/// The same for worlds of several nodes.
-const SEEDS_OF_CLUSTERS: u64 = 40;
 
 const THREADS: usize = 2;
 
@@ -19,12 +14,13 @@ fn print_violations(flags: &str, outcome: &Outcome) {
     }
 }
 
-/// Runs all seeds and asserts that none has violations. A run without operations or without faults is a violation too.
-pub(crate) fn assert_no_violations(workload: Workload) {
+/// Runs the seeds of a proof, or else the first `few`, and asserts that none has violations. A run without operations or without faults is
+/// a violation too.
+pub(crate) fn assert_no_violations(workload: Workload, few: u64) {
     record_panics();
-    let Workload { has_groups, nodes } = workload;
-    let flags = format!("--nodes {nodes} {}", if has_groups { "--groups " } else { "" });
-    let seeds = proof::cases(if nodes == 1 { SEEDS } else { SEEDS_OF_CLUSTERS });
+    let Workload { kind, nodes } = workload;
+    let flags = format!("--nodes {nodes} --kind {} ", kind.to_possible_value().expect("none is hidden").get_name());
+    let seeds = proof::cases(few);
     let summary = run_seeds(workload, seeds, THREADS, |outcome| {
         print_violations(&flags, outcome);
         true
@@ -35,7 +31,7 @@ pub(crate) fn assert_no_violations(workload: Workload) {
     );
     proof::report("simulated seconds", simulated.as_secs().into());
     proof::report("faults", faults as u128);
-    if has_groups {
+    if kind == Kind::Groups {
         proof::report("commits", committed as u128);
     }
     assert!(failed.is_empty(), "violations in {} of {seeds} seeds", failed.len());

@@ -1,60 +1,59 @@
 //! `cargo xtask planted`: checks the tests. It applies each known bug of `tests/sim/planted` to a copy of the committed tree, and the
-//! simulation or a test must find the bug; otherwise the chore fails.
+//! simulation or a test must find the bug; otherwise the chore fails. `PLANTED=NAME,NAME` chooses some of the patches.
+//!
+//! One patch is no bug: `next-version` adds a field to the metadata, and nodes with and without it must work as one cluster.
 
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::ensure;
 
-use crate::command::{cargo, command, execute, line};
+use crate::command::{cargo, command, execute, execute_reading};
 use crate::workspace;
 
-/// A known bug, by the name of its patch, and the test that must find it.
-struct PlantedBug {
-    patch: &'static str,
-    /// Builds the test. This must succeed, because a bug that does not compile proves nothing.
-    build: &'static [&'static str],
-    /// Runs the test, which must fail.
-    test: &'static [&'static str],
+/// The test that must find a bug.
+enum Judge {
+    /// Seeds of the simulation of whole nodes, until one has a violation.
+    World { kind: &'static str, nodes: u8 },
+    /// A scripted world, by a part of its name, and the words with which it must fail.
+    Script { test: &'static str, verdict: &'static str },
+    /// The stories among the unit tests of a package.
+    Stories { package: &'static str, module: &'static str },
 }
 
-const BUILD_WORLD: &[&str] = &["build", "--profile", "checked", "--package", "sim"];
+const RECORDS: Judge = Judge::World { kind: "records", nodes: 1 };
+const GROUPS: Judge = Judge::World { kind: "groups", nodes: 1 };
+const REPLICATION: Judge = Judge::Stories { package: "ottla-replica", module: "stories" };
 
-/// The simulation runs seeds until one has a violation.
-const WORLD: &[&str] =
-    &["run", "--quiet", "--profile", "checked", "--package", "sim", "--", "--seeds", "0..1000", "--until-found"];
-
-/// The same for worlds of groups.
-const WORLD_OF_GROUPS: &[&str] =
-    &["run", "-q", "--profile", "checked", "-p", "sim", "--", "--groups", "--seeds", "0..1000", "--until-found"];
-
-const BUILD_REPLICATION: &[&str] = &["test", "--profile", "checked", "--package", "ottla-replica", "--lib", "--no-run"];
-
-/// The simulation of several replicas.
-const REPLICATION: &[&str] = &["test", "--profile", "checked", "--package", "ottla-replica", "--lib", "stories"];
-
-const PLANTED: &[PlantedBug] = &[
-    PlantedBug { patch: "ack-before-sync", build: BUILD_WORLD, test: WORLD },
-    PlantedBug { patch: "end-before-bytes", build: BUILD_WORLD, test: WORLD },
-    PlantedBug { patch: "commit-before-high-watermark", build: BUILD_WORLD, test: WORLD_OF_GROUPS },
-    PlantedBug { patch: "static-slot-for-ever", build: BUILD_WORLD, test: WORLD_OF_GROUPS },
+/// The known bugs, by the names of their patches.
+const PLANTED: &[(&str, Judge)] = &[
+    ("ack-before-sync", RECORDS),
+    ("end-before-bytes", RECORDS),
+    ("commit-before-high-watermark", GROUPS),
+    ("static-slot-for-ever", GROUPS),
     // The coordinator's property test, which replays the log after every step, finds this bug too.
-    PlantedBug { patch: "expiry-anew-after-load", build: BUILD_WORLD, test: WORLD_OF_GROUPS },
+    ("expiry-anew-after-load", GROUPS),
+    ("follower-counts-before-sync", Judge::World { kind: "power-cut-with-loss", nodes: 3 }),
+    ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
+    ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),
+    ("loss-forgotten-at-restart", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),
+    ("new-folder-counts-as-sound", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),
     // A lone leader never truncates its log, so the simulation of one node cannot find this bug. A test of the storage crate does.
-    PlantedBug {
-        patch: "flush-after-truncation",
-        build: &["test", "--profile", "checked", "--package", "ottla-storage", "--lib", "--no-run"],
-        test: &["test", "--profile", "checked", "--package", "ottla-storage", "--lib", "log::stories"],
-    },
-    PlantedBug { patch: "join-by-log-end", build: BUILD_REPLICATION, test: REPLICATION },
-    PlantedBug { patch: "truncate-to-high-watermark", build: BUILD_REPLICATION, test: REPLICATION },
-    PlantedBug { patch: "flush-of-an-earlier-role", build: BUILD_REPLICATION, test: REPLICATION },
-    PlantedBug { patch: "diverging-fetch-counts", build: BUILD_REPLICATION, test: REPLICATION },
-    PlantedBug { patch: "loss-forgotten-at-restart", build: BUILD_REPLICATION, test: REPLICATION },
-    PlantedBug { patch: "new-folder-counts-as-sound", build: BUILD_REPLICATION, test: REPLICATION },
+    ("flush-after-truncation", Judge::Stories { package: "ottla-storage", module: "log::stories" }),
+    ("join-by-log-end", REPLICATION),
+    ("truncate-to-high-watermark", REPLICATION),
+    ("flush-of-an-earlier-role", REPLICATION),
+    ("diverging-fetch-counts", REPLICATION),
 ];
 
+const NEXT_VERSION: &str = "next-version";
+
 pub(crate) fn run() -> anyhow::Result<()> {
+    let named = std::env::var("PLANTED").ok();
+    let chosen: Vec<&str> = named.as_ref().map_or_else(|| names().collect(), |named| named.split(',').collect());
+    for name in &chosen {
+        ensure!(names().any(|known| known == *name), "{name} is none of {}", Vec::from_iter(names()).join(", "));
+    }
     // The copy lies outside of the project. Otherwise cargo would merge the project's configuration into the copy's, and rebuild
     // everything.
     let tree = std::env::temp_dir().join("ottla-planted");
@@ -62,29 +61,88 @@ pub(crate) fn run() -> anyhow::Result<()> {
     // Removes the copy that an interrupted run may have left. An error means that there is none.
     let _ = execute(&mut command("git", &["worktree", "remove", "--force", &folder]));
     execute(&mut command("git", &["worktree", "add", "--detach", &folder, "HEAD"]))?;
-    let result = PLANTED.iter().try_for_each(|bug| check_detection(bug, &tree));
+    let failure = |name: &str| check(name, &tree).err().map(|error| format!("{name}: {error:#}"));
+    let failures: Vec<_> = chosen.into_iter().filter_map(failure).collect();
     execute(&mut command("git", &["worktree", "remove", "--force", &folder]))?;
-    result
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
 }
 
-fn check_detection(bug: &PlantedBug, tree: &Path) -> anyhow::Result<()> {
-    println!("\n== {}", bug.patch);
-    let patch = workspace::root().join("tests/sim/planted").join(bug.patch).with_extension("patch");
-    execute(in_copy(tree, &mut command("git", &["checkout", "--quiet", "."])))?;
-    execute(in_copy(tree, &mut command("git", &["apply"])).arg(patch))?;
-    execute(in_copy(tree, &mut cargo(bug.build)))?;
-    let mut test = cargo(bug.test);
-    println!("$ {}", line(&test));
-    let verdict = in_copy(tree, &mut test).status()?;
-    ensure!(!verdict.success(), "nobody found {}", bug.patch);
-    println!("found: {}", bug.patch);
+fn names<'a>() -> impl Iterator<Item = &'a str> {
+    PLANTED.iter().map(|(name, _)| *name).chain([NEXT_VERSION])
+}
+
+fn check(name: &str, tree: &Path) -> anyhow::Result<()> {
+    println!("\n== {name}");
+    restore(tree)?;
+    let Some((_, judge)) = PLANTED.iter().find(|(bug, _)| *bug == name) else { return check_next_version(tree) };
+    apply(name, tree)?;
+    let mut is_found = false;
+    let outcome = execute_reading(in_copy(tree, &mut judge.command()), |line| is_found |= judge.is_verdict(line));
+    ensure!(outcome.is_err(), "nobody found the bug");
+    ensure!(is_found, "the run failed without a verdict of the judge");
+    println!("found: {name}");
     Ok(())
+}
+
+/// Builds the binary without the patch and with it, and runs the test that needs both.
+fn check_next_version(tree: &Path) -> anyhow::Result<()> {
+    let built = workspace::target_dir().join("planted/debug/ottla");
+    let unpatched = built.with_file_name("ottla-unpatched");
+    let build = || execute(in_copy(tree, &mut cargo(&["build", "--package", "ottla"])));
+    build()?;
+    execute(command("cp", &[]).args([&built, &unpatched]))?;
+    apply(NEXT_VERSION, tree)?;
+    build()?;
+    restore(tree)?;
+    let mut test = cargo(&["test", "--package", "sim", "--test", "next_version", "--", "--ignored"]);
+    execute(in_copy(tree, &mut test).env("OTTLA_BIN", unpatched).env("OTTLA_NEXT_BIN", built))
+}
+
+fn restore(tree: &Path) -> anyhow::Result<()> {
+    execute(in_copy(tree, &mut command("git", &["checkout", "--quiet", "."])))
+}
+
+fn apply(name: &str, tree: &Path) -> anyhow::Result<()> {
+    let patch = workspace::root().join("tests/sim/planted").join(name).with_extension("patch");
+    execute(in_copy(tree, &mut command("git", &["apply"])).arg(patch))
+}
+
+impl Judge {
+    /// The command that builds and runs the judge. It is not optimised, which would take longer than the judges need for their bugs.
+    fn command(&self) -> Command {
+        let line = match self {
+            Judge::World { kind, nodes } => {
+                format!("run --package sim -- --kind {kind} --nodes {nodes} --seeds 0..300 --until-found")
+            }
+            Judge::Script { test, .. } => format!("test --package sim --test scripted {test}"),
+            Judge::Stories { package, module } => format!("test --package {package} --lib {module}"),
+        };
+        cargo(&Vec::from_iter(line.split(' ')))
+    }
+
+    /// True if a line of the output says that the judge has found something. A build that fails, a run that hangs and an assertion of the
+    /// product say nothing about the judge.
+    fn is_verdict(&self, line: &str) -> bool {
+        match self {
+            Judge::World { .. } => {
+                line.starts_with("seed ") && !line.contains("panicked") && !line.contains("proves nothing")
+            }
+            Judge::Script { verdict, .. } => line.contains(verdict),
+            Judge::Stories { .. } => {
+                line.split_once("panicked at ").is_some_and(|(_, place)| place.contains("stories"))
+            }
+        }
+    }
 }
 
 /// Sets `command` up for the copy, with a target directory of its own. Cargo does not distinguish two copies of one package, and must not
 /// reuse the build of the buggy one.
 fn in_copy<'a>(tree: &Path, command: &'a mut Command) -> &'a mut Command {
-    command.current_dir(tree).env("CARGO_TARGET_DIR", workspace::target_dir().join("planted"))
+    command
+        .current_dir(tree)
+        .env("CARGO_TARGET_DIR", workspace::target_dir().join("planted"))
+        .env("CARGO_PROFILE_DEV_DEBUG", "false")
 }
 
 #[cfg(test)]
@@ -96,7 +154,7 @@ mod tests {
         let folder = workspace::root().join("tests/sim/planted");
         let mut patches: Vec<_> = folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
         patches.sort();
-        let mut listed: Vec<_> = PLANTED.iter().map(|bug| folder.join(bug.patch).with_extension("patch")).collect();
+        let mut listed: Vec<_> = names().map(|name| folder.join(name).with_extension("patch")).collect();
         listed.sort();
         assert_eq!(patches, listed);
         for patch in patches {

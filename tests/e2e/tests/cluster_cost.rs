@@ -20,7 +20,8 @@ const NODES: u8 = 3;
 /// The rounds of a proof. Each figure is their median.
 const ROUNDS: usize = 3;
 
-/// The time for which Kafka gets requests of every case before the first round, so that its JVMs have compiled their paths.
+/// The time for which Kafka gets requests of every case before the first round, so that its JVMs have compiled their paths. The CPU time of
+/// their compilers is never counted.
 const JIT_WARM_UP: Duration = Duration::from_secs(90);
 
 /// The bytes of a measurement, on all nodes, from which on its cost depends on the state of the memory: see [`page_cache`].
@@ -137,6 +138,8 @@ impl MeasuredCluster {
                 }
                 None::<()>
             });
+            let p50 = percentile(replay(&mut client, &cases[0], 200), 50);
+            println!("{} warms up, {}: p50 {p50:.1?}", self.name, cases[0].name());
         }
     }
 
@@ -145,7 +148,7 @@ impl MeasuredCluster {
         let mut client = self.client();
         // The first requests read what the page cache has just lost.
         replay(&mut client, case, case.shape.in_flight);
-        let cpu_time = |pid: &u32| CpuTime::of(*pid).expect("the node runs");
+        let cpu_time = |pid: &u32| CpuTime::without_jit(*pid).expect("the node runs");
         let before: Vec<CpuTime> = self.pids.iter().map(cpu_time).collect();
         let latencies = replay(&mut client, case, case.requests());
         let used: Duration = self.pids.iter().zip(&before).map(|(pid, before)| cpu_time(pid).since(before)).sum();

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "the kernel's figures of the process under test")]
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
@@ -19,10 +20,26 @@ pub struct CpuTime {
 impl CpuTime {
     /// Reads the CPU time that the threads of `pid` have used so far.
     pub fn of(pid: u32) -> Result<CpuTime> {
+        CpuTime::of_threads(pid, |_| true)
+    }
+
+    /// Does the same as [`CpuTime::of`] without the compiler threads of a JVM, which a server that has run for days no longer needs.
+    pub fn without_jit(pid: u32) -> Result<CpuTime> {
+        // The kernel keeps 15 bytes of names such as "C2 CompilerThread0".
+        CpuTime::of_threads(pid, |thread| {
+            !std::fs::read_to_string(thread.join("comm")).is_ok_and(|name| name.contains("CompilerThre"))
+        })
+    }
+
+    /// Reads the threads for whose folders in `/proc` `counts` returns true.
+    fn of_threads(pid: u32, counts: impl Fn(&Path) -> bool) -> Result<CpuTime> {
         let folder = format!("/proc/{pid}/task");
         let mut nanoseconds_by_thread = BTreeMap::new();
         for entry in std::fs::read_dir(&folder).with_context(|| format!("list {folder}: has the process ended?"))? {
             let entry = entry.with_context(|| format!("list {folder}"))?;
+            if !counts(&entry.path()) {
+                continue;
+            }
             let thread: u32 = entry.file_name().to_string_lossy().parse().context("read a thread's number")?;
             // A thread may end between the listing and the read.
             let Ok(text) = std::fs::read_to_string(entry.path().join("schedstat")) else { continue };

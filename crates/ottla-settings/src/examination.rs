@@ -151,6 +151,7 @@ impl Examination {
                 self.warnings.extend(rules::broker_consequences(&self.layers));
                 self.warnings.extend(broker.unusable_cluster_id(values));
                 self.warnings.extend(broker.unknown_inter_broker_listener(values));
+                self.warnings.extend(broker.unasked_bootstrap_server(values));
                 self.warnings.extend(broker.reach_warnings(values));
                 self.warnings.extend(broker.yield_default_admin_port(values));
                 self.warnings.retain(|warning| conflicts.iter().all(|conflict| conflict.name != warning.name));

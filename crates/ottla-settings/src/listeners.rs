@@ -131,7 +131,7 @@ impl BrokerSettings {
         }
         if self.node.process_roles.broker && self.client_listeners().next().is_none() {
             refuse(
-                "none is left for clients beside controller.listener.names, and process.roles has the broker"
+                "all are for controllers, and a broker needs one for clients: add PLAINTEXT://:9092, or set process.roles=controller"
                     .to_owned(),
             );
         }

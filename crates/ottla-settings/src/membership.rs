@@ -70,7 +70,7 @@ impl BrokerSettings {
     pub(crate) fn unusable_cluster_id(&self, values: Values<'_>) -> Option<Warning> {
         let is_unusable = self.node.cluster_id.is_some() && self.cluster_id().is_none();
         is_unusable
-            .then(|| values.warning("cluster.id", "is no id, which has 22 characters: a new cluster draws one"))?
+            .then(|| values.warning("cluster.id", "is not an id of 22 characters, so a new cluster draws one"))?
     }
 
     /// True if the settings make sense for one of several nodes only.
@@ -87,12 +87,10 @@ impl BrokerSettings {
 
     /// True if an address leads to a controllers' listener of this node, as far as the settings tell.
     fn is_own_address(&self, address: &ControllerAddress) -> bool {
-        let is_here = address.host.eq_ignore_ascii_case("localhost")
-            || address.host.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback());
         self.controller_listeners().any(|listener| {
             let advertised = self.advertised(&listener.listener);
             let is_advertised = advertised.is_some_and(|own| (&own.host, own.port) == (&address.host, address.port));
-            is_advertised || (is_here && listener.port == address.port)
+            is_advertised || (is_on_this_machine(address) && listener.port == address.port)
         })
     }
 
@@ -105,7 +103,22 @@ impl BrokerSettings {
         roles.controller = true;
         values.warning(
             "process.roles",
-            "leaves out the controller, which the node is all the same, since it names no other",
+            "leaves out the controller, but no other is named: the node is its own controller",
+        )
+    }
+
+    /// The warning that a controller stays alone for lack of a listener, though it names an address that may be another's. Kafka's sample
+    /// file, in which node 1 names its own machine, gets none.
+    pub(crate) fn unasked_bootstrap_server(&self, values: Values<'_>) -> Option<Warning> {
+        let [server @ ControllerAddress { node_id: None, .. }] = &self.voters[..] else { return None };
+        let is_like_sample = is_on_this_machine(server) && self.node.node_id == 1;
+        if is_like_sample || !self.is_sole_voter() || self.controller_listeners().next().is_some() {
+            return None;
+        }
+        values.warning(
+            "controller.quorum.bootstrap.servers",
+            "is not asked: without a listener for controllers, this node is a cluster of its own; to join another, add \
+             CONTROLLER://:9093 to listeners or set process.roles=broker, and start with empty log directories",
         )
     }
 
@@ -118,6 +131,11 @@ impl BrokerSettings {
             &format!("is none of the listeners for clients: {first} serves other brokers"),
         )
     }
+}
+
+fn is_on_this_machine(address: &ControllerAddress) -> bool {
+    address.host.eq_ignore_ascii_case("localhost")
+        || address.host.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 #[cfg(test)]
@@ -171,14 +189,26 @@ mod tests {
         }
     }
 
+    fn warnings(overrides: &[&str]) -> Vec<String> {
+        let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
+        load(None, &overrides).unwrap().warnings.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn a_controller_that_cannot_join_its_bootstrap_server_says_so() {
+        let here = "controller.quorum.bootstrap.servers=localhost:9093";
+        let elsewhere = "controller.quorum.bootstrap.servers=one:9093";
+        for alone in [&[elsewhere][..], &[here, "node.id=2"]] {
+            assert!(warnings(alone).concat().contains("this node is a cluster of its own"), "{alone:?}");
+        }
+        for as_meant in [&[here][..], &[elsewhere, LISTENERS], &[elsewhere, "process.roles=broker"]] {
+            assert_eq!(warnings(as_meant), [""; 0], "{as_meant:?}");
+        }
+    }
+
     #[test]
     fn a_broker_alone_is_its_own_controller() {
-        let warnings = |overrides: &[&str]| {
-            let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-            let warnings = load(None, &overrides).unwrap().warnings;
-            warnings.iter().map(ToString::to_string).collect::<Vec<_>>()
-        };
-        let expected = "--override: process.roles (broker) leaves out the controller, which the node is all the same, since it names no other";
+        let expected = "--override: process.roles (broker) leaves out the controller, but no other is named: the node is its own controller";
         assert_eq!(warnings(&["process.roles=broker"]), [expected]);
         assert_eq!(warnings(&["process.roles=broker", "controller.quorum.voters=2@a:9093"]), [""; 0]);
         assert!(resolve(&["process.roles=broker"]).node.process_roles.controller);

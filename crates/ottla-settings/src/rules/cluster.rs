@@ -49,7 +49,8 @@ fn membership(broker: &BrokerSettings, values: Values<'_>) -> Option<Conflict> {
     let is_named = ids.any(|id| id == Some(broker.node.node_id));
     let fault = match broker.node.process_roles.controller {
         true if has_ids && !is_named => format!(
-            "does not name this node, {node_id}, which is a controller: add it, correct node.id, or set process.roles=broker"
+            "does not name this node, {node_id}, which is a controller: add it, correct node.id, or set process.roles=broker; to \
+             add a controller to an existing cluster, name the others in controller.quorum.bootstrap.servers instead"
         ),
         false if is_named => format!(
             "names this node, {node_id}, which is no controller: correct node.id, or add controller to process.roles"

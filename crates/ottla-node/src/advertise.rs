@@ -13,22 +13,35 @@ use crate::listen::Bound;
 #[derive(Clone, Debug)]
 pub(crate) struct Advertised {
     pub(crate) settings: Arc<BrokerSettings>,
-    /// The connections to other nodes; `None` if this node may have no others, and its address matters to nobody.
-    pub(crate) others: Option<Connections>,
+    pub(crate) own_host: OwnHost,
+}
+
+/// The host of a listener that is bound to all addresses of the machine and advertises none.
+#[derive(Clone, Debug)]
+pub(crate) enum OwnHost {
+    /// The node has no others, and its address matters to nobody.
+    Unneeded,
+    /// The node's host in `controller.quorum.voters`. A node that is a quorum by itself must start without reaching another.
+    Named(String),
+    /// The address from which the node reaches others.
+    Observed(Connections),
 }
 
 impl Advertised {
-    /// The addresses by which other nodes reach `bound`, or send their clients there: the advertised ones, or else the bound ones. For one
-    /// that stands for all addresses of the machine, this waits until the node has reached another, and takes the address that it had then.
+    /// The addresses by which other nodes reach `bound`, or send their clients there: the advertised ones, or else the bound ones. With
+    /// [`OwnHost::Observed`], this may wait until the node has reached another.
     pub(crate) async fn addresses(&self, bound: &[(Arc<str>, SocketAddr)]) -> Vec<Listener> {
         let mut listeners = Vec::new();
         for (name, address) in bound {
             let advertised = self.settings.advertised(name);
             let host = advertised.map(|endpoint| endpoint.host.clone()).filter(|host| !host.is_empty());
             let port = advertised.map(|endpoint| endpoint.port).filter(|port| *port != 0);
-            let host = match (host, &self.others) {
+            let host = match (host, &self.own_host) {
                 (Some(host), _) => host,
-                (None, Some(others)) if address.ip().is_unspecified() => others.local_ip().await.to_string(),
+                (None, OwnHost::Named(host)) if address.ip().is_unspecified() => host.clone(),
+                (None, OwnHost::Observed(others)) if address.ip().is_unspecified() => {
+                    others.local_ip().await.to_string()
+                }
                 (None, _) => address.ip().to_string(),
             };
             listeners.push(Listener {

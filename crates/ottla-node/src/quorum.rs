@@ -22,7 +22,7 @@ use tokio::runtime;
 use tokio::sync::watch;
 
 use crate::Environment;
-use crate::advertise::{self, Advertised};
+use crate::advertise::{self, Advertised, OwnHost};
 use crate::listen::Bound;
 use crate::logs::LogDirectories;
 
@@ -135,6 +135,15 @@ impl Quorum {
             failure = controller.failed() => return Err(failure.into()),
             joined = joining => joined?,
         }
+        if !quorum.is_sole_voter
+            && quorum.image().metadata_level() < LEVEL_OF_SEVERAL
+            && controller.voters() == [own].into()
+        {
+            tracing::warn!(
+                "the settings name other controllers, but this node has been a cluster of its own: to let them in, run `ottla cluster \
+                 upgrade`, and then `ottla quorum add` for each"
+            );
+        }
         Ok(quorum)
     }
 
@@ -191,7 +200,14 @@ impl Quorum {
     /// The addresses that this node registers.
     pub(crate) fn advertised(&self, settings: &Arc<BrokerSettings>) -> Advertised {
         let others = self.peers.as_ref().filter(|_| !self.is_sole_voter);
-        Advertised { settings: settings.clone(), others: others.map(|peers| peers.connections.clone()) }
+        let has_one_voter = self.controller.as_ref().is_some_and(|controller| controller.voters().len() == 1);
+        let as_voter = settings.voters.iter().find(|voter| voter.node_id == Some(settings.node.node_id));
+        let own_host = match (others, as_voter) {
+            (None, _) => OwnHost::Unneeded,
+            (Some(_), Some(voter)) if has_one_voter => OwnHost::Named(voter.host.clone()),
+            (Some(peers), _) => OwnHost::Observed(peers.connections.clone()),
+        };
+        Advertised { settings: settings.clone(), own_host }
     }
 
     /// Has the cluster founded. The other voters may have done so before this one hears of it.
@@ -263,8 +279,8 @@ impl Quorum {
     pub(crate) async fn submit<R: RequestType + Clone>(&self, request: R) -> Result<Answer<R::Response>, Error> {
         loop {
             match self.submissions.submit(request.clone()).await {
-                Err(error @ (Error::NotActive { .. } | Error::TimedOut { .. })) if !self.is_sole_voter() => {
-                    tracing::info!(%error, "this node waits for the metadata quorum");
+                Err(Error::NotActive { .. } | Error::TimedOut { .. }) if !self.is_sole_voter() => {
+                    tracing::info!("this node waits until a majority of the controllers has elected an active one");
                 }
                 // If it is this node that stops, nobody waits for the outcome.
                 Err(error @ (Error::DiskFull | Error::Stopped)) if !self.is_sole_voter() => {

@@ -1,7 +1,8 @@
 //! The members of a cluster change under load: one node becomes three, a node loses its disk, and two of three are lost for good.
 
 use e2e::{TOPIC, under_load};
-use testkit::{Cluster, ClusterPlan, OttlaCli, proof, wait};
+use testkit::network::{Network, Protocol, in_own_network};
+use testkit::{Cluster, ClusterPlan, Launcher, OttlaCli, proof, requests, wait};
 
 /// Runs a command of `ottla`, which must succeed.
 fn ottla(cluster: &mut Cluster, command: &str) {
@@ -59,4 +60,48 @@ fn members_come_and_go_and_nothing_is_lost() {
             load.wait_for_work(200, 5);
         }
     });
+}
+
+/// No node advertises an address, and all listen on every address of their hosts.
+#[test]
+fn a_single_node_takes_others_in_once_it_knows_its_host() {
+    in_own_network(
+        || (),
+        || {
+            let network = Network::new(3, Protocol::V4).expect("a network");
+            let folder = tempfile::tempdir().expect("a folder");
+            let node = |id: u8| {
+                Launcher::default()
+                    .started_by(network.command_on(id))
+                    .listen_at(network.socket(id, 9092))
+                    .data_dir(&folder.path().join(id.to_string()))
+                    .setting("node.id", id)
+                    .setting("listeners", "PLAINTEXT://:9092,CONTROLLER://:9093")
+            };
+            let mut alone = node(1).start().expect("it starts");
+            let (cli, upgrade) = (OttlaCli::new(alone.bootstrap()), ["cluster", "upgrade", "--yes"]);
+            let refusal = cli.refusal(&upgrade, b"").expect("it is refused");
+            assert!(refusal.contains("put PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093 into"), "{refusal}");
+            alone.stop().expect("it stops");
+
+            let voters = [1, 2, 3].map(|id| format!("{id}@{}", network.socket(id, 9093))).join(",");
+            let voter = |id| node(id).setting("controller.quorum.voters", &voters);
+            let first = voter(1).start().expect("it starts without the others");
+            assert!(first.stderr().contains("run `ottla cluster upgrade`"), "{}", first.stderr());
+            let mut others = [2, 3].map(|id| voter(id).spawn().expect("it starts"));
+            cli.run(&upgrade, b"").expect("the voters tell its host");
+            for (other, id) in others.iter_mut().zip(["2", "3"]) {
+                other.wait_until_ready().expect("it joins");
+                cli.run(&["quorum", "add", id], b"").expect("it gets a vote");
+            }
+            let mut client = first.client().expect("it listens");
+            requests::make_replicated_topic(&mut client, TOPIC, 3, 3, &[("min.insync.replicas", "3")]);
+            cli.run(&["produce", TOPIC], b"copied\n").expect("all replicas take it");
+            let described = wait::until("the first controller has registered its address", || {
+                let described = OttlaCli::new(others[0].bootstrap()).run(&["cluster", "describe"], b"").ok()?;
+                described.contains(&network.socket(1, 9093).to_string()).then_some(described)
+            });
+            assert!(!described.contains("0.0.0.0"), "{described}");
+        },
+    );
 }

@@ -19,7 +19,7 @@ pub(super) struct Cluster {
 enum Action {
     /// Show brokers and controllers, and what is not healthy: exit code 1 then
     Describe(describe::Describe),
-    /// Let the cluster use what its nodes' new version brings
+    /// Prepare a single node for others, or let a cluster use what a new version brings
     Upgrade(upgrade::Upgrade),
 }
 

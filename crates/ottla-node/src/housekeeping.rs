@@ -34,6 +34,9 @@ const SYNC_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Largest interval between checks while no sync is running: a node at rest should not wake often.
 const SYNC_CHECK_AT_REST_MAX: Duration = Duration::from_secs(5);
 
+/// The time that a sync gets to come back after the whole process was paused.
+const SYNC_GRACE: Duration = Duration::from_secs(5);
+
 /// The intervals of the different kinds of work.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Intervals {
@@ -121,7 +124,8 @@ impl Housekeeping {
     async fn watch_over_syncs(self: Arc<Self>, workers: Arc<dyn Workers>) {
         loop {
             let is_at_rest = self.logs.flusher().is_idle();
-            timer::sleep(if is_at_rest { self.intervals.sync_check_at_rest } else { SYNC_CHECK_INTERVAL }).await;
+            sleep_past_pauses(if is_at_rest { self.intervals.sync_check_at_rest } else { SYNC_CHECK_INTERVAL }).await;
+            let now = self.clock.now();
             if self.is_offline() {
                 return;
             }
@@ -129,7 +133,7 @@ impl Housekeeping {
                 continue;
             }
             let this = self.clone();
-            let check = move || this.logs.flusher().check_overdue(this.clock.now());
+            let check = move || this.logs.flusher().check_overdue(now);
             offload(&*workers, Lane::Background, check).await;
         }
     }
@@ -193,7 +197,7 @@ impl Housekeeping {
                     self.logs.remove(Removal::Segments(deletion), due);
                 }
                 Err(error) => {
-                    tracing::error!(partition = %partition.topic_partition(), %error, "retention leaves segments where they are");
+                    tracing::error!(partition = %partition.topic_partition(), %error, "retention cannot delete segments");
                 }
             }
         }
@@ -211,7 +215,8 @@ impl Housekeeping {
             match partition.on_checkpointed(point) {
                 Ok(()) | Err(ottla_replica::Error::Deleted) => {}
                 Err(error) => {
-                    tracing::error!(partition = %partition.topic_partition(), %error, "the next start recovers more than it must");
+                    let partition = partition.topic_partition();
+                    tracing::error!(%partition, %error, "a recovery point is not written: the next start takes longer");
                 }
             }
         }
@@ -282,5 +287,30 @@ impl Round {
             Err(error) => tracing::error!(%error, "a checkpoint is not written: the next start recovers more"),
         }
         written.is_ok()
+    }
+}
+
+/// Sleeps for `span`, and for [`SYNC_GRACE`] more if the process was paused meanwhile, as by SIGSTOP or with its virtual machine. A sync
+/// that was under way then looks overdue, though the disk is sound.
+async fn sleep_past_pauses(span: Duration) {
+    let due = timer::now() + span;
+    timer::sleep_until(due).await;
+    if timer::now() > due + SYNC_CHECK_INTERVAL {
+        timer::sleep(SYNC_GRACE).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn syncs_are_not_judged_right_after_a_pause_of_the_process() {
+        let minute = Duration::from_secs(60);
+        for (pause, expected) in [(Duration::ZERO, SYNC_CHECK_INTERVAL), (minute, minute + SYNC_GRACE)] {
+            let began_at = timer::now();
+            tokio::join!(sleep_past_pauses(SYNC_CHECK_INTERVAL), tokio::time::advance(pause));
+            assert_eq!((timer::now() - began_at).as_secs(), expected.as_secs());
+        }
     }
 }

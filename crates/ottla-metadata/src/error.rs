@@ -107,7 +107,9 @@ pub enum Error {
         current: BrokerEpoch,
     },
     /// Another incarnation with this id is alive, and has none of these directories.
-    #[error("broker {broker_id} is registered by a live process on other log directories")]
+    #[error(
+        "another process runs as broker {broker_id}, with other log directories: stop it, or give this node another node.id"
+    )]
     DuplicateBroker {
         /// The broker.
         broker_id: BrokerId,

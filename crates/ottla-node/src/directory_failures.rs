@@ -73,7 +73,7 @@ pub(crate) fn report(
                 match submissions.submit(OfflineDirectories { broker_id, broker_epoch, offline }).await {
                     Ok(Answer { response: Ok(()), .. }) => {}
                     Ok(Answer { response: Err(error), .. }) => {
-                        return tracing::error!(%error, "the failure of a log directory is refused");
+                        return tracing::error!(%error, "the controller refuses the report that a log directory has failed");
                     }
                     Err(Error::Stopped) => return,
                     Err(error) => {

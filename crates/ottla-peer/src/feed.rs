@@ -147,7 +147,14 @@ impl Puller {
     fn remind(&self, reminder: &mut Instant, reason: &str) {
         if self.images.borrow().cluster_id.is_none() && timer::now() >= *reminder {
             *reminder = timer::now() + REMINDER_INTERVAL;
-            tracing::info!("this node waits for the metadata of its cluster: {reason}");
+            let addresses: Vec<String> = self.controllers.iter().map(|it| it.endpoint.to_string()).collect();
+            // Until a controller is known, `source` is a random number, and so is the node that `reason` names.
+            let last_error = self.connections.controllers().contains(&self.source).then_some(reason);
+            let addresses = addresses.join(", ");
+            tracing::info!(
+                last_error,
+                "this node waits for the metadata of its cluster: no controller sends it from {addresses}"
+            );
         }
     }
 

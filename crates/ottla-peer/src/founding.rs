@@ -161,8 +161,8 @@ fn next_step(own: BrokerId, count: usize, voters: &[ConfiguredVoter], answers: &
         |identity: &&Identity| identity.controller.as_ref().is_some_and(|controller| !controller.is_empty);
     if let Some(Identity { node_id, .. }) = others.find(has_metadata) {
         return Step::Wait(format!(
-            "it waits to hear from the quorum that controller {node_id} belongs to; if the log.dirs of this node were emptied, run \
-             `ottla quorum remove {own}` and then `ottla quorum add {own}`"
+            "it waits to be taken in by the cluster of controller {node_id}; if that was a single node, run `ottla cluster upgrade` \
+             there; if the log directories of this node were emptied, run `ottla quorum remove {own}` and then `ottla quorum add {own}`"
         ));
     }
     let missing = voters.iter().zip(answers).filter_map(|(voter, answer)| Some((voter, answer.as_ref().err()?)));

@@ -53,8 +53,8 @@ fn a_voter_says_for_whom_it_waits_and_where() {
 fn nobody_founds_a_second_quorum() {
     waits(
         1,
-        "it waits to hear from the quorum that controller 3 belongs to; if the log.dirs of this node were emptied, run \
-         `ottla quorum remove 1` and then `ottla quorum add 1`",
+        "it waits to be taken in by the cluster of controller 3; if that was a single node, run `ottla cluster upgrade` there; if the \
+         log directories of this node were emptied, run `ottla quorum remove 1` and then `ottla quorum add 1`",
         |answers| {
             controller(&mut answers[2]).is_empty = false;
             answers[1] = Err(DialError::NoAddress { node_id: BrokerId(2) });

@@ -4,6 +4,9 @@ use serde::Serialize;
 
 use super::{Directory, Observed, QuorumStatus};
 
+const STARTING: &str =
+    "the node is starting: it reads its logs or, in a cluster, waits for a majority of the controllers";
+
 /// The state of a node. As JSON, the body of `/healthz`.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "status", rename_all = "lowercase")]
@@ -29,7 +32,7 @@ impl Health {
     /// The state of a node; `None` stands for a node that is still starting.
     pub(super) fn of(observed: Option<&Observed>) -> Health {
         let Some(node) = observed else {
-            return Health::Unhealthy { reason: "the node is starting".to_owned() };
+            return Health::Unhealthy { reason: STARTING.to_owned() };
         };
         match unhealthy_reason(node) {
             Some(reason) => Health::Unhealthy { reason },
@@ -59,8 +62,10 @@ fn unhealthy_reason(node: &Observed) -> Option<String> {
         Some(broker) if broker.broker_epoch != broker_epoch => {
             Some("another process has registered as this node".to_owned())
         }
-        Some(broker) => broker.fenced.then(|| "the node is fenced".to_owned()),
-        None => Some("the node is not registered".to_owned()),
+        Some(broker) => broker
+            .fenced
+            .then(|| "the controllers do not hear from this node, and others lead its partitions".to_owned()),
+        None => Some("the node was unregistered: restart it to bring it back".to_owned()),
     }
 }
 
@@ -117,6 +122,6 @@ mod tests {
             &healthy(problem),
             r#"{"status":"healthy","node_id":1,"cluster_id":"abc","problems":["a disk is full"]}"#,
         );
-        check(&Health::of(None), r#"{"status":"unhealthy","reason":"the node is starting"}"#);
+        check(&Health::of(None), &format!(r#"{{"status":"unhealthy","reason":"{STARTING}"}}"#));
     }
 }

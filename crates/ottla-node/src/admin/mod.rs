@@ -142,7 +142,7 @@ mod tests {
         let admin = admin(&scope).await;
         let response = exchange(connect(&admin).await, b"GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n").await;
         assert!(response.starts_with("HTTP/1.1 503 "), "{response}");
-        assert!(response.ends_with("{\"status\":\"unhealthy\",\"reason\":\"the node is starting\"}\n"), "{response}");
+        assert!(response.contains(r#"{"status":"unhealthy","reason":"the node is starting"#), "{response}");
         let response = exchange(connect(&admin).await, b"no request\r\n\r\n").await;
         assert!(response.starts_with("HTTP/1.1 400 "), "{response}");
     }

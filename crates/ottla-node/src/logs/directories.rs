@@ -220,7 +220,8 @@ fn check_metadata_log(
     ensure!(
         may_be_missing,
         "there is no metadata log in {expected}, and the node belongs to cluster {cluster_id} already: put its folder \
-         {QUORUM_FOLDER} back, or name in metadata.log.dir where it is"
+         {QUORUM_FOLDER} back, or name in metadata.log.dir where it is; if it is lost and other nodes have the cluster, empty all log \
+         directories of this node and start it again"
     );
     Ok(())
 }

@@ -81,6 +81,7 @@ pub(super) fn in_environment<T>(
 async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Result<()> {
     // This comes before the start, so that a signal during the start stops the node once it is up.
     let mut stop = StopSignal::listen()?;
+    let controller_listeners: Vec<String> = loaded.broker.controller_listeners().map(ToString::to_string).collect();
     let mut start = Box::pin(Node::start(environment, loaded));
     let node = tokio::select! {
         biased;
@@ -97,7 +98,7 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
         started = &mut start => started?,
     };
     readiness::notify();
-    start_screen::first_steps(node.addresses()).iter().for_each(|step| tracing::info!("{step}"));
+    start_screen::first_steps(node.addresses(), &controller_listeners).iter().for_each(|step| tracing::info!("{step}"));
     let failure = tokio::select! {
         biased;
         () = stop.received() => None,

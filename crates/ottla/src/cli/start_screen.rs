@@ -10,14 +10,16 @@ pub(super) fn version() -> String {
 }
 
 /// The commands that write a first record to a node that listens on `addresses`, and read it; one line for each. Before them, the setting
-/// for clients on other machines, if these cannot connect. There are none for a node without clients.
-pub(super) fn first_steps(addresses: &[SocketAddr]) -> Vec<String> {
+/// for clients on other machines, if these cannot connect. There are none for a node without clients. The setting keeps the node's
+/// `controller_listeners`.
+pub(super) fn first_steps(addresses: &[SocketAddr], controller_listeners: &[String]) -> Vec<String> {
     if addresses.is_empty() {
         return Vec::new();
     }
     let option = bootstrap_option(addresses);
     let is_closed = addresses.iter().all(|address| address.ip().is_loopback());
-    let opening = format!("only this machine can connect; for others, set listeners=PLAINTEXT://:{DEFAULT_PORT}");
+    let listeners = [&[format!("PLAINTEXT://:{}", addresses[0].port())], controller_listeners].concat().join(",");
+    let opening = format!("only this machine can connect; for others, set listeners={listeners}");
     let commands = [
         format!("write a first record:  echo hello | ottla produce greetings{option}"),
         format!("and read it:           ottla consume greetings --exit{option}"),
@@ -46,14 +48,20 @@ mod tests {
 
     #[test]
     fn a_controller_offers_no_commands_for_clients() {
-        assert_eq!(first_steps(&[]), Vec::<String>::new());
+        assert_eq!(first_steps(&[], &[]), Vec::<String>::new());
     }
 
     #[test]
     fn a_node_that_serves_only_its_machine_says_so() {
-        let first = |address: &str| first_steps(&[address.parse().unwrap()]).remove(0);
+        let first = |address: &str| first_steps(&[address.parse().unwrap()], &[]).remove(0);
         assert!(first("127.0.0.1:9092").starts_with("only this machine can connect"));
         assert!(first("0.0.0.0:9092").starts_with("write a first record"));
+    }
+
+    #[test]
+    fn the_setting_for_other_machines_keeps_port_and_controller_listener() {
+        let steps = first_steps(&["127.0.0.1:9192".parse().unwrap()], &["CONTROLLER://localhost:9193".to_owned()]);
+        assert!(steps[0].ends_with("set listeners=PLAINTEXT://:9192,CONTROLLER://localhost:9193"), "{steps:?}");
     }
 
     #[test]

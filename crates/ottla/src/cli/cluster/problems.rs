@@ -63,8 +63,8 @@ impl Partitions {
     }
 }
 
-/// The problems of a cluster. `quorum` is `None` in a cluster that does not tell of it. Brokers in `unreachable` are alive, but not for
-/// this client.
+/// The problems of a cluster. `quorum` is `None` in a cluster that does not tell of it. Brokers in `unreachable` are not fenced, and do
+/// not answer this client.
 pub(super) fn problems(
     brokers: &[Broker],
     unreachable: &[i32],
@@ -81,28 +81,36 @@ pub(super) fn problems(
     }
     for Broker { broker, host, port, .. } in brokers.iter().filter(|broker| broker.fenced) {
         problems.push(format!(
-            "broker {broker} ({host}:{port}) is not heard from: start it, or forget it with `ottla broker unregister {broker}`"
+            "broker {broker} ({host}:{port}) is not heard from: start it, or forget it with `ottla broker unregister {broker}` if it is \
+             gone for good"
         ));
     }
     for Broker { broker, host, port, .. } in brokers.iter().filter(|broker| unreachable.contains(&broker.broker)) {
         problems.push(format!(
-            "broker {broker} runs, but {host}:{port} cannot be reached from here: see its advertised.listeners"
+            "broker {broker} ({host}:{port}) cannot be reached from here: start it, or check its advertised.listeners if it runs"
         ));
     }
     let Partitions { leaderless, under_replicated, missing } = partitions;
     if !leaderless.is_empty() {
-        let brokers: Vec<i32> = missing[0].iter().copied().collect();
-        problems.push(format!(
-            "{} without a leader, which can be neither written nor read: start the brokers that have them ({})",
-            named(leaderless),
-            list(&brokers)
-        ));
+        let runs = |id: &i32| !unreachable.contains(id) && brokers.iter().any(|it| it.broker == *id && !it.fenced);
+        let (running, away): (Vec<i32>, Vec<i32>) = missing[0].iter().copied().partition(runs);
+        let remedy = if away.is_empty() {
+            format!("the brokers that have them run ({}), and their logs say why none leads", list(&running))
+        } else {
+            format!(
+                "start the brokers that have them ({}); if those are lost for good, run `ottla broker unregister` for them, and `ottla \
+                 partition elect-leader TOPIC --unclean` if that does not help",
+                list(&away)
+            )
+        };
+        problems
+            .push(format!("{} without a leader, which can be neither written nor read: {remedy}", named(leaderless)));
     }
     if !under_replicated.is_empty() {
         let brokers: Vec<i32> = missing[1].iter().copied().collect();
         problems.push(format!(
-            "{} with fewer in-sync replicas than they should have: see that broker {} runs, and has room on its disk; a replica that was away \
-             catches up by itself",
+            "{} with fewer in-sync replicas than they should have: check that these brokers run and have room on their disks: {}; a \
+             replica that was away catches up by itself",
             named(under_replicated),
             list(&brokers)
         ));
@@ -178,7 +186,7 @@ mod tests {
     #[test]
     fn each_problem_names_the_node_and_what_to_do() {
         let mut partitions = Partitions::default();
-        partitions.add(Name::new("t", 0), BrokerId(-1), &ids(&[3]), &ids(&[]), &[]);
+        partitions.add(Name::new("t", 0), BrokerId(-1), &ids(&[1, 3]), &ids(&[]), &[]);
         for index in 1..8 {
             partitions.add(Name::new("t", index), BrokerId(1), &ids(&[1, 3]), &ids(&[1]), &[]);
         }
@@ -195,9 +203,10 @@ mod tests {
             "controller 2 is not heard from: start it, or take its vote with `ottla quorum remove 2`",
             "controller 3 is not heard from",
             "broker 3 (b3:9092) is not heard from: start it, or forget it with `ottla broker unregister 3`",
-            "broker 2 runs, but b2:9092 cannot be reached from here",
+            "broker 2 (b2:9092) cannot be reached from here",
             "1 partition (t-0) without a leader, which can be neither written nor read: start the brokers that have them (3)",
-            "7 partitions (t-1, t-2, t-3, t-4, t-5, …) with fewer in-sync replicas than they should have: see that broker 3 runs",
+            "7 partitions (t-1, t-2, t-3, t-4, t-5, …) with fewer in-sync replicas than they should have: check that these brokers run \
+             and have room on their disks: 3;",
             "the clock of broker 2 is 2.5 s ahead of that of broker 1: set them by NTP",
         ]) {
             assert!(found.starts_with(expected), "{found}");

@@ -27,7 +27,7 @@ enum Action {
     Reassign(reassign::Reassign),
     /// List the partitions that are moving
     Reassignments(reassignments::Reassignments),
-    /// Have partitions led by their preferred brokers, or by any where no sound one is left
+    /// Make the preferred brokers leaders, or, with --unclean, a replica that lacks acknowledged records
     ElectLeader(elect_leader::ElectLeader),
 }
 

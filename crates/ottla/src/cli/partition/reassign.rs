@@ -35,7 +35,7 @@ pub(super) struct Reassign {
     #[arg(short, long, value_name = "NUMBER", value_delimiter = ',', allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Vec<i32>,
 
-    /// The brokers that shall have the records, the preferred leader first
+    /// The brokers that get the replicas, the preferred leader first
     #[arg(long, value_name = "BROKERS", value_delimiter = ',', required_unless_present = "cancel")]
     to: Vec<i32>,
 

@@ -14,7 +14,7 @@ const VERSIONS: RangeInclusive<i16> = 0..=0;
 /// The arguments of `ottla quorum add`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Start the controller first, with the addresses of the others in controller.quorum.bootstrap.servers. It gets its vote \
+    after_help = "Start the controller first, with the addresses of the others in controller.quorum.bootstrap.servers. It gets its vote
 once it has the metadata. Three voters go on without one of them, and five without two.
 
 Example:

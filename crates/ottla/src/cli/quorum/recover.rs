@@ -10,12 +10,14 @@ use crate::cli::start::in_environment;
 /// The arguments of `ottla quorum recover`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The last resort, if so many controllers are lost for good that no majority is left. Run it on one of those that are left, while
-it is stopped, with the configuration that the node starts with. Then start the node: it goes on as the only controller with a vote. The others
-join it when they start, and get their votes by `ottla quorum add`.
+    after_help = "The last resort, if so many controllers are lost for good that no majority is left. Run it on one of those that are
+left, while it is stopped, with the configuration that the node starts with. Then start the node: it goes on as the only
+controller with a vote. The others join it when they start, and get their votes by `ottla quorum add`.
 
-What the lost controllers decided last may be missing. While a majority can still be started, start it instead: if it comes back later, there are
-two clusters.
+Run `ottla broker unregister` for each broker that is lost for good: partitions wait for it otherwise.
+
+What the lost controllers decided last may be missing. While a majority can still be started, start it instead: if it comes
+back later, there are two clusters.
 
 Example:
     ottla quorum recover server.properties"

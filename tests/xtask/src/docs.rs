@@ -2,7 +2,8 @@
 
 use anyhow::Context;
 
-use crate::command::{cargo, execute};
+use crate::command::execute;
+use crate::test::tests;
 use crate::{prove, workspace};
 
 pub(crate) fn run() -> anyhow::Result<()> {
@@ -12,6 +13,5 @@ pub(crate) fn run() -> anyhow::Result<()> {
     prove::write_page()?;
     // A test of the server writes the table of APIs: this binary does not depend on the server, so that it is built quickly.
     let test = "api::docs_tests::the_table_of_served_apis_is_fresh";
-    let arguments = ["test", "--profile", "checked", "--package", "ottla-server", "--lib", "--", "--exact", test];
-    execute(cargo(&arguments).env("OTTLA_WRITE_DOCS", "1"))
+    execute(tests(&["--lib", "--", "--exact", test]).env("OTTLA_WRITE_DOCS", "1"))
 }

@@ -39,6 +39,11 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// `cargo test` with the profile and the packages of [`steps`], so that other chores compile nothing once more with other features.
+pub(crate) fn tests(arguments: &[&str]) -> Command {
+    command::cargo(&[&["test", "--profile", "checked", "--workspace"], arguments].concat())
+}
+
 /// The steps in their order; those that fail fast come first.
 ///
 /// All of them select the same packages: another selection would have other features, and cargo would compile most crates once more. For

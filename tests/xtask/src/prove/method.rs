@@ -4,14 +4,15 @@ use std::ops::Range;
 use std::process::Command;
 
 use crate::command::cargo;
+use crate::test::tests;
 use crate::workspace;
 
 /// The test that runs the cases.
 pub(crate) enum Method {
-    /// The tests in one file of a package, in the `checked` profile.
-    Test { package: &'static str, file: &'static str },
-    /// One unit test of a package, by its path in the crate, in the same profile.
-    Unit { package: &'static str, test: &'static str },
+    /// The tests in one file, in the `checked` profile.
+    Test { file: &'static str },
+    /// One unit test, by its path in its crate, in the same profile.
+    Unit { test: &'static str },
     /// The tests in one file of `tests/e2e`, against the release binary. This includes tests that are ignored by default because they take
     /// long.
     RealBinary { file: &'static str },
@@ -36,27 +37,15 @@ impl Method {
     /// The command that runs these cases. Errors: the folder for a fuzz target's corpus cannot be created.
     pub(crate) fn round(&self, cases: Range<u64>) -> std::io::Result<Command> {
         let mut command = match self {
-            Method::Test { package, file } => test(package, file),
-            Method::Unit { package, test } => unit(package, test),
-            Method::RealBinary { file } => {
-                let mut tests = test("e2e", file);
-                tests.arg("--include-ignored");
-                tests
-            }
+            Method::Test { file } => tests(&["--test", file, "--", "--nocapture"]),
+            Method::Unit { test } => tests(&["--lib", test, "--", "--exact", "--nocapture"]),
+            Method::RealBinary { file } => tests(&["--test", file, "--", "--nocapture", "--include-ignored"]),
             Method::Fuzz { target } => fuzz(target, cases.end - cases.start)?,
         };
         command.env("PROVE_CASES", format!("{}..{}", cases.start, cases.end));
         command.env("OTTLA_BIN", workspace::target_dir().join("release/ottla"));
         Ok(command)
     }
-}
-
-fn test(package: &str, file: &str) -> Command {
-    cargo(&["test", "--profile", "checked", "--package", package, "--test", file, "--", "--nocapture"])
-}
-
-fn unit(package: &str, test: &str) -> Command {
-    cargo(&["test", "--profile", "checked", "--package", package, "--lib", test, "--", "--exact", "--nocapture"])
 }
 
 /// The command has no limit on single allocations, because the targets limit their allocations themselves.

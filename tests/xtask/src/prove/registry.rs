@@ -27,10 +27,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "crash-images",
         shows: "A crash at any disk operation leaves a log that opens with every record that was durable, and with nothing that had been \
                 deleted.",
-        method: Method::Unit {
-            package: "ottla-storage",
-            test: "log::stories::crashes::every_crash_leaves_a_log_that_keeps_its_promises",
-        },
+        method: Method::Unit { test: "log::stories::crashes::every_crash_leaves_a_log_that_keeps_its_promises" },
         counted: "images",
         goal: 200_000,
         round: 100,
@@ -40,7 +37,6 @@ pub(crate) const PROOFS: &[Proof] = &[
         shows: "A crash at any disk operation leaves a metadata log that has its vote and every acknowledged entry, and none that was \
                 cut off.",
         method: Method::Unit {
-            package: "ottla-controller",
             test: "raft::log_store_test::no_crash_loses_an_acknowledged_entry_or_takes_a_vote_back",
         },
         counted: "images",
@@ -51,10 +47,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "replication",
         shows: "Up to five replicas of a partition, whose brokers lose power or files, and whose calls are lost, late or repeated, lose and \
                 change no record that was committed; a case is one seed.",
-        method: Method::Unit {
-            package: "ottla-replica",
-            test: "stories::no_sequence_of_failures_loses_or_changes_a_committed_record",
-        },
+        method: Method::Unit { test: "stories::no_sequence_of_failures_loses_or_changes_a_committed_record" },
         counted: "cases",
         goal: 200_000,
         round: 5_000,
@@ -63,7 +56,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "world",
         shows: "A simulated node under idempotent producers, with crashes, disk faults and a failing network, loses no record that a \
                 client was promised or has read, and invents none; a case is one seed.",
-        method: Method::Test { package: "sim", file: "world" },
+        method: Method::Test { file: "world" },
         counted: "cases",
         goal: 2_000,
         round: 100,
@@ -72,7 +65,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "world-groups",
         shows: "Consumer groups whose members stall, leave and die, on a simulated node that crashes, lose no committed offset and no \
                 live member, and replace each dead member in time; a case is one seed.",
-        method: Method::Test { package: "sim", file: "world_groups" },
+        method: Method::Test { file: "world_groups" },
         counted: "cases",
         goal: 2_000,
         round: 100,
@@ -82,7 +75,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         shows: "Three simulated nodes whose leaders and controllers die, whose disks fail and whose network falls apart lose no record that a \
                 client was promised or has read, and end with equal replicas, also if one of them never returns from a power cut; a case is \
                 one seed.",
-        method: Method::Test { package: "sim", file: "world_cluster" },
+        method: Method::Test { file: "world_cluster" },
         counted: "cases",
         goal: 1_000,
         round: 50,
@@ -90,9 +83,19 @@ pub(crate) const PROOFS: &[Proof] = &[
     Proof {
         name: "world-cluster-groups",
         shows: "Consumer groups on three simulated nodes, whose coordinators move as nodes die, lose no committed offset; a case is one seed.",
-        method: Method::Test { package: "sim", file: "world_cluster_groups" },
+        method: Method::Test { file: "world_cluster_groups" },
         counted: "cases",
         goal: 1_000,
+        round: 50,
+    },
+    Proof {
+        name: "power-cut",
+        shows: "Three simulated nodes that lose power at once lose no acknowledged record and have a leader for every partition again, \
+                also if one never returns. With `write.caching=true` they have leaders and equal replicas once all are back; a case is \
+                one seed.",
+        method: Method::Test { file: "power_cut" },
+        counted: "cases",
+        goal: 300,
         round: 50,
     },
     Proof {
@@ -125,8 +128,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-quorum",
-        shows: "Under the same load, records and commits flow for a minute without a quorum of controllers, topics can be created within 3 s of \
-                its return, and clients leave a leader that no controller reaches within 10 s.",
+        shows: "Under the same load, records and commits flow without a quorum of controllers, topics can be created within 3 s of its \
+                return, and clients leave a leader that no controller reaches within 10 s. In one case of ten, the quorum is away for a \
+                minute.",
         method: Method::RealBinary { file: "cluster_quorum" },
         counted: "cases",
         goal: 10,
@@ -135,8 +139,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     Proof {
         name: "cluster-faults",
         shows: "Under the same load, producers go on within 10 s when a leader falls silent, or when the network loses its packets in one \
-                direction or in both, and all clients do after all nodes were paused or separated, and after a disk was full; a case has \
-                each of these once.",
+                direction or in both, and all clients do after all nodes were separated, and while a disk is full. Leaders take records \
+                within 3 s after a pause of all nodes, which lasts a minute in one case of ten; a case has each of these once.",
         method: Method::RealBinary { file: "cluster_faults" },
         counted: "cases",
         goal: 10,
@@ -160,6 +164,34 @@ pub(crate) const PROOFS: &[Proof] = &[
         counted: "cases",
         goal: 100,
         round: 100,
+    },
+    Proof {
+        name: "cluster-damage",
+        shows: "A flipped bit on one of three nodes, in a segment, an index, a checkpoint or the metadata log, reaches no consumer and \
+                loses nothing; a case is one seed.",
+        method: Method::RealBinary { file: "cluster_damage" },
+        counted: "cases",
+        goal: 100,
+        round: 50,
+    },
+    Proof {
+        name: "cluster-size",
+        shows: "Three nodes with 3,000 partitions of three replicas take less than 5 % of a core each at rest. The 1,000 leaders of a \
+                killed node without the active controller are replaced within 1 s, and all leaders are back within 10 s of a restart of \
+                all nodes.",
+        method: Method::RealBinary { file: "cluster_size" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "cluster-cost",
+        shows: "With three replicas and `acks=all`, from the page cache or on disk, three nodes take at most 1/3 of Apache Kafka's CPU \
+                time for a lone record of 100 bytes, 1/2 for batches of 16 KB, and 2/3 for batches of 1 MB.",
+        method: Method::RealBinary { file: "cluster_cost" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
     },
     Proof {
         name: "start",

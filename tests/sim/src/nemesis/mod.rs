@@ -26,11 +26,20 @@ use crate::node::{NodeEvent, SimNode};
 use crate::world::World;
 
 /// The lanes that a fault may hold, each on its own.
-const HELD_LANES: &[Lane] = &[Lane::Flush, Lane::QuorumFlush, Lane::ColdRead, Lane::Replication, Lane::Background];
+const HELD_LANES: &[Lane] =
+    &[Lane::Flush, Lane::QuorumFlush, Lane::ColdRead, Lane::Replication, Lane::Roles, Lane::Background];
 
 /// All lanes.
-const LANES: &[Lane] =
-    &[Lane::Flush, Lane::QuorumFlush, Lane::ColdRead, Lane::Replication, Lane::Background, Lane::Append, Lane::Groups];
+const LANES: &[Lane] = &[
+    Lane::Flush,
+    Lane::QuorumFlush,
+    Lane::ColdRead,
+    Lane::Replication,
+    Lane::Roles,
+    Lane::Background,
+    Lane::Append,
+    Lane::Groups,
+];
 
 /// Time limit for a start without faults.
 const START_MAX: Duration = Duration::from_secs(60);

@@ -12,7 +12,7 @@ use testkit::requests;
 use crate::cluster::{Cluster, PATIENCE, TOPIC, check, run};
 
 /// The lane on which a node applies the metadata to its partitions.
-const METADATA_LANE: Lane = Lane::Background;
+const METADATA_LANE: Lane = Lane::Roles;
 
 /// With the new minimum, the controller keeps the dropped follower eligible. A leader that used the new ISR with the old minimum would
 /// acknowledge a record that this follower lacks.

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   lead ──► loading (a job on the workers) ──► loaded: operations and deadlines, one at a time ──► ended
+//!               └──► failed: loaded again after a pause
 //! ```
 //!
 //! Clients get the reply to an operation only from [`HostedShard::acknowledged`]: once the high watermark has passed all records that the
@@ -25,6 +26,10 @@ use super::writer::ReplicaWriter;
 /// Time for which a member is kept waiting if its join or assignment could not be recorded, as on a full disk. Clients then look for the
 /// coordinator, which is this node again. Without the pause some would try again thousands of times a second.
 const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
+
+/// The pause after a load that has failed. It doubles with each further one, up to [`RELOAD_PAUSE_MAX`].
+const RELOAD_PAUSE_MIN: Duration = Duration::from_secs(1);
+const RELOAD_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// A reply that no client may see before the high watermark has reached `wait_for`.
 #[derive(Debug)]
@@ -56,8 +61,10 @@ pub(crate) struct HostedShard {
 enum State {
     /// The shard is being loaded. Holds the partitions that were deleted meanwhile.
     Loading(Vec<TopicPartition>),
+    /// A load has failed, and is repeated. Holds the partitions that were deleted since the first one began.
+    Failed(Vec<TopicPartition>),
     Loaded(Box<Running>),
-    /// The node has ceased to lead the partition, or the shard could not be loaded.
+    /// The node has ceased to lead the partition.
     Ended,
 }
 
@@ -93,10 +100,18 @@ impl HostedShard {
         workers: Arc<dyn Workers>,
         read_bytes_max: usize,
     ) {
-        let hosted = self.clone();
-        let load = move || hosted.load(config, entropy, read_bytes_max);
-        offload(&*workers, Lane::Background, load).await;
         let mut deadline = self.deadline.subscribe();
+        let mut pause = RELOAD_PAUSE_MIN;
+        loop {
+            let (hosted, config, entropy) = (self.clone(), config.clone(), entropy.clone());
+            let load = move || hosted.load(config, entropy, read_bytes_max);
+            let has_failed = offload(&*workers, Lane::Background, load).await;
+            // Only its end changes the deadline of a shard that is not loaded.
+            if !has_failed || timer::timeout(pause, deadline.changed()).await.is_ok() {
+                break;
+            }
+            pause = (pause * 2).min(RELOAD_PAUSE_MAX);
+        }
         loop {
             let next = *deadline.borrow_and_update();
             let Some(next) = next else { return };
@@ -113,13 +128,14 @@ impl HostedShard {
         }
     }
 
-    fn load(&self, config: Config, entropy: Arc<dyn Entropy>, read_bytes_max: usize) {
+    /// Returns true if the load has failed and must be repeated.
+    fn load(&self, config: Config, entropy: Arc<dyn Entropy>, read_bytes_max: usize) -> bool {
         let partition = self.partition.topic_partition();
         let writer = ReplicaWriter::new(self.partition.clone(), self.clock.clone(), read_bytes_max);
         let began_at = self.clock.now();
         let loaded = Shard::load(writer, self.leader_epoch, config, entropy, || Now::of(&*self.clock));
         let mut state = self.state.lock();
-        let State::Loading(deleted) = &mut *state else { return };
+        let (State::Loading(deleted) | State::Failed(deleted)) = &mut *state else { return false };
         let deleted = std::mem::take(deleted);
         match loaded {
             Ok((shard, LoadReport { record_count, group_count, skipped_count, skipped })) => {
@@ -134,8 +150,10 @@ impl HostedShard {
                 *state = State::Loaded(Box::new(Running { shard, parked: BTreeMap::new() }));
             }
             Err(error) => {
-                tracing::error!(%partition, %error, "groups cannot be loaded: their members find no coordinator");
-                *state = State::Ended;
+                tracing::error!(%partition, %error, "groups cannot be loaded: they have no coordinator until a later attempt succeeds");
+                *state = State::Failed(deleted);
+                self.is_loading.send_replace(false);
+                return true;
             }
         }
         drop(state);
@@ -143,9 +161,10 @@ impl HostedShard {
         if !deleted.is_empty() {
             self.forget_partitions(&deleted);
         }
+        false
     }
 
-    /// Waits until the shard is loaded or has ended. Has no deadline: the caller sets one.
+    /// Waits until the shard is loaded, has failed to load, or has ended. Has no deadline: the caller sets one.
     pub(crate) async fn loaded(&self) {
         // This cannot fail, because `self` holds the sender.
         let _ = self.is_loading.subscribe().wait_for(|is_loading| !is_loading).await;
@@ -198,7 +217,7 @@ impl HostedShard {
     pub(super) fn inspect<R>(&self, wait_max: Duration, read: impl FnOnce(&Shard<ReplicaWriter>) -> R) -> Option<R> {
         match &*self.state.try_lock_for(wait_max)? {
             State::Loaded(running) => Some(read(&running.shard)),
-            State::Loading(_) | State::Ended => None,
+            State::Loading(_) | State::Failed(_) | State::Ended => None,
         }
     }
 
@@ -213,7 +232,7 @@ impl HostedShard {
 
     /// Deletes the committed offsets of `partitions`, which are deleted. While the shard loads, that is postponed until it is loaded.
     pub(super) fn forget_partitions(&self, partitions: &[TopicPartition]) {
-        if let State::Loading(deleted) = &mut *self.state.lock() {
+        if let State::Loading(deleted) | State::Failed(deleted) = &mut *self.state.lock() {
             return deleted.extend_from_slice(partitions);
         }
         // An error of `execute` itself means that the shard has ended and has no offsets.
@@ -288,7 +307,7 @@ fn running<'a>(state: &'a mut MutexGuard<'_, State>) -> Result<&'a mut Running, 
     match &mut **state {
         State::Loading(_) => Err(ErrorCode::CoordinatorLoadInProgress),
         State::Loaded(running) => Ok(running),
-        State::Ended => Err(ErrorCode::NotCoordinator),
+        State::Failed(_) | State::Ended => Err(ErrorCode::NotCoordinator),
     }
 }
 

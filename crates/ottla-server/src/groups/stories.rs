@@ -1,6 +1,7 @@
 //! Tests of whole requests to a group coordinator, encoded frames in and out. The shard is real and has its log on a simulated disk. The
 //! test decides when the log becomes durable.
 
+use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -286,6 +287,27 @@ fn a_recreated_topic_does_not_inherit_the_committed_offsets_of_the_deleted_one()
         story.broker.call(6, DeleteTopicsRequest::default().with_topics(vec![named]).with_timeout_ms(60_000)).await;
         create_topic(&story.broker, "orders").await;
         assert_eq!(story.committed_offset().await, -1, "though the coordinator was not told of the deletion");
+    });
+}
+
+#[test]
+fn a_shard_that_fails_to_load_is_loaded_after_a_pause() {
+    run(async {
+        let story = Story::begin().await;
+        story.response(story.broker.call(8, commit(-1))).await;
+        // For a while, the disk returns a negative length for the commit's record, which follows the batch's header.
+        let segment = Path::new("/data/partition/00000000000000000000.log");
+        let flip = || story.led.disk.rot(segment, 61, 1).expect("the commit is there");
+        flip();
+        let next_epoch = LeaderEpoch(EPOCH.0 + 1);
+        story.led.lead(next_epoch);
+        story.broker.coordinators().lead(&story.led.partition, next_epoch);
+        timer::sleep(LONG).await;
+        assert_eq!(code(story.broker.call(5, fetching()).await.error_code), ErrorCode::NotCoordinator);
+
+        flip();
+        timer::sleep(Duration::from_secs(61)).await;
+        assert_eq!(story.committed_offset().await, 42);
     });
 }
 

@@ -35,7 +35,12 @@ pub fn wait_until_led(cluster: &mut Cluster, guide: u8, topic: &str, partitions:
 /// # Panics
 /// After [`wait::TIMEOUT`].
 pub fn write_to_each(cluster: &mut Cluster, guide: u8, topic: &str, partitions: i32) {
-    let record = requests::batch(Compression::None, [b"record".as_slice()]);
+    write_value_to_each(cluster, guide, topic, partitions, b"record");
+}
+
+/// Does the same as [`write_to_each`] with records of this `value`.
+pub fn write_value_to_each(cluster: &mut Cluster, guide: u8, topic: &str, partitions: i32, value: &[u8]) {
+    let record = requests::batch(Compression::None, [value]);
     ask_leaders(cluster, guide, topic, partitions, |client, led| {
         let mut request = requests::produce(topic, 0, record.clone(), -1);
         let sent = &mut request.topic_data[0].partition_data;

@@ -1,11 +1,12 @@
 //! Nodes that fall silent, a network that fails in every way, and a full disk, all under load: clients go on within ten seconds, and
 //! nothing is lost. The machine's clients reach every node all the time, also one that the other nodes do not reach.
 
+use std::thread;
 use std::time::Duration;
 
-use e2e::{Load, PARTITIONS, TOPIC, under_load};
+use e2e::{Load, PARTITIONS, TOPIC, under_load, write_to_each, write_value_to_each};
 use testkit::network::{Network, Protocol, in_own_network};
-use testkit::{ClientProgram, Cluster, ClusterPlan, Tmpfs, proof, wait};
+use testkit::{ClientProgram, Cluster, ClusterPlan, Tmpfs, proof, requests, wait};
 
 /// The longest time for which clients may have no answer.
 const GOING_ON: Duration = Duration::from_secs(10);
@@ -13,10 +14,25 @@ const GOING_ON: Duration = Duration::from_secs(10);
 /// The duration of faults that stop all clients: longer than every session of the cluster.
 const ALL_STOPPED: Duration = Duration::from_secs(4);
 
+/// The pause of all nodes in every tenth case of a proof, as on a laptop that sleeps.
+const ASLEEP: Duration = Duration::from_secs(60);
+
+/// The longest time from the end of a pause of all nodes until their leaders take records.
+const LEADING_AGAIN: Duration = Duration::from_secs(3);
+
+/// The topic for the test's own records, which are no part of the load's history.
+const PROBE: &str = "probe";
+const PROBE_PARTITIONS: i32 = 3;
+
 /// Room for the load on the small disk, which the test fills besides.
 const DISK_MEBIBYTES: u32 = 256;
 
 const NODES: [u8; 3] = [1, 2, 3];
+
+/// The time that is allowed for `limit`. Outside of a proof the machine may be busy with other tests.
+fn allowed(limit: Duration) -> Duration {
+    if proof::is_proving() { limit } else { 2 * limit }
+}
 
 /// A cluster, its network, and the disk of its first node.
 struct Scene<'s> {
@@ -35,24 +51,73 @@ impl Scene<'_> {
         self.load.wait_for_work(200, 5);
         self.load.recorder().fault(name);
         begin(self);
+        self.expect_work(name, commits);
+        self.load.recorder().fault(&format!("end of: {name}"));
+        end(self);
+        self.cluster.wait_until_in_sync(TOPIC);
+    }
+
+    /// Waits until clients go on, and notes the fault `name` if that takes too long.
+    fn expect_work(&mut self, name: &str, commits: u64) {
         let begun = wait::now();
         let idle = self.load.time_to_work(200, commits).err();
         let took = wait::now() - begun;
         println!("{name}: all clients went on after {took:?}");
-        // Outside of a proof the machine may be busy with other tests.
-        let limit = if proof::is_proving() { GOING_ON } else { 2 * GOING_ON };
-        if idle.is_some() || took > limit {
+        if idle.is_some() || took > allowed(GOING_ON) {
             self.too_long.push(format!("{name}: {took:?} {}", idle.unwrap_or_default()));
         }
-        self.load.recorder().fault(&format!("end of: {name}"));
-        end(self);
-        self.cluster.wait_until_in_sync(TOPIC);
     }
 
     /// The leader of a partition, and the other nodes.
     fn leader(&self, case: u64) -> (u8, Vec<u8>) {
         let leader = self.cluster.leader(TOPIC, u32::try_from(case).expect("few cases") % PARTITIONS);
         (leader, NODES.into_iter().filter(|node| *node != leader).collect())
+    }
+
+    /// Pauses all nodes, and measures the time from the end of the pause until every leader has taken a record.
+    fn pause_all(&mut self, pause: Duration) {
+        NODES.iter().for_each(|node| self.cluster.node(*node).pause().expect("it runs"));
+        wait::observe(pause, || None::<()>);
+        let resumed_at = wait::now();
+        NODES.iter().for_each(|node| self.cluster.node(*node).resume().expect("it is there"));
+        write_to_each(self.cluster, NODES[0], PROBE, PROBE_PARTITIONS);
+        let took = wait::now() - resumed_at;
+        let outcome = format!("leaders took records {took:?} after a pause of {pause:?}");
+        println!("{outcome}");
+        if took > allowed(LEADING_AGAIN) {
+            self.too_long.push(outcome);
+        }
+    }
+
+    /// Keeps the disk of node 1 full. Clients must go on before and after that node has left the probe to the others.
+    fn work_on_full_disk(&mut self) {
+        let (disk, load) = (self.disk, self.load);
+        // The node frees reserves of its own, which the neighbour takes as well.
+        let fill = || disk.fill().expect("the disk can be filled");
+        let mut took = Duration::ZERO;
+        // A replica stays for as long as its records fit into preallocated space, which large records use up soon.
+        wait::until("node 1 leaves the in-sync replicas of the probe", || {
+            let partitions = self.cluster.partitions(2, PROBE).ok()?;
+            thread::scope(|scope| {
+                let work = scope.spawn(|| {
+                    let begun = wait::now();
+                    write_value_to_each(self.cluster, 2, PROBE, PROBE_PARTITIONS, &vec![7; 900_000]);
+                    load.wait_for_work(200, 5);
+                    wait::now() - begun
+                });
+                wait::until("clients work while the disk is full", || {
+                    fill();
+                    work.is_finished().then_some(())
+                });
+                took = took.max(work.join().expect("every client goes on"));
+            });
+            partitions.iter().all(|partition| partition.in_sync_replicas == [2, 3]).then_some(())
+        });
+        let outcome = format!("while the disk was kept full, clients went on within {took:?}");
+        println!("{outcome}");
+        if took > allowed(GOING_ON) {
+            self.too_long.push(outcome);
+        }
     }
 
     fn run(&mut self, case: u64) {
@@ -101,27 +166,12 @@ impl Scene<'_> {
             |_| {},
         );
 
-        self.fault(
-            "SIGSTOP of all nodes, for a while",
-            5,
-            |scene| {
-                NODES.iter().for_each(|node| scene.cluster.node(*node).pause().expect("it runs"));
-                wait::observe(ALL_STOPPED, || None::<()>);
-                NODES.iter().for_each(|node| scene.cluster.node(*node).resume().expect("it is there"));
-            },
-            |_| {},
-        );
+        let pause = if proof::is_proving() && case.is_multiple_of(10) { ASLEEP } else { ALL_STOPPED };
+        self.fault(&format!("SIGSTOP of all nodes for {pause:?}"), 5, |scene| scene.pause_all(pause), |_| {});
 
-        self.fault(
-            "a full disk on node 1, for a while",
-            5,
-            |scene| {
-                scene.disk.fill().expect("the disk can be filled");
-                wait::observe(ALL_STOPPED, || None::<()>);
-                scene.disk.make_room().expect("the filling can be deleted");
-            },
-            |_| {},
-        );
+        self.fault("a full disk on node 1", 5, Self::work_on_full_disk, |scene| {
+            scene.disk.make_room().expect("the filling can be deleted")
+        });
     }
 }
 
@@ -134,6 +184,8 @@ fn clients_go_on_whatever_fails() {
             let disk = Tmpfs::mount(DISK_MEBIBYTES).expect("root mounts a tmpfs");
             let plan = ClusterPlan::combined(3).within(&network).data_dir(1, &disk.path().join("data"));
             let mut cluster = plan.start().expect("the cluster starts");
+            let mut client = cluster.node(1).client().expect("it listens");
+            requests::make_replicated_topic(&mut client, PROBE, PROBE_PARTITIONS, 3, &[]);
             under_load(&mut cluster, "cluster-faults", |cluster, load| {
                 let mut scene = Scene { cluster, load, network: &network, disk: &disk, too_long: Vec::new() };
                 proof::cases(1).for_each(|case| scene.run(case));

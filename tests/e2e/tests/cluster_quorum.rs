@@ -15,6 +15,15 @@ const CHANGES_AGAIN: Duration = Duration::from_secs(3);
 /// The longest time for which clients may have no answer.
 const GOING_ON: Duration = Duration::from_secs(10);
 
+/// The time for which the quorum is away. Even the shortest is longer than a broker's session.
+fn time_without_quorum(case: u64) -> Duration {
+    Duration::from_secs(match case.is_multiple_of(10) {
+        true if proof::is_proving() => 60,
+        true => 10,
+        false => 4,
+    })
+}
+
 #[test]
 fn records_flow_without_a_quorum_and_without_a_way_to_it() {
     in_own_network(
@@ -23,7 +32,6 @@ fn records_flow_without_a_quorum_and_without_a_way_to_it() {
             let network = Network::new(BROKERS + 3, Protocol::V6).expect("a network");
             let plan = ClusterPlan::dedicated(BROKERS, 3).within(&network);
             let mut cluster = plan.start().expect("the cluster starts");
-            let without_quorum = Duration::from_secs(if proof::is_proving() { 60 } else { 10 });
             under_load(&mut cluster, "cluster-quorum", |cluster, load| {
                 for case in proof::cases(1) {
                     load.wait_for_work(200, 5);
@@ -31,7 +39,7 @@ fn records_flow_without_a_quorum_and_without_a_way_to_it() {
                     let lost = [4, 5];
                     lost.iter().for_each(|id| cluster.node(*id).kill().expect("it ran until it was killed"));
                     let lost_at = wait::now();
-                    while wait::now() - lost_at < without_quorum {
+                    while wait::now() - lost_at < time_without_quorum(case) {
                         load.wait_for_work(200, 5);
                     }
                     load.recorder().fault("the quorum returns");

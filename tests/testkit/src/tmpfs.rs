@@ -28,10 +28,11 @@ impl Tmpfs {
         self.mount_point.path()
     }
 
-    /// Takes all the room that is left, as a neighbour on the same disk does.
+    /// Takes all the room that is left, as a neighbour on the same disk does. A further call takes what was freed since.
     #[expect(clippy::disallowed_methods, reason = "fills the disk of a process under test, outside of any simulation")]
     pub fn fill(&self) -> Result<()> {
-        let mut file = File::create(self.filling()).context("create a file to fill the disk")?;
+        let mut file =
+            File::options().create(true).append(true).open(self.filling()).context("create a file to fill the disk")?;
         match io::copy(&mut io::repeat(0), &mut file) {
             Err(error) if error.kind() == io::ErrorKind::StorageFull => Ok(()),
             other => bail!("the disk is not full: {other:?}"),

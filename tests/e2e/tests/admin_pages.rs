@@ -7,7 +7,7 @@ use ottla_base::Offset;
 use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_protocol::messages::{FindCoordinatorRequest, GroupId, OffsetCommitRequest, StrBytes};
 use ottla_records::Compression;
-use testkit::{Broker, Client, Launcher, Page, requests, wait};
+use testkit::{Broker, Client, Cluster, ClusterPlan, Launcher, OttlaCli, Page, requests, wait};
 
 const TOPIC: &str = "seen";
 const GROUP: &str = "watchers";
@@ -214,4 +214,63 @@ fn a_taken_admin_port_names_the_process_that_holds_it() {
         holder.pid()
     );
     assert!(refused.stderr().contains(&expected), "{}", refused.stderr());
+}
+
+/// Waits until the samples of `name` on `nodes` add up to `expected`.
+fn wait_for_sum(cluster: &mut Cluster, nodes: &[u8], name: &str, expected: f64) {
+    wait::until(&format!("{name} is {expected}"), || {
+        let sum: f64 = nodes.iter().filter_map(|id| scrape(cluster.node(*id)).get(name).copied()).sum();
+        (sum == expected).then_some(())
+    });
+}
+
+fn write_to_leaders(cluster: &mut Cluster, records: usize) {
+    let guide = cluster.leader(TOPIC, 0);
+    (0..records).for_each(|_| e2e::write_to_each(cluster, guide, TOPIC, 3));
+}
+
+fn cluster_with_records() -> Cluster {
+    let mut cluster = ClusterPlan::combined(3).with_admin_pages().start().expect("the cluster starts");
+    requests::make_replicated_topic(&mut cluster.node(1).client().expect("it listens"), TOPIC, 3, 3, &[]);
+    cluster.wait_until_in_sync(TOPIC);
+    write_to_leaders(&mut cluster, 3);
+    cluster
+}
+
+#[test]
+fn the_lag_of_a_group_includes_partitions_that_other_nodes_lead() {
+    let mut cluster = cluster_with_records();
+    let reset = ["group", "reset-offsets", GROUP, "--topic", TOPIC, "--to", "beginning", "--execute"];
+    OttlaCli::new(cluster.bootstrap()).run(&reset, b"").expect("the offsets are committed");
+    let name = format!(r#"ottla_group_lag_records{{group="{GROUP}",topic="{TOPIC}"}}"#);
+    wait_for_sum(&mut cluster, &[1, 2, 3], &name, 9.0);
+}
+
+#[test]
+fn a_lost_node_and_a_lost_quorum_are_shown() {
+    let mut cluster = cluster_with_records();
+    let active = cluster.active_controller(1);
+    let others: Vec<u8> = cluster.ids().filter(|id| *id != active).collect();
+    let (lost, left) = (others[0], [active, others[1]]);
+    wait_for_sum(&mut cluster, &[active], "ottla_active_controller", 1.0);
+    cluster.node(lost).kill().expect("it ran until it was killed");
+    wait_for_sum(&mut cluster, &left, "ottla_under_replicated_partitions", 3.0);
+    write_to_leaders(&mut cluster, 5);
+    wait::until("the lost node lacks the new records", || {
+        let lag: f64 = left.iter().map(|id| scrape(cluster.node(*id))["ottla_replication_lag_records"]).sum();
+        (lag >= 15.0).then_some(())
+    });
+    let described = OttlaCli::new(cluster.node(active).bootstrap()).run_to_end(&["cluster", "describe"], b"");
+    let described = described.expect("it ends");
+    assert_eq!(described.code, Some(1), "{described:?}");
+    assert!(described.stdout.contains(&format!("ottla broker unregister {lost}")), "{described:?}");
+
+    cluster.node(others[1]).kill().expect("it ran until it was killed");
+    wait_for_sum(&mut cluster, &[active], "ottla_active_controller", 0.0);
+    let health = Page::get(cluster.node(active).admin_address(), "/healthz").expect("an answer");
+    assert!(health.body.contains("the metadata quorum has not answered"), "{health:?}");
+
+    others.iter().for_each(|id| cluster.node(*id).spawn().expect("it starts again"));
+    cluster.wait_until_in_sync(TOPIC);
+    wait_for_sum(&mut cluster, &left, "ottla_replication_lag_records", 0.0);
 }

@@ -30,6 +30,7 @@ pub struct ClusterPlan<'n> {
     brokers: u8,
     controllers: u8,
     founder_alone: bool,
+    has_admin_pages: bool,
     network: Option<&'n Network>,
     settings: Vec<(String, String)>,
     data_dirs: BTreeMap<u8, PathBuf>,
@@ -42,6 +43,7 @@ impl<'n> ClusterPlan<'n> {
             brokers: nodes,
             controllers: 0,
             founder_alone: false,
+            has_admin_pages: false,
             network: None,
             settings: Vec::new(),
             data_dirs: BTreeMap::new(),
@@ -57,6 +59,13 @@ impl<'n> ClusterPlan<'n> {
     #[must_use]
     pub fn founded_by_one(mut self) -> Self {
         self.founder_alone = true;
+        self
+    }
+
+    /// Has each node serve its admin pages, on a free port of 127.0.0.1.
+    #[must_use]
+    pub fn with_admin_pages(mut self) -> Self {
+        self.has_admin_pages = true;
         self
     }
 
@@ -134,7 +143,7 @@ impl<'n> ClusterPlan<'n> {
             }
             self.settings.iter().fold(launcher, |launcher, (name, value)| launcher.setting(name, value))
         };
-        Ok(numbered().map(launcher).collect())
+        numbered().map(launcher).map(|it| if self.has_admin_pages { it.admin() } else { Ok(it) }).collect()
     }
 
     /// The addresses of `node` for clients and for other nodes.

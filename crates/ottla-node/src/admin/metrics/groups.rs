@@ -16,7 +16,7 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
     let groups = node.coordinators.figures();
     let high_watermark = |partition: &TopicPartition| {
         let partition = node.replicas.get(partition.topic.as_str(), partition.partition)?;
-        partition.leader_epoch().is_ok().then(|| partition.high_watermark())
+        Some(partition.high_watermark())
     };
     write_states(text, &groups);
     write_lags(text, &lags(&groups, high_watermark));
@@ -29,7 +29,8 @@ fn write_states(text: &mut Exposition, groups: &[GroupFigures]) {
     }
 }
 
-/// The lag of each group in each topic: records from the committed offset to the high watermark, over the partitions that this node leads.
+/// The lag of each group in each topic: records from the committed offset to the high watermark, over the partitions that have a replica
+/// on this node.
 fn lags(
     groups: &[GroupFigures],
     high_watermark: impl Fn(&TopicPartition) -> Option<Offset>,

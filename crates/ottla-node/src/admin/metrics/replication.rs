@@ -32,6 +32,11 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
         lacking.under_min_isr,
     );
     text.gauge("ottla_leaderless_partitions", "Partitions of the cluster that have no leader.", lacking.leaderless);
+    text.gauge(
+        "ottla_replication_lag_records",
+        "Records that the slowest follower lacks, summed over the partitions that this node leads.",
+        node.replicas.all().iter().filter_map(|partition| partition.replication_lag()).sum::<u64>(),
+    );
     for (name, help, count) in [
         (
             "ottla_isr_shrinks_total",
@@ -52,7 +57,9 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
         text.counter(name, help, count.load(Ordering::Relaxed));
     }
     let help = "1 if this node has the active controller, else 0.";
-    text.gauge("ottla_active_controller", help, u8::from((node.quorum_status)().is_active));
+    // A controller that has lost its majority keeps its role until it hears of another, but decides nothing.
+    let status = (node.quorum_status)();
+    text.gauge("ottla_active_controller", help, u8::from(status.is_active && status.silent_for.is_none()));
 }
 
 impl Lacking {

@@ -35,6 +35,8 @@ pub enum Lane {
     /// Writes the changes that expired deadlines make to consumer groups, and ends the groups' coordinators when the node stops. On a disk
     /// that hangs these jobs pile up, so they have a lane of their own, where no other kind of job waits behind them.
     Groups,
+    /// Applies the metadata to partitions: clients wait for a new leader, which must not wait behind upkeep.
+    Roles,
     /// Recovery, checkpoints, retention and deletion.
     Background,
 }
@@ -71,6 +73,7 @@ pub struct ThreadWorkers {
     append: Pool,
     replication: Pool,
     groups: Pool,
+    roles: Pool,
     background: Pool,
 }
 
@@ -85,7 +88,7 @@ impl ThreadWorkers {
 
     /// Creates the pools of a process with `directories` log directories. The flush lane has one thread per directory: a disk syncs no
     /// faster when it is asked twice, and a disk that hangs holds up no other. The groups lane has one thread per directory too, the
-    /// quorum's flush has one thread, and every other lane has `threads` per directory. Counts below 1 are taken as 1.
+    /// quorum's flush and the roles have one, and every other lane has `threads` per directory. Counts below 1 are taken as 1.
     pub fn for_directories(directories: usize, threads: usize) -> ThreadWorkers {
         let (directories, threads) = (directories.max(1), threads.max(1));
         ThreadWorkers {
@@ -95,6 +98,7 @@ impl ThreadWorkers {
             append: Pool::new("append", threads.saturating_mul(directories)),
             replication: Pool::new("replication", threads.saturating_mul(directories)),
             groups: Pool::new("groups", directories),
+            roles: Pool::of_fixed_size("roles", 1),
             background: Pool::new("background", threads.saturating_mul(directories)),
         }
     }
@@ -109,6 +113,7 @@ impl Workers for ThreadWorkers {
             Lane::Append => self.append.submit(job),
             Lane::Replication => self.replication.submit(job),
             Lane::Groups => self.groups.submit(job),
+            Lane::Roles => self.roles.submit(job),
             Lane::Background => self.background.submit(job),
         }
     }

@@ -9,6 +9,10 @@
 //!
 //! The same format holds the offsets of partitions (in this module) and a log's leader epochs (in `epochs.rs`). Source: Kafka
 //! `CheckpointFile`, `OffsetCheckpointFile`.
+//!
+//! The offsets of partitions end with one more entry, `__checksum 2147483647 N`, which has the CRC-32C of the other entries' lines: by a
+//! damaged log start offset, a start would delete records. To Kafka it is the entry of a partition that does not exist. A file without it
+//! is read as it is.
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
@@ -18,10 +22,13 @@ use ottla_base::{Offset, PartitionIndex, TopicName, TopicPartition};
 
 const VERSION: &str = "0";
 
+/// The topic and the partition of the entry with the checksum. No topic has so many partitions.
+const CHECKSUM_OF: &str = "__checksum 2147483647";
+
 /// The largest checkpoint file that is read, in bytes: enough for a million partitions with long names.
 pub const CHECKPOINT_LEN_MAX: u64 = 256 << 20;
 
-/// The error of a checkpoint file that Kafka would not read either.
+/// The error of a damaged checkpoint file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MalformedCheckpoint {
     /// The file is not UTF-8 text.
@@ -47,6 +54,9 @@ pub enum MalformedCheckpoint {
         /// The number of entries in the file.
         found: usize,
     },
+    /// The entries are not those that were written.
+    #[error("its checksum does not match")]
+    Checksum,
     /// A line is not a valid entry.
     #[error("line {line} is no entry: {found:?}")]
     Entry {
@@ -102,13 +112,9 @@ fn excerpt(line: &str) -> String {
 
 /// Encodes a checkpoint file with the offsets of partitions.
 pub fn encode_offsets(offsets: &BTreeMap<TopicPartition, Offset>) -> Vec<u8> {
-    struct Line<'a>(&'a TopicPartition, Offset);
-    impl Display for Line<'_> {
-        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-            write!(f, "{} {} {}", self.0.topic, self.0.partition, self.1)
-        }
-    }
-    encode_lines(offsets.iter().map(|(partition, offset)| Line(partition, *offset)))
+    let mut lines: Vec<_> = offsets.iter().map(|(name, offset)| line(name, *offset)).collect();
+    lines.push(format!("{CHECKSUM_OF} {}", checksum(&lines)));
+    encode_lines(lines.iter())
 }
 
 /// Decodes a checkpoint file with the offsets of partitions. If a partition occurs twice its last line counts, as in Kafka.
@@ -121,7 +127,21 @@ pub fn decode_offsets(bytes: &[u8]) -> Result<BTreeMap<TopicPartition, Offset>, 
         let partition = PartitionIndex(parse_not_negative(partition)?);
         Some((TopicPartition::new(topic, partition), Offset(parse_not_negative(offset)?)))
     })?;
+    let (checksums, entries): (Vec<_>, Vec<_>) =
+        entries.into_iter().partition(|(name, _)| name.partition == PartitionIndex(i32::MAX));
+    let lines: Vec<_> = entries.iter().map(|(name, offset)| line(name, *offset)).collect();
+    if checksums.iter().any(|(_, found)| found.0 != i64::from(checksum(&lines))) {
+        return Err(MalformedCheckpoint::Checksum);
+    }
     Ok(entries.into_iter().collect())
+}
+
+fn line(name: &TopicPartition, offset: Offset) -> String {
+    format!("{} {} {offset}", name.topic, name.partition)
+}
+
+fn checksum(lines: &[String]) -> u32 {
+    lines.iter().fold(0, |crc, line| crc32c::crc32c_append(crc, line.as_bytes()))
 }
 
 fn parse_not_negative<N: FromStr + PartialOrd + Default>(text: &str) -> Option<N> {
@@ -140,7 +160,21 @@ mod tests {
     #[test]
     fn encode_offsets_writes_kafkas_format() {
         let offsets = BTreeMap::from([(partition("orders", 1), Offset(900)), (partition("orders", 0), Offset(1500))]);
-        assert_eq!(encode_offsets(&offsets), b"0\n2\norders 0 1500\norders 1 900\n");
+        assert!(encode_offsets(&offsets).starts_with(b"0\n3\norders 0 1500\norders 1 900\n__checksum 2147483647 "));
+        assert_eq!(decode_offsets(b"0\n2\norders 0 1500\norders 1 900\n"), Ok(offsets), "without a checksum");
+    }
+
+    #[test]
+    fn no_flipped_bit_changes_an_offset() {
+        let offsets = BTreeMap::from([(partition("orders", 1), Offset(900)), (partition("orders", 0), Offset(0))]);
+        let sound = encode_offsets(&offsets);
+        for bit in 0..sound.len() * 8 {
+            let mut damaged = sound.clone();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            if let Ok(read) = decode_offsets(&damaged) {
+                assert!(offsets.iter().all(|(name, offset)| read.get(name) == Some(offset)), "bit {bit}: {read:?}");
+            }
+        }
     }
 
     #[test]

@@ -11,7 +11,7 @@ pub const HEADER_LEN: usize = 61;
 /// The size of base offset and length, which the length field does not count.
 pub(crate) const LENGTH_OVERHEAD: usize = 12;
 /// The position at which the part covered by the CRC begins.
-pub(crate) const CRC_COVERED_FROM: usize = 21;
+pub const CRC_COVERED_FROM: usize = 21;
 
 const MAGIC: i8 = 2;
 

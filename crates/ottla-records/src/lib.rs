@@ -32,7 +32,7 @@ pub use attributes::{Attributes, TimestampType};
 pub use builder::BatchBuilder;
 pub use compression::{Compression, DecompressError, UnknownCompression, compress, decompress};
 pub use control::{ControlRecordType, EndTxnMarker, InvalidControlRecord, TransactionResult};
-pub use header::{HEADER_LEN, Header, Malformed};
+pub use header::{CRC_COVERED_FROM, HEADER_LEN, Header, Malformed};
 pub use record::{Record, RecordHeader, Records, RecordsError};
 pub use sequence::{NO_SEQUENCE, increment_sequence};
 pub use validate::{Origin, RecordError, RecordErrorCause, Rules, Validated, ValidationError, validate};

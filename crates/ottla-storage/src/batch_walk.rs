@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ottla_records::{HEADER_LEN, Header, Malformed};
+use ottla_records::{CRC_COVERED_FROM, HEADER_LEN, Header, Malformed};
 
 use crate::disk::{self, File};
 use crate::segment::BatchEnd;
@@ -90,6 +90,19 @@ impl BatchWalk {
         self.last_batch_size = size;
         let start = (batch.position - self.buffer_position) as usize;
         Ok(&self.buffer[start..start + size])
+    }
+
+    /// True if the CRC of `batch`, which [`BatchWalk::next`] returned last, is that of its bytes. Reads them in chunks, because a damaged
+    /// length can claim the rest of the segment.
+    pub(crate) fn has_valid_crc(&mut self, batch: &LocatedBatch) -> disk::Result<bool> {
+        self.position = batch.position + CRC_COVERED_FROM as u64;
+        let mut crc = 0;
+        while self.position < batch.end_position() {
+            let len = self.chunk.min((batch.end_position() - self.position) as usize);
+            crc = crc32c::crc32c_append(crc, self.bytes(len)?);
+            self.position += len as u64;
+        }
+        Ok(crc == batch.header.crc)
     }
 
     /// Returns the bytes of `range` if the walk has read them.

@@ -7,6 +7,7 @@
 //! file is written before the producer snapshot of the same offset, and recovery replays the headers from that offset on.
 
 use std::fmt;
+use std::ops::Range;
 
 use ottla_base::{LeaderEpoch, Offset};
 
@@ -63,6 +64,14 @@ impl LeaderEpochs {
     pub(crate) fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         let next = self.entries.partition_point(|entry| entry.start_offset <= offset);
         next.checked_sub(1).map(|at| self.entries[at].epoch)
+    }
+
+    /// The epochs that have records below `end_offset`, each with the offsets of these, the newest first.
+    pub(crate) fn newest_first(&self, end_offset: Offset) -> impl Iterator<Item = (LeaderEpoch, Range<Offset>)> {
+        let entries = self.entries.iter().rev().filter(move |entry| entry.start_offset < end_offset);
+        entries.scan(end_offset, |end, entry| {
+            Some((entry.epoch, entry.start_offset..std::mem::replace(end, entry.start_offset)))
+        })
     }
 
     /// Removes the epochs that begin at `end_offset` or later. Returns true if there were any.

@@ -20,18 +20,20 @@ use arc_swap::ArcSwap;
 use bytes::Bytes;
 use ottla_base::Offset;
 
-use crate::batch_walk::LOOKUP_CHUNK;
+use crate::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 use crate::disk::{File, Map};
 use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
 use crate::index::txn::AbortedTxn;
 use crate::segment::{BatchEnd, Published, Segment, segments_from};
 
+mod checked;
 mod timestamps;
 mod window;
 
 use window::Window;
 
+pub(crate) use checked::Checks;
 pub use timestamps::TimestampOffset;
 
 /// The state that a log shares with its readers.
@@ -48,6 +50,7 @@ pub(crate) struct Shared {
     pub(crate) generation: AtomicU64,
     /// The size in bytes for which the active segment is mapped: `segment.bytes`.
     pub(crate) segment_bytes: AtomicU64,
+    pub(crate) checks: Checks,
 }
 
 /// An offset that several threads read and write.
@@ -69,6 +72,10 @@ impl AtomicOffset {
 
     pub(crate) fn raise_to(&self, offset: Offset) {
         self.0.fetch_max(offset.0, Ordering::SeqCst);
+    }
+
+    pub(crate) fn lower_to(&self, offset: Offset) {
+        self.0.fetch_min(offset.0, Ordering::SeqCst);
     }
 }
 
@@ -125,6 +132,16 @@ impl Read {
     }
 }
 
+/// The part of a segment that a read returns.
+enum Extent {
+    /// The segment has no batch from the requested offset on.
+    Absent,
+    /// The first batch is too large, or ends behind the end of the read.
+    Empty,
+    /// The batches from `first` up to `end`, with their bytes if the search has read them.
+    Batches { first: LocatedBatch, end: BatchEnd, bytes: Option<Bytes> },
+}
+
 /// Number of times a failed read is repeated because the log end offset has moved. Without a limit, a steady stream of appends could hide
 /// the error forever.
 const RETRIES_MAX: usize = 8;
@@ -171,7 +188,7 @@ impl LogReader {
     /// Errors: `NotInMemory` if data is not in memory and the read may not block, `OffsetOutOfRange` if `from` is below the log start
     /// offset or above the log end offset (a `from` above `up_to` is no error and returns nothing), `CorruptBatch`, `Disk`.
     pub fn read(&self, request: ReadRequest) -> Result<Read> {
-        self.consistently(|segments| {
+        let read = self.consistently(|segments| {
             let available = self.available();
             if request.from < available.start || request.from > available.end {
                 return Err(Error::OffsetOutOfRange { offset: request.from, available });
@@ -183,7 +200,11 @@ impl LogReader {
                 }
             }
             Ok(Read::nothing(request.from))
-        })
+        });
+        if read.as_ref().is_err_and(Error::is_damage) && self.is_checked() {
+            self.shared.checks.damaged_from.lower_to(request.from);
+        }
+        read
     }
 
     /// Returns the aborted transactions that have records in `offsets`, ordered by the offset of their marker. A marker follows its
@@ -254,31 +275,54 @@ impl LogReader {
             Access::Copy => None,
             Access::Map { .. } => self.map(segment, &file, published, bound)?,
         };
-        let mut window = Window::new(&file, map, request.access, published.size);
-        let bytes_max = request.bytes_max.min(window.bytes_max());
+        let mut window = Window::new(&file, map, request.access, published.size, is_active);
+        let request = ReadRequest { up_to: bound, bytes_max: request.bytes_max.min(window.bytes_max()), ..*request };
         let search_from = segment.search_position(disk, request.from, published.size)?;
-        window.require(search_from..search_from + (LOOKUP_CHUNK + window.loaded_bytes(bytes_max)) as u64, is_active)?;
-        let Some((first, walk)) = segment.find_with_walk(disk, &file, request.from)? else {
-            return Ok(None);
+        let bytes_possible = request.bytes_max.min((published.size - search_from) as usize);
+        window.require(search_from..search_from + (LOOKUP_CHUNK + window.loaded_bytes(bytes_possible)) as u64)?;
+        let extent = if self.is_checked() && !self.is_fresh(request.from) {
+            window.require_loaded(bytes_possible)?;
+            checked::sound_extent(&self.shared, segment, &file, &request)?
+        } else {
+            self.extent(segment, &file, published, &mut window, &request)?
         };
-        let limit = self.limit(segment, &file, published, bound)?;
+        let (first, (bytes, end)) = match extent {
+            Extent::Absent => return Ok(None),
+            Extent::Empty => return Ok(Some(Read::nothing(request.from))),
+            Extent::Batches { first, end, bytes: Some(bytes) } => (first, (bytes, end)),
+            Extent::Batches { first, end, bytes: None } => (first, window.read(&first, end)?),
+        };
+        Ok(Some(Read { bytes, base_offset: first.header.base_offset, end_offset: end.offset }))
+    }
+
+    /// Finds the batches of `segment` that `request` asks for, by the index and a few headers.
+    fn extent(
+        &self,
+        segment: &Segment,
+        file: &Arc<dyn File>,
+        published: Published,
+        window: &mut Window<'_>,
+        request: &ReadRequest,
+    ) -> Result<Extent> {
+        let disk = &*self.shared.environment.disk;
+        let Some((first, walk)) = segment.find_with_walk(disk, file, request.from)? else {
+            return Ok(Extent::Absent);
+        };
+        let limit = self.limit(segment, file, published, request.up_to)?;
         let first_size = first.header.size_in_bytes();
-        if first.end_position() > limit.position || (first_size > bytes_max && !request.at_least_one_batch) {
-            return Ok(Some(Read::nothing(request.from)));
+        if first.end_position() > limit.position || (first_size > request.bytes_max && !request.at_least_one_batch) {
+            return Ok(Extent::Empty);
         }
-        let position_max = first.position + bytes_max.max(first_size) as u64;
+        let position_max = first.position.saturating_add(request.bytes_max.max(first_size) as u64);
         let end = if position_max >= limit.position {
             limit
         } else {
             let search_from = segment.position_before(disk, position_max)?;
-            window.require(search_from..search_from + LOOKUP_CHUNK as u64, is_active)?;
-            segment.last_end(disk, &file, &first, position_max)?
+            window.require(search_from..search_from + LOOKUP_CHUNK as u64)?;
+            segment.last_end(disk, file, &first, position_max)?
         };
-        let (bytes, end) = match walk.as_ref().and_then(|walk| walk.buffered(first.position..end.position)) {
-            Some(bytes) => (Bytes::copy_from_slice(bytes), end),
-            None => window.read(&first, end, is_active)?,
-        };
-        Ok(Some(Read { bytes, base_offset: first.header.base_offset, end_offset: end.offset }))
+        let bytes = walk.and_then(|walk| walk.buffered(first.position..end.position).map(Bytes::copy_from_slice));
+        Ok(Extent::Batches { first, end, bytes })
     }
 
     /// The end of the batches in `segment` that end at `bound` or before.

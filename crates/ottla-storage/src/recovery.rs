@@ -215,8 +215,8 @@ impl Recovery<'_> {
         let Some(end_offset) = self.find_end(segments.last().expect("a folder with segments"))? else {
             return Ok(None);
         };
-        if end_offset < recovery_point {
-            // Files are missing or were shortened.
+        if recovery_point > Offset::ZERO && end_offset != recovery_point {
+            // Files are missing or were shortened, or the last header is damaged.
             return Ok(None);
         }
         let epochs = self.read_epochs()?;
@@ -374,7 +374,9 @@ impl Recovery<'_> {
         let file = segment.file(self.disk(), &self.environment.segment_cache)?;
         let mut walk = segment.walk_before(self.disk(), &file, Offset::MAX, crate::batch_walk::LOOKUP_CHUNK)?;
         let mut end = segment.base_offset();
-        while let Some(Ok(found)) = walk.next()? {
+        while let Some(Ok(found)) = walk.next()?
+            && replay::is_in_order(segment, &found.header, end)
+        {
             end = found.header.next_offset();
         }
         Ok(end)

@@ -8,6 +8,7 @@
 mod check;
 mod indexes;
 mod lookup;
+mod times;
 
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
@@ -101,6 +102,7 @@ impl Segment {
             is_dirty: false,
             bytes_since_entry: 0,
             largest: None,
+            is_largest_checked: false,
         };
         Ok(Segment::new(directory, base_offset, published, indexes))
     }
@@ -246,6 +248,7 @@ impl Segment {
         let indexes = &mut *indexes;
         if indexes.largest.is_none_or(|largest| header.max_timestamp.0 > largest.timestamp) {
             indexes.largest = Some(TimeEntry { timestamp: header.max_timestamp.0, relative_offset });
+            indexes.is_largest_checked = true;
         }
         if indexes.bytes_since_entry > u64::from(config.index_interval_bytes) {
             indexes.offsets.push(OffsetEntry { relative_offset, position: position as u32 });

@@ -209,7 +209,7 @@ impl Log {
     /// records that were appended earlier are not newer. `None` if no segment has a timestamp.
     fn newest_timestamp(&self, segments: &[Arc<Segment>]) -> Result<Option<Timestamp>> {
         for segment in segments {
-            match segment.largest_timestamp(self.disk())? {
+            match segment.largest_timestamp(self.environment())? {
                 Some((timestamp, _)) if timestamp >= Timestamp(0) => return Ok(Some(timestamp)),
                 _ => {}
             }

@@ -134,7 +134,11 @@ impl Log {
 
         active.index_batch(disk, &self.config, position, header);
         self.producers.on_appended(header, marker);
-        self.epochs.assign(header.leader_epoch, header.base_offset);
+        let is_new_epoch = self.epochs.assign(header.leader_epoch, header.base_offset);
+        let of_readers = &self.shared.checks.epochs;
+        if is_new_epoch || of_readers.load().latest() != self.epochs.latest() {
+            of_readers.store(Arc::new(self.epochs.clone()));
+        }
         self.bytes_since_snapshot += header.size_in_bytes() as u64;
         if position == 0 {
             self.first_timestamp = None;
@@ -188,6 +192,18 @@ impl Log {
     pub fn append_needs_sync(&mut self, batch: &Batch, now: Timestamp) -> Result<bool> {
         let header = Header { base_offset: self.log_end_offset(), ..*batch.header() };
         Ok(self.is_new || self.must_roll(&header, now)?)
+    }
+
+    /// True if [`Log::append_replicated`] of `bytes` is expected to write to the page cache and to do nothing else.
+    pub fn takes_without_sync(&mut self, bytes: &[u8], now: Timestamp) -> bool {
+        let is_whole = self.first_gap.is_none() && self.rot.is_none();
+        let Ok(first) = Header::read(bytes) else { return is_whole };
+        let size = self.active.published().size;
+        let fits = size > 0 && size + bytes.len() as u64 <= u64::from(self.config.segment_bytes);
+        is_whole
+            && fits
+            && first.base_offset == self.log_end_offset()
+            && self.must_roll(&first, now).is_ok_and(|must| !must)
     }
 
     fn must_roll(&mut self, header: &Header, now: Timestamp) -> Result<bool> {

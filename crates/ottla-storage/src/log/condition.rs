@@ -38,9 +38,11 @@ impl Log {
         self.condition
     }
 
-    /// The end of the records that are all there: the log end offset, or the first gap.
+    /// The end of the records that are all there: the log end offset, or the first gap. A segment with rot does not count at all, because
+    /// the damage may be in a header before the one at which it has shown.
     pub fn whole_up_to(&self) -> Offset {
-        self.first_gap.unwrap_or(Offset::MAX).min(self.log_end_offset())
+        let end = if self.rot.is_some() { self.active.base_offset() } else { self.log_end_offset() };
+        self.first_gap.map_or(end, |gap| gap.min(end))
     }
 
     /// Removes the records behind the first gap and makes a log with rot writable again, durably, so that a follower can fetch the missing

@@ -11,10 +11,12 @@
 //!
 //! - `append.rs`: appending and rolling. `durability.rs`: the files to sync, and the durable offset. `closing.rs`: a clean stop.
 //! - `truncate.rs`: removing records at the end. `clean/retention.rs`: deleting segments at the beginning. `recovery.rs`: opening a log.
+//! - `condition.rs`: lost records. `damage.rs`: damaged ones, which another replica has whole.
 
 mod append;
 mod closing;
 mod condition;
+mod damage;
 mod durability;
 #[cfg(test)]
 mod stories;
@@ -36,7 +38,7 @@ use crate::file_names::{self, EPOCHS, SNAPSHOT, TRUNCATION};
 use crate::flush::FlushPlan;
 use crate::partition_metadata::{self, PartitionMetadata};
 use crate::producers::Producers;
-use crate::reader::{AtomicOffset, LogReader, Shared};
+use crate::reader::{AtomicOffset, Checks, LogReader, Shared};
 use crate::recovery::{self, RecoveryReport, Restored};
 use crate::segment::Segment;
 use crate::snapshot_file;
@@ -190,6 +192,7 @@ impl Log {
             mapped_end: AtomicOffset::new(log_start_offset),
             generation: AtomicU64::new(environment.first_generation()),
             segment_bytes: AtomicU64::new(u64::from(options.config.segment_bytes)),
+            checks: Checks::new(end_offset, restored.epochs.clone()),
         });
         let mut log = Log {
             environment: environment.clone(),
@@ -357,6 +360,7 @@ impl Log {
         let start = segments.first().expect("a log has an active segment").base_offset();
         self.shared.log_start_offset.raise_to(start);
         self.dirty_files.forget_before(start);
+        self.forget_damage(..start);
         if !self.dirty_files.has_segments() {
             self.shared.durable_offset.set(self.log_end_offset());
         }

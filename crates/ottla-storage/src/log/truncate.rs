@@ -80,6 +80,7 @@ impl Log {
         self.persist_epochs()?;
         self.reopen_after_cut(&segments[..kept], &cut)?;
         self.first_gap = self.first_gap.filter(|gap| *gap < cut.end_offset);
+        self.forget_damage(cut.end_offset..);
         if !self.dirty_files.has_segments() {
             self.shared.durable_offset.set(cut.end_offset);
         }
@@ -119,6 +120,7 @@ impl Log {
         self.active_since = now;
         self.first_timestamp = None;
         self.first_gap = None;
+        self.forget_damage(..);
         self.check_invariants();
         Ok(())
     }
@@ -135,6 +137,10 @@ impl Log {
     }
 
     fn find_cut_point(&self, last: &Arc<Segment>, offset: Offset) -> Result<CutPoint> {
+        if offset == last.base_offset() {
+            // The first batch may be unreadable.
+            return Ok(CutPoint { end_offset: offset, position: 0 });
+        }
         let file = last.file(self.disk(), &self.environment.segment_cache)?;
         if self.first_gap == Some(offset) {
             // The file may end within a batch.
@@ -142,6 +148,9 @@ impl Log {
             let mut position = 0;
             while let Some(Ok(found)) = walk.next()? {
                 position = found.end_position();
+                if found.header.next_offset() == offset {
+                    break;
+                }
             }
             return Ok(CutPoint { end_offset: offset, position });
         }

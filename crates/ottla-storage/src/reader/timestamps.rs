@@ -35,12 +35,12 @@ impl LogReader {
         self.consistently(|segments| {
             let offsets = self.log_start_offset()..up_to.min(self.log_end_offset());
             for segment in segments_within(segments, &offsets) {
-                let disk = &*self.shared.environment.disk;
-                let largest = segment.largest_timestamp(disk)?;
+                let environment = &*self.shared.environment;
+                let largest = segment.largest_timestamp(environment)?;
                 if largest.is_none_or(|(largest, _)| largest < timestamp) {
                     continue;
                 }
-                let walk_from = segment.time_floor(disk, timestamp)?.unwrap_or(offsets.start);
+                let walk_from = segment.time_floor(environment, timestamp)?.unwrap_or(offsets.start);
                 if let Some(found) = self.first_at_or_after(segment, timestamp, walk_from, &offsets)? {
                     return Ok(Some(found));
                 }
@@ -73,14 +73,14 @@ impl LogReader {
     /// [`Timestamp::NONE`] if no record has a timestamp.
     fn largest_timestamp_within(&self, segment: &Arc<Segment>, offsets: &Range<Offset>) -> Result<(Timestamp, Offset)> {
         let none = (Timestamp::NONE, offsets.start);
-        let disk = &*self.shared.environment.disk;
+        let environment = &*self.shared.environment;
         let end_offset = segment.published().end_offset;
         if offsets.start <= segment.base_offset() && end_offset <= offsets.end {
-            return Ok(segment.largest_timestamp(disk)?.unwrap_or(none));
+            return Ok(segment.largest_timestamp(environment)?.unwrap_or(none));
         }
         // The time index covers all batches before the end. It cannot be used if the segment's first records are below the log start,
         // because its largest timestamp may be one of theirs.
-        let known = segment.largest_timestamp_before(disk, offsets.end)?;
+        let known = segment.largest_timestamp_before(environment, offsets.end)?;
         let mut largest = known.filter(|_| offsets.start <= segment.base_offset()).unwrap_or(none);
         self.each_batch(segment, largest.1..offsets.end, |_, found| {
             if found.header.max_timestamp > largest.0 {

@@ -32,13 +32,21 @@ pub(super) struct Window<'a> {
     access: Access,
     /// The published size of the segment.
     size: u64,
+    /// True if the segment is the one that is appended to.
+    is_active: bool,
     /// The bytes that were in memory a moment ago.
     checked: Range<u64>,
 }
 
 impl<'a> Window<'a> {
-    pub(super) fn new(file: &'a Arc<dyn File>, map: Option<Map>, access: Access, size: u64) -> Window<'a> {
-        Window { file, map, access, size, checked: 0..0 }
+    pub(super) fn new(
+        file: &'a Arc<dyn File>,
+        map: Option<Map>,
+        access: Access,
+        size: u64,
+        is_active: bool,
+    ) -> Window<'a> {
+        Window { file, map, access, size, is_active, checked: 0..0 }
     }
 
     /// The most bytes to return, but for a first batch that is larger.
@@ -59,7 +67,7 @@ impl<'a> Window<'a> {
 
     /// Checks that reading `range` does not wait for the disk, if the read may not wait. Without a map the disk cannot tell which pages are
     /// in memory; those of the active segment probably are.
-    pub(super) fn require(&mut self, range: Range<u64>, is_active: bool) -> Result<()> {
+    pub(super) fn require(&mut self, range: Range<u64>) -> Result<()> {
         if !matches!(self.access, Access::Map { may_block: false, .. }) {
             return Ok(());
         }
@@ -68,18 +76,26 @@ impl<'a> Window<'a> {
         let is_in_memory = match &self.map {
             Some(_) if self.checked.start <= range.start && range.end <= self.checked.end => return Ok(()),
             Some(map) => map.is_resident(range.clone()),
-            None => is_active,
+            None => self.is_active,
         };
         self.checked = range;
         if is_in_memory { Ok(()) } else { Err(Error::NotInMemory) }
     }
 
+    /// Checks that the read may look at all of `bytes` bytes: it may wait, or they are among those that must be in memory.
+    pub(super) fn require_loaded(&self, bytes: usize) -> Result<()> {
+        match self.access {
+            Access::Map { may_block: false, loaded_bytes } if bytes > loaded_bytes => Err(Error::NotInMemory),
+            Access::Map { .. } | Access::Copy => Ok(()),
+        }
+    }
+
     /// Returns the bytes from the batch `first` up to `end`, and their end. If the disk cannot read all of them, the end is before the
     /// batch that it cannot read.
-    pub(super) fn read(&mut self, first: &LocatedBatch, end: BatchEnd, is_active: bool) -> Result<(Bytes, BatchEnd)> {
+    pub(super) fn read(&mut self, first: &LocatedBatch, end: BatchEnd) -> Result<(Bytes, BatchEnd)> {
         let range = first.position..end.position;
         let loaded = range.start..range.start + self.loaded_bytes((range.end - range.start) as usize) as u64;
-        self.require(loaded.clone(), is_active)?;
+        self.require(loaded.clone())?;
         match self.bytes(range.clone(), loaded) {
             Ok(bytes) => Ok((bytes, end)),
             Err(error) => {

@@ -163,8 +163,11 @@ impl<'a> Replay<'a> {
         if found.header.next_offset() <= durable {
             return Ok(true);
         }
-        let batch = Batch::parse(Bytes::copy_from_slice(walk.read(found)?));
-        Ok(batch.is_ok_and(|batch| batch.crc_is_valid()))
+        // A batch ended at `durable`, so none can skip that offset. The CRC does not cover the base offset.
+        if self.end_offset < durable.min(found.header.base_offset) {
+            return Ok(false);
+        }
+        Ok(walk.has_valid_crc(found)?)
     }
 
     fn replay_batch(
@@ -208,7 +211,7 @@ impl<'a> Replay<'a> {
 }
 
 /// True if a batch may come next when the next offset is `expected`. Batches may skip offsets, because compaction removes records.
-fn is_in_order(segment: &Segment, header: &Header, expected: Offset) -> bool {
+pub(super) fn is_in_order(segment: &Segment, header: &Header, expected: Offset) -> bool {
     header.base_offset >= expected && header.last_offset_delta >= 0 && segment.relative(header.next_offset()).is_some()
 }
 

@@ -17,6 +17,8 @@ pub(super) struct Indexes {
     pub(super) bytes_since_entry: u64,
     /// The largest timestamp, with the last offset of its batch; `None` if it has not been loaded from the time index yet.
     pub(super) largest: Option<TimeEntry>,
+    /// True if `largest` comes from a batch, or has been compared with it.
+    pub(super) is_largest_checked: bool,
 }
 
 /// The number of aborted transactions in a `.txnindex` file, and the offset of the last one's marker.
@@ -41,6 +43,7 @@ impl Indexes {
             is_dirty: false,
             bytes_since_entry: 0,
             largest: None,
+            is_largest_checked: false,
         }
     }
 

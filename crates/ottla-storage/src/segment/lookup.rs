@@ -1,4 +1,4 @@
-//! Lookups in a segment: batches by offset and by timestamp, and aborted transactions.
+//! Lookups in a segment: batches by offset, and aborted transactions.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::{BatchEnd, Segment};
 use crate::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch};
 use crate::disk::{self, Disk, File};
 use crate::error::{Error, Result};
-use crate::file_names::{LOG, OFFSET_INDEX, TIME_INDEX, TXN_INDEX};
+use crate::file_names::{LOG, OFFSET_INDEX, TXN_INDEX};
 use crate::index::OffsetEntry;
 use crate::index::txn::{self, AbortedTxn};
 use crate::segment_cache::SegmentCache;
@@ -175,32 +175,6 @@ impl Segment {
     fn floor(&self, disk: &dyn Disk, offset: Offset) -> disk::Result<Option<OffsetEntry>> {
         let (relative, path) = (offset - self.base_offset, || self.path(OFFSET_INDEX));
         self.indexes.lock().offsets.floor(disk, path, |entry| i64::from(entry.relative_offset) <= relative)
-    }
-
-    /// Returns the offset of the newest time index entry whose timestamp is at most `timestamp`. No record up to that offset is newer.
-    pub(crate) fn time_floor(&self, disk: &dyn Disk, timestamp: Timestamp) -> disk::Result<Option<Offset>> {
-        let path = || self.path(TIME_INDEX);
-        let floor = self.indexes.lock().times.floor(disk, path, |entry| entry.timestamp <= timestamp.0)?;
-        Ok(floor.map(|entry| self.base_offset + i64::from(entry.relative_offset)))
-    }
-
-    /// Returns the newest time index entry of a batch that ends before `offset`.
-    pub(crate) fn largest_timestamp_before(
-        &self,
-        disk: &dyn Disk,
-        offset: Offset,
-    ) -> disk::Result<Option<(Timestamp, Offset)>> {
-        let (relative, path) = (offset - self.base_offset, || self.path(TIME_INDEX));
-        let floor = self.indexes.lock().times.floor(disk, path, |entry| i64::from(entry.relative_offset) < relative)?;
-        Ok(floor.map(|entry| (Timestamp(entry.timestamp), self.base_offset + i64::from(entry.relative_offset))))
-    }
-
-    /// Returns the largest timestamp in the segment, with the last offset of its batch; `None` if there are no records.
-    pub(crate) fn largest_timestamp(&self, disk: &dyn Disk) -> disk::Result<Option<(Timestamp, Offset)>> {
-        let mut indexes = self.indexes.lock();
-        self.load_newest_times(disk, &mut indexes)?;
-        let largest = indexes.largest;
-        Ok(largest.map(|entry| (Timestamp(entry.timestamp), self.base_offset + i64::from(entry.relative_offset))))
     }
 
     /// Returns the transactions that were aborted by markers in this segment.

@@ -5,6 +5,7 @@ mod closing;
 mod conditions;
 mod crashes;
 mod fixture;
+mod flipping;
 mod flushing;
 mod model;
 mod reading;

@@ -1,0 +1,164 @@
+//! Checked reads, for logs that other replicas can repair: a damaged batch reaches no reader, and the log notes where it is.
+//!
+//! The CRC of a batch covers neither its base offset nor its leader epoch. The epoch is compared with the log's list of them. A wrong
+//! offset overlaps with those of a neighbour, so a batch counts as sound once the header behind it has been seen too.
+//!
+//! Records that were appended a moment ago are *fresh*: they were checked then and are still in memory. So followers and consumers that
+//! keep up pay nothing.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use arc_swap::ArcSwap;
+use ottla_base::Offset;
+
+use super::{AtomicOffset, Extent, LogReader, ReadRequest, Shared};
+use crate::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
+use crate::disk::File;
+use crate::epochs::LeaderEpochs;
+use crate::error::{Error, Result};
+use crate::segment::Segment;
+
+/// The most bytes that a check reads at once. They are still in the processor's cache when their CRC is computed.
+const CHECK_CHUNK: usize = 128 * 1024;
+
+/// The state of the checks of one log.
+#[derive(Debug)]
+pub(crate) struct Checks {
+    is_on: AtomicBool,
+    /// The first fresh record.
+    fresh_from: AtomicOffset,
+    /// The log end offset at the last [`LogReader::age_records`].
+    aging_end: AtomicOffset,
+    /// The leader epochs of all published batches.
+    pub(crate) epochs: ArcSwap<LeaderEpochs>,
+    /// The lowest offset from which on damage was found; [`Offset::MAX`] if none was.
+    pub(crate) damaged_from: AtomicOffset,
+}
+
+impl Checks {
+    /// The checks of a log that was opened with the records below `end`. They are off.
+    pub(crate) fn new(end: Offset, epochs: LeaderEpochs) -> Checks {
+        Checks {
+            is_on: AtomicBool::new(false),
+            fresh_from: AtomicOffset::new(end),
+            aging_end: AtomicOffset::new(end),
+            epochs: ArcSwap::from_pointee(epochs),
+            damaged_from: AtomicOffset::new(Offset::MAX),
+        }
+    }
+}
+
+impl LogReader {
+    /// Turns the checks on or off, for all readers of the log.
+    pub fn set_checked(&self, is_checked: bool) {
+        self.shared.checks.is_on.store(is_checked, Ordering::Relaxed);
+    }
+
+    /// True if reads of records that are not fresh are checked.
+    pub fn is_checked(&self) -> bool {
+        self.shared.checks.is_on.load(Ordering::Relaxed)
+    }
+
+    /// Ends the freshness of the records that the log had at the last call. The owner calls this at intervals.
+    pub fn age_records(&self) {
+        let checks = &self.shared.checks;
+        checks.fresh_from.set(checks.aging_end.get());
+        checks.aging_end.set(self.log_end_offset());
+    }
+
+    /// True if the records from `offset` on, if there are any, were appended a moment ago. Reading them does not wait for the disk.
+    pub fn is_fresh(&self, offset: Offset) -> bool {
+        offset >= self.shared.checks.fresh_from.get().min(self.log_end_offset())
+    }
+
+    /// The offset from which on damage was found. `None` if there is none, or if the damaged records have been deleted or given up.
+    pub fn damaged_from(&self) -> Option<Offset> {
+        let offset = self.shared.checks.damaged_from.get();
+        (offset != Offset::MAX).then_some(offset)
+    }
+}
+
+/// Finds the sound batches of `segment` that `request` asks for. They end before a damaged one.
+///
+/// Errors, if the first batch is not sound: `CorruptBatch`, `Disk`.
+pub(super) fn sound_extent(
+    log: &Shared,
+    segment: &Segment,
+    file: &Arc<dyn File>,
+    request: &ReadRequest,
+) -> Result<Extent> {
+    let mut extent = Extent::Absent;
+    match extend(&mut extent, log, segment, file, request) {
+        Err(error) if !matches!(extent, Extent::Batches { .. }) => Err(error),
+        _ => Ok(extent),
+    }
+}
+
+/// Adds one sound batch after the other to `extent`, until the request is fulfilled or a batch is not sound.
+fn extend(
+    extent: &mut Extent,
+    log: &Shared,
+    segment: &Segment,
+    file: &Arc<dyn File>,
+    request: &ReadRequest,
+) -> Result<()> {
+    let chunk = request.bytes_max.clamp(LOOKUP_CHUNK, CHECK_CHUNK);
+    let mut walk = segment.walk_before(&*log.environment.disk, file, request.from + -1, chunk)?;
+    let (end_offset, epochs) = (segment.published().end_offset, log.checks.epochs.load_full());
+    let mut previous: Option<LocatedBatch> = None;
+    loop {
+        let offset = previous.map_or(segment.base_offset(), |previous| previous.header.next_offset());
+        let corrupt = || Error::CorruptBatch { offset };
+        let next = walk.next();
+        if let Ok(Some(Ok(LocatedBatch { header, .. }))) = &next
+            && (header.base_offset < offset || header.next_offset() > end_offset)
+        {
+            // Either of the two batches may be the damaged one.
+            return Err(corrupt());
+        }
+        if let Some(sound) = previous.filter(|_| offset > request.from) {
+            extent.add(sound);
+        }
+        let Some(batch) = next? else { return Ok(()) };
+        let batch = batch.map_err(|_| corrupt())?;
+        let is_wanted = batch.header.last_offset() >= request.from;
+        if is_wanted && !extent.has_room_for(&batch, request) {
+            extent.close();
+            return Ok(());
+        }
+        // The index vouches for the offsets of the batch at which the walk begins. Any other might only seem to be unwanted.
+        let is_indexed = previous.is_none() && batch.position > 0;
+        let has_its_epoch =
+            epochs.epoch_at(batch.header.last_offset()).is_none_or(|epoch| epoch == batch.header.leader_epoch);
+        if (is_wanted || !is_indexed) && !(has_its_epoch && walk.has_valid_crc(&batch)?) {
+            return Err(corrupt());
+        }
+        previous = Some(batch);
+    }
+}
+
+impl Extent {
+    fn has_room_for(&self, batch: &LocatedBatch, request: &ReadRequest) -> bool {
+        let fits_from = |position: u64| batch.end_position() - position <= request.bytes_max as u64;
+        let fits = match self {
+            Extent::Batches { first, .. } => fits_from(first.position),
+            Extent::Absent | Extent::Empty => request.at_least_one_batch || fits_from(batch.position),
+        };
+        fits && batch.header.next_offset() <= request.up_to
+    }
+
+    fn add(&mut self, batch: LocatedBatch) {
+        match self {
+            Extent::Batches { end, .. } => *end = batch.end(),
+            Extent::Absent | Extent::Empty => *self = Extent::Batches { first: batch, end: batch.end(), bytes: None },
+        }
+    }
+
+    /// Notes that the segment has a further batch, which the request does not take.
+    fn close(&mut self) {
+        if matches!(self, Extent::Absent) {
+            *self = Extent::Empty;
+        }
+    }
+}

@@ -25,11 +25,12 @@ mod testing;
 pub use decide::{
     AddMissingReplicas, AllocateProducerIds, AlterConfigs, AlterPartition, AlterPartitionReassignments,
     AssignDirectories, Bootstrap, ConfigChange, Context, CreatePartitions, CreateTopics, CreatedTopic, Decide,
-    Decision, Defaults, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason, FenceBroker, IsrMember,
+    Decision, Defaults, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason, FenceBroker, Hindrance, IsrMember,
     NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock, RECORDS_PER_REQUEST_MAX,
     RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController, RegisteredBroker,
-    ReplicaCondition, ReplicaReport, ReportReplicas, ResourceChange, ShutDownBroker, TopicReference, UnfenceBroker,
-    UnregisterBroker, UnregisterController, UpdateFeatures, effective_min_isr, internal_replication_factor,
+    ReplicaCondition, ReplicaReport, ReportReplicas, ResignReplicas, Resignation, ResourceChange, ShutDownBroker,
+    TopicReference, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures, effective_min_isr,
+    internal_replication_factor,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, supported_features};

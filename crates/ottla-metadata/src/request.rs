@@ -10,8 +10,8 @@ use crate::{
     AddMissingReplicas, AllocateProducerIds, AlterConfigs, AlterPartition, AlterPartitionReassignments,
     AssignDirectories, Bootstrap, Context, CreatePartitions, CreateTopics, Decide, Decision, DeleteTopics,
     ElectLeaders, FenceBroker, OfflineDirectories, RaiseStartCounter, RecoverQuorum, RegisterBroker,
-    RegisterController, ReportReplicas, ShutDownBroker, UnfenceBroker, UnregisterBroker, UnregisterController,
-    UpdateFeatures,
+    RegisterController, ReportReplicas, ResignReplicas, ShutDownBroker, UnfenceBroker, UnregisterBroker,
+    UnregisterController, UpdateFeatures,
 };
 
 /// A type of request that [`Request`] has a variant for.
@@ -82,6 +82,7 @@ requests! {
     RegisterBroker,
     RegisterController,
     ReportReplicas,
+    ResignReplicas,
     ShutDownBroker,
     UnfenceBroker,
     UnregisterBroker,

@@ -300,7 +300,7 @@ fn is_active(image: &Image, partition: &Partition, broker_id: BrokerId) -> bool 
     partition.directory_of(broker_id).is_some_and(|directory| image.is_active(broker_id, directory))
 }
 
-fn may_join(image: &Image, partition: &Partition, broker_id: BrokerId) -> bool {
+pub(super) fn may_join(image: &Image, partition: &Partition, broker_id: BrokerId) -> bool {
     partition.directory_of(broker_id).is_some_and(|directory| image.may_join(broker_id, directory))
 }
 

@@ -17,6 +17,7 @@ mod placement;
 mod producer_ids;
 mod reassignments;
 mod recovery;
+mod resignations;
 mod settings;
 mod topics;
 
@@ -50,6 +51,7 @@ pub use partitions::{CreatePartitions, NewPartitions};
 pub use producer_ids::{AllocateProducerIds, ProducerIdBlock};
 pub use reassignments::{AlterPartitionReassignments, Reassignment};
 pub use recovery::RecoverQuorum;
+pub use resignations::{Hindrance, ResignReplicas, Resignation};
 pub use settings::{Defaults, effective_min_isr, internal_replication_factor};
 pub use topics::{CreateTopics, CreatedTopic, DeleteTopics, DeletedTopic, NewTopic, TopicReference};
 

@@ -268,9 +268,12 @@ impl Handle {
     }
 
     async fn fence(self, request: FenceBroker, reason: &'static str) {
-        let broker_id = request.broker_id;
+        let (broker_id, begun) = (request.broker_id, timer::now());
         match self.submit(request).await {
-            Ok(Ok(())) => tracing::warn!(%broker_id, reason, "the broker is fenced, and leads no partition"),
+            Ok(Ok(())) => {
+                let took_ms = begun.elapsed().as_millis();
+                tracing::warn!(%broker_id, reason, took_ms, "the broker is fenced, and leads no partition");
+            }
             // It has registered anew, or another controller is active and finds out by itself.
             outcome => tracing::debug!(%broker_id, reason, ?outcome, "the broker is not fenced"),
         }

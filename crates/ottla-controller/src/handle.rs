@@ -1,5 +1,6 @@
 //! [`Handle`]: the quorum, as the rest of the node uses it.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use ottla_base::{BrokerId, Clock, DirectoryId, Uuid, Workers};
@@ -32,6 +33,8 @@ pub(crate) struct Inner {
     pub(crate) failure: watch::Sender<Option<Failure>>,
     /// The last time at which the active controller has called this one.
     pub(crate) called_at: Mutex<Option<timer::Instant>>,
+    /// True while this voter lacks entries that it has acknowledged: see `repair.rs`.
+    pub(crate) is_abstaining: AtomicBool,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) workers: Arc<dyn Workers>,
     /// The snapshot that another voter is sending.

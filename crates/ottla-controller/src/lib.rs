@@ -7,6 +7,7 @@
 //!   `transfer.rs`: hands the active role to another voter.
 //! - `membership.rs`: the members of the quorum. `describe.rs`: their progress.
 //!   `recover.rs`: goes on from one survivor. `start_over.rs`: lets those follow that come back later.
+//!   `repair.rs`: a voter whose files are damaged.
 //! - `active.rs`: what the active controller does by itself. `heartbeat.rs`, `sessions.rs`: brokers that are alive, and those that stop.
 //!   `elections.rs`: leaders that nobody asks for.
 //! - `feed.rs`: the metadata, for nodes that have no controller of their own.
@@ -40,6 +41,7 @@ mod raft;
 mod recover;
 #[cfg(test)]
 mod recover_test;
+mod repair;
 mod sessions;
 mod start;
 mod start_over;

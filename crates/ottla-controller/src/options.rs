@@ -20,6 +20,8 @@ pub struct Options {
     pub directory: PathBuf,
     /// The id of the surrounding log directory. A voter that returns with another id counts as another voter.
     pub directory_id: DirectoryId,
+    /// True if the settings name other voters, from which this one can get the metadata anew.
+    pub has_other_voters: bool,
     /// The settings that decisions use if nothing is set dynamically.
     pub defaults: Defaults,
     /// The beginning of the metadata, which this controller records if it is the first active one of a new cluster.
@@ -49,6 +51,7 @@ impl Options {
             node_id,
             directory,
             directory_id,
+            has_other_voters: false,
             defaults: Defaults::default(),
             founding: Bootstrap::default(),
             snapshot_record_bytes: 20 << 20,

@@ -19,6 +19,7 @@ use crate::raft::encoding::Malformed;
 use crate::raft::snapshot_transfer::{Chunk, ChunkReply, Progress};
 use crate::raft::types::TypeConfig;
 use crate::raft::wire;
+use crate::repair::shows_all_committed;
 
 /// The voter that a call goes to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -177,11 +178,18 @@ impl Handle {
                 if !request.entries.is_empty() {
                     self.inner.incoming_snapshot.lock().clear();
                 }
+                let shows_all_committed = shows_all_committed(&request);
                 let response = raft.append_entries(request).await;
+                if shows_all_committed && matches!(response, Ok(AppendEntriesResponse::Success)) {
+                    self.end_abstention();
+                }
                 if response.as_ref().is_ok_and(|response| !matches!(response, AppendEntriesResponse::HigherVote(_))) {
                     *self.inner.called_at.lock() = Some(timer::now());
                 }
                 response.map(Response::AppendEntries).map_err(|error| error.to_string())
+            }
+            Request::Vote(_) | Request::PreVote(_) | Request::TransferLeader(_) if self.is_abstaining() => {
+                Err("its metadata was damaged, and it has not got it anew yet".to_owned())
             }
             Request::Vote(request) => raft.vote(request).await.map(Response::Vote).map_err(|error| error.to_string()),
             Request::PreVote(request) => {

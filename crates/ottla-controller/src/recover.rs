@@ -14,6 +14,7 @@ use crate::raft::log_store::LogStore;
 use crate::raft::snapshot::SnapshotFile;
 use crate::raft::state_machine::StateMachine;
 use crate::raft::types::{LeaderId, LogId, Membership, SnapshotMeta, StoredMembership, Vote, Voter};
+use crate::repair::remove_abstention;
 use crate::start::raft_id;
 use crate::{Options, Seams, StartError};
 
@@ -76,5 +77,6 @@ pub fn recover(options: &Options, seams: &Seams) -> Result<Recovered, RecoverErr
     let vote = Vote { leader_id: LeaderId::new(term, own), committed: false };
     store.set_vote(vote).map_err(|error| failed(error.to_string()))?;
     file.replace(&meta, &image).map_err(|error| failed(error.to_string()))?;
+    remove_abstention(&*seams.disk, &options.directory).map_err(|error| failed(error.to_string()))?;
     Ok(Recovered { generation, metadata_offset })
 }

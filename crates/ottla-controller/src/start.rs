@@ -18,11 +18,9 @@ use crate::feed::Feed;
 use crate::handle::{Handle, Inner, broker_id};
 use crate::peers::{NoPeers, Peers};
 use crate::propose::{Proposer, QUEUE_MAX};
-use crate::raft::log_store::LogStore;
 use crate::raft::network::Network;
-use crate::raft::snapshot::SnapshotFile;
-use crate::raft::state_machine::StateMachine;
 use crate::raft::types::{Raft, TypeConfig, Voter};
+use crate::repair::{self, Opened};
 use crate::{Error, Options, Seams, StartError, upkeep};
 
 /// Number of heartbeats that a leader sends within an election timeout.
@@ -57,15 +55,11 @@ impl Handle {
     /// Must be called on the control runtime. Errors: [`StartError`]; every one of them is final.
     pub async fn start_voter(options: Options, seams: Seams, peers: Arc<dyn Peers>) -> Result<Handle, StartError> {
         let scope = seams.scope.child("controller", runtime::Handle::current());
-        let (mut store, ballast) = (LogStore::open(&options, &seams)?, seams.ballast.clone());
-        let file =
-            SnapshotFile::new(seams.disk.clone(), seams.workers.clone(), seams.ballast.clone(), &options.directory);
-        let machine = StateMachine::open(file)
-            .map_err(|error| StartError::Files { directory: options.directory.clone(), reason: error.to_string() })?;
+        let Opened { mut store, machine, is_abstaining } = repair::open(&options, &seams)?;
         let (images, upkeep, files) = (machine.images(), machine.upkeep(), store.files());
         let feed = Feed::new(store.get_log_reader().await, seams.workers.clone());
         let network = Network { node_id: raft_id(options.node_id), peers };
-        let config = Arc::new(raft_config(&options));
+        let config = Arc::new(Config { enable_elect: !is_abstaining, ..raft_config(&options) });
         let raft = scope.enter(Raft::new(raft_id(options.node_id), config, network, store, machine)).await;
         let raft = raft.map_err(|error| StartError::Raft { reason: error.to_string() })?;
 
@@ -83,7 +77,7 @@ impl Handle {
             images: images.clone(),
             requests: queue,
             entropy: scope.entropy().clone(),
-            ballast,
+            ballast: seams.ballast.clone(),
             handed_over_at: None,
         };
         scope.spawn(proposer.run());
@@ -98,6 +92,7 @@ impl Handle {
             images,
             failure,
             called_at: Mutex::default(),
+            is_abstaining: is_abstaining.into(),
             disk,
             workers,
             incoming_snapshot,
@@ -113,7 +108,7 @@ impl Handle {
         let own = raft_id(handle.inner.options.node_id);
         let is_sole_voter =
             move |state: &RaftState<TypeConfig>| state.membership_state.effective().voter_ids().eq([own]);
-        if handle.inner.raft.with_raft_state(is_sole_voter).await.map_err(failed)? {
+        if !is_abstaining && handle.inner.raft.with_raft_state(is_sole_voter).await.map_err(failed)? {
             // It has nobody to wait for.
             handle.inner.raft.trigger().elect(false).await.map_err(failed)?;
         }
@@ -179,6 +174,8 @@ fn raft_config(options: &Options) -> Config {
         enable_pre_vote: Some(true),
         // After a loss of unsynced entries a leader must not continue its old term, or it would write other entries at the same indexes.
         enable_leader_restore: Some(false),
+        // A voter whose log was damaged comes back without it.
+        allow_log_reversion: Some(true),
         ..Config::default()
     };
     config.validate().expect("the election timeout is several heartbeats long")

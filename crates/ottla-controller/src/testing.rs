@@ -426,7 +426,13 @@ impl Cluster {
         self.network.trace(format_args!("boot {node_id}"));
         let (scope, seams) = Node::surroundings(&disk, self.entropy.next_u64());
         let peers = Arc::new(Port { node_id, network: self.network.clone() });
-        let options = Options { directory_id, snapshot_record_bytes: 2000, founding: founding(), ..options(node_id) };
+        let options = Options {
+            directory_id,
+            has_other_voters: true,
+            snapshot_record_bytes: 2000,
+            founding: founding(),
+            ..options(node_id)
+        };
         let started = scope.enter(Handle::start_voter(options, seams, peers)).await;
         let handle = started.expect("its disk is sound");
         handle.look_after_brokers(self.network.clone());

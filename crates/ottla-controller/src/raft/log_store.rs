@@ -11,6 +11,7 @@ use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::storage::{IOFlushed, RaftLogStorage};
@@ -34,7 +35,7 @@ use crate::start_over::empty_if_marked;
 use crate::{Options, Seams, StartError};
 
 /// The folder of the log within the quorum's folder.
-const LOG_FOLDER: &str = "log";
+pub(crate) const LOG_FOLDER: &str = "log";
 /// Size of a segment: larger than any entry, and small enough that a purge frees space.
 const SEGMENT_BYTES: u32 = 32 << 20;
 /// Number of the log's files that are kept open.
@@ -43,6 +44,10 @@ const OPEN_SEGMENTS_MAX: usize = 4;
 const READ_BYTES_MAX: usize = 1 << 20;
 /// Limit of a decoded record. An entry's value is never compressed, so its batch is the limit.
 const RECORD_BYTES_MAX: usize = i32::MAX as usize;
+
+/// The delay of a timer that shows that the whole process stood still, and the time that a sync then gets to come back.
+const STANDSTILL: Duration = Duration::from_secs(1);
+const GRACE_AFTER_STANDSTILL: Duration = Duration::from_secs(5);
 
 /// The writer of the log. openraft's core owns the only one.
 #[derive(Debug)]
@@ -129,9 +134,12 @@ impl LogStore {
         let shared = Arc::new(Shared { state, waiting, files, disk, workers, clock, ballast, flusher, key, syncing });
         let store = LogStore { shared };
         store.settle().map_err(|error| failed(error.to_string()))?;
-        let damaged =
-            |error: io::Error| StartError::Damaged { directory: directory.clone(), reason: error.to_string() };
-        store.read_through().map_err(damaged)?;
+        store.read_through().map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidData => {
+                StartError::Damaged { directory: directory.clone(), reason: error.to_string() }
+            }
+            _ => failed(error.to_string()),
+        })?;
         Ok(store)
     }
 
@@ -494,33 +502,38 @@ fn read_entries(reader: &LogReader, start: Offset, end: Offset, bytes_max: usize
             at_least_one_batch: true,
             access: Access::Copy,
         };
-        let read = reader.read(request).map_err(io::Error::other)?;
+        let read = reader.read(request).map_err(|error| match error {
+            ottla_storage::Error::CorruptBatch { .. } => damaged(error.to_string()),
+            error => io::Error::other(error),
+        })?;
         bytes += read.bytes.len();
         // The last batch may be incomplete, but not the first.
         for batch in batches(read.bytes).map_while(Result::ok) {
             let entry = decode_batch(&batch)?;
             let expected = next.0 as u64;
             if entry.log_id.index() != expected {
-                return Err(io::Error::other(format!(
-                    "metadata log: entry {} where {expected} was to come",
-                    entry.log_id
-                )));
+                return Err(damaged(format!("metadata log: entry {} where {expected} was to come", entry.log_id)));
             }
             entries.push(entry);
             next += 1;
         }
-        if entries.is_empty() {
-            return Err(io::Error::other(format!("metadata log: no entry at {next}")));
+        if next == request.from {
+            return Err(damaged(format!("metadata log: no entry at {next}")));
         }
     }
     Ok(entries)
+}
+
+/// The error of bytes that are not those that were written, unlike that of a disk that fails or of an entry of a newer version.
+fn damaged(reason: String) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
 fn decode_batch(batch: &Batch) -> io::Result<Entry> {
     let index = batch.header().base_offset.0 as u64;
     let invalid = |reason: String| io::Error::other(format!("metadata log, entry {index}: {reason}"));
     if !batch.crc_is_valid() {
-        return Err(invalid("checksum mismatch".to_owned()));
+        return Err(damaged(format!("metadata log, entry {index}: checksum mismatch")));
     }
     let record = batch.records(RECORD_BYTES_MAX).next().ok_or_else(|| invalid("its batch is empty".to_owned()))?;
     let value = record.map_err(|error| invalid(error.to_string()))?.value.unwrap_or_else(Bytes::new);
@@ -558,6 +571,9 @@ impl LogFiles {
             syncing.notified().await;
             while let Some(overdue_at) = flusher.overdue_at() {
                 ottla_net::timer::sleep(overdue_at - clock.now()).await;
+                if clock.now() > overdue_at + STANDSTILL {
+                    ottla_net::timer::sleep(GRACE_AFTER_STANDSTILL).await;
+                }
                 flusher.check_overdue(clock.now());
             }
         }

@@ -6,7 +6,7 @@ pub(crate) mod log_store;
 #[cfg(test)]
 mod log_store_test;
 pub(crate) mod network;
-mod quorum_state;
+pub(crate) mod quorum_state;
 mod runtime;
 pub(crate) mod snapshot;
 pub(crate) mod snapshot_transfer;

@@ -78,6 +78,14 @@ impl QuorumFiles {
         Ok((QuorumFiles { disk: disk.clone(), state_path, progress }, state, hint))
     }
 
+    /// Forgets everything about the log in `directory`, durably.
+    pub(crate) fn keep_only_vote(disk: &Arc<dyn Disk>, directory: &Path) -> Result<(), ReadError> {
+        let (files, state, _) = QuorumFiles::open(disk, directory)?;
+        files.write_progress(&Progress { committed: None, durable_offset: Offset::ZERO })?;
+        files.sync_progress()?;
+        Ok(files.write_state(&QuorumState { purged: None, ..state })?)
+    }
+
     /// Replaces the state. It is durable on return.
     pub(crate) fn write_state(&self, state: &QuorumState) -> disk::Result<()> {
         atomic_write(&*self.disk, &self.state_path, &encode_state(state))

@@ -22,7 +22,7 @@ use super::encoding::{
 use super::job;
 use super::types::{Snapshot, SnapshotMeta, StoredMembership};
 
-const FILE: &str = "snapshot";
+pub(crate) const FILE: &str = "snapshot";
 const MAGIC: &[u8] = b"OTMS";
 const VERSION: u8 = 0;
 /// An upper bound of the file's length, far above the metadata of any cluster.

@@ -85,7 +85,7 @@ impl State {
             generation: self.log.generation(),
             offset,
             last_epoch,
-            durable_offset: self.log.durable_offset().min(offset),
+            durable_offset: durable_and_whole(&self.log),
         })
     }
 
@@ -124,6 +124,12 @@ impl Partition {
     pub fn wait_for_durable_offset(&self, target: Offset) -> Option<Wait> {
         let Duty::Follow(following) = &self.lock().duty else { return None };
         Some(following.durable_offset.wait(target))
+    }
+
+    /// True if [`Partition::append_fetched`] is expected to wait neither for a sync nor for a lock, so that it needs no worker.
+    pub fn takes_at_once(&self, fetched: &Fetched, now: Timestamp) -> bool {
+        !self.is_folder_locked()
+            && self.try_lock().is_some_and(|mut state| state.log.takes_without_sync(&fetched.records, now))
     }
 
     /// Appends the batches that were fetched from `position`, and takes over the leader's high watermark and log start as far as this log
@@ -185,13 +191,18 @@ impl Partition {
         let mut state = self.lock();
         let Some((log, following)) = state.following_from(position) else { return Ok(()) };
         let result = cut(log);
-        let (start, durable_offset) = (log.log_start_offset(), log.durable_offset());
+        let (start, durable_offset) = (log.log_start_offset(), durable_and_whole(log));
         std::mem::replace(&mut following.durable_offset, OffsetWatch::new(durable_offset)).interrupt();
         self.bound_high_watermark(&mut state);
         state.high_watermark = state.high_watermark.max(start);
         self.publish_progress(state);
         result.map_err(|error| self.on_log_error(error))
     }
+}
+
+/// The end of the durable records that a follower may report. Those behind a gap do not count.
+pub(crate) fn durable_and_whole(log: &Log) -> Offset {
+    log.durable_offset().min(log.whole_up_to())
 }
 
 /// Appends fetched batches. An empty log may have to begin earlier than it does: the leader's log start can lie within a batch, and batches

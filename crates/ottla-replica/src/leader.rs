@@ -202,6 +202,11 @@ impl Leader {
         self.followers.iter().filter_map(candidate).max().map(|(_, Reverse(broker_id))| broker_id)
     }
 
+    /// The lowest log end offset of a follower. One that has not fetched in this epoch lacks at least the records of the epoch.
+    pub(crate) fn shortest_follower_log(&self) -> Option<Offset> {
+        self.followers.iter().map(|follower| follower.counted(AckLevel::Appended).unwrap_or(self.epoch_start)).min()
+    }
+
     fn follower(&mut self, (broker_id, broker_epoch): (BrokerId, BrokerEpoch)) -> Option<&mut Follower> {
         let is_sender =
             |replica: &AssignedReplica| (replica.broker_id, replica.broker_epoch) == (broker_id, broker_epoch);

@@ -78,7 +78,7 @@ impl Partition {
         let progress = Progress { end: position.offset, durable: position.durable_offset.min(position.offset) };
         leader.on_fetch((broker_id, broker_epoch), position.generation, progress, end, now);
         let high_watermark = self.publish_progress(state);
-        if bytes_max == 0 && !at_least_one_batch {
+        if position.offset == end || (bytes_max == 0 && !at_least_one_batch) {
             return Ok(ReplicaRead::Fetched(Fetched { records: Bytes::new(), high_watermark, log_start_offset }));
         }
         let read = self.log().read(ReadRequest {
@@ -92,8 +92,17 @@ impl Partition {
             // The leadership has ended, and the records may be those of the next leader.
             return Err(Error::NotLeader);
         }
-        let records = read.inspect_err(|error| self.report_unreadable(position.offset, error))?.bytes;
+        let records = read.map_err(|error| self.on_read_error(position.offset, error))?.bytes;
         Ok(ReplicaRead::Fetched(Fetched { records, high_watermark, log_start_offset }))
+    }
+
+    /// The answer to a follower's Fetch in `leader_epoch` that has found no records, and has waited since. Errors: those of
+    /// [`Partition::check_leader_epoch`].
+    pub fn offsets_for_follower(&self, leader_epoch: LeaderEpoch) -> Result<Fetched, Error> {
+        let (high_watermark, log_start_offset) = (self.high_watermark(), self.log().log_start_offset());
+        // This comes last: the offsets of a later epoch may be those of other records.
+        self.check_leader_epoch(Some(leader_epoch))?;
+        Ok(Fetched { records: Bytes::new(), high_watermark, log_start_offset })
     }
 
     /// The in-sync follower from which a consumer should read the records from `from` on, instead of from this leader (KIP-392). `is_near`
@@ -102,6 +111,15 @@ impl Partition {
     /// Source: Kafka `RackAwareReplicaSelector` and `ReplicaManager.findPreferredReadReplica`.
     pub fn preferred_read_replica(&self, from: Offset, is_near: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
         self.try_lock()?.leader()?.preferred_read_replica(from, is_near)
+    }
+
+    /// The number of records by which the slowest follower is behind this leader. `None` if this node does not lead the partition, or if
+    /// the partition is busy.
+    pub fn replication_lag(&self) -> Option<u64> {
+        let mut state = self.try_lock()?;
+        let end = state.log.log_end_offset();
+        let slowest = state.leader()?.shortest_follower_log().unwrap_or(end);
+        Some(u64::try_from(end - slowest).unwrap_or(0))
     }
 
     /// Waits until the log has the record before `target`, or until the leadership ends. For a follower's Fetch that finds no records.

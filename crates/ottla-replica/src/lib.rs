@@ -6,7 +6,7 @@
 //! - `maintain.rs`: retention, checkpoints and other work that no request asks for.
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
 //! - `leading.rs`: serving followers. `leader.rs`, `follower.rs`: the decisions on high watermark and ISR, without I/O.
-//! - `following.rs`: following another node's leader.
+//! - `following.rs`: following another node's leader. `hindrance.rs`: a replica with a full disk or a damaged log.
 //! - `replicas.rs`: [`Replicas`], the partitions that this node has. `traffic.rs`: counts of the bytes and records appended and read.
 //!
 //! **Architecture invariant:** this crate does not know sockets, wire messages or groups, and never calls the crates above it. A
@@ -17,6 +17,7 @@ mod config;
 mod error;
 mod follower;
 mod following;
+mod hindrance;
 mod leader;
 mod leading;
 mod lookup;

@@ -24,7 +24,7 @@ use ottla_storage::{
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::follower::Progress;
-use crate::following::Following;
+use crate::following::{Following, durable_and_whole};
 use crate::leader::Leader;
 use crate::traffic::{Traffic, TrafficCounters};
 use crate::unsynced::Unsynced;
@@ -108,6 +108,8 @@ pub struct Partition {
     pub(crate) unsynced: Unsynced,
     /// True if damaged records were found in the log and reported to the operator.
     pub(crate) has_reported_damage: AtomicBool,
+    /// True if an append has found no room since the last [`Partition::take_hindrance`].
+    pub(crate) lacked_room: AtomicBool,
     state: Mutex<State>,
     /// Held while the partition's files are moved or deleted without the lock of `state`. If both are needed, this one is taken first.
     folder: Mutex<()>,
@@ -175,6 +177,7 @@ impl Partition {
             traffic: TrafficCounters::default(),
             unsynced: Unsynced::default(),
             has_reported_damage: AtomicBool::new(false),
+            lacked_room: AtomicBool::new(false),
             state: Mutex::new(State {
                 log,
                 duty: Duty::None,
@@ -389,6 +392,7 @@ impl Partition {
             && cause.is_no_space()
         {
             self.durability.health.report_full_disk(cause, now);
+            self.lacked_room.store(true, Ordering::Relaxed);
         }
         self.on_log_error(error)
     }
@@ -406,6 +410,10 @@ impl Partition {
     pub(crate) fn lock_folder(&self) -> Result<MutexGuard<'_, ()>, Error> {
         let folder = self.folder.lock();
         if self.is_deleted() { Err(Error::Deleted) } else { Ok(folder) }
+    }
+
+    pub(crate) fn is_folder_locked(&self) -> bool {
+        self.folder.is_locked()
     }
 
     pub(crate) fn is_deleted(&self) -> bool {
@@ -434,7 +442,7 @@ impl Partition {
                 self.unsynced.set_follows_own_disk(leader.follows_own_disk());
                 (leader.log_end().cloned(), end)
             }
-            Duty::Follow(following) => (Some(following.durable_offset().clone()), durable),
+            Duty::Follow(following) => (Some(following.durable_offset().clone()), durable_and_whole(log)),
             Duty::None => return *high_watermark,
         };
         let high_watermark = *high_watermark;

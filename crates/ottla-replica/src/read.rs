@@ -1,8 +1,6 @@
 //! Reads by consumers, and the limits on what they may see. A read takes the partition's lock only if the reader names the epoch of its
 //! last record, to check that its log has not diverged.
 
-use std::sync::atomic::Ordering;
-
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset};
 use ottla_storage::{AbortedTxn, Access, ReadRequest as LogReadRequest};
@@ -73,11 +71,22 @@ impl Partition {
     }
 
     /// Like [`Partition::read`], from the leader or from a follower, for consumers that may read from the replica in their rack (KIP-392).
-    /// A follower knows the high watermark a little later than its leader. Errors: also `OffsetOutOfRange` if the follower does not have
-    /// the offset yet; the consumer then returns to the leader.
+    /// A follower knows the high watermark a little later than its leader.
+    ///
+    /// A follower that lacks the reader's position answers `NotLeader`. It may be copying its log anew, and a consumer that was told
+    /// of an offset out of range, or of a divergence, would give up its place.
     pub fn read_from_replica(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
         compare_epochs(request.leader_epoch, self.replica_epoch()?)?;
-        self.read_visible(request)
+        let read = self.read_visible(request);
+        let lacks_position = matches!(
+            read,
+            Ok(ReadResult { diverging: Some(_), .. })
+                | Err(Error::OffsetOutOfRange { .. } | Error::Log(ottla_storage::Error::OffsetOutOfRange { .. }))
+        );
+        if lacks_position {
+            self.leader_epoch()?;
+        }
+        read
     }
 
     fn read_visible(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
@@ -112,12 +121,7 @@ impl Partition {
             at_least_one_batch: request.at_least_one_batch,
             access: request.access,
         });
-        let read = read.or_else(|error| {
-            // If the partition was deleted meanwhile, its files are gone, and `Deleted` is the error to return.
-            self.replica_epoch()?;
-            self.report_unreadable(request.from, &error);
-            Err(Error::from(error))
-        })?;
+        let read = read.map_err(|error| self.on_read_error(request.from, error))?;
         if request.isolation == Isolation::ReadCommitted && !read.bytes.is_empty() {
             result.aborted = self.log().aborted_transactions(request.from..read.end_offset)?;
         }
@@ -125,13 +129,5 @@ impl Partition {
         result.record_count = (read.end_offset - read.base_offset) as u64;
         result.records = read.bytes;
         Ok(result)
-    }
-
-    /// Logs damaged records for the operator. Only once for each partition, as a consumer that cannot get past them retries for ever.
-    pub(crate) fn report_unreadable(&self, from: Offset, error: &ottla_storage::Error) {
-        if error.is_damage() && !self.has_reported_damage.swap(true, Ordering::Relaxed) {
-            let partition = self.topic_partition();
-            tracing::error!(%partition, %from, %error, "records cannot be read, and consumers do not get past them");
-        }
     }
 }

@@ -1,13 +1,14 @@
 //! Changes of a partition's role, leader, follower or neither, and of its settings.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use ottla_base::{Instant, LeaderEpoch};
 use ottla_metadata::{LogPosition, ReplicaCondition, ReplicaReport};
 use ottla_storage::{Condition, DirectoryFailure};
 use parking_lot::MutexGuard;
 
-use crate::following::Following;
+use crate::following::{Following, durable_and_whole};
 use crate::leader::Leader;
 use crate::partition::{Duty, Role, State};
 use crate::{AckLevel, Assignment, Partition, PartitionConfig};
@@ -39,6 +40,7 @@ impl Partition {
             }
         };
         state.set_ack_level(self.config().write_caching);
+        self.log().set_checked(assignment.replicas.len() > 1);
         let own = assignment.own_replica();
         // The change that unfenced this broker has taken a replica with lost records out of the ISR. If it is a member now, it has joined.
         let is_sound = assignment.leader.is_some() && own.is_in_sync && own.is_active;
@@ -48,7 +50,10 @@ impl Partition {
             self.interrupt_waits();
         }
         match repaired {
-            Ok(true) => self.request_flush(),
+            Ok(true) => {
+                self.has_reported_damage.store(false, Ordering::Relaxed);
+                self.request_flush();
+            }
             Ok(false) => {}
             Err(error) => drop(self.on_log_error(error)),
         }
@@ -59,17 +64,13 @@ impl Partition {
     pub fn report(&self) -> ReplicaReport {
         let state = self.lock();
         let (end_offset, last_epoch) = state.end_of_whole_log();
-        let leader_epoch = match &state.duty {
-            Duty::Lead(leader) => leader.assignment().leader_epoch,
-            Duty::Follow(following) => following.leader_epoch(),
-            Duty::None => LeaderEpoch::NONE,
-        };
         ReplicaReport {
             topic_id: self.topic_id(),
             partition: self.topic_partition().partition,
-            leader_epoch,
+            leader_epoch: state.leader_epoch(),
             position: LogPosition { leader_epoch: last_epoch.unwrap_or(LeaderEpoch::NONE), end_offset },
             condition: match state.log.condition() {
+                Condition::Sound if self.log().damaged_from().is_some() => ReplicaCondition::Suspect,
                 Condition::Sound => ReplicaCondition::Sound,
                 Condition::Suspect => ReplicaCondition::Suspect,
                 Condition::Lacking => ReplicaCondition::Lacking,
@@ -86,7 +87,7 @@ impl Partition {
             (Duty::Lead(leader), Role::Leader(assignment.leader_epoch))
         } else {
             state.log.forget_unused_epochs();
-            let durable_offset = state.log.durable_offset();
+            let durable_offset = durable_and_whole(&state.log);
             let following = Following::new(assignment.leader_epoch, durable_offset);
             (Duty::Follow(following), Role::Follower(assignment.leader_epoch))
         };
@@ -145,6 +146,15 @@ impl Partition {
 }
 
 impl State {
+    /// The epoch in which this replica leads or follows; [`LeaderEpoch::NONE`] if it has no role.
+    pub(crate) fn leader_epoch(&self) -> LeaderEpoch {
+        match &self.duty {
+            Duty::Lead(leader) => leader.assignment().leader_epoch,
+            Duty::Follow(following) => following.leader_epoch(),
+            Duty::None => LeaderEpoch::NONE,
+        }
+    }
+
     /// Replaces the duty, and ends the waits for progress in the old one.
     fn replace_duty(&mut self, duty: Duty) {
         match std::mem::replace(&mut self.duty, duty) {

@@ -7,44 +7,43 @@
 //!
 //! Where there is nothing new, the response waits for new records. The connection's next Fetch ends the wait: the follower sends it when
 //! another partition is ready, and expects both responses at once.
+//!
+//! A response has the partitions that its request names, and those of the connection's [`FollowerSession`] in which something has happened.
 
-use std::future::pending;
+use std::collections::BTreeMap;
+use std::future::poll_fn;
 use std::sync::Arc;
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
-use ottla_base::{BrokerEpoch, BrokerId, Lane, Offset, PartitionIndex, Wait};
+use ottla_base::{BrokerEpoch, BrokerId, Lane, Offset, PartitionIndex};
 use ottla_net::{ConnectionInfo, offload, timer};
-use ottla_protocol::messages::fetch_request::{FetchPartition, ReplicaState};
+use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use ottla_protocol::messages::fetch_response::{EpochEndOffset, FetchableTopicResponse, PartitionData};
-use ottla_protocol::messages::{FetchRequest, FetchResponse};
+use ottla_protocol::messages::{FetchRequest, FetchResponse, Uuid};
 use ottla_protocol::{ErrorCode, FollowerLog, is_proven_follower};
-use ottla_replica::{Error, FetchPosition, FollowerFetch, Partition, ReplicaRead};
-use tokio::sync::Notify;
-use tokio::sync::futures::OwnedNotified;
+use ottla_replica::{Error, FetchPosition, FollowerFetch, ReplicaRead};
+use parking_lot::Mutex;
 
 use super::fetch::unread_data;
 use super::handler::Outcome;
 use crate::error::Failure;
-use crate::fetch::RequestedTopic;
+use crate::fetch::{FollowerQuery, FollowerSession};
 use crate::{Broker, wire};
+
+/// The id of every follower's session. The connection tells them apart.
+const SESSION_ID: i32 = 1;
 
 /// The Fetch of a follower.
 struct ReplicaFetch {
     broker: Arc<Broker>,
+    session: Arc<Mutex<FollowerSession>>,
+    /// The id in the response: 0 if the follower wants no session.
+    session_id: i32,
     /// The response has at most this many bytes of records, unless its first batch alone is larger.
     bytes_max: usize,
-    /// In the request's order, in which the partitions share the bytes.
-    topics: Vec<(RequestedTopic, Vec<RequestedPartition>)>,
-}
-
-/// One partition, with its number.
-type RequestedPartition = (i32, Result<Query, Failure>);
-
-/// The read that the follower asks for.
-struct Query {
-    partition: Arc<Partition>,
-    fetch: FollowerFetch,
+    /// The partitions with records, a divergence or an error, each with its topic. The follower is to get them at once.
+    news: Vec<(Uuid, PartitionData)>,
+    /// The other partitions that were read, by topic and number.
+    quiet: BTreeMap<(Uuid, i32), FollowerQuery>,
 }
 
 pub(super) fn handle(
@@ -52,114 +51,131 @@ pub(super) fn handle(
     connection: &ConnectionInfo,
     request: FetchRequest,
 ) -> Outcome<FetchResponse> {
-    let next_fetch = end_earlier_wait(connection);
-    let wait_max = wire::millis(request.max_wait_ms);
-    let fetch = ReplicaFetch::new(broker, request);
-    if !fetch.is_at_end() {
+    if !is_proven(broker, &request.replica_state) {
+        return Outcome::Done(refusal(request.topics));
+    }
+    broker.replicas().on_follower_fetch(broker.clock().now());
+    let mut fetch = ReplicaFetch::new(broker, connection, &request);
+    let number = match fetch.session.lock().begin_request(request.session_epoch) {
+        Ok(number) => number,
+        Err(error) => return Outcome::Done(FetchResponse::default().with_error_code(error.code())),
+    };
+    let queries = fetch.queries(&request);
+    if !queries.iter().all(|query| query.partition.log().is_fresh(query.fetch.position.offset)) {
         // The next request waits for this one, so that the responses in memory are few.
-        return Outcome::LaterAlone(Box::pin(fetch.read_on_worker()));
+        return Outcome::LaterAlone(Box::pin(fetch.respond_on_worker(queries)));
     }
-    // The waits begin before the read, so that they do not miss the end of a leadership.
-    let waits = fetch.waits();
-    let response = fetch.read();
-    if wait_max.is_zero() || has_news(&response) {
-        return Outcome::Done(response);
+    fetch.read(queries);
+    let wait_max = wire::millis(request.max_wait_ms);
+    if wait_max.is_zero() || !fetch.news.is_empty() {
+        return Outcome::Done(fetch.response());
     }
-    let mut waits: FuturesUnordered<_> = waits.into_iter().map(|(wait, end)| wait.until(end + 1)).collect();
     Outcome::later(async move {
-        let new_records = async {
-            if waits.next().await.is_none() {
-                pending().await
-            }
-        };
-        tokio::select! {
-            biased;
-            () = new_records => (),
-            () = next_fetch => (),
-            () = timer::sleep(wait_max) => (),
-        }
+        let ended = poll_fn(|context| fetch.session.lock().poll_ended(number, context));
         // What was appended a moment ago is in memory, and producers wait for it to be copied.
-        fetch.read()
+        let ended = timer::timeout(wait_max, ended).await.unwrap_or_default();
+        fetch.read(ended);
+        fetch.response()
     })
 }
 
-/// Tells a connection's waiting Fetch that the next one has come.
-#[derive(Default)]
-struct NextFetch(Arc<Notify>);
-
-/// Ends the wait of the connection's previous Fetch. The result waits for its next one.
-fn end_earlier_wait(connection: &ConnectionInfo) -> OwnedNotified {
-    connection.session.begin(NextFetch::default());
-    let NextFetch(next_fetch) = connection.session.get().expect("it has begun");
-    next_fetch.notify_waiters();
-    next_fetch.clone().notified_owned()
+/// The response to a sender that is no broker of this cluster.
+fn refusal(topics: Vec<FetchTopic>) -> FetchResponse {
+    let refused = |partition: &FetchPartition| unread_data(partition.partition, ErrorCode::ClusterAuthorizationFailed);
+    let topics = topics.into_iter().map(|FetchTopic { topic, topic_id, partitions, .. }| {
+        let topic = FetchableTopicResponse::default().with_topic(topic).with_topic_id(topic_id);
+        topic.with_partitions(partitions.iter().map(refused).collect())
+    });
+    FetchResponse::default().with_responses(topics.collect())
 }
 
 impl ReplicaFetch {
-    fn new(broker: &Arc<Broker>, request: FetchRequest) -> ReplicaFetch {
-        let FetchRequest { replica_state, max_bytes, topics, .. } = request;
-        let is_proven = is_proven(broker, &replica_state);
-        if is_proven {
-            broker.replicas().on_follower_fetch(broker.clock().now());
-        }
-        let topics = topics.into_iter().map(|topic| {
-            let name = (topic.topic, topic.topic_id);
-            let query = |partition: &FetchPartition| {
-                let refused = || Err(ErrorCode::ClusterAuthorizationFailed.into());
-                let query = if is_proven { Query::find(broker, &replica_state, &name, partition) } else { refused() };
-                (partition.partition, query)
-            };
-            let partitions = topic.partitions.iter().map(query).collect();
-            (name, partitions)
+    fn new(broker: &Arc<Broker>, connection: &ConnectionInfo, request: &FetchRequest) -> ReplicaFetch {
+        let session = connection.session.get().cloned().unwrap_or_else(|| {
+            let session = Arc::<Mutex<FollowerSession>>::default();
+            connection.session.begin(session.clone());
+            session
         });
-        let bytes_max = usize::try_from(max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes);
-        ReplicaFetch { topics: topics.collect(), broker: broker.clone(), bytes_max }
+        ReplicaFetch {
+            broker: broker.clone(),
+            session,
+            session_id: if request.session_epoch < 0 { 0 } else { SESSION_ID },
+            bytes_max: usize::try_from(request.max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes),
+            news: Vec::new(),
+            quiet: BTreeMap::new(),
+        }
     }
 
-    fn queries(&self) -> impl Iterator<Item = &Query> {
-        self.topics.iter().flat_map(|(_, partitions)| partitions).filter_map(|(_, query)| query.as_ref().ok())
+    /// The reads to begin with, in the order in which they share the bytes: those of the session, which have waited longer, and then those
+    /// of `request`. Notes the errors of partitions that cannot be read.
+    fn queries(&mut self, request: &FetchRequest) -> Vec<FollowerQuery> {
+        let mut session = self.session.lock();
+        let mut named = Vec::new();
+        for topic in &request.topics {
+            for partition in &topic.partitions {
+                if let Some(topic_id) = wire::named_topic_id(topic.topic_id) {
+                    session.remove(topic_id, PartitionIndex(partition.partition));
+                }
+                match find_query(&self.broker, &request.replica_state, topic.topic_id, partition) {
+                    Ok(query) => named.push(query),
+                    Err(failure) => self.news.push((topic.topic_id, unread_data(partition.partition, failure.code))),
+                }
+            }
+        }
+        session.take_ended().into_iter().chain(named).collect()
     }
 
-    /// True if the follower has all records, so that a read does not need the disk.
-    fn is_at_end(&self) -> bool {
-        self.queries().all(|query| query.partition.log().log_end_offset() <= query.fetch.position.offset)
-    }
-
-    /// A wait for each partition, with the offset at which the follower's log ends.
-    fn waits(&self) -> Vec<(Wait, Offset)> {
-        let wait = |query: &Query| {
-            let end = query.fetch.position.offset;
-            // If the leadership is over, the read returns the error.
-            Some((query.partition.wait_for_log_end(end).ok()?, end))
-        };
-        self.queries().filter_map(wait).collect()
-    }
-
-    async fn read_on_worker(self) -> FetchResponse {
+    async fn respond_on_worker(mut self, queries: Vec<FollowerQuery>) -> FetchResponse {
         let workers = self.broker.workers().clone();
-        offload(&*workers, Lane::Replication, move || self.read()).await
+        let respond = move || {
+            self.read(queries);
+            self.response()
+        };
+        offload(&*workers, Lane::Replication, respond).await
     }
 
-    /// Reads all partitions, and tells each how far the follower's log reaches. Blocks for the disk, unless the follower has all records.
-    fn read(&self) -> FetchResponse {
+    /// Reads partitions, and tells each how far the follower's log reaches. Those without news stand in the session afterwards. Blocks for
+    /// the disk, unless the records are fresh.
+    fn read(&mut self, queries: Vec<FollowerQuery>) {
         let now = self.broker.clock().now();
         let mut bytes = 0;
-        let mut data = |(index, query): &RequestedPartition| {
-            let Query { partition, fetch } = match query {
-                Ok(query) => query,
-                Err(failure) => return unread_data(*index, failure.code),
-            };
+        for query in queries {
+            let FollowerQuery { partition, fetch } = &query;
+            let (topic_id, index) = (wire::topic_id(partition.topic_id()), partition.topic_partition().partition.0);
             let bytes_max = fetch.bytes_max.min(self.bytes_max.saturating_sub(bytes));
             let fetch = FollowerFetch { bytes_max, at_least_one_batch: bytes == 0, ..*fetch };
-            let data = partition_data(*index, partition.read_as_replica(&fetch, now));
-            bytes += data.records.as_ref().map_or(0, |records| records.len());
-            data
-        };
-        let topics = self.topics.iter().map(|((name, topic_id), partitions)| {
-            let topic = FetchableTopicResponse::default().with_topic(name.clone()).with_topic_id(*topic_id);
-            topic.with_partitions(partitions.iter().map(&mut data).collect())
+            // The wait begins before the read, so that it does not miss the end of a leadership.
+            let wait = partition.wait_for_log_end(fetch.position.offset + 1);
+            match (partition.read_as_replica(&fetch, now), wait) {
+                (Ok(ReplicaRead::Fetched(fetched)), Ok(wait)) if fetched.records.is_empty() => {
+                    self.session.lock().insert(query.clone(), wait);
+                    self.quiet.insert((topic_id, index), query);
+                }
+                (read, wait) => {
+                    let data = partition_data(index, read.and_then(|read| wait.map(|_| read)));
+                    bytes += data.records.as_ref().map_or(0, |records| records.len());
+                    self.quiet.remove(&(topic_id, index));
+                    self.news.push((topic_id, data));
+                }
+            }
+        }
+    }
+
+    fn response(self) -> FetchResponse {
+        let quiet = self.quiet.into_iter().map(|((topic_id, index), FollowerQuery { partition, fetch })| {
+            let offsets = partition.offsets_for_follower(fetch.position.leader_epoch);
+            (topic_id, partition_data(index, offsets.map(ReplicaRead::Fetched)))
         });
-        FetchResponse::default().with_responses(topics.collect())
+        let mut topics: Vec<FetchableTopicResponse> = Vec::new();
+        for (topic_id, data) in self.news.into_iter().chain(quiet) {
+            match topics.last_mut().filter(|last| last.topic_id == topic_id) {
+                Some(last) => last.partitions.push(data),
+                None => {
+                    topics.push(FetchableTopicResponse::default().with_topic_id(topic_id).with_partitions(vec![data]))
+                }
+            }
+        }
+        FetchResponse::default().with_session_id(self.session_id).with_responses(topics)
     }
 }
 
@@ -169,44 +185,42 @@ fn is_proven(broker: &Broker, replica: &ReplicaState) -> bool {
     image.generation.as_ref().is_some_and(|generation| is_proven_follower(&generation.secret.0, replica))
 }
 
-impl Query {
-    /// The read of `partition`, if `replica` may follow it. Errors: those of [`Broker::partition_by_id`] and
-    /// [`Partition::check_leader_epoch`]; INVALID_REQUEST if the request lacks what a follower must tell; UNKNOWN_LEADER_EPOCH if the
-    /// sender has no replica, or NOT_LEADER_OR_FOLLOWER if it names no leader epoch either; and NOT_LEADER_OR_FOLLOWER if it names another
-    /// broker epoch than the registered one. Source of the last two: Kafka `Partition.followerReplicaOrThrow` and
-    /// `Replica.updateFetchStateOrThrow`.
-    fn find(
-        broker: &Broker,
-        replica: &ReplicaState,
-        (_, topic_id): &RequestedTopic,
-        partition: &FetchPartition,
-    ) -> Result<Query, Failure> {
-        let (broker_id, broker_epoch) = (BrokerId(replica.replica_id.0), BrokerEpoch(replica.replica_epoch));
-        let topic_id = wire::named_topic_id(*topic_id).ok_or(ErrorCode::UnknownTopicId)?;
-        let index = PartitionIndex(partition.partition);
-        let led = broker.partition_by_id(topic_id, index)?;
-        let known_epoch = wire::named_epoch(partition.current_leader_epoch);
-        let leader_epoch = led.check_leader_epoch(known_epoch)?;
-        let image = broker.image();
-        let has_replica = image.partition(topic_id, index).is_some_and(|known| known.replicas.contains(&broker_id));
-        if !has_replica || broker_id == broker.broker_id() {
-            return Err(known_epoch.map_or(ErrorCode::NotLeaderOrFollower, |_| ErrorCode::UnknownLeaderEpoch).into());
-        }
-        if image.brokers.get(broker_id).is_none_or(|registered| registered.broker_epoch != broker_epoch) {
-            return Err(ErrorCode::NotLeaderOrFollower.into());
-        }
-        let FollowerLog { generation, durable_offset } = FollowerLog::of(partition).ok_or(ErrorCode::InvalidRequest)?;
-        let position = FetchPosition {
-            leader_epoch,
-            generation,
-            offset: Offset(partition.fetch_offset),
-            last_epoch: wire::named_epoch(partition.last_fetched_epoch),
-            durable_offset,
-        };
-        let bytes_max = usize::try_from(partition.partition_max_bytes).unwrap_or(0);
-        let fetch = FollowerFetch { broker_id, broker_epoch, position, bytes_max, at_least_one_batch: false };
-        Ok(Query { partition: led, fetch })
+/// The read of `partition`, if `replica` may follow it. Errors: those of [`Broker::partition_by_id`] and
+/// [`Partition::check_leader_epoch`]; INVALID_REQUEST if the request lacks what a follower must tell; UNKNOWN_LEADER_EPOCH if the
+/// sender has no replica, or NOT_LEADER_OR_FOLLOWER if it names no leader epoch either; and NOT_LEADER_OR_FOLLOWER if it names another
+/// broker epoch than the registered one. Source of the last two: Kafka `Partition.followerReplicaOrThrow` and
+/// `Replica.updateFetchStateOrThrow`.
+fn find_query(
+    broker: &Broker,
+    replica: &ReplicaState,
+    topic_id: Uuid,
+    partition: &FetchPartition,
+) -> Result<FollowerQuery, Failure> {
+    let (broker_id, broker_epoch) = (BrokerId(replica.replica_id.0), BrokerEpoch(replica.replica_epoch));
+    let topic_id = wire::named_topic_id(topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+    let index = PartitionIndex(partition.partition);
+    let led = broker.partition_by_id(topic_id, index)?;
+    let known_epoch = wire::named_epoch(partition.current_leader_epoch);
+    let leader_epoch = led.check_leader_epoch(known_epoch)?;
+    let image = broker.image();
+    let has_replica = image.partition(topic_id, index).is_some_and(|known| known.replicas.contains(&broker_id));
+    if !has_replica || broker_id == broker.broker_id() {
+        return Err(known_epoch.map_or(ErrorCode::NotLeaderOrFollower, |_| ErrorCode::UnknownLeaderEpoch).into());
     }
+    if image.brokers.get(broker_id).is_none_or(|registered| registered.broker_epoch != broker_epoch) {
+        return Err(ErrorCode::NotLeaderOrFollower.into());
+    }
+    let FollowerLog { generation, durable_offset } = FollowerLog::of(partition).ok_or(ErrorCode::InvalidRequest)?;
+    let position = FetchPosition {
+        leader_epoch,
+        generation,
+        offset: Offset(partition.fetch_offset),
+        last_epoch: wire::named_epoch(partition.last_fetched_epoch),
+        durable_offset,
+    };
+    let bytes_max = usize::try_from(partition.partition_max_bytes).unwrap_or(0);
+    let fetch = FollowerFetch { broker_id, broker_epoch, position, bytes_max, at_least_one_batch: false };
+    Ok(FollowerQuery { partition: led, fetch })
 }
 
 fn partition_data(index: i32, read: Result<ReplicaRead, Error>) -> PartitionData {
@@ -226,13 +240,4 @@ fn partition_data(index: i32, read: Result<ReplicaRead, Error>) -> PartitionData
         }
         Err(error) => unread_data(index, Failure::from(error).code),
     }
-}
-
-/// True if the follower is to get the response at once: it has records, a divergence or an error.
-fn has_news(response: &FetchResponse) -> bool {
-    let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
-    partitions.any(|data| {
-        let has_records = data.records.as_ref().is_some_and(|records| !records.is_empty());
-        has_records || data.error_code != ErrorCode::None.code() || data.diverging_epoch.end_offset >= 0
-    })
 }

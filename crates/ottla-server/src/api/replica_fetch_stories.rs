@@ -87,10 +87,20 @@ impl Story {
     }
 
     async fn fetch_by(&self, connection: &ConnectionInfo, partitions: Vec<FetchPartition>) -> Vec<PartitionData> {
-        let Reply::Send(reply) = self.broker.send(connection, VERSION, self.request(partitions)).await else {
+        data(self.fetch_in_session(connection, -1, partitions).await)
+    }
+
+    async fn fetch_in_session(
+        &self,
+        connection: &ConnectionInfo,
+        epoch: i32,
+        partitions: Vec<FetchPartition>,
+    ) -> FetchResponse {
+        let request = self.request(partitions).with_session_epoch(epoch);
+        let Reply::Send(reply) = self.broker.send(connection, VERSION, request).await else {
             panic!("there is no answer")
         };
-        data(FetchResponse::decode(VERSION, reply.into_bytes()).expect("it was encoded").1)
+        FetchResponse::decode(VERSION, reply.into_bytes()).expect("it was encoded").1
     }
 
     fn high_watermark(&self, index: usize) -> Offset {
@@ -168,7 +178,32 @@ fn a_follower_that_has_everything_waits_for_the_log_end_of_any_partition() {
         assert!(timer::timeout(Duration::from_millis(100), &mut fetched).await.is_err());
         story.write(1);
         let fetched = timer::timeout(Duration::ZERO, fetched).await.expect("there is a record, durable or not");
-        assert_eq!(have_records(&fetched), [false, true]);
+        assert_eq!((have_records(&fetched), fetched[0].partition_index), (vec![true, false], 1));
+    });
+}
+
+#[test]
+fn a_partition_stands_in_the_session_until_there_is_news_of_it() {
+    run(async {
+        let (story, connection) = (Story::begin().await, connection_to("127.0.0.1:9092"));
+        let told = async |epoch, partitions| {
+            let fetched = data(story.fetch_in_session(&connection, epoch, partitions).await);
+            fetched.iter().map(|data| data.partition_index).zip(have_records(&fetched)).collect::<Vec<_>>()
+        };
+        assert_eq!(told(0, vec![at(0, 0), at(1, 0)]).await, [(0, false), (1, false)]);
+        assert_eq!(told(1, vec![]).await, []);
+        story.write(1);
+        assert_eq!(told(2, vec![]).await, [(1, true)]);
+        story.write(1);
+        assert_eq!(told(3, vec![]).await, [], "the follower has not said what it has now");
+        story.write(0);
+        assert_eq!(told(4, vec![at(1, 1)]).await, [(0, true), (1, true)]);
+        assert_eq!(told(5, vec![at(0, 1)]).await, [(0, false)]);
+
+        let skipped = story.fetch_in_session(&connection, 7, vec![]).await;
+        assert_eq!(skipped.error_code, ErrorCode::InvalidFetchSessionEpoch.code());
+        story.write(0);
+        assert_eq!(told(0, vec![at(1, 2)]).await, [(1, false)], "a full request begins anew");
     });
 }
 

@@ -4,9 +4,11 @@
 //! no messages: `api/fetch.rs` makes it from a request, and makes the response from its results.
 //!
 //! A request of a fetch session reads only the partitions in which something has happened: `sessions.rs` has the sessions of all clients,
-//! `session.rs` the partitions of one, and `session_fetch.rs` one of its requests.
+//! `session.rs` the partitions of one, and `session_fetch.rs` one of its requests. Followers have sessions of their own
+//! (`follower_session.rs`).
 
 mod ended_waits;
+mod follower_session;
 mod record_loader;
 mod session;
 mod session_fetch;
@@ -21,6 +23,7 @@ use ottla_protocol::messages::fetch_request::FetchPartition;
 use ottla_replica::{Isolation, Partition, ReadRequest, ReadResult};
 use ottla_storage::Access;
 
+pub(crate) use follower_session::{FollowerQuery, FollowerSession};
 pub(crate) use record_loader::RecordLoader;
 pub(crate) use session::RequestedTopic;
 pub(crate) use session_fetch::{News, SessionFetch};

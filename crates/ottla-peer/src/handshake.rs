@@ -219,7 +219,7 @@ impl Pair<'_> {
         }
         Err(self.refuse(node, other, |node_name, _| {
             format!(
-                "{node_name} counts {} starts, but the cluster has seen {start_counter} of it: its disk is an old copy, which would undo \
+                "{node_name} has the start counter {}, but the cluster has seen {start_counter}: its disk is an old copy, which would undo \
                  what the node has promised; empty the log.dirs of {node_name} and start it again",
                 node.start_counter
             )

@@ -159,12 +159,12 @@ fn another_node_than_the_expected_one_is_refused() {
 #[test]
 fn an_old_copy_of_a_disk_is_refused_whichever_side_calls() {
     check_refusal(
-        "node 1 counts 5 starts, but the cluster has seen 9 of it: its disk is an old copy, which would undo what the node has promised; \
+        "node 1 has the start counter 5, but the cluster has seen 9: its disk is an old copy, which would undo what the node has promised; \
          empty the log.dirs of node 1 and start it again",
         |_, called| called.known = known_start(9, 99, 1),
     );
     check_refusal(
-        "node 2 counts 5 starts, but the cluster has seen 5 of it: its disk is an old copy, which would undo what the node has promised; \
+        "node 2 has the start counter 5, but the cluster has seen 5: its disk is an old copy, which would undo what the node has promised; \
          empty the log.dirs of node 2 and start it again",
         |greeting, _| greeting.caller.known = known_start(5, 99, 2),
     );

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-use ottla_base::{BrokerEpoch, BrokerId, Clock, Offset};
+use ottla_base::{BrokerEpoch, BrokerId, Clock, Generation, Offset};
 use ottla_controller::Handle;
 use ottla_metadata::Image;
-use ottla_net::TaskScope;
 use ottla_replica::Replicas;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -29,7 +28,7 @@ struct Shared {
     /// The voters that the node's settings name, as far as their ids are known.
     voters: Mutex<BTreeSet<BrokerId>>,
     /// The partitions that the node may lead, once it has them.
-    leading: OnceLock<Arc<Leading>>,
+    leading: OnceLock<Leading>,
 }
 
 impl LocalNode {
@@ -41,25 +40,19 @@ impl LocalNode {
     }
 
     /// Sets the partitions whose followers may report their progress, once. Until then their reports have no effect.
-    ///
-    /// The reports are taken in tasks of `scope`. Its runtime must be one for connections, and not that of the quorum: a disk that hangs
-    /// holds up whoever needs its partitions.
-    pub fn serve_followers(&self, replicas: Arc<Replicas>, clock: Arc<dyn Clock>, scope: TaskScope) {
-        let leading = Arc::new(Leading { replicas, clock, scope });
-        assert!(self.shared.leading.set(leading).is_ok(), "a node has one set of partitions");
+    pub fn serve_followers(&self, replicas: Arc<Replicas>, clock: Arc<dyn Clock>) {
+        assert!(self.shared.leading.set(Leading { replicas, clock }).is_ok(), "a node has one set of partitions");
     }
 
-    /// Notes the progress of a follower, and returns the high watermark of each partition.
-    pub(crate) async fn on_progress(
+    /// Notes the progress of a follower, and returns the high watermark of each partition. Not for the thread of the quorum: a disk that
+    /// hangs holds up whoever needs its partitions.
+    pub(crate) fn on_progress(
         &self,
         follower: (BrokerId, BrokerEpoch),
-        progress: Vec<PartitionProgress>,
+        progress: &[PartitionProgress],
     ) -> Vec<Option<Offset>> {
-        let Some(leading) = self.shared.leading.get().cloned() else { return Vec::new() };
-        let (image, scope) = (self.shared.images.borrow().clone(), leading.scope.clone());
-        let noted = scope.spawn(async move { leading.on_progress(&image, follower, &progress) }).await;
-        // An error means that the node's tasks have ended.
-        noted.unwrap_or_default()
+        let leading = self.shared.leading.get();
+        leading.map(|leading| leading.on_progress(&self.image(), follower, progress)).unwrap_or_default()
     }
 
     /// The newest metadata that the node has.
@@ -96,6 +89,12 @@ impl LocalNode {
             // A voter with a cluster is not asked: while its disk is slow it would answer late, and others would take it for gone.
             member.is_empty = image.cluster_id.is_none() && controller.is_empty().await;
             member.voters = self.shared.voters.lock().clone();
+            // The metadata of a single node has no generation. Its directory stands for one, which no other log continues.
+            let lacks_generation = image.cluster_id.is_some() && image.generation.is_none();
+            if lacks_generation && controller.voters() == [(identity.node_id, member.directory_id)].into() {
+                identity.generation =
+                    Some(Lineage { generation: Generation(member.directory_id.0), earlier: Vec::new() });
+            }
         }
         let known = other.map(|other| self.known(&image, other)).unwrap_or_default();
         Introduction { identity, known }

@@ -48,7 +48,7 @@ struct News {
 
 impl ProgressReports {
     /// Follows nothing yet. `connections` knows the addresses of the leaders, and `broker_epoch` is that of this broker's registration.
-    /// `scope` has the same kind of runtime as for [`LocalNode::serve_followers`](crate::LocalNode::serve_followers).
+    /// `scope` must not be on the runtime of the quorum, since its tasks take the locks of partitions.
     pub fn new(connections: Connections, broker_epoch: BrokerEpoch, scope: TaskScope) -> ProgressReports {
         let (followed, news) = (Mutex::default(), Mutex::default());
         ProgressReports { shared: Arc::new(Shared { connections, broker_epoch, scope, followed, news }) }
@@ -146,7 +146,6 @@ fn key(partition: &Partition) -> Key {
 pub(crate) struct Leading {
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) scope: TaskScope,
 }
 
 impl Leading {

@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use futures_util::FutureExt;
 use ottla_base::testing::HandWorkers;
 use ottla_base::{Entropy, Generation, Lane, PartitionEpoch, SeededEntropy, TopicName, TopicPartition, Uuid, Wake};
 use ottla_metadata::{ClusterSecret, GenerationRecord, Record, TopicRecord};
@@ -81,11 +80,17 @@ fn boot(network: &SimNetwork, broker_id: i32, clock: &Arc<SimClock>) -> Broker {
     let topic = Record::Topic(TopicRecord { topic_id: TOPIC_ID, name: TopicName::new("t").expect("valid") });
     let (_images, image) = watch::channel(Arc::new(image_with_secret().apply(&[topic], Offset(1))));
     let local = LocalNode::new(identity(broker_id, &Directory::new(broker_id as u8), None, &*entropy), image, None);
-    local.serve_followers(replicas, clock.clone(), scope.clone());
+    local.serve_followers(replicas, clock.clone());
     let connections = Connections::new(transport, scope.clone());
     connections.introduce(local.clone());
     let runtimes = Arc::new([runtime::Handle::current()]);
-    let acceptor = Acceptor::new(Arc::new(PeerService::new(local)), limits(), RequestMemory::new(64 << 20), runtimes);
+    let no_clients = Arc::new(PeerService::new(local.clone()));
+    let acceptor = Acceptor::new(
+        Arc::new(PeerService::new(local).beside(no_clients)),
+        limits(),
+        RequestMemory::new(64 << 20),
+        runtimes,
+    );
     acceptor.serve("INNER", listener, &scope);
     Broker { partition, workers, connections, scope }
 }
@@ -173,30 +178,6 @@ fn a_leader_hears_at_once_what_is_durable_and_the_follower_what_is_committed() {
             assert_eq!(reports.shared.followed.lock().len(), 0, "nothing is left of a role that has ended");
         });
     }
-}
-
-#[test]
-fn a_report_never_holds_up_the_thread_of_the_quorum() {
-    let (clock, entropy) = (SimClock::new(), Arc::new(SeededEntropy::new(1)));
-    let replicas = Arc::new(Replicas::new());
-    replicas.insert(open_partition(Arc::new(HandWorkers::default()), clock.clone()));
-    let topic = Record::Topic(TopicRecord { topic_id: TOPIC_ID, name: TopicName::new("t").expect("valid") });
-    let (_images, image) = watch::channel(Arc::new(Image::empty().apply(&[topic], Offset(1))));
-    let local = LocalNode::new(identity(LEADER, &Directory::new(1), None, &*entropy), image, None);
-    // It stands still, as if the disk of the partition hung.
-    let of_connections = runtime::Builder::new_current_thread().build().expect("it needs nothing");
-    local.serve_followers(replicas, clock.clone(), TaskScope::new("data", of_connections.handle().clone(), entropy));
-
-    let progress = PartitionProgress {
-        topic_id: TOPIC_ID,
-        partition: PartitionIndex(0),
-        leader_epoch: LeaderEpoch(1),
-        generation: 1,
-        durable_offset: Offset(0),
-    };
-    let mut noted = Box::pin(local.on_progress((BrokerId(FOLLOWER), BrokerEpoch(0)), vec![progress]));
-    assert_eq!(noted.as_mut().now_or_never(), None);
-    assert_eq!(of_connections.block_on(noted), [None], "the node does not lead");
 }
 
 /// Clients reach the listener that takes the reports, and must not move the high watermark.

@@ -180,17 +180,15 @@ impl PeerService {
         };
         match decode_progress(body) {
             Ok((broker_epoch, proof, progress)) => {
-                let (node, caller) = (self.node.clone(), follower.caller);
+                let (node, caller) = (&self.node, follower.caller);
                 if !is_follower(&node.image(), caller, broker_epoch, &proof) {
                     return refuse(
                         connection,
                         "it reports the progress of a replica, and cannot prove to be a follower",
                     );
                 }
-                ServiceOutcome::later(async move {
-                    let high_watermarks = node.on_progress((caller, broker_epoch), progress).await;
-                    Reply::Send(reply_frame(header.correlation_id, &encode_high_watermarks(&high_watermarks)).into())
-                })
+                let high_watermarks = encode_high_watermarks(&node.on_progress((caller, broker_epoch), &progress));
+                ServiceOutcome::Done(reply_frame(header.correlation_id, &high_watermarks).into())
             }
             Err(error) => refuse(connection, error),
         }
@@ -278,7 +276,8 @@ impl Service for PeerService {
             }
             Some((header @ Header { key: HEARTBEAT, .. }, body)) => self.answer_broker(connection, header, &body),
             Some((header @ Header { key: METADATA, .. }, body)) => self.answer_feed(connection, header, &body),
-            Some((header @ Header { key: REPLICA_PROGRESS, .. }, body)) => {
+            // The listeners of controllers are served by the thread of the quorum.
+            Some((header @ Header { key: REPLICA_PROGRESS, .. }, body)) if self.is_beside_clients => {
                 self.answer_follower(connection, header, body)
             }
             Some((Header { key, .. }, _)) => refuse(connection, format!("its message has the unknown key {key}")),

@@ -17,6 +17,7 @@ use crate::error::Failure;
 use crate::fetch::{FetchSessions, RecordLoader};
 use crate::groups::Coordinators;
 use crate::known_brokers::KnownBrokers;
+use crate::lost_leaders::LostLeaders;
 use crate::producer_ids::ProducerIds;
 use crate::request_errors::RequestErrors;
 use crate::request_times::RequestTimes;
@@ -53,6 +54,8 @@ pub struct BrokerParts {
     pub log_directories: Vec<Arc<LogDirectory>>,
     /// Submits requests to the active controller.
     pub controller: Arc<dyn Submit>,
+    /// The leaders that have probably just died.
+    pub lost_leaders: LostLeaders,
     /// Returns true while this node hears neither from a controller nor from its followers, so that others may lead its partitions by now.
     pub is_cut_off: Arc<dyn Fn() -> bool + Send + Sync>,
     /// The node's clock.
@@ -203,11 +206,17 @@ impl Broker {
         &self.producer_ids
     }
 
-    /// The node's clock.
+    /// The leaders that have probably just died.
+    pub(crate) fn lost_leaders(&self) -> &LostLeaders {
+        &self.parts.lost_leaders
+    }
+
+    /// The partitions that have a replica on this node.
     pub(crate) fn replicas(&self) -> &Replicas {
         &self.parts.replicas
     }
 
+    /// The node's clock.
     pub(crate) fn clock(&self) -> &dyn Clock {
         &*self.parts.clock
     }

@@ -67,6 +67,7 @@ pub(crate) struct TestBroker {
     coordinators: Arc<Coordinators>,
     published: watch::Sender<Arc<Image>>,
     is_cut_off: Arc<AtomicBool>,
+    lost_leaders: watch::Sender<BTreeMap<BrokerId, ottla_net::timer::Instant>>,
     scope: TaskScope,
 }
 
@@ -96,6 +97,7 @@ impl TestBroker {
         let coordinators = Arc::new(Coordinators::new(&settings.groups, seams));
         let replicas = Arc::new(Replicas::new());
         let is_cut_off = Arc::new(AtomicBool::default());
+        let lost_leaders = watch::Sender::default();
         let broker = Broker::new(BrokerParts {
             broker_id: NODE,
             settings: Arc::new(settings),
@@ -106,6 +108,7 @@ impl TestBroker {
             unserved: Arc::default(),
             log_directories: Vec::new(),
             controller: Arc::new(controller.clone()),
+            lost_leaders: crate::LostLeaders::new(lost_leaders.subscribe()),
             is_cut_off: {
                 let is_cut_off = is_cut_off.clone();
                 Arc::new(move || is_cut_off.load(Ordering::Relaxed))
@@ -120,6 +123,7 @@ impl TestBroker {
             coordinators,
             published,
             is_cut_off,
+            lost_leaders,
             scope,
         }
     }
@@ -127,6 +131,11 @@ impl TestBroker {
     /// Has the broker know that it hears from no other node, or that it does again.
     pub(crate) fn set_cut_off(&self, is_cut_off: bool) {
         self.is_cut_off.store(is_cut_off, Ordering::Relaxed);
+    }
+
+    /// Has the broker know that its connection to a leader has just broken.
+    pub(crate) fn lose_leader(&self, leader: BrokerId) {
+        self.lost_leaders.send_replace([(leader, ottla_net::timer::now())].into());
     }
 
     /// The partitions of the broker.

@@ -9,19 +9,41 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use e2e::config;
+use ottla_base::{Clock, SystemClock, Timestamp};
 use ottla_records::Compression;
 use rdkafka::ClientContext;
 use rdkafka::producer::{BaseRecord, DeliveryResult, ProducerContext, ThreadedProducer};
-use testkit::{Cluster, ClusterPlan, proof, requests, wait};
+use testkit::{Cluster, ClusterPlan, OttlaCli, proof, requests, wait};
 
 const TOPIC: &str = "alone";
 
+/// A topic of which each broker leads a partition.
+const SPREAD: &str = "spread";
+
 /// Rounds of the comparison with the disk, and the number of writes of each kind in one.
-const ROUNDS: usize = 20;
+const ROUNDS: usize = 60;
 const WRITES: usize = 50;
 
 /// Number of kills outside of a proof.
-const FEW_KILLS: u64 = 4;
+const FEW_KILLS: u64 = 3;
+
+/// One kind of failover.
+struct Kind {
+    what: &'static str,
+    /// The killed node has the active controller.
+    with_controller: bool,
+    /// The producer has written to the other brokers too. Without such a connection, librdkafka asks nobody for the next leader until its
+    /// next look at its topics, which comes once a second.
+    knows_others: bool,
+    /// The limits of p50 and p99.
+    limits_ms: [u128; 2],
+}
+
+const KINDS: [Kind; 3] = [
+    Kind { what: "a leader", with_controller: false, knows_others: true, limits_ms: [500, 1500] },
+    Kind { what: "the producer's only broker", with_controller: false, knows_others: false, limits_ms: [1500; 2] },
+    Kind { what: "a leader and controller", with_controller: true, knows_others: true, limits_ms: [3000; 2] },
+];
 
 /// The value below which `percent` of `times` lie.
 fn percentile(times: &mut [Duration], percent: usize) -> Duration {
@@ -40,8 +62,9 @@ fn sync_three(files: &[File]) -> Duration {
     wait::now() - begun
 }
 
-/// Compares a lone acks=all record with what the disk needs for three files. Both take turns, since disks have moods.
-fn compare_with_the_disk(cluster: &mut Cluster) {
+/// Compares a lone acks=all record with what the disk needs for three files. Both take turns, since disks have moods. Returns the
+/// figures that miss their limits.
+fn compare_with_the_disk(cluster: &mut Cluster) -> Vec<String> {
     let leader = cluster.leader(TOPIC, 0);
     let mut client = cluster.node(leader).client().expect("the leader listens");
     let files = [(); 3].map(|()| tempfile::tempfile().expect("a file"));
@@ -57,15 +80,13 @@ fn compare_with_the_disk(cluster: &mut Cluster) {
         }
         synced.extend((0..WRITES).map(|_| sync_three(&files)));
     }
-    for (percent, times_allowed) in [(50, 3), (99, 5)] {
+    let miss = |(percent, times_allowed): (usize, u32)| {
         let (record, disk) = (percentile(&mut produced, percent), percentile(&mut synced, percent));
-        println!("p{percent}: a record on three disks takes {record:?}, three syncs at once {disk:?}");
         proof::report(&format!("µs for a lone record on three disks, p{percent}"), record.as_micros());
         proof::report(&format!("µs for three syncs at once, p{percent}"), disk.as_micros());
-        if proof::is_proving() {
-            assert!(record < disk * times_allowed, "p{percent}: {record:?}, and {disk:?} for three syncs");
-        }
-    }
+        (record >= disk * times_allowed).then(|| format!("p{percent}: {record:?}, and {disk:?} for three syncs"))
+    };
+    [(50, 3), (99, 5)].into_iter().filter_map(miss).collect()
 }
 
 /// The times of all acknowledgements that a librdkafka producer with default settings has received, one record after the other.
@@ -104,9 +125,17 @@ impl Acknowledgements {
     }
 
     /// Sends one record after the other until the test is over.
-    fn produce(self: &Arc<Self>, bootstrap: &str) {
+    fn produce(self: &Arc<Self>, bootstrap: &str, knows_others: bool) {
         let producer: ThreadedProducer<Reports> =
             config(bootstrap, &[]).create_with_context(Reports(Arc::clone(self))).expect("the configuration is right");
+        if knows_others {
+            for partition in 0..3 {
+                producer
+                    .send(BaseRecord::<(), str>::to(SPREAD).partition(partition).payload("record"))
+                    .expect("the queue has room");
+            }
+            wait::until("all brokers have acknowledged", || (self.times().len() == 3).then_some(()));
+        }
         while !self.is_over.load(Ordering::Acquire) {
             let before = self.times().len();
             producer.send(BaseRecord::<(), str>::to(TOPIC).payload("record")).expect("the queue is empty");
@@ -121,24 +150,43 @@ impl Acknowledgements {
     }
 }
 
-/// The parts of one failover, from the kill on.
+/// The steps of a failover: the active controller finds the process gone, the quorum has the next leader on disk, a broker names that to
+/// clients, and the producer has found it and got an acknowledgement.
+const STEPS: [&str; 4] = ["detect", "elect", "publish", "refresh"];
+
+/// One failover, from the kill on.
 struct Failover {
-    /// Until another broker names the next leader.
-    named: Duration,
+    /// The time of each of [`STEPS`].
+    steps: [Duration; 4],
     /// Until the client's next record is acknowledged.
     served: Duration,
-    /// The killed node had the active controller.
-    with_controller: bool,
+}
+
+/// Has the node with the active controller lead the partition, or another one.
+fn move_the_leader(cluster: &mut Cluster, to_controller: bool) {
+    cluster.wait_until_in_sync(TOPIC);
+    let controller = cluster.active_controller(1);
+    let mut replicas: Vec<u8> = cluster.ids().collect();
+    replicas.sort_by_key(|id| (*id == controller) != to_controller);
+    let order: Vec<_> = replicas.iter().map(u8::to_string).collect();
+    let ottla = OttlaCli::new(cluster.bootstrap());
+    ottla.run(&["partition", "reassign", TOPIC, "--to", &order.join(",")], b"").expect("only the order changes");
+    ottla.run(&["partition", "elect-leader", TOPIC], b"").expect("all replicas are in sync");
+    cluster.wait_until_in_sync(SPREAD);
+    ottla.run(&["partition", "elect-leader", SPREAD], b"").expect("all replicas are in sync");
+    wait::until("the preferred replica leads", || (cluster.leader(TOPIC, 0) == replicas[0]).then_some(()));
 }
 
 /// Kills the leader under a new producer. One that has lived through the kill before would wait for the end of its pause between two
 /// attempts to connect to the node that was killed then.
-fn kill_the_leader(cluster: &mut Cluster) -> Failover {
-    cluster.wait_until_in_sync(TOPIC);
+fn kill_the_leader(cluster: &mut Cluster, kind: &Kind, case: u64) -> Failover {
+    move_the_leader(cluster, kind.with_controller);
     let (acknowledgements, bootstrap) = (Arc::new(Acknowledgements::default()), cluster.bootstrap());
     thread::scope(|scope| {
-        scope.spawn(|| acknowledgements.produce(&bootstrap));
+        scope.spawn(|| acknowledgements.produce(&bootstrap, kind.knows_others));
         let _end = End(&acknowledgements);
+        // librdkafka looks for lost leaders once a second from its start on. The kills are spread evenly over that second.
+        wait::observe(Duration::from_millis(100 + case * 370 % 1000), || None::<()>);
         kill_the_leader_of(cluster, &acknowledgements)
     })
 }
@@ -146,18 +194,49 @@ fn kill_the_leader(cluster: &mut Cluster) -> Failover {
 fn kill_the_leader_of(cluster: &mut Cluster, acknowledgements: &Acknowledgements) -> Failover {
     let leader = cluster.leader(TOPIC, 0);
     let other = cluster.ids().find(|id| *id != leader).expect("several nodes");
-    let with_controller = cluster.active_controller(other) == leader;
     let whole = wait::now();
     wait::until("the producer is at work", || acknowledgements.second_after(whole));
-    let killed = wait::now();
+    let (killed, killed_at) = (wait::now(), SystemClock::new().wall());
     cluster.node(leader).kill().expect("it ran until it was killed");
     let named = wait::until("another broker names the next leader", || {
         let next = cluster.partitions(other, TOPIC).ok()?.first()?.leader?;
         (next != leader).then(|| wait::now() - killed)
     });
     let served = wait::until("a record is acknowledged", || acknowledgements.second_after(killed)) - killed;
+    let (elected, election) = wait::until("a controller has logged the fencing", || {
+        cluster.ids().find_map(|id| fencing(&cluster.node(id).stderr(), killed_at))
+    });
     cluster.node(leader).start().expect("it starts again");
-    Failover { named, served, with_controller }
+    let steps =
+        [elected.saturating_sub(election), election, named.saturating_sub(elected), served.saturating_sub(named)];
+    Failover { steps, served }
+}
+
+/// The time from `killed_at` until a controller has logged the fencing of a broker, and the time that its decision took.
+fn fencing(log: &str, killed_at: Timestamp) -> Option<(Duration, Duration)> {
+    const DAY_MS: i64 = 24 * 60 * 60 * 1000;
+    let line = log.lines().rfind(|line| line.contains("the broker is fenced"))?;
+    let time_of_day = line.split_once('T')?.1.split_once('Z')?.0;
+    let seconds = time_of_day.split(':').try_fold(0.0, |sum, part| Some(sum * 60.0 + part.parse::<f64>().ok()?))?;
+    let after = Duration::from_millis(((seconds * 1000.0) as i64 - killed_at.0).rem_euclid(DAY_MS) as u64);
+    let took = Duration::from_millis(line.split_once("took_ms=")?.1.parse().ok()?);
+    (after < wait::TIMEOUT).then_some((after, took))
+}
+
+/// Reports the figures of one kind of failovers. Returns those that miss their limits.
+fn report(&Kind { what, limits_ms, .. }: &Kind, failovers: &[Failover]) -> Vec<String> {
+    for (index, step) in STEPS.into_iter().enumerate() {
+        let mut times: Vec<_> = failovers.iter().map(|failover| failover.steps[index]).collect();
+        proof::report(&format!("ms after a kill of {what}: {step}, p50"), percentile(&mut times, 50).as_millis());
+    }
+    let mut served: Vec<_> = failovers.iter().map(|failover| failover.served).collect();
+    println!("{what}: {served:.0?}");
+    let miss = |(percent, limit_ms)| {
+        let took = percentile(&mut served, percent).as_millis();
+        proof::report(&format!("ms after a kill of {what}: the next record, p{percent}"), took);
+        (took >= limit_ms).then(|| format!("p{percent} after a kill of {what}: {took} ms"))
+    };
+    [50, 99].into_iter().zip(limits_ms).filter_map(miss).collect()
 }
 
 #[test]
@@ -166,30 +245,13 @@ fn a_record_and_a_failover_are_quick() {
     let mut client = cluster.node(1).client().expect("it listens");
     requests::make_replicated_topic(&mut client, TOPIC, 1, 3, &[("min.insync.replicas", "2")]);
     cluster.wait_until_in_sync(TOPIC);
-    compare_with_the_disk(&mut cluster);
+    let mut misses = compare_with_the_disk(&mut cluster);
 
-    let failovers: Vec<Failover> = proof::cases(FEW_KILLS).map(|_| kill_the_leader(&mut cluster)).collect();
-    for (with_controller, what, limits_ms) in
-        [(false, "a leader", [500, 1500]), (true, "a leader and controller", [3000; 2])]
-    {
-        let of_kind = || failovers.iter().filter(|failover| failover.with_controller == with_controller);
-        let mut named: Vec<_> = of_kind().map(|failover| failover.named).collect();
-        let mut served: Vec<_> = of_kind().map(|failover| failover.served).collect();
-        if served.is_empty() {
-            continue;
-        }
-        for (percent, limit_ms) in [50, 99].into_iter().zip(limits_ms) {
-            let (named, served) = (percentile(&mut named, percent), percentile(&mut served, percent));
-            println!(
-                "{} kills of {what}, p{percent}: the next one is named after {named:?}, and acknowledges after {served:?}",
-                of_kind().count()
-            );
-            proof::report(&format!("ms to the next leader of {what}, p{percent}"), named.as_millis());
-            proof::report(&format!("ms to the next record after {what}, p{percent}"), served.as_millis());
-            assert!(
-                !proof::is_proving() || served.as_millis() < limit_ms,
-                "p{percent} after a kill of {what}: {served:?}"
-            );
-        }
+    requests::make_replicated_topic(&mut client, SPREAD, 3, 3, &[]);
+    for (index, kind) in KINDS.iter().enumerate() {
+        let cases = proof::cases(FEW_KILLS).skip(index).step_by(KINDS.len());
+        let failovers: Vec<_> = cases.map(|case| kill_the_leader(&mut cluster, kind, case)).collect();
+        misses.extend(report(kind, &failovers));
     }
+    assert!(!proof::is_proving() || misses.is_empty(), "{misses:#?}");
 }

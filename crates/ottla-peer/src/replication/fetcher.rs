@@ -5,6 +5,7 @@ use std::future::{Future, pending};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use ottla_base::{Lane, Timestamp};
@@ -24,6 +25,9 @@ use super::{Follower, LeaderAddress};
 const CONNECTING_MAX: Duration = Duration::from_secs(1);
 /// The time for a response. A full one takes this long at 8 Mbit/s.
 const RESPONSE_MAX: Duration = Duration::from_secs(10);
+
+/// The longest time that one response keeps the thread, which serves clients too. Workers append the rest.
+const TURN_MAX: Duration = Duration::from_millis(5);
 
 /// The number of errors in a row, a few seconds of them, after which the operator should know.
 const FAILURES_TO_REPORT: u32 = 8;
@@ -71,12 +75,15 @@ impl Fetcher {
         let mut failures = 0;
         loop {
             let error = match self.connect().await {
-                Ok(client) => self.converse(&client, &mut failures).await.to_string(),
+                Ok(client) => self.converse(&client, &mut failures).await,
                 Err(error) => error.to_string(),
             };
             self.schedule.lock().on_connection_lost();
-            failures += 1;
             let LeaderAddress { broker_id, endpoint } = &self.leader;
+            if failures == 0 {
+                self.follower.lost_leaders.send_modify(|lost| _ = lost.insert(*broker_id, timer::now()));
+            }
+            failures += 1;
             report(failures, format_args!("cannot fetch from broker {broker_id} at {endpoint}: {error}"));
             timer::sleep(pause(failures)).await;
         }
@@ -89,8 +96,8 @@ impl Fetcher {
         Client::connect(&**transport, &self.leader.endpoint, options, CONNECTING_MAX, scope).await
     }
 
-    /// Sends requests and hands out the work that follows, until the connection fails. A response sets `failures` to zero.
-    async fn converse(self: &Arc<Fetcher>, client: &Client, failures: &mut u32) -> CallError {
+    /// Sends requests and hands out the work that follows, until a request fails, and returns why. A response sets `failures` to zero.
+    async fn converse(self: &Arc<Fetcher>, client: &Client, failures: &mut u32) -> String {
         let mut calls = FuturesOrdered::new();
         loop {
             let next = self.schedule.lock().next(timer::now());
@@ -104,11 +111,16 @@ impl Fetcher {
             tokio::select! {
                 biased;
                 Some(called) = calls.next() => match called {
-                    Ok((number, requested, response)) => {
-                        *failures = 0;
-                        self.on_response(number, requested, response);
+                    Ok((_, response)) if response.error_code != 0 => {
+                        let error = ErrorCode::from_code(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
+                        return error.to_string();
                     }
-                    Err(error) => return error,
+                    Ok((number, response)) => {
+                        *failures = 0;
+                        self.follower.lost_leaders.send_if_modified(|lost| lost.remove(&self.leader.broker_id).is_some());
+                        self.on_response(number, response);
+                    }
+                    Err(error) => return error.to_string(),
                 },
                 () = self.changed.notified() => (),
                 () = wait_until(look_again_at) => (),
@@ -116,60 +128,70 @@ impl Fetcher {
         }
     }
 
-    /// Sends one request. Returns its number, its partitions and the response.
+    /// Sends one request. Returns its number and the response.
     fn call<'a>(
         &self,
         client: &'a Client,
         round: Round<Arc<Partition>>,
-    ) -> impl Future<Output = Result<(u64, Vec<Key>, FetchResponse), CallError>> + use<'a> {
-        let Round { number, partitions, wait } = round;
-        let requested = partitions.iter().map(|(key, ..)| *key).collect();
+    ) -> impl Future<Output = Result<(u64, FetchResponse), CallError>> + use<'a> {
+        let Round { number, session, partitions, wait } = round;
         let positions = partitions.iter().map(|(key, partition, position)| (*key, with_durable(partition, *position)));
         let Follower { broker_id, broker_epoch, images, .. } = &*self.follower;
         let generation = images.borrow().generation.clone();
         let secret = generation.as_ref().map(|generation| &generation.secret);
         let request = request((*broker_id, *broker_epoch), secret, positions, wait);
-        async move { Ok((number, requested, client.call(VERSION, &request, RESPONSE_MAX).await?)) }
+        let request = request.with_session_id(session.id).with_session_epoch(session.epoch);
+        async move { Ok((number, client.call(VERSION, &request, RESPONSE_MAX).await?)) }
     }
 
-    fn on_response(self: &Arc<Fetcher>, number: u64, requested: Vec<Key>, response: FetchResponse) {
-        if response.error_code != 0 {
-            let error = ErrorCode::from_code(response.error_code);
-            tracing::debug!(leader = %self.leader.broker_id, ?error, "the leader refuses a fetch");
-        }
-        let answers = answers(response);
-        let consequences = self.schedule.lock().on_response(number, requested, answers, timer::now());
+    fn on_response(self: &Arc<Fetcher>, number: u64, response: FetchResponse) {
+        let (session_id, answers) = (response.session_id, answers(response));
+        let consequences = self.schedule.lock().on_response(number, session_id, answers, timer::now());
         for (partition, error, failures) in consequences.refused {
             let (name, leader) = (partition.topic_partition(), self.leader.broker_id);
             report(failures, format_args!("cannot fetch {name} from broker {leader}: {error}"));
         }
+        let (now, turn_ends_at) = (self.follower.clock.wall(), timer::now() + TURN_MAX);
         for work in consequences.work {
-            self.follower.scope.spawn(self.clone().apply(work));
+            let is_quick =
+                matches!(&work.answer, Answer::Fetched(fetched) if work.partition.takes_at_once(fetched, now));
+            if is_quick && timer::now() < turn_ends_at {
+                let applied = carry_out(work, now);
+                self.schedule.lock().on_applied(applied, timer::now());
+            } else {
+                self.follower.scope.spawn(self.clone().carry_out_on_worker(work, now));
+            }
         }
     }
 
-    /// Applies an answer on a worker. A task of its own, because the connection may end before a slow disk has done it.
-    async fn apply(self: Arc<Fetcher>, work: Work<Arc<Partition>>) {
-        let Work { key, partition, position, answer, number, failures } = work;
-        let (bytes, now) = (answer.bytes(), self.follower.clock.wall());
-        let job = move || {
-            let moves_the_end = answer.moves_the_end();
-            let applied = apply(&partition, &position, answer, now);
-            let next = partition.fetch_position();
-            let end = |position: FetchPosition| (position.generation, position.offset);
-            let is_stuck = moves_the_end && next.map(end) == Some(end(position));
-            let error = match applied {
-                Ok(()) if is_stuck => "the leader's answer changes nothing".to_owned(),
-                Ok(()) => return (true, next),
-                Err(error) => error.to_string(),
-            };
-            report(failures + 1, format_args!("cannot append to {}: {error}", partition.topic_partition()));
-            (false, next)
-        };
-        let (is_ok, position) = offload(&*self.follower.workers, Lane::Replication, job).await;
-        self.schedule.lock().on_applied(Applied { key, number, bytes, is_ok, position }, timer::now());
+    /// A task of its own, because the connection may end before a slow disk has done the work.
+    async fn carry_out_on_worker(self: Arc<Fetcher>, mut work: Work<Arc<Partition>>, now: Timestamp) {
+        if let Answer::Fetched(fetched) = &mut work.answer {
+            // A slice would keep the whole response in memory for as long as one partition's disk is slow.
+            fetched.records = Bytes::copy_from_slice(&fetched.records);
+        }
+        let applied = offload(&*self.follower.workers, Lane::Replication, move || carry_out(work, now)).await;
+        self.schedule.lock().on_applied(applied, timer::now());
         self.changed.notify_one();
     }
+}
+
+/// Applies an answer to its partition, and logs a failure.
+fn carry_out(work: Work<Arc<Partition>>, now: Timestamp) -> Applied {
+    let Work { key, partition, position, answer, number, failures } = work;
+    let (bytes, moves_the_end) = (answer.bytes(), answer.moves_the_end());
+    let applied = apply(&partition, &position, answer, now);
+    let next = partition.fetch_position();
+    let end = |position: FetchPosition| (position.generation, position.offset);
+    let is_stuck = moves_the_end && next.map(end) == Some(end(position));
+    let error = match applied {
+        Ok(()) => is_stuck.then(|| "the leader's answer changes nothing".to_owned()),
+        Err(error) => Some(error.to_string()),
+    };
+    if let Some(error) = &error {
+        report(failures + 1, format_args!("cannot append to {}: {error}", partition.topic_partition()));
+    }
+    Applied { key, number, bytes, is_ok: error.is_none(), position: next }
 }
 
 /// The position with what has become durable since.

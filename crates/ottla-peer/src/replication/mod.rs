@@ -2,10 +2,11 @@
 //!
 //! For each broker that leads some of them there is one task with one connection (`fetcher.rs`). `schedule.rs` decides, without I/O, which
 //! partitions go into the next request and what happens to each afterwards. `wire.rs` makes Kafka's Fetch of that, and reads the response.
-//! Partitions are changed on workers, one job for each, so that a slow disk holds up no partition of another disk.
+//! The task appends to the page cache itself, as a leader does. Whatever has to sync is a job on the workers, so that a slow disk holds up
+//! no partition of another disk.
 //!
 //! ```text
-//!   follow ──► ready ──► in a request ──► on a worker: append, truncate or restart ──► ready
+//!   follow ──► ready ──► in a request ──► append, truncate or restart ──► ready
 //!                ▲              └──► refused ──┐             └──► failed ──┐
 //!                └──────────────────────── pause ◄─────────────────────────┘
 //! ```
@@ -24,8 +25,8 @@ use std::sync::Arc;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock, Workers};
 use ottla_metadata::Image;
-use ottla_net::TaskScope;
 use ottla_net::transport::{Endpoint, Transport};
+use ottla_net::{TaskScope, timer};
 use ottla_replica::Partition;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -43,6 +44,8 @@ pub struct Follower {
     pub broker_epoch: BrokerEpoch,
     /// The metadata, which has the secret that proves to a leader that this node is a broker of the cluster.
     pub images: watch::Receiver<Arc<Image>>,
+    /// Gets the leaders whose connection has broken, each with the time, until they answer again.
+    pub lost_leaders: watch::Sender<BTreeMap<BrokerId, timer::Instant>>,
     /// The way to the leaders.
     pub transport: Arc<dyn Transport>,
     /// The scope of all tasks.

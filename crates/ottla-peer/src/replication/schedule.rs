@@ -3,8 +3,11 @@
 //! A request without new records waits at the leader for half a second. If a partition becomes ready meanwhile, because it is new, its disk
 //! was slow, or a pause is over, it goes into a second request, which does not wait. The leader then answers the first one too, and the
 //! next request has them all. A leader that takes one request after the other, as Kafka does, answers both a little later.
+//!
+//! The leader keeps the partitions without news in a fetch session (KIP-227), and requests name only the others. About twice a second a
+//! full request begins a new session: it tells the leader that the follower is still there, and repeats what a lost report did not tell.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ottla_base::{Offset, PartitionIndex, TopicId};
@@ -19,6 +22,8 @@ pub(super) type Key = (TopicId, PartitionIndex);
 
 /// `replica.fetch.wait.max.ms`: the time that the leader may wait for new records.
 pub(super) const WAIT_MAX: Duration = Duration::from_millis(500);
+/// The age of a session from which on the next request is a full one.
+const SESSION_AGE_MAX: Duration = Duration::from_millis(400);
 /// The time that the next request waits for partitions that are about to be ready. An append takes less, a sync can take longer.
 const GATHERING_MAX: Duration = Duration::from_millis(10);
 /// While workers hold more bytes of records, there is no further request.
@@ -38,6 +43,12 @@ pub(super) fn pause(failures: u32) -> Duration {
 #[derive(Debug)]
 pub(super) struct Schedule<P> {
     turns: BTreeMap<Key, Turn<P>>,
+    /// The partitions that are ready or paused.
+    unrequested: BTreeSet<Key>,
+    /// The session of the next request. Its id is zero until the leader has named one.
+    session: Session,
+    /// The time from which on the next request is a full one.
+    renew_at: Option<Instant>,
     /// The number of requests so far.
     requests: u64,
     /// The number of requests since there was none under way, and of those the ones without a response.
@@ -47,6 +58,13 @@ pub(super) struct Schedule<P> {
     held_bytes: usize,
     /// The time until which the next request waits for these jobs.
     gathering_until: Option<Instant>,
+}
+
+/// The id of a fetch session, and the epoch of a request in it. Both are zero in a full request.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Session {
+    pub(super) id: i32,
+    pub(super) epoch: i32,
 }
 
 #[derive(Debug)]
@@ -66,9 +84,9 @@ struct Turn<P> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Ready,
-    /// In the request with this number.
+    /// In the request with this number, and in the session from then on.
     Requested(u64),
-    /// On a worker, after the request with this number.
+    /// Being changed, after the request with this number.
     Applying(u64),
     Paused {
         until: Instant,
@@ -89,12 +107,13 @@ pub(super) enum Next<P> {
 pub(super) struct Round<P> {
     /// The request's number.
     pub(super) number: u64,
+    pub(super) session: Session,
     pub(super) partitions: Vec<(Key, P, FetchPosition)>,
     /// The time that the leader may wait for records.
     pub(super) wait: Duration,
 }
 
-/// An answer to apply to a partition, on a worker.
+/// An answer to apply to a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Work<P> {
     pub(super) key: Key,
@@ -129,7 +148,17 @@ pub(super) struct Applied {
 
 impl<P> Default for Schedule<P> {
     fn default() -> Schedule<P> {
-        Schedule { turns: BTreeMap::new(), requests: 0, flight: (0, 0), jobs: 0, held_bytes: 0, gathering_until: None }
+        Schedule {
+            turns: BTreeMap::new(),
+            unrequested: BTreeSet::new(),
+            session: Session::default(),
+            renew_at: None,
+            requests: 0,
+            flight: (0, 0),
+            jobs: 0,
+            held_bytes: 0,
+            gathering_until: None,
+        }
     }
 }
 
@@ -141,11 +170,13 @@ impl<P: Clone> Schedule<P> {
         }
         let (step, failures, served_by, taken_over) = (Step::Ready, 0, 0, None);
         self.turns.insert(key, Turn { partition, position, step, failures, served_by, taken_over });
+        self.unrequested.insert(key);
     }
 
     /// Removes a partition. Responses and results that still come for it change nothing.
     pub(super) fn unfollow(&mut self, key: Key) {
         self.turns.remove(&key);
+        self.unrequested.remove(&key);
     }
 
     pub(super) fn partition_count(&self) -> usize {
@@ -167,45 +198,62 @@ impl<P: Clone> Schedule<P> {
         {
             return Next::Wait(Some(until));
         }
-        let mut ready: Vec<_> = self.turns.iter_mut().filter(|(_, turn)| turn.is_ready(now)).collect();
-        if ready.is_empty() {
-            return Next::Wait(self.turns.values().filter_map(Turn::paused_until).min());
+        let is_first = self.flight.0 == 0;
+        if is_first && (self.session.id == 0 || self.renew_at.is_some_and(|at| now >= at)) {
+            self.end_session();
+            self.renew_at = Some(now + SESSION_AGE_MAX);
         }
-        ready.sort_by_key(|(_, turn)| turn.served_by);
-        self.requests += 1;
-        self.flight = (self.flight.0 + 1, self.flight.1 + 1);
-        let number = self.requests;
-        let partitions = ready.into_iter().map(|(key, turn)| {
-            turn.step = Step::Requested(number);
-            (*key, turn.partition.clone(), turn.position)
-        });
-        Next::Request(Round { number, partitions: partitions.collect(), wait })
+        let ready: Vec<_> = self.unrequested.iter().copied().filter(|key| self.turns[key].is_ready(now)).collect();
+        // The partitions in the session need a request to be answered by.
+        if ready.is_empty() && !(is_first && self.session.id != 0) {
+            return Next::Wait(self.unrequested.iter().filter_map(|key| self.turns[key].paused_until()).min());
+        }
+        Next::Request(self.request(ready, wait))
     }
 
-    /// Takes the response to the request with this number.
+    fn request(&mut self, mut ready: Vec<Key>, wait: Duration) -> Round<P> {
+        ready.sort_by_cached_key(|key| self.turns[key].served_by);
+        self.requests += 1;
+        self.flight = (self.flight.0 + 1, self.flight.1 + 1);
+        let (number, session) = (self.requests, self.session);
+        self.session.epoch += 1;
+        let partitions = ready.into_iter().map(|key| {
+            self.unrequested.remove(&key);
+            let turn = self.turns.get_mut(&key).expect("it is ready");
+            turn.step = Step::Requested(number);
+            (key, turn.partition.clone(), turn.position)
+        });
+        Round { number, session, partitions: partitions.collect(), wait }
+    }
+
+    /// Takes the response to the request with this number. `session_id` is zero if the leader keeps no session.
     pub(super) fn on_response(
         &mut self,
         number: u64,
-        requested: impl IntoIterator<Item = Key>,
-        mut answers: BTreeMap<Key, Answer>,
+        session_id: i32,
+        answers: BTreeMap<Key, Answer>,
         now: Instant,
     ) -> Consequences<P> {
+        self.session.id = session_id;
         self.flight.1 -= 1;
         if self.flight.1 == 0 {
             self.flight = (0, 0);
         }
         let (mut work, mut refused) = (Vec::new(), Vec::new());
-        for key in requested {
-            let Some(turn) = self.turns.get_mut(&key).filter(|turn| turn.step == Step::Requested(number)) else {
+        // If a later request has named a partition, the answer may be for another position.
+        let is_awaited = |turn: &&mut Turn<P>| matches!(turn.step, Step::Requested(named_by) if named_by <= number);
+        for (key, answer) in answers {
+            let Some(turn) = self.turns.get_mut(&key).filter(is_awaited) else {
                 continue;
             };
-            match answers.remove(&key).unwrap_or(Answer::Refused(ErrorCode::UnknownServerError)) {
+            match answer {
                 Answer::Refused(error) => {
                     turn.fail(now);
+                    self.unrequested.insert(key);
                     refused.push((turn.partition.clone(), error, turn.failures));
                 }
                 answer if answer.bytes() == 0 && answer.offsets().is_some_and(|new| turn.taken_over == Some(new)) => {
-                    turn.succeed();
+                    turn.failures = 0;
                 }
                 answer => {
                     turn.step = Step::Applying(number);
@@ -234,7 +282,12 @@ impl<P: Clone> Schedule<P> {
         match applied.position {
             Some(position) if position.leader_epoch == turn.position.leader_epoch => {
                 turn.position = position;
-                if applied.is_ok { turn.succeed() } else { turn.fail(now) }
+                if applied.is_ok {
+                    turn.succeed()
+                } else {
+                    turn.fail(now)
+                }
+                self.unrequested.insert(applied.key);
             }
             // The partition has another role or another leader epoch, in which it is followed anew.
             _ => self.unfollow(applied.key),
@@ -244,8 +297,14 @@ impl<P: Clone> Schedule<P> {
     /// Has all partitions requested again that wait for a response, because the connection is lost.
     pub(super) fn on_connection_lost(&mut self) {
         self.flight = (0, 0);
-        for turn in self.turns.values_mut().filter(|turn| matches!(turn.step, Step::Requested(_))) {
+        self.end_session();
+    }
+
+    fn end_session(&mut self) {
+        self.session = Session::default();
+        for (key, turn) in self.turns.iter_mut().filter(|(_, turn)| matches!(turn.step, Step::Requested(_))) {
             turn.step = Step::Ready;
+            self.unrequested.insert(*key);
         }
     }
 }
@@ -301,6 +360,8 @@ mod tests {
     /// The partitions 0, 1 and 2 of a leader, each of which stands for itself.
     struct Story {
         schedule: Schedule<i32>,
+        /// The id in the leader's responses.
+        session_id: i32,
         now: Instant,
     }
 
@@ -308,7 +369,7 @@ mod tests {
         fn new() -> Story {
             let mut schedule = Schedule::default();
             (0..3).for_each(|index| schedule.follow(key(index), index, position(0)));
-            Story { schedule, now: timer::now() }
+            Story { schedule, session_id: 0, now: timer::now() }
         }
 
         fn pass(&mut self, millis: u64) {
@@ -318,7 +379,7 @@ mod tests {
         /// The next request: its number, its partitions, and the wait in milliseconds.
         fn request(&mut self) -> Option<(u64, Vec<i32>, u128)> {
             match self.schedule.next(self.now) {
-                Next::Request(Round { number, partitions, wait }) => Some((
+                Next::Request(Round { number, partitions, wait, .. }) => Some((
                     number,
                     partitions.into_iter().map(|(_, partition, _)| partition).collect(),
                     wait.as_millis(),
@@ -329,9 +390,8 @@ mod tests {
 
         /// Takes a response for `partitions`, of which each gets a copy of `answer`. Returns those that have work, and those refused.
         fn respond(&mut self, number: u64, partitions: &[i32], answer: &Answer) -> (Vec<i32>, Vec<i32>) {
-            let requested: Vec<_> = partitions.iter().copied().map(key).collect();
-            let answers = requested.iter().map(|key| (*key, answer.clone())).collect();
-            let Consequences { work, refused } = self.schedule.on_response(number, requested, answers, self.now);
+            let answers = partitions.iter().map(|index| (key(*index), answer.clone())).collect();
+            let Consequences { work, refused } = self.schedule.on_response(number, self.session_id, answers, self.now);
             let work = work.into_iter().map(|work| work.partition);
             (work.collect(), refused.into_iter().map(|(partition, ..)| partition).collect())
         }
@@ -414,7 +474,7 @@ mod tests {
         let mut story = Story::new();
         story.request();
         let answers = [(key(0), fetched(b"records", 1)), (key(1), fetched(b"", 1)), (key(2), fetched(b"", 1))].into();
-        story.schedule.on_response(1, [0, 1, 2].map(key), answers, story.now);
+        story.schedule.on_response(1, 0, answers, story.now);
         for (partition, bytes) in [(0, 7), (1, 0), (2, 0)] {
             story.apply(1, partition, bytes, Ok(position(1)));
         }
@@ -448,6 +508,7 @@ mod tests {
         let mut story = Story::new();
         story.request();
         story.schedule.on_connection_lost();
+        story.session_id = 1;
         assert_eq!(story.request(), Some((2, vec![0, 1, 2], 500)), "all are requested again");
         assert_eq!(story.respond(2, &[0], &fetched(b"records", 1)).0, [0]);
         let newer = FetchPosition { leader_epoch: LeaderEpoch(4), ..position(0) };
@@ -455,6 +516,25 @@ mod tests {
         story.apply(2, 0, 7, Ok(position(1)));
         assert_eq!(story.request(), Some((3, vec![0], 500)));
         assert_eq!((story.schedule.jobs, story.schedule.held_bytes), (0, 0));
+    }
+
+    #[test]
+    fn requests_of_a_session_name_only_what_has_changed_until_it_is_renewed() {
+        let mut story = Story { session_id: 1, ..Story::new() };
+        story.request();
+        story.respond(1, &[0], &fetched(b"records", 1));
+        story.apply(1, 0, 7, Ok(position(1)));
+        assert_eq!(story.request(), Some((2, vec![0], 500)));
+        assert_eq!(story.respond(2, &[1], &fetched(b"records", 1)).0, [1], "the first request has named it");
+        story.pass(10);
+        assert_eq!(story.request(), Some((3, vec![], 500)), "the others do not wait for a slow disk");
+        story.schedule.follow(key(2), 2, FetchPosition { leader_epoch: LeaderEpoch(4), ..position(5) });
+        assert_eq!(story.request(), Some((4, vec![2], 0)));
+        assert!(story.respond(3, &[2], &fetched(b"records", 1)).0.is_empty(), "these are for the position before");
+        story.respond(4, &[], &fetched(b"", 1));
+        story.apply(2, 1, 7, Ok(position(1)));
+        story.pass(390);
+        assert_eq!(story.request(), Some((5, vec![2, 0, 1], 500)));
     }
 
     #[test]
@@ -474,6 +554,7 @@ mod tests {
     fn no_request_is_sent_while_workers_hold_many_records() {
         let mut story = Story::new();
         story.request();
+        (1..3).for_each(|index| story.schedule.unfollow(key(index)));
         story.respond(1, &[0], &fetched(&[0; HELD_BYTES_MAX], 1));
         story.schedule.follow(key(3), 3, position(0));
         story.pass(60_000);

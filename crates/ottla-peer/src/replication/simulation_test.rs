@@ -274,6 +274,7 @@ impl World {
                 broker_id,
                 broker_epoch,
                 images: watch::Sender::new(Arc::new(Image::empty())).subscribe(),
+                lost_leaders: watch::Sender::default(),
                 transport,
                 scope,
                 workers: workers.clone(),

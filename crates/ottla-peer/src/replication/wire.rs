@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bytes::Bytes;
 use ottla_base::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId, Uuid};
 use ottla_metadata::ClusterSecret;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
@@ -99,7 +98,7 @@ fn fetch_partition(index: PartitionIndex, position: &FetchPosition) -> FetchPart
     FollowerLog { generation, durable_offset }.add_to(partition)
 }
 
-/// The answers in a response, by partition. If the request as a whole was refused, there are none.
+/// The answers in a response, by partition.
 pub(super) fn answers(response: FetchResponse) -> BTreeMap<Key, Answer> {
     let partitions = response.responses.into_iter().flat_map(|topic| {
         let topic_id = TopicId(Uuid(topic.topic_id.into_bytes()));
@@ -115,9 +114,8 @@ fn answer(data: PartitionData) -> Answer {
             epoch: LeaderEpoch(data.diverging_epoch.epoch),
             end_offset: Offset(data.diverging_epoch.end_offset),
         }),
-        // A copy, because a slice would keep the whole response in memory for as long as one partition's disk is slow.
         ErrorCode::None => Answer::Fetched(Fetched {
-            records: Bytes::copy_from_slice(&data.records.unwrap_or_default()),
+            records: data.records.unwrap_or_default(),
             high_watermark: Offset(data.high_watermark),
             log_start_offset,
         }),
@@ -129,6 +127,7 @@ fn answer(data: PartitionData) -> Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use bytes::Bytes;
     use ottla_protocol::messages::fetch_response::{EpochEndOffset, FetchableTopicResponse};
     use ottla_protocol::{ApiKey, Request, RequestHeader, Response, is_proven_follower};
 

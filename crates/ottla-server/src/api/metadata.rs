@@ -6,7 +6,7 @@
 //! ids (KIP-516), by which 12 can request topics, 13 has an error for the whole response (KIP-1102), which is never used.
 //!
 //! Everything in a response comes from one image: the one that this broker has applied. Unlike in Kafka, the response waits for topics that
-//! it creates (see `auto_creation.rs`).
+//! it creates (see `auto_creation.rs`), and for the successor of a leader that has just died (`lost_leaders.rs`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -71,7 +71,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: MetadataRequest) -> Out
     let auto_create = request.allow_auto_topic_creation && broker.settings().topics.auto_create_topics_enable;
     let missing = if auto_create { query.missing(&image) } else { Vec::new() };
     if missing.is_empty() {
-        return Outcome::Done(query.response(&image, &BTreeMap::new()));
+        return respond_with_live_leaders(broker, call, query, &image);
     }
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::later(async move {
@@ -80,6 +80,28 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: MetadataRequest) -> Out
         let refused = auto_creation::create(&broker, missing).await;
         query.response(&broker.image(), &refused)
     })
+}
+
+fn respond_with_live_leaders(
+    broker: &Arc<Broker>,
+    call: Call<'_>,
+    mut query: Query,
+    image: &Image,
+) -> Outcome<MetadataResponse> {
+    let response = query.response(image, &BTreeMap::new());
+    let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+    let mut leaders = partitions.map(|partition| BrokerId(partition.leader_id.0));
+    let Some(verdict) = broker.lost_leaders().wait_for_verdict(&mut leaders, broker.published()) else {
+        return Outcome::Done(response);
+    };
+    let (broker, memory) = (broker.clone(), call.memory);
+    Outcome::LaterAlone(Box::pin(async move {
+        let _memory = memory;
+        verdict.await;
+        let image = broker.image();
+        query.departed = broker.known_brokers().departed(timer::now(), &image);
+        query.response(&image, &BTreeMap::new())
+    }))
 }
 
 /// The topics that a request names; `None` if it names them in a way that `version` does not allow.

@@ -39,7 +39,8 @@ impl Proposer {
     pub(crate) fn start(self, scope: &TaskScope) {
         scope.spawn(async move {
             loop {
-                timer::sleep(if self.quorum.is_sole_voter() { INTERVAL_ALONE } else { INTERVAL }).await;
+                let is_alone = self.quorum.is_sole_voter() && self.quorum.image().metadata_level() < 2;
+                timer::sleep(if is_alone { INTERVAL_ALONE } else { INTERVAL }).await;
                 let proposals = self.proposals();
                 if !proposals.is_empty() {
                     self.propose(&proposals).await;

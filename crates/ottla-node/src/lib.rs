@@ -6,7 +6,7 @@
 //! - `logs/`: the logs of all log directories. `directory_failures.rs`: the consequences for the node when a directory fails.
 //! - `publish.rs`: turns new metadata into replicas and their roles. `opening.rs`: opens and removes replicas. `role.rs`: makes them
 //!   leaders and followers. `partition_config.rs`: turns a topic's settings into its partitions' configuration.
-//! - `isr.rs`: proposes other in-sync replicas to the controller.
+//! - `isr.rs`: proposes other in-sync replicas to the controller. `replica_watch.rs`: hands over replicas that are full or damaged.
 //! - `housekeeping.rs`: periodic work: checkpoints, retention, the check for overdue syncs.
 //! - `listen.rs`: binds the listeners. `advertise.rs`: the addresses by which others find them. `data_threads.rs`: the threads that serve
 //!   connections.
@@ -31,6 +31,7 @@ mod partition_config;
 mod publish;
 mod quorum;
 mod recover;
+mod replica_watch;
 mod role;
 mod room_watch;
 mod starting;

@@ -23,7 +23,7 @@ const LEAVE_MAX: Duration = Duration::from_secs(5);
 const ANSWER_MAX: Duration = Duration::from_millis(1500);
 
 /// Time without an answer of an active controller after which the operator should know.
-const SILENCE_MIN: Duration = Duration::from_secs(3);
+pub(crate) const SILENCE_MIN: Duration = Duration::from_secs(3);
 
 /// Pause after an attempt to be unfenced that was refused.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);

@@ -59,7 +59,7 @@ impl Opening {
             }
         });
         let RecoveredLog { log, recovered } = claimed?;
-        report(name, &recovered);
+        report(name, &recovered, others_have_it);
         let directory = logs.directory();
         if directory.id() != assigned && recovered.created {
             self.misplaced.lock().push((topic_id, name.partition, directory.id()));
@@ -127,7 +127,7 @@ pub(crate) fn no_space(error: &anyhow::Error) -> Option<&disk::Error> {
 }
 
 /// Logs the damage that recovery found in a log.
-fn report(name: &TopicPartition, recovered: &RecoveryReport) {
+fn report(name: &TopicPartition, recovered: &RecoveryReport, others_have_it: bool) {
     if let Some(cut) = &recovered.cut {
         let kept_in = cut.kept_in.as_ref().map(|path| tracing::field::display(path.display()));
         // The recovery point is written only now and then, so it cannot be known if the end was durable.
@@ -138,11 +138,12 @@ fn report(name: &TopicPartition, recovered: &RecoveryReport) {
                 "a damaged batch and whole ones behind it were cut off after an unclean stop: acknowledged records can be among them"),
         }
     }
+    let outcome = |alone| if others_have_it { "they are copied anew from another node" } else { alone };
     for gone in &recovered.missing {
         tracing::error!(partition = %name, from = %gone.start, to = %gone.end,
-            "the files of durable records are gone: the partition goes on without them");
+            "the files of durable records are gone: {}", outcome("the partition goes on without them"));
     }
     if let Some(at) = recovered.rot {
-        tracing::error!(partition = %name, %at, "durable records cannot be read any more: the partition takes no more");
+        tracing::error!(partition = %name, %at, "durable records cannot be read any more: {}", outcome("the partition takes no more"));
     }
 }

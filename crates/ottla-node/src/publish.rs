@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, DirectoryId, Lane, PartitionIndex, TopicId, TopicPartition, Workers};
-use ottla_controller::{Answer, Submit};
+use ottla_controller::Answer;
 use ottla_metadata::{
     AssignDirectories, Image, Partition as PartitionImage, ReplicaCondition, ReplicaReport, ReportReplicas, Topic,
 };
@@ -64,6 +64,11 @@ impl Publisher {
     /// The partitions that this node should lead and could not open.
     pub(crate) fn unserved(&self) -> &Arc<Unserved> {
         &self.unserved
+    }
+
+    /// The partitions that are assigned to this node and could not be opened.
+    pub(crate) fn unopened(&self) -> Vec<(TopicId, PartitionIndex)> {
+        self.unopened.lock().iter().map(|(name, topic_id)| (*topic_id, name.partition)).collect()
     }
 
     fn broker_id(&self) -> BrokerId {
@@ -153,11 +158,11 @@ impl Publisher {
                     (room_seen, retry_at) = (room_now, timer::now() + RETRY_INTERVAL);
                 }
                 let publisher = self.clone();
-                offload(&*workers, Lane::Background, move || publisher.apply(image, try_again)).await;
+                offload(&*workers, Lane::Roles, move || publisher.apply(image, try_again)).await;
                 let replicas = std::mem::take(&mut *self.opening.misplaced.lock());
                 if !replicas.is_empty() {
                     let request = AssignDirectories { broker_id: self.broker_id(), broker_epoch, replicas };
-                    tasks.spawn(assign_directories(quorum.submissions.clone(), request));
+                    tasks.spawn(assign_directories(quorum.clone(), request));
                 }
                 let replicas = std::mem::take(&mut *self.untold.lock());
                 if !replicas.is_empty() && self.is_unfenced(broker_epoch) {
@@ -268,6 +273,9 @@ impl Publisher {
             match self.opening.open(name, topic.topic_id, &config, directory, others_have_it) {
                 Ok((replica, is_new)) => {
                     self.unopened.lock().remove(name);
+                    if partition.replicas.len() > 1 {
+                        replica.with_log(|log| log.check_epochs(partition.leader_epoch));
+                    }
                     opened.push((assigned, replica, is_new));
                 }
                 Err(error) if error.is::<PlaceError>() => {
@@ -335,13 +343,13 @@ async fn report_replicas(quorum: Quorum, request: ReportReplicas) {
 }
 
 /// Tells the controller in which log directories replicas are.
-async fn assign_directories(submissions: Arc<dyn Submit>, request: AssignDirectories) {
+async fn assign_directories(quorum: Quorum, request: AssignDirectories) {
     let partitions = request.replicas.len();
     tracing::info!(
         partitions,
         "new logs are in another directory than planned, as the disk of that one is full or gone"
     );
-    let assigned = submissions.submit(request).await;
+    let assigned = quorum.submit(request).await;
     if !matches!(assigned, Ok(Answer { response: Ok(()), .. })) {
         tracing::warn!(?assigned, "the metadata names the wrong log directory for new partitions until the next start");
     }

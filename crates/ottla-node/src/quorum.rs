@@ -19,12 +19,13 @@ use ottla_peer::{
 use ottla_settings::{BrokerSettings, ControllerAddress, Layers, Source, describe_broker};
 use ottla_storage::{LogDirectory, QUORUM_FOLDER};
 use tokio::runtime;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 use crate::Environment;
 use crate::advertise::{self, Advertised, OwnHost};
 use crate::listen::Bound;
 use crate::logs::LogDirectories;
+use crate::member::SILENCE_MIN;
 
 /// Memory that messages of other nodes may hold, in bytes. The largest one takes 80 MiB.
 const MESSAGE_MEMORY: usize = 256 << 20;
@@ -183,17 +184,28 @@ impl Quorum {
         keep_registered(node.clone(), self.submissions.clone(), listeners, start_counter).await;
     }
 
-    /// Tells the cluster whenever this run counts as one more start, so that older copies of the node's disks are refused.
+    /// Signals `accept` once a cluster has registered this run. Then tells it each new start counter, so that older copies of the node's
+    /// disks are refused.
     pub(crate) async fn report_long_run(
         self,
         node_id: BrokerId,
         incarnation: Incarnation,
+        accept: oneshot::Sender<()>,
         mut start_counter: watch::Receiver<u64>,
     ) {
+        let is_registered = |image: &Arc<Image>| {
+            let as_broker = image.brokers.get(node_id).map(|broker| broker.incarnation);
+            let as_controller = image.controllers.get(&node_id).map(|controller| controller.incarnation);
+            image.metadata_level() >= LEVEL_OF_SEVERAL && [as_broker, as_controller].contains(&Some(incarnation))
+        };
+        let is_accepted = self.images().wait_for(is_registered).await.is_ok();
+        if !is_accepted || accept.send(()).is_err() {
+            return;
+        }
         while start_counter.changed().await.is_ok() {
             let start_counter = *start_counter.borrow_and_update();
             let told = self.submit(RaiseStartCounter { node_id, incarnation, start_counter }).await;
-            tracing::debug!(?told, start_counter, "this run counts as one more start");
+            tracing::debug!(?told, start_counter, "the start counter has risen");
         }
     }
 
@@ -264,6 +276,22 @@ impl Quorum {
         if let Some(feed) = &self.feed {
             feed.compare_with(heartbeats.answers());
         }
+    }
+
+    /// Returns a function that tells for how long this node's controller has been without a quorum, once that is longer than an election
+    /// takes. For a node without a broker, whose heartbeats would tell.
+    pub(crate) fn silence(&self, scope: &TaskScope) -> impl Fn() -> Option<Duration> + Send + Sync + use<> {
+        let (heard, heard_at) = watch::channel(timer::now());
+        let controller = self.controller.clone();
+        scope.spawn(async move {
+            while let Some(controller) = &controller {
+                if controller.has_quorum().await {
+                    heard.send_replace(timer::now());
+                }
+                timer::sleep(SILENCE_MIN / 3).await;
+            }
+        });
+        move || Some(heard_at.borrow().elapsed()).filter(|silence| *silence >= SILENCE_MIN)
     }
 
     /// Hands over the active role, and stops this node's controller with everything on disk.

@@ -7,6 +7,7 @@
 //! The steps before the quorum need no other node, so that nodes that start together find each other. A node that is a controller only
 //! registers no broker, and has no partitions and no listeners for clients; all else is the same.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,14 +15,16 @@ use std::time::Duration;
 use anyhow::Context;
 use ottla_base::{BrokerEpoch, BrokerId, Incarnation, Lane, Uuid};
 use ottla_metadata::{Image, RegisterBroker, supported_features};
-use ottla_net::{Acceptor, RequestMemory, Service, TaskScope, offload};
-use ottla_peer::{Follower, Heartbeats, PeerService, ProgressReports, Replication};
+use ottla_net::{Acceptor, RequestMemory, Service, TaskScope, offload, timer};
+use ottla_peer::{Connections, Follower, Heartbeats, PeerService, ProgressReports, Replication};
 use ottla_replica::Replicas;
-use ottla_server::{Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, PublishedImage, Unserved};
+use ottla_server::{
+    Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, LostLeaders, PublishedImage, Unserved,
+};
 use ottla_settings::{BrokerSettings, Configuration, Layers};
 use ottla_storage::QUORUM_FOLDER;
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 use crate::admin::{Admin, Directory, Observed, QuorumStatus, RoleChanges};
 use crate::advertise;
@@ -35,6 +38,7 @@ use crate::member::Member;
 use crate::opening::Opening;
 use crate::publish::Publisher;
 use crate::quorum::{self, Meeting, Peers, Quorum};
+use crate::replica_watch::ReplicaWatch;
 use crate::role::{Following, Roles};
 use crate::room_watch::RoomWatch;
 use crate::{Environment, Node};
@@ -71,6 +75,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         failures,
         replicas,
         coordinators,
+        lost_leaders: watch::Sender::default(),
     };
     let logs = starting.open_logs().await?;
     let room = RoomWatch::start(logs.clone(), starting.replicas.clone(), &starting.environment, scope);
@@ -119,6 +124,8 @@ struct Starting<'a> {
     failures: watch::Receiver<Outage>,
     replicas: Arc<Replicas>,
     coordinators: Arc<Coordinators>,
+    /// The leaders to which replication has lost its connection.
+    lost_leaders: watch::Sender<BTreeMap<BrokerId, timer::Instant>>,
     /// The scope of the task that applies the metadata.
     publishing: TaskScope,
     /// The scope of the exchange of records with other brokers. It waits for partitions whose disk may hang, and so does not run beside the
@@ -162,7 +169,8 @@ impl Starting<'_> {
     async fn join_quorum(&self) -> anyhow::Result<Quorum> {
         let Starting { scope, environment, settings, layers, directories, incarnation, .. } = self;
         let is_alone = settings.is_sole_voter() && settings.controller_listeners().next().is_none();
-        let options = quorum::options(settings, layers, directories.metadata())?;
+        let mut options = quorum::options(settings, layers, directories.metadata())?;
+        options.has_other_voters = settings.voters.len() > 1;
         let seams = quorum::seams(scope, environment, directories.metadata());
         if is_alone {
             return Quorum::alone(options, seams).await;
@@ -172,13 +180,17 @@ impl Starting<'_> {
         let listening = listen::bind(&*transport, settings.controller_listeners(), control).await;
         let listening = match listening {
             Err(error) if settings.is_sole_voter() => {
-                tracing::warn!(error = format!("{error:#}"), "no other node can join this one");
+                tracing::warn!(
+                    error = format!("{error:#}"),
+                    "the listener for controllers is not open, so no other node can join this one"
+                );
                 return Quorum::alone(options, seams).await;
             }
             listening => listening?,
         };
         let identity = quorum::identity(settings, *incarnation, directories);
-        let (workers, start_counter) = (&environment.workers, directories.count_on(environment.workers.clone(), scope));
+        let (workers, (accept, accepted)) = (&environment.workers, oneshot::channel());
+        let start_counter = directories.count_on(accepted, workers.clone(), scope);
         let counted = start_counter.clone();
         let meeting = Meeting { identity, settings: settings.clone(), transport, listening, start_counter };
         let quorum = match settings.node.process_roles.controller {
@@ -187,7 +199,7 @@ impl Starting<'_> {
                 Quorum::of_broker(meeting, options.defaults, options.request_timeout, workers.clone(), scope).await?
             }
         };
-        scope.spawn(quorum.clone().report_long_run(self.broker_id(), *incarnation, counted));
+        scope.spawn(quorum.clone().report_long_run(self.broker_id(), *incarnation, accept, counted));
         Ok(quorum)
     }
 
@@ -231,6 +243,15 @@ impl Starting<'_> {
             let (quorum, published, publisher) = (quorum.clone(), published.clone(), publisher.clone());
             Member::new(heartbeats, hands_over, quorum, published, publisher, registered, self.scope)
         });
+        let watch = ReplicaWatch {
+            broker_id: self.broker_id(),
+            broker_epoch,
+            replicas: self.replicas.clone(),
+            publisher: publisher.clone(),
+            quorum: quorum.clone(),
+            workers: workers.clone(),
+        };
+        watch.start(self.scope);
         // By now every log that the metadata knows has been claimed.
         let logs = logs.clone();
         offload(&*workers, Lane::Background, move || logs.set_strays_aside()).await;
@@ -264,17 +285,21 @@ impl Starting<'_> {
     /// Prepares the exchange of records with other brokers.
     fn follow(
         &self,
-        Peers { connections, node }: &Peers,
+        Peers { node, .. }: &Peers,
         broker_epoch: BrokerEpoch,
         images: watch::Receiver<Arc<Image>>,
     ) -> Following {
         let Environment { transport, workers, clock, .. } = &self.environment;
         let scope = &self.replication;
-        node.serve_followers(self.replicas.clone(), clock.clone(), scope.clone());
+        node.serve_followers(self.replicas.clone(), clock.clone());
+        // Reports have connections of their own: a detour over the thread of the quorum would delay every acknowledgement.
+        let connections = Connections::new(transport.clone(), scope.clone());
+        connections.introduce(node.clone());
         let follower = Follower {
             broker_id: self.broker_id(),
             broker_epoch,
             images,
+            lost_leaders: self.lost_leaders.clone(),
             transport: transport.clone(),
             scope: scope.clone(),
             workers: workers.clone(),
@@ -282,7 +307,7 @@ impl Starting<'_> {
         };
         Following {
             replication: Replication::new(follower),
-            progress: ProgressReports::new(connections.clone(), broker_epoch, scope.clone()),
+            progress: ProgressReports::new(connections, broker_epoch, scope.clone()),
             listener: self.settings.inter_broker_listener().map_or_else(String::new, |own| own.listener.clone()),
         }
     }
@@ -353,6 +378,7 @@ impl Starting<'_> {
             unserved: joined.unserved.clone(),
             log_directories: self.directories.data().to_vec(),
             controller: quorum.submissions.clone(),
+            lost_leaders: LostLeaders::new(self.lost_leaders.subscribe()),
             is_cut_off: match &joined.member {
                 Some(member) => Arc::new(member.cut_off(self.replicas.clone(), clock.clone())),
                 None => Arc::new(|| false),
@@ -390,19 +416,27 @@ impl Starting<'_> {
             memory,
             broker,
             connections: connections.clone(),
-            quorum_status: {
-                let (controller, silence) = (quorum.controller.clone(), joined.member.as_ref().map(Member::silence));
-                Box::new(move || QuorumStatus {
-                    is_active: controller.as_ref().is_some_and(|controller| controller.is_active()),
-                    silent_for: silence.as_ref().and_then(|silent_for| silent_for()),
-                })
-            },
+            quorum_status: Box::new(self.quorum_status(quorum, joined)),
             role_changes: RoleChanges::default(),
         });
         let (cluster_id, data) = (&joined.cluster_id, self.directories.names());
         tracing::info!(%cluster_id, node_id = self.broker_id().0, data, "{}", greeting(&addresses));
         admin.announce();
         (connections, addresses)
+    }
+
+    /// Returns a function that tells the admin pages how the node stands with its quorum.
+    fn quorum_status(&self, quorum: &Quorum, joined: &Joined) -> impl Fn() -> QuorumStatus + Send + Sync + use<> {
+        let silence: Box<dyn Fn() -> Option<Duration> + Send + Sync> = match &joined.member {
+            Some(member) => Box::new(member.silence()),
+            None if quorum.peers.is_some() => Box::new(quorum.silence(self.scope)),
+            None => Box::new(|| None),
+        };
+        let controller = quorum.controller.clone();
+        move || QuorumStatus {
+            is_active: controller.as_ref().is_some_and(|controller| controller.is_active()),
+            silent_for: silence(),
+        }
     }
 }
 

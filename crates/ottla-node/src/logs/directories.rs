@@ -14,15 +14,19 @@ use ottla_net::{TaskScope, offload, timer};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::Disk;
 use ottla_storage::{LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, read_topic_id};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 /// Room that is set aside on each disk, in bytes, for when the disk is full.
 const BALLAST_BYTES: u64 = 16 << 20;
 
-/// The log directories of a node, locked for as long as they live.
-/// Time after which a run counts as one more start.
+/// Time after which a run raises the start counter again.
 const COUNT_INTERVAL: Duration = Duration::from_secs(600);
 
+/// The step by which a run that the cluster has accepted raises the start counter. A refused start adds one, so an old copy of the disks
+/// does not catch up by being started again and again.
+const COUNT_STEP: u64 = 1_000_000;
+
+/// The log directories of a node, locked for as long as they live.
 #[derive(Debug)]
 pub(crate) struct LogDirectories {
     /// The directories of `log.dirs`, in their order.
@@ -103,20 +107,26 @@ impl LogDirectories {
         self.metadata.start_counter()
     }
 
-    /// Counts this run as one more start every [`COUNT_INTERVAL`], from now on. A copy of the disks that was made before is then known for
-    /// an old one. Returns the counter as it is on disk.
-    pub(crate) fn count_on(&self, workers: Arc<dyn Workers>, scope: &TaskScope) -> watch::Receiver<u64> {
+    /// Raises the start counter once the cluster has `accepted` this run, and then every [`COUNT_INTERVAL`]. A copy of the disks that was
+    /// made before is then known for an old one. Returns the counter as it is on disk.
+    pub(crate) fn count_on(
+        &self,
+        accepted: oneshot::Receiver<()>,
+        workers: Arc<dyn Workers>,
+        scope: &TaskScope,
+    ) -> watch::Receiver<u64> {
         let (counted, start_counter) = watch::channel(self.start_counter());
         let directories: Vec<_> = self.all().cloned().collect();
         scope.spawn(async move {
+            let Ok(()) = accepted.await else { return };
             loop {
-                timer::sleep(COUNT_INTERVAL).await;
-                let (next, directories) = (*counted.borrow() + 1, directories.clone());
+                let (next, directories) = (*counted.borrow() + COUNT_STEP, directories.clone());
                 let raise = move || directories.iter().try_for_each(|directory| directory.raise_start_counter(next));
                 match offload(&*workers, Lane::Background, raise).await {
                     Ok(()) => drop(counted.send_replace(next)),
                     Err(error) => tracing::warn!(%error, "the length of this run is not noted on disk"),
                 }
+                timer::sleep(COUNT_INTERVAL).await;
             }
         });
         start_counter

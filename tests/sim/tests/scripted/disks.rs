@@ -49,12 +49,12 @@ fn a_replica_that_lost_its_folder_does_not_lead_though_it_is_killed_before_it_ca
 }
 
 #[test]
-#[ignore = "fails: each refused start raises the start counter, until the copy is let in"]
 fn a_copy_of_a_disk_from_an_earlier_run_neither_votes_nor_leads() {
     run(async |cluster| {
         let copy = start_and_copy_disk(cluster).await;
         cluster.node(3).stop().await;
         cluster.start(&[3]).await;
+        assert!(cluster.next_event(3).await.is_none(), "the node runs on");
         assert_refused_until_emptied(cluster, copy, 3).await;
     });
 }
@@ -103,7 +103,6 @@ async fn assert_refused_until_emptied(cluster: &mut Cluster, copy: Arc<SimDisk>,
 }
 
 #[test]
-#[ignore = "fails: metadata of level 1 has no generation that the handshake could compare"]
 fn a_node_that_was_alone_under_the_same_cluster_id_joins_only_when_emptied() {
     run(async |cluster| join_after_being_alone(cluster, 1).await);
 }

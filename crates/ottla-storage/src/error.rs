@@ -140,6 +140,11 @@ impl Error {
         }
     }
 
+    /// Returns true for damage that a new copy of the data would cure.
+    pub(crate) fn needs_new_copy(&self) -> bool {
+        if let Error::Disk(error) = self { error.is_loss() } else { self.is_damage() }
+    }
+
     /// Creates an [`Error::InvalidFile`].
     pub(crate) fn invalid_file(path: &Path, problem: impl Into<String>) -> Error {
         Error::InvalidFile { path: path.to_owned(), problem: problem.into() }

@@ -188,7 +188,19 @@ impl LogReader {
     /// Errors: `NotInMemory` if data is not in memory and the read may not block, `OffsetOutOfRange` if `from` is below the log start
     /// offset or above the log end offset (a `from` above `up_to` is no error and returns nothing), `CorruptBatch`, `Disk`.
     pub fn read(&self, request: ReadRequest) -> Result<Read> {
-        let read = self.consistently(|segments| {
+        match self.read_once(request) {
+            // A replica gives up much for damage, so a disk that has failed once is asked again.
+            Err(error) if error.needs_new_copy() && self.is_checked() => self.read_once(request).inspect_err(|error| {
+                if error.needs_new_copy() {
+                    self.shared.checks.damaged_from.lower_to(request.from);
+                }
+            }),
+            read => read,
+        }
+    }
+
+    fn read_once(&self, request: ReadRequest) -> Result<Read> {
+        self.consistently(|segments| {
             let available = self.available();
             if request.from < available.start || request.from > available.end {
                 return Err(Error::OffsetOutOfRange { offset: request.from, available });
@@ -200,11 +212,7 @@ impl LogReader {
                 }
             }
             Ok(Read::nothing(request.from))
-        });
-        if read.as_ref().is_err_and(Error::is_damage) && self.is_checked() {
-            self.shared.checks.damaged_from.lower_to(request.from);
-        }
-        read
+        })
     }
 
     /// Returns the aborted transactions that have records in `offsets`, ordered by the offset of their marker. A marker follows its

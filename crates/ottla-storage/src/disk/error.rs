@@ -61,6 +61,11 @@ impl Error {
         &self.path
     }
 
+    /// True if the file or some of its bytes are gone, unlike after a lack of memory or of a permission.
+    pub(crate) fn is_loss(&self) -> bool {
+        self.cause == Cause::UnexpectedEnd || self.is_os(Errno::IO) || self.is_not_found()
+    }
+
     fn is_os(&self, errno: Errno) -> bool {
         self.cause == Cause::Os(errno.raw_os_error())
     }

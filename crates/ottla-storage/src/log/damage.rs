@@ -6,7 +6,7 @@ use std::ops::{Range, RangeBounds};
 use ottla_base::{LeaderEpoch, Offset};
 
 use super::{Condition, Log};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::segment::segments_from;
 
 /// The number of leader epochs that are compared with their batches, the newest first. These are the ones that followers and consumers ask
@@ -19,7 +19,7 @@ impl Log {
     /// with wrong epochs would have its followers cut off sound records. Blocks.
     pub fn check_epochs(&self, current: LeaderEpoch) {
         for (epoch, offsets) in self.epochs.newest_first(self.whole_up_to()).take(CHECKED_EPOCHS_MAX) {
-            let is_sound = self.is_of_epoch(&offsets, epoch).unwrap_or_else(|error| !error.is_damage());
+            let is_sound = self.is_of_epoch(&offsets, epoch).unwrap_or_else(|error| matches!(error, Error::Disk(_)));
             if !is_sound || epoch > current {
                 self.shared.checks.damaged_from.lower_to(offsets.start.max(self.log_start_offset()));
             }

@@ -107,14 +107,17 @@ fn extend(
     let mut walk = segment.walk_before(&*log.environment.disk, file, request.from + -1, chunk)?;
     let (end_offset, epochs) = (segment.published().end_offset, log.checks.epochs.load_full());
     let mut previous: Option<LocatedBatch> = None;
+    let mut is_sound = true;
     loop {
         let offset = previous.map_or(segment.base_offset(), |previous| previous.header.next_offset());
         let corrupt = || Error::CorruptBatch { offset };
         let next = walk.next();
-        if let Ok(Some(Ok(LocatedBatch { header, .. }))) = &next
-            && (header.base_offset < offset || header.next_offset() > end_offset)
-        {
-            // Either of the two batches may be the damaged one.
+        let next_offsets = match &next {
+            Ok(Some(Ok(LocatedBatch { header, .. }))) => header.base_offset..header.next_offset(),
+            _ => end_offset..end_offset,
+        };
+        // Of two batches that overlap, either may be the damaged one. A damaged one before a gap may only seem to be unwanted.
+        if next_offsets.start < offset || next_offsets.end > end_offset || (!is_sound && next_offsets.start > offset) {
             return Err(corrupt());
         }
         if let Some(sound) = previous.filter(|_| offset > request.from) {
@@ -127,11 +130,11 @@ fn extend(
             extent.close();
             return Ok(());
         }
-        // The index vouches for the offsets of the batch at which the walk begins. Any other might only seem to be unwanted.
-        let is_indexed = previous.is_none() && batch.position > 0;
-        let has_its_epoch =
-            epochs.epoch_at(batch.header.last_offset()).is_none_or(|epoch| epoch == batch.header.leader_epoch);
-        if (is_wanted || !is_indexed) && !(has_its_epoch && walk.has_valid_crc(&batch)?) {
+        // The index vouches for the offsets of the batch at which the walk begins.
+        let is_passed_over = !is_wanted && previous.is_none() && batch.position > 0;
+        let epoch = epochs.epoch_at(batch.header.last_offset()).unwrap_or(batch.header.leader_epoch);
+        is_sound = is_passed_over || (epoch == batch.header.leader_epoch && walk.has_valid_crc(&batch)?);
+        if is_wanted && !is_sound {
             return Err(corrupt());
         }
         previous = Some(batch);

@@ -92,4 +92,8 @@ fn records_are_checked_once_they_have_aged_and_are_served_up_to_the_damage() {
     assert_eq!(read_mapped(&reader, 0, 3).unwrap().len() as u64, size / 3 * 2);
     assert!(read_mapped(&reader, 2, 3).unwrap_err().is_damage());
     assert_eq!(reader.damaged_from(), Some(Offset(2)));
+
+    append_numbers(&mut log, 1);
+    (0..2).for_each(|_| reader.age_records());
+    assert_eq!(read_mapped(&reader, 3, 4).unwrap().len() as u64, size / 3, "a consumer can skip the damaged batch");
 }

@@ -10,11 +10,9 @@ use openraft::vote::RaftLeaderId;
 use ottla_base::{Generation, Offset};
 use ottla_metadata::{Context, Decide, Decision, Error as DecisionError, RecoverQuorum};
 
-use crate::raft::log_store::LogStore;
 use crate::raft::snapshot::SnapshotFile;
-use crate::raft::state_machine::StateMachine;
 use crate::raft::types::{LeaderId, LogId, Membership, SnapshotMeta, StoredMembership, Vote, Voter};
-use crate::repair::remove_abstention;
+use crate::repair::{self, Opened};
 use crate::start::raft_id;
 use crate::{Options, Seams, StartError};
 
@@ -27,7 +25,7 @@ pub enum RecoverError {
     /// This node is the only voter.
     #[error("this node is the only voter of its quorum, which needs no recovery: start it")]
     SoleVoter,
-    /// This node has never had the metadata.
+    /// This node has never had the metadata, or has not got all of it back after damage.
     #[error("this node has no metadata to go on from: recover the quorum on another one")]
     Empty,
     /// The metadata cannot be recovered.
@@ -48,9 +46,11 @@ pub struct Recovered {
 /// directory, and the operator's word that the other voters do not come back as a majority: two clusters would go on from one.
 pub fn recover(options: &Options, seams: &Seams) -> Result<Recovered, RecoverError> {
     let failed = |reason: String| StartError::Files { directory: options.directory.clone(), reason };
-    let store = LogStore::open(options, seams)?;
+    let Opened { store, mut machine, is_abstaining } = repair::open_marked(options, seams)?;
+    if is_abstaining {
+        return Err(RecoverError::Empty);
+    }
     let file = SnapshotFile::new(seams.disk.clone(), seams.workers.clone(), seams.ballast.clone(), &options.directory);
-    let mut machine = StateMachine::open(file.clone()).map_err(|error| failed(error.to_string()))?;
     // An entry whose commit the survivor has not heard of may have been committed all the same.
     for entry in store.entries_after(machine.state().0).map_err(|error| failed(error.to_string()))? {
         machine.apply_entry(entry).map_err(|error| failed(error.to_string()))?;
@@ -77,6 +77,5 @@ pub fn recover(options: &Options, seams: &Seams) -> Result<Recovered, RecoverErr
     let vote = Vote { leader_id: LeaderId::new(term, own), committed: false };
     store.set_vote(vote).map_err(|error| failed(error.to_string()))?;
     file.replace(&meta, &image).map_err(|error| failed(error.to_string()))?;
-    remove_abstention(&*seams.disk, &options.directory).map_err(|error| failed(error.to_string()))?;
     Ok(Recovered { generation, metadata_offset })
 }

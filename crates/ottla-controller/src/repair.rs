@@ -45,7 +45,8 @@ pub(crate) fn open(options: &Options, seams: &Seams) -> Result<Opened, StartErro
     }
 }
 
-fn open_marked(options: &Options, seams: &Seams) -> Result<Opened, StartError> {
+/// Opens the quorum's files, after doing what their marks ask for. Blocks.
+pub(crate) fn open_marked(options: &Options, seams: &Seams) -> Result<Opened, StartError> {
     let (disk, directory) = (&seams.disk, &options.directory);
     let has =
         |mark| disk.entry(&directory.join(mark)).map(|found| found.is_some()).map_err(|error| failed(options, error));
@@ -83,7 +84,7 @@ fn set_aside(disk: &Arc<dyn Disk>, directory: &Path) -> Result<(), ReadError> {
 }
 
 /// Lets the voter take part in elections from its next start on. Blocks.
-pub(crate) fn remove_abstention(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
+fn remove_abstention(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
     match disk.remove_file(&directory.join(ABSTAINING)) {
         Err(error) if error.is_not_found() => Ok(()),
         removed => removed.and_then(|()| disk.sync_dir(directory)),

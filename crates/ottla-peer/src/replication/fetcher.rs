@@ -155,7 +155,7 @@ impl Fetcher {
         for work in consequences.work {
             let is_quick =
                 matches!(&work.answer, Answer::Fetched(fetched) if work.partition.takes_at_once(fetched, now));
-            if is_quick && timer::now() < turn_ends_at {
+            if is_quick && !self.follower.has_several_disks && timer::now() < turn_ends_at {
                 let applied = carry_out(work, now);
                 self.schedule.lock().on_applied(applied, timer::now());
             } else {

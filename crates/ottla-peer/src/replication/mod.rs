@@ -2,8 +2,8 @@
 //!
 //! For each broker that leads some of them there is one task with one connection (`fetcher.rs`). `schedule.rs` decides, without I/O, which
 //! partitions go into the next request and what happens to each afterwards. `wire.rs` makes Kafka's Fetch of that, and reads the response.
-//! The task appends to the page cache itself, as a leader does. Whatever has to sync is a job on the workers, so that a slow disk holds up
-//! no partition of another disk.
+//! On a node with one disk the task appends to the page cache itself, as a leader does. Everything else is a job on the workers, one for
+//! each partition, so that a slow disk holds up no partition of another disk.
 //!
 //! ```text
 //!   follow ──► ready ──► in a request ──► append, truncate or restart ──► ready
@@ -52,6 +52,8 @@ pub struct Follower {
     pub scope: TaskScope,
     /// The workers that change partitions.
     pub workers: Arc<dyn Workers>,
+    /// True if the node has several log directories. Workers then do all appends, so that a disk that hangs holds up no other.
+    pub has_several_disks: bool,
     /// The time of appends.
     pub clock: Arc<dyn Clock>,
 }

@@ -4,7 +4,7 @@
 //! was slow, or a pause is over, it goes into a second request, which does not wait. The leader then answers the first one too, and the
 //! next request has them all. A leader that takes one request after the other, as Kafka does, answers both a little later.
 //!
-//! The leader keeps the partitions without news in a fetch session (KIP-227), and requests name only the others. About twice a second a
+//! The leader keeps the partitions without news in a fetch session (KIP-227), and requests name only the others. Every second or so a
 //! full request begins a new session: it tells the leader that the follower is still there, and repeats what a lost report did not tell.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,8 +22,11 @@ pub(super) type Key = (TopicId, PartitionIndex);
 
 /// `replica.fetch.wait.max.ms`: the time that the leader may wait for new records.
 pub(super) const WAIT_MAX: Duration = Duration::from_millis(500);
-/// The age of a session from which on the next request is a full one.
-const SESSION_AGE_MAX: Duration = Duration::from_millis(400);
+/// The age of a session from which on the next request is a full one. It grows with the partitions, since full requests are
+/// most of what an idle node does.
+const SESSION_AGE_PER_PARTITION: Duration = Duration::from_millis(2);
+const SESSION_AGE_MIN: Duration = Duration::from_millis(400);
+const SESSION_AGE_MAX: Duration = Duration::from_millis(1400);
 /// The time that the next request waits for partitions that are about to be ready. An append takes less, a sync can take longer.
 const GATHERING_MAX: Duration = Duration::from_millis(10);
 /// While workers hold more bytes of records, there is no further request.
@@ -201,7 +204,8 @@ impl<P: Clone> Schedule<P> {
         let is_first = self.flight.0 == 0;
         if is_first && (self.session.id == 0 || self.renew_at.is_some_and(|at| now >= at)) {
             self.end_session();
-            self.renew_at = Some(now + SESSION_AGE_MAX);
+            let age = SESSION_AGE_PER_PARTITION * self.turns.len() as u32;
+            self.renew_at = Some(now + age.clamp(SESSION_AGE_MIN, SESSION_AGE_MAX));
         }
         let ready: Vec<_> = self.unrequested.iter().copied().filter(|key| self.turns[key].is_ready(now)).collect();
         // The partitions in the session need a request to be answered by.

@@ -274,6 +274,7 @@ impl World {
                 broker_id,
                 broker_epoch,
                 images: watch::Sender::new(Arc::new(Image::empty())).subscribe(),
+                has_several_disks: broker_id.0 == 0,
                 lost_leaders: watch::Sender::default(),
                 transport,
                 scope,

@@ -19,7 +19,7 @@ use crate::options::{Options, Promise, TopicPlan};
 use crate::run::{Kind, Workload};
 use crate::world::World;
 
-/// Time limit for leaders and in-sync replicas. A partition may wait for a session, and then ten seconds for a better replica.
+/// Time limit for leaders. A partition may wait for a session, and then ten seconds for a better replica.
 const SETTLED_WITHIN: Duration = Duration::from_secs(30);
 
 /// Time between two looks at the metadata.
@@ -103,12 +103,14 @@ async fn check_metadata(world: &World, client: &mut ClusterClient, missing: Opti
     Ok(())
 }
 
-/// True if the partition has a leader, and exactly the replicas that have returned are in sync. With cached acks it may instead be named
-/// as offline, together with the replica that it waits for.
+/// True if the partition has a leader, and does not wait for the missing replica. With cached acks it may instead be named as offline,
+/// together with that replica.
+///
+/// Followers need not be in sync yet: on slow disks a producer without acks outruns them. They must be equal at the end of the run.
 fn is_settled(partition: &MetadataResponsePartition, promise: Promise, missing: Option<BrokerId>) -> bool {
-    let MetadataResponsePartition { error_code, leader_id, replica_nodes, isr_nodes, offline_replicas, .. } = partition;
+    let MetadataResponsePartition { error_code, leader_id, isr_nodes, offline_replicas, .. } = partition;
     if *error_code == ErrorCode::LeaderNotAvailable.code() {
         return promise == Promise::Cached && missing.is_some_and(|missing| *offline_replicas == [missing]);
     }
-    isr_nodes.contains(leader_id) && replica_nodes.iter().all(|id| isr_nodes.contains(id) == (Some(*id) != missing))
+    isr_nodes.contains(leader_id) && missing.is_none_or(|missing| !isr_nodes.contains(&missing))
 }

@@ -10,10 +10,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::{BrokerId, TopicId, TopicName};
 use ottla_metadata::{Image, Topic};
-use ottla_net::timer;
+use ottla_net::{ConnectionInfo, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
@@ -25,6 +26,9 @@ use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::auto_creation::{self, is_creatable};
 use crate::internal_topics::is_internal;
 use crate::{Broker, wire};
+
+/// The time for which a broker that is cut off answers a client that looks for leaders. An operator's command is done by then.
+const CUT_OFF_PATIENCE: Duration = Duration::from_millis(500);
 
 pub(super) struct Metadata;
 
@@ -90,6 +94,10 @@ fn respond_with_live_leaders(
 ) -> Outcome<MetadataResponse> {
     let response = query.response(image, &BTreeMap::new());
     let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+    let lacks_leader = || partitions.clone().any(|it| it.leader_id.0 < 0 && it.replica_nodes.len() > 1);
+    if query.view.is_cut_off && lacks_leader() && keeps_asking(call.connection) {
+        return Outcome::Close;
+    }
     let mut leaders = partitions.map(|partition| BrokerId(partition.leader_id.0));
     let Some(verdict) = broker.lost_leaders().wait_for_verdict(&mut leaders, broker.published()) else {
         return Outcome::Done(response);
@@ -102,6 +110,14 @@ fn respond_with_live_leaders(
         query.departed = broker.known_brokers().departed(timer::now(), &image);
         query.response(&image, &BTreeMap::new())
     }))
+}
+
+/// Notes that this broker, which is cut off, cannot name a leader to the client of `connection`. Returns true if that was so a while ago
+/// too. librdkafka prefers the broker that it has asked last, and asks another one only once the connection is gone.
+fn keeps_asking(connection: &ConnectionInfo) -> bool {
+    struct FirstAsked(timer::Instant);
+    connection.session.begin(FirstAsked(timer::now()));
+    connection.session.get().is_some_and(|FirstAsked(at)| at.elapsed() >= CUT_OFF_PATIENCE)
 }
 
 /// The topics that a request names; `None` if it names them in a way that `version` does not allow.

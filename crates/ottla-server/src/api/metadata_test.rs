@@ -10,12 +10,13 @@ use ottla_metadata::{
     ClusterIdRecord, LeaderRecoveryState, LevelRanges, Listener, PartitionRecord, Record, RegisterBrokerRecord,
     TopicRecord,
 };
+use ottla_net::Reply;
 use ottla_protocol::{ApiKey, Response};
 
 use super::*;
 use crate::api::table::served_versions;
 use crate::endpoints::EndpointResolver;
-use crate::testing::{connection_to, settings};
+use crate::testing::{TestBroker, connection_to, run, settings};
 
 const NEAR: BrokerId = BrokerId(1);
 const FAR: BrokerId = BrokerId(2);
@@ -206,4 +207,22 @@ fn every_version_can_encode_all_fields() {
         assert_eq!(response.topics[0].topic_authorized_operations, operations, "version {version}");
         assert!(response.topics[0].is_internal);
     }
+}
+
+#[test]
+fn a_broker_that_is_cut_off_sends_away_a_client_that_keeps_asking_for_leaders() {
+    run(async {
+        let broker = TestBroker::start(&[]).await;
+        broker.register(FAR).await;
+        broker.create_topic("t", 1, &[NEAR, FAR]).await;
+        broker.apply_metadata();
+        broker.set_cut_off(true);
+        let is_answered = async |connection: &ConnectionInfo| {
+            matches!(broker.send(connection, 12, MetadataRequest::default().with_topics(None)).await, Reply::Send(_))
+        };
+        let (old, new) = (connection_to("127.0.0.1:9092"), connection_to("127.0.0.1:9092"));
+        assert!(is_answered(&old).await && is_answered(&old).await);
+        timer::sleep(CUT_OFF_PATIENCE).await;
+        assert!(!is_answered(&old).await && is_answered(&new).await);
+    });
 }

@@ -1,10 +1,10 @@
-//! Nodes that fall silent, a network that fails in every way, and a full disk, all under load: clients go on within ten seconds, and
+//! Nodes that fall silent, a network that fails in every way, and a full disk, all under load: producers go on within ten seconds, and
 //! nothing is lost. The machine's clients reach every node all the time, also one that the other nodes do not reach.
 
 use std::thread;
 use std::time::Duration;
 
-use e2e::{Load, PARTITIONS, TOPIC, under_load, write_to_each, write_value_to_each};
+use e2e::{Load, PARTITIONS, SESSION_TIMEOUT_MS, TOPIC, under_load, write_to_each, write_value_to_each};
 use testkit::network::{Network, Protocol, in_own_network};
 use testkit::{ClientProgram, Cluster, ClusterPlan, Tmpfs, proof, requests, wait};
 
@@ -57,14 +57,17 @@ impl Scene<'_> {
         self.cluster.wait_until_in_sync(TOPIC);
     }
 
-    /// Waits until clients go on, and notes the fault `name` if that takes too long.
+    /// Waits until clients go on, and notes the fault `name` if that takes too long. A group may take one session more than producers: it
+    /// waits for a member that still waits for a silent coordinator.
     fn expect_work(&mut self, name: &str, commits: u64) {
-        let begun = wait::now();
-        let idle = self.load.time_to_work(200, commits).err();
-        let took = wait::now() - begun;
-        println!("{name}: all clients went on after {took:?}");
-        if idle.is_some() || took > allowed(GOING_ON) {
-            self.too_long.push(format!("{name}: {took:?} {}", idle.unwrap_or_default()));
+        let (begun, session) = (wait::now(), Duration::from_millis(SESSION_TIMEOUT_MS.into()));
+        for (who, records, commits, grace) in [("producers", 200, 0, Duration::ZERO), ("groups", 0, commits, session)] {
+            let idle = self.load.time_to_work(records, commits).err();
+            let took = wait::now() - begun;
+            println!("{name}: {who} went on after {took:?}");
+            if idle.is_some() || took > allowed(GOING_ON) + grace {
+                self.too_long.push(format!("{name}: {who}, {took:?} {}", idle.unwrap_or_default()));
+            }
         }
     }
 
@@ -120,6 +123,24 @@ impl Scene<'_> {
         }
     }
 
+    /// Gives node 1 room again, and waits until it is back in sync. A controller stops if a neighbour has taken even the reserve for its
+    /// metadata, and is started again as a supervisor would.
+    fn make_room(&mut self) {
+        self.disk.make_room().expect("the filling can be deleted");
+        wait::until("node 1 has caught up", || {
+            let node = self.cluster.node(1);
+            if !node.is_running() {
+                let log = node.stderr();
+                let last_run = log.rsplit("listening on").next().unwrap_or_default();
+                let is_cause = |line: &str| line.contains("must stop") && line.contains("No space left on device");
+                assert!(last_run.lines().any(is_cause), "node 1 has ended for another reason");
+                node.start().expect("it starts with room");
+            }
+            let partitions = self.cluster.partitions(1, PROBE).ok()?;
+            partitions.iter().all(|partition| partition.in_sync_replicas == NODES).then_some(())
+        });
+    }
+
     fn run(&mut self, case: u64) {
         let (leader, _) = self.leader(case);
         self.fault(
@@ -169,9 +190,7 @@ impl Scene<'_> {
         let pause = if proof::is_proving() && case.is_multiple_of(10) { ASLEEP } else { ALL_STOPPED };
         self.fault(&format!("SIGSTOP of all nodes for {pause:?}"), 5, |scene| scene.pause_all(pause), |_| {});
 
-        self.fault("a full disk on node 1", 5, Self::work_on_full_disk, |scene| {
-            scene.disk.make_room().expect("the filling can be deleted")
-        });
+        self.fault("a full disk on node 1", 5, Self::work_on_full_disk, Self::make_room);
     }
 }
 

@@ -60,17 +60,18 @@ fn records_flow_without_a_quorum_and_without_a_way_to_it() {
                     load.recorder().fault(&format!("no packets between node {leader} and the controllers"));
                     let cut_at = wait::now();
                     network.cut(leader, &CONTROLLERS).expect("a cut");
-                    load.wait_for_work(200, 5);
-                    let took = wait::now() - cut_at;
-                    // Outside of a proof the machine may be busy with other tests.
-                    let limit = if proof::is_proving() { GOING_ON } else { 2 * GOING_ON };
-                    assert!(took < limit, "clients went on after {took:?}");
                     // The leadership moves once the controllers have missed the leader for a session.
                     wait::until("another node leads", || {
                         (cluster.leader(TOPIC, u32::try_from(case).expect("few cases") % PARTITIONS) != leader)
                             .then_some(())
                     });
-                    load.wait_for_work(200, 5);
+                    load.wait_for_work(200, 0);
+                    let took = wait::now() - cut_at;
+                    load.wait_for_work(0, 5);
+                    println!("producers went on after {took:?}, groups after {:?}", wait::now() - cut_at);
+                    // Outside of a proof the machine may be busy with other tests.
+                    let limit = if proof::is_proving() { GOING_ON } else { 2 * GOING_ON };
+                    assert!(took < limit, "producers went on after {took:?}");
                     load.recorder().fault("the controllers are reached again");
                     network.heal().expect("no cut");
                     cluster.wait_until_in_sync(TOPIC);

@@ -244,7 +244,7 @@ impl Broker {
 
     /// Starts the process without waiting until it is ready.
     pub fn spawn(&mut self) -> Result<()> {
-        ensure!(self.child.is_none(), "{} runs already", self.name());
+        ensure!(!self.is_running(), "{} runs already", self.name());
         let stderr = append_to(&self.stderr_path()).context("open a file for the broker's standard error")?;
         let mut command = self.launcher.command(&self.data_dir, self.address);
         command.stdin(Stdio::null()).stdout(stderr.try_clone()?).stderr(stderr).current_dir(self.folder.path());

@@ -104,6 +104,11 @@ impl<'a> Finale<'a> {
         let generation = self.settle("the members of old are gone", 2 * self.run.plan.takeover()).await?;
         self.step("a restart of the coordinator");
         self.restart_coordinator(generation).await?;
+        // In a cluster the group may have rebalanced while its coordinator moved.
+        let generation = match self.world.nodes.len() {
+            1 => generation,
+            _ => self.settle("the coordinator has moved", self.run.plan.takeover()).await?,
+        };
         let (index, name) = self.a_static_member();
         self.step(&format!("{name} comes back"));
         self.restart_static_member(index, generation).await?;

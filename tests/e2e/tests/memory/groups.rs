@@ -9,7 +9,7 @@ use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartiti
 use ottla_protocol::messages::{
     FindCoordinatorRequest, GroupId, JoinGroupRequest, OffsetCommitRequest, OffsetFetchRequest, StrBytes,
 };
-use testkit::{Broker, Client, requests, wait};
+use testkit::{Broker, Client, Launcher, requests, wait};
 
 use crate::{MIB, assert_bound, peak_during};
 
@@ -25,7 +25,9 @@ fn group_id(group: &str) -> GroupId {
 
 /// Starts a broker that coordinates groups.
 fn start() -> (Broker, Client) {
-    let broker = Broker::start_default().expect("the broker starts");
+    // The allocator would keep freed responses for a second, which makes up to 35 MiB that nothing holds.
+    let launcher = Launcher::default().variable("_RJEM_MALLOC_CONF", "dirty_decay_ms:0");
+    let broker = launcher.start().expect("the broker starts");
     let mut client = broker.client().expect("the broker listens");
     let find = FindCoordinatorRequest::default().with_key(StrBytes::from_static_str("group"));
     wait::until("there is a coordinator", || {

@@ -88,6 +88,8 @@ fn prove(proof: &Proof, options: &Options) -> anyhow::Result<()> {
         let round = round(proof, first, &hardware).with_context(|| {
             format!("{} does not hold; to see it again: PROVE_CASES={first}..{}", proof.name, first + proof.round)
         })?;
+        // Another proof may have ended a round meanwhile.
+        totals = Totals::read()?;
         totals.add(proof, round);
         totals.write()?;
         page::write(&totals)?;

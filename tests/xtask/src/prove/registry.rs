@@ -129,7 +129,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     Proof {
         name: "cluster-quorum",
         shows: "Under the same load, records and commits flow without a quorum of controllers, topics can be created within 3 s of its \
-                return, and clients leave a leader that no controller reaches within 10 s. In one case of ten, the quorum is away for a \
+                return, and producers leave a leader that no controller reaches within 10 s. In one case of ten, the quorum is away for a \
                 minute.",
         method: Method::RealBinary { file: "cluster_quorum" },
         counted: "cases",
@@ -139,7 +139,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     Proof {
         name: "cluster-faults",
         shows: "Under the same load, producers go on within 10 s when a leader falls silent, or when the network loses its packets in one \
-                direction or in both, and all clients do after all nodes were separated, and while a disk is full. Leaders take records \
+                direction or in both, after all nodes were separated, and while a disk is full; groups take up to a session more. Leaders take records \
                 within 3 s after a pause of all nodes, which lasts a minute in one case of ten; a case has each of these once.",
         method: Method::RealBinary { file: "cluster_faults" },
         counted: "cases",
@@ -159,7 +159,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "cluster-times",
         shows: "A lone record that all three replicas have on disk takes at most 3 times (p99: 5 times) what three syncs at once take. After \
                 `kill -9` of a leader, a librdkafka producer with default settings has its next record acknowledged within 0.5 s (p99: 1.5 s), \
-                and within 3 s if the active controller dies with it.",
+                within 1.5 s if it had no connection to another broker, and within 3 s if the active controller dies too.",
         method: Method::RealBinary { file: "cluster_times" },
         counted: "cases",
         goal: 100,

@@ -6,7 +6,7 @@ use ottla_base::{LeaderEpoch, Offset, PartitionEpoch};
 
 use crate::record::level_of;
 use crate::{
-    Broker, BrokerRegistrationChangeRecord, ConfigRecord, ConfigResource, Configs, Image, Partition,
+    Broker, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, ConfigResource, Configs, Image, Partition,
     PartitionChangeRecord, PartitionRecord, Record, RegisterBrokerRecord, Topic,
 };
 
@@ -22,7 +22,7 @@ impl Image {
     }
 
     fn apply_record(&mut self, record: &Record) {
-        assert!(level_of(record) <= self.metadata_level(), "a record is of the metadata's level or below");
+        assert!(level_of(record) <= self.record_level(), "a record is of the metadata's level or below");
         match record {
             Record::ClusterId(r) => self.cluster_id = Some(r.cluster_id),
             Record::FeatureLevel(r) => {
@@ -65,6 +65,19 @@ impl Image {
                 let topic = self.topics.get_mut(r.topic_id).expect("only a topic that exists wants replicas");
                 topic.wanted_replicas = r.replication_factor;
             }
+            Record::ClientQuota(r) => self.set_client_quota(r),
+        }
+    }
+
+    fn set_client_quota(&mut self, record: &ClientQuotaRecord) {
+        let entities = Arc::make_mut(&mut self.client_quotas);
+        let quotas = entities.entry(record.entity.clone()).or_default();
+        match record.value {
+            Some(value) => quotas.insert(record.kind, value),
+            None => quotas.remove(&record.kind),
+        };
+        if quotas.is_empty() {
+            entities.remove(&record.entity);
         }
     }
 

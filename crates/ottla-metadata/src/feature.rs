@@ -16,11 +16,15 @@ pub struct LevelRange {
 /// The supported levels of each feature, by its name.
 pub type LevelRanges = BTreeMap<String, LevelRange>;
 
+/// The feature that has the newest level of the version that founded a single node: see [`Image::record_level`](crate::Image::record_level).
+/// It ends with level 1 of the metadata, and clients do not see it.
+pub const FOUNDING_FEATURE: &str = "ottla.founding.version";
+
 /// The feature whose level determines the known metadata records.
 pub const METADATA_FEATURE: &str = "ottla.metadata.version";
 
 /// The levels of the metadata that this version reads and writes. Level 1 is that of a cluster of one node.
-pub const METADATA_LEVELS: LevelRange = LevelRange { min: 1, max: 2 };
+pub const METADATA_LEVELS: LevelRange = LevelRange { min: 1, max: 3 };
 
 impl LevelRange {
     /// Returns true if the range has `level`.

@@ -3,6 +3,7 @@
 //! - `record.rs`: the records of the metadata log; `record/encoding.rs`: their encoding.
 //! - `image/`: the metadata at one offset of the log; `apply.rs`: the change that a record makes to it; `snapshot.rs`: an image as records.
 //! - `feature.rs`: the levels of features, of which one is the metadata's own.
+//! - `quota.rs`: the kinds of client quotas, and the entities that have them.
 //! - `decide/`: the decisions of the active controller: from an image and a request to records and a response.
 //! - `request.rs`: any request, with its encoding between nodes.
 //! - `invariants.rs`: the invariants of every image.
@@ -16,6 +17,7 @@ mod error;
 mod feature;
 mod image;
 mod invariants;
+mod quota;
 mod record;
 mod request;
 mod snapshot;
@@ -23,22 +25,23 @@ mod snapshot;
 mod testing;
 
 pub use decide::{
-    AddMissingReplicas, AllocateProducerIds, AlterConfigs, AlterPartition, AlterPartitionReassignments,
-    AssignDirectories, Bootstrap, ConfigChange, Context, CreatePartitions, CreateTopics, CreatedTopic, Decide,
-    Decision, Defaults, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason, FenceBroker, Hindrance, IsrMember,
-    NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock, RECORDS_PER_REQUEST_MAX,
-    RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController, RegisteredBroker,
-    ReplicaCondition, ReplicaReport, ReportReplicas, ResignReplicas, Resignation, ResourceChange, ShutDownBroker,
-    TopicReference, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures, effective_min_isr,
-    internal_replication_factor,
+    AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterPartition,
+    AlterPartitionReassignments, AssignDirectories, Bootstrap, ConfigChange, Context, CreatePartitions, CreateTopics,
+    CreatedTopic, Decide, Decision, Defaults, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason, FenceBroker,
+    Hindrance, IsrMember, NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock,
+    QuotaAlteration, RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker,
+    RegisterController, RegisteredBroker, ReplicaCondition, ReplicaReport, ReportReplicas, ResignReplicas, Resignation,
+    ResourceChange, ShutDownBroker, TopicReference, UnfenceBroker, UnregisterBroker, UnregisterController,
+    UpdateFeatures, effective_min_isr, internal_replication_factor,
 };
 pub use error::{Error, InvalidAssignment};
-pub use feature::{LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, supported_features};
+pub use feature::{FOUNDING_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, supported_features};
 pub use image::{Broker, Brokers, Configs, Image, Partition, Topic, TopicChanges, Topics};
 pub use invariants::check_invariants;
+pub use quota::{ClientQuotas, EntityName, QuotaEntity, QuotaKind, QuotaValue};
 pub use record::{
-    BrokerRegistrationChangeRecord, Candidate, ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource,
-    DecodeError, FeatureLevelRecord, GenerationRecord, LeaderRecoveryState, Listener, LogPosition,
+    BrokerRegistrationChangeRecord, Candidate, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord,
+    ConfigResource, DecodeError, FeatureLevelRecord, GenerationRecord, LeaderRecoveryState, Listener, LogPosition,
     PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord, RegisterControllerRecord,
     RemoveTopicRecord, SecurityProtocol, TopicRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
     WantedReplicasRecord, decode_records, encode_records,

@@ -5,7 +5,8 @@
 //! their subject.
 //!
 //! The metadata has a [level](crate::Image::metadata_level). Level 1 serves a cluster of one node; what several nodes need is marked with
-//! "Level 2", and is empty or absent at level 1.
+//! "Level 2", and is empty or absent at level 1. What came later is marked with its level too, and may be written if the
+//! [level of records](crate::Image::record_level) has reached that.
 
 mod codec;
 mod encoding;
@@ -26,7 +27,7 @@ use ottla_base::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::LevelRanges;
+use crate::{LevelRanges, QuotaEntity, QuotaKind, QuotaValue};
 
 /// One fact of the cluster's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +62,8 @@ pub enum Record {
     UnregisterBroker(UnregisterBrokerRecord),
     /// A topic shall have more replicas than it has, or no longer. Level 2.
     WantedReplicas(WantedReplicasRecord),
+    /// A client quota has a value, or no longer has one. Level 3.
+    ClientQuota(ClientQuotaRecord),
 }
 
 /// See [`Record::ClusterId`].
@@ -396,4 +399,15 @@ pub struct WantedReplicasRecord {
 pub struct UnregisterBrokerRecord {
     /// The broker.
     pub broker_id: BrokerId,
+}
+
+/// See [`Record::ClientQuota`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientQuotaRecord {
+    /// The clients that the quota is for.
+    pub entity: QuotaEntity,
+    /// The resource that it limits.
+    pub kind: QuotaKind,
+    /// The value; `None` removes the quota.
+    pub value: Option<QuotaValue>,
 }

@@ -7,11 +7,11 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AddMissingReplicas, AllocateProducerIds, AlterConfigs, AlterPartition, AlterPartitionReassignments,
-    AssignDirectories, Bootstrap, Context, CreatePartitions, CreateTopics, Decide, Decision, DeleteTopics,
-    ElectLeaders, FenceBroker, OfflineDirectories, RaiseStartCounter, RecoverQuorum, RegisterBroker,
-    RegisterController, ReportReplicas, ResignReplicas, ShutDownBroker, UnfenceBroker, UnregisterBroker,
-    UnregisterController, UpdateFeatures,
+    AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterPartition,
+    AlterPartitionReassignments, AssignDirectories, Bootstrap, Context, CreatePartitions, CreateTopics, Decide,
+    Decision, DeleteTopics, ElectLeaders, FenceBroker, OfflineDirectories, RaiseStartCounter, RecoverQuorum,
+    RegisterBroker, RegisterController, ReportReplicas, ResignReplicas, ShutDownBroker, UnfenceBroker,
+    UnregisterBroker, UnregisterController, UpdateFeatures,
 };
 
 /// A type of request that [`Request`] has a variant for.
@@ -66,6 +66,7 @@ macro_rules! requests {
 requests! {
     AddMissingReplicas,
     AllocateProducerIds,
+    AlterClientQuotas,
     AlterConfigs,
     AlterPartition,
     AlterPartitionReassignments,

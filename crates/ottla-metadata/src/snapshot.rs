@@ -3,9 +3,9 @@
 use ottla_base::{Offset, PartitionIndex, TopicId};
 
 use crate::{
-    Broker, ClusterIdRecord, ConfigRecord, ConfigResource, FeatureLevelRecord, GenerationRecord, Image, Partition,
-    PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord, RegisterControllerRecord, Topic, TopicRecord,
-    WantedReplicasRecord,
+    Broker, ClientQuotaRecord, ClusterIdRecord, ConfigRecord, ConfigResource, FeatureLevelRecord, GenerationRecord,
+    Image, Partition, PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord, RegisterControllerRecord,
+    Topic, TopicRecord, WantedReplicasRecord,
 };
 
 impl Image {
@@ -22,6 +22,11 @@ impl Image {
         let controllers = self.controllers.values().map(|controller| RegisterControllerRecord::clone(controller));
         records.extend(controllers.map(Record::RegisterController));
         records.extend(self.brokers.iter().map(|broker| Record::RegisterBroker(broker_record(broker))));
+        for (entity, quotas) in self.client_quotas.iter() {
+            records.extend(quotas.iter().map(|(kind, value)| {
+                Record::ClientQuota(ClientQuotaRecord { entity: entity.clone(), kind: *kind, value: Some(*value) })
+            }));
+        }
         for (broker_id, configs) in self.broker_configs.iter() {
             let resource = broker_id.map_or(ConfigResource::ClusterDefault, ConfigResource::Broker);
             records.extend(configs.iter().map(|setting| config_record(&resource, setting)));

@@ -362,7 +362,7 @@ pub(crate) fn identity(settings: &BrokerSettings, incarnation: Incarnation, dire
 pub(crate) fn options(settings: &BrokerSettings, layers: &Layers, directory: &LogDirectory) -> anyhow::Result<Options> {
     let defaults = configured_defaults(layers)?;
     let is_whole_cluster = settings.is_sole_voter() && settings.node.process_roles.broker;
-    let founding = if is_whole_cluster { Bootstrap::default() } else { Bootstrap::of_several(&defaults) };
+    let founding = if is_whole_cluster { Bootstrap::of_one() } else { Bootstrap::of_several(&defaults) };
     let cluster_id = settings.cluster_id().and_then(|id| id.parse::<Uuid>().ok());
     let replication = &settings.replication;
     let balance_interval = Duration::from_secs(replication.leader_imbalance_check_interval_seconds);

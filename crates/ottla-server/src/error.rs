@@ -197,7 +197,7 @@ impl From<ottla_metadata::Error> for Failure {
             Error::PreferredLeaderNotAvailable => ErrorCode::PreferredLeaderNotAvailable,
             Error::EligibleLeadersNotAvailable => ErrorCode::EligibleLeadersNotAvailable,
             Error::NoReassignmentInProgress => ErrorCode::NoReassignmentInProgress,
-            Error::LevelTooLow { .. } => ErrorCode::UnsupportedVersion,
+            Error::LevelTooLow { .. } | Error::UpgradeRequired { .. } => ErrorCode::UnsupportedVersion,
             Error::UnknownLevel { .. } | Error::LevelNotSupported { .. } | Error::LevelGoesBack { .. } => {
                 ErrorCode::InvalidUpdateVersion
             }

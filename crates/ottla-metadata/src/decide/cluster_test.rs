@@ -88,8 +88,8 @@ fn single_node_becomes_a_cluster_once() {
 
     let back = Error::LevelGoesBack { feature: METADATA_FEATURE.to_owned(), level: 1, current: 2 };
     assert_eq!(raise(&mut cluster, METADATA_FEATURE, 1), Err(back));
-    let unknown = Error::UnknownLevel { feature: METADATA_FEATURE.to_owned(), level: 3 };
-    assert_eq!(raise(&mut cluster, METADATA_FEATURE, 3), Err(unknown));
+    let unknown = Error::UnknownLevel { feature: METADATA_FEATURE.to_owned(), level: 99 };
+    assert_eq!(raise(&mut cluster, METADATA_FEATURE, 99), Err(unknown));
 }
 
 #[test]

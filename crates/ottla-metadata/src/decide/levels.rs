@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Context, Decide, Decision, Defaults};
 use crate::{
-    ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource, Error, FeatureLevelRecord, GenerationRecord,
-    LevelRanges, METADATA_FEATURE, METADATA_LEVELS, Record, RegisterControllerRecord, supported_features,
+    ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource, Error, FOUNDING_FEATURE, FeatureLevelRecord,
+    GenerationRecord, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, Record, RegisterControllerRecord,
+    supported_features,
 };
 
 /// Gives a new cluster its id and its format. This is the first entry of the log.
@@ -16,6 +17,8 @@ use crate::{
 pub struct Bootstrap {
     /// The level of the metadata, one of [`METADATA_LEVELS`].
     pub level: i16,
+    /// The [level of records](crate::Image::record_level) of a single node, if it is above `level`.
+    pub record_level: Option<i16>,
     /// The cluster's id; `None` draws one.
     pub cluster_id: Option<Uuid>,
     /// The settings of all brokers that the founder's configuration sets, such as `default.replication.factor`. Level 2.
@@ -27,14 +30,19 @@ pub struct Bootstrap {
 }
 
 impl Default for Bootstrap {
-    /// A cluster of one node.
+    /// A cluster of one node, as the first version founded it.
     fn default() -> Bootstrap {
         let (settings, controllers) = (BTreeMap::new(), BTreeMap::new());
-        Bootstrap { level: METADATA_LEVELS.min, cluster_id: None, settings, controllers }
+        Bootstrap { level: METADATA_LEVELS.min, record_level: None, cluster_id: None, settings, controllers }
     }
 }
 
 impl Bootstrap {
+    /// A cluster of one node.
+    pub fn of_one() -> Bootstrap {
+        Bootstrap { record_level: Some(METADATA_LEVELS.max), ..Bootstrap::default() }
+    }
+
     /// A cluster of several nodes. `own` are the settings of the founder, which all nodes get.
     pub fn of_several(own: &Defaults) -> Bootstrap {
         Bootstrap { level: METADATA_LEVELS.max, settings: own.0.clone(), ..Bootstrap::default() }
@@ -50,16 +58,19 @@ impl Decide for Bootstrap {
             return Decision::unchanged(cluster_id);
         }
         let cluster_id = self.cluster_id.unwrap_or_else(|| Uuid::random(context.entropy));
-        let mut records = vec![
-            Record::ClusterId(ClusterIdRecord { cluster_id }),
-            Record::FeatureLevel(FeatureLevelRecord { name: METADATA_FEATURE.to_owned(), level: self.level }),
-        ];
+        let mut records =
+            vec![Record::ClusterId(ClusterIdRecord { cluster_id }), feature_level(METADATA_FEATURE, self.level)];
+        records.extend(self.record_level.map(|level| feature_level(FOUNDING_FEATURE, level)));
         if self.level >= 2 {
             records.extend(level_2(context, &self.settings));
             records.extend(self.controllers.iter().map(|(id, directory)| expected_controller(*id, *directory)));
         }
         Decision { records, response: cluster_id }
     }
+}
+
+fn feature_level(name: &str, level: i16) -> Record {
+    Record::FeatureLevel(FeatureLevelRecord { name: name.to_owned(), level })
 }
 
 /// The registration of a controller that has not started yet. Its first start has a higher number.
@@ -97,9 +108,13 @@ impl Decide for UpdateFeatures {
             if let Err(error) = check_level(context, &known, name, *level, current) {
                 return Decision::unchanged(Err(error));
             }
-            records.push(Record::FeatureLevel(FeatureLevelRecord { name: name.clone(), level: *level }));
             if name == METADATA_FEATURE && current < 2 {
+                // Nodes that join must be able to read all that the single node has written.
+                records.push(feature_level(name, context.image.record_level().max(*level)));
+                records.push(feature_level(FOUNDING_FEATURE, 0));
                 records.extend(level_2(context, &context.defaults.0));
+            } else {
+                records.push(feature_level(name, *level));
             }
         }
         if self.validate_only {
@@ -160,6 +175,14 @@ pub(super) fn require_level_2(context: &Context<'_>) -> Result<(), Error> {
     }
 }
 
+/// Refuses a request whose records are of level 3 while older versions must be able to read the metadata. Errors: `UpgradeRequired`.
+pub(super) fn require_level_3(context: &Context<'_>) -> Result<(), Error> {
+    match context.image.record_level() {
+        level if level < 3 => Err(Error::UpgradeRequired { level, required: 3 }),
+        _ => Ok(()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -169,15 +192,15 @@ mod tests {
     #[test]
     fn level_needs_the_support_of_every_node() {
         let mut cluster = Cluster::of(1);
-        let features = LevelRanges::from([(METADATA_FEATURE.to_owned(), LevelRange { min: 1, max: 3 })]);
+        let features = LevelRanges::from([(METADATA_FEATURE.to_owned(), LevelRange { min: 1, max: 4 })]);
         let newer = RegisterBroker { features: features.clone(), ..cluster.registration(1, 1, true) };
         cluster.submit(&newer).expect("new");
         let check = |cluster: &Cluster| {
             let Cluster { image, entropy, defaults, .. } = cluster;
-            check_level(&Context { image, entropy, defaults }, &features, METADATA_FEATURE, 3, 2)
+            check_level(&Context { image, entropy, defaults }, &features, METADATA_FEATURE, 4, 3)
         };
         let feature = METADATA_FEATURE.to_owned();
-        assert_eq!(check(&cluster), Err(Error::LevelNotSupported { node_id: BrokerId(0), feature, level: 3 }));
+        assert_eq!(check(&cluster), Err(Error::LevelNotSupported { node_id: BrokerId(0), feature, level: 4 }));
         let upgraded = RegisterBroker { features: features.clone(), ..cluster.registration(0, 2, true) };
         cluster.submit(&upgraded).expect("restarted");
         assert_eq!(check(&cluster), Ok(()));

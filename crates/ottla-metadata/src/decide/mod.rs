@@ -15,6 +15,7 @@ mod missing_replicas;
 mod partitions;
 mod placement;
 mod producer_ids;
+mod quotas;
 mod reassignments;
 mod recovery;
 mod resignations;
@@ -44,11 +45,12 @@ pub use fencing::{
     FenceBroker, OfflineDirectories, ReplicaCondition, ReplicaReport, ReportReplicas, ShutDownBroker, UnfenceBroker,
 };
 pub use isr::{AlterPartition, IsrMember, PartitionAlteration};
-use levels::require_level_2;
 pub use levels::{Bootstrap, UpdateFeatures};
+use levels::{require_level_2, require_level_3};
 pub use missing_replicas::AddMissingReplicas;
 pub use partitions::{CreatePartitions, NewPartitions};
 pub use producer_ids::{AllocateProducerIds, ProducerIdBlock};
+pub use quotas::{AlterClientQuotas, QuotaAlteration};
 pub use reassignments::{AlterPartitionReassignments, Reassignment};
 pub use recovery::RecoverQuorum;
 pub use resignations::{Hindrance, ResignReplicas, Resignation};

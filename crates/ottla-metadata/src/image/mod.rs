@@ -16,7 +16,10 @@ pub use brokers::{Broker, Brokers};
 pub(crate) use topics::metric_name;
 pub use topics::{Partition, Topic, TopicChanges, Topics};
 
-use crate::{ConfigResource, GenerationRecord, METADATA_FEATURE, METADATA_LEVELS, RegisterControllerRecord};
+use crate::{
+    ClientQuotas, ConfigResource, FOUNDING_FEATURE, GenerationRecord, METADATA_FEATURE, METADATA_LEVELS,
+    RegisterControllerRecord,
+};
 
 /// The dynamic settings of a topic, a broker or the cluster, by name.
 pub type Configs = Arc<BTreeMap<String, String>>;
@@ -43,6 +46,8 @@ pub struct Image {
     pub generation: Option<Arc<GenerationRecord>>,
     /// The registered controllers, by id. Empty at metadata level 1.
     pub controllers: Arc<BTreeMap<BrokerId, Arc<RegisterControllerRecord>>>,
+    /// The quotas of clients.
+    pub client_quotas: ClientQuotas,
 }
 
 impl Image {
@@ -58,12 +63,19 @@ impl Image {
             next_producer_id: ProducerId(0),
             generation: None,
             controllers: Arc::default(),
+            client_quotas: Arc::default(),
         }
     }
 
-    /// The level of the metadata: it determines the records that may be written. Source of the idea: Kafka's `metadata.version`.
+    /// The level of the metadata: 1 for a node that has always been alone. Source of the idea: Kafka's `metadata.version`.
     pub fn metadata_level(&self) -> i16 {
         self.features.get(METADATA_FEATURE).copied().unwrap_or(METADATA_LEVELS.min)
+    }
+
+    /// The highest level of which records may be written. That is the metadata's, unless a single node was founded by a version that knows
+    /// a higher one: it stays at level 1 until others are to join it, but has no older version to go back to.
+    pub fn record_level(&self) -> i16 {
+        self.features.get(FOUNDING_FEATURE).copied().unwrap_or_else(|| self.metadata_level())
     }
 
     /// The generation of the metadata log. Only together with it does an offset say which metadata somebody has.

@@ -12,12 +12,12 @@ use ottla_base::{
 
 use super::codec::{DecodeError, Reader, Writer};
 use super::{
-    BrokerRegistrationChangeRecord, ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource, FeatureLevelRecord,
-    GenerationRecord, LeaderRecoveryState, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record,
-    RegisterBrokerRecord, RegisterControllerRecord, RemoveTopicRecord, TopicRecord, UnregisterBrokerRecord,
-    UnregisterControllerRecord, WantedReplicasRecord,
+    BrokerRegistrationChangeRecord, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource,
+    FeatureLevelRecord, GenerationRecord, LeaderRecoveryState, PartitionChangeRecord, PartitionRecord,
+    ProducerIdsRecord, Record, RegisterBrokerRecord, RegisterControllerRecord, RemoveTopicRecord, TopicRecord,
+    UnregisterBrokerRecord, UnregisterControllerRecord, WantedReplicasRecord,
 };
-use crate::{LevelRanges, METADATA_FEATURE, METADATA_LEVELS};
+use crate::{EntityName, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, QuotaEntity, QuotaKind, QuotaValue};
 
 /// Appends the encoding of `records` to `out`.
 pub fn encode_records(records: &[Record], out: &mut Vec<u8>) {
@@ -61,6 +61,7 @@ fn record_type(record: &Record) -> u64 {
         Record::UnregisterController(_) => 13,
         Record::UnregisterBroker(_) => 14,
         Record::WantedReplicas(_) => 15,
+        Record::ClientQuota(_) => 16,
     }
 }
 
@@ -92,7 +93,11 @@ fn version(record: &Record) -> u64 {
 
 /// The level of the metadata from which on `record` may be written.
 pub(crate) fn level_of(record: &Record) -> i16 {
-    if version(record) > 0 || record_type(record) > 10 { 2 } else { 1 }
+    match record {
+        Record::ClientQuota(_) => 3,
+        _ if version(record) > 0 || record_type(record) > 10 => 2,
+        _ => 1,
+    }
 }
 
 fn encode_record(record: &Record, w: &mut Writer<'_>) {
@@ -150,6 +155,7 @@ fn encode_record(record: &Record, w: &mut Writer<'_>) {
             w.uuid(r.topic_id.0);
             w.option(r.replication_factor.as_ref(), |w, factor| w.signed((*factor).into()));
         }
+        Record::ClientQuota(r) => encode_client_quota(r, w),
     }
 }
 
@@ -196,6 +202,7 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
             topic_id: TopicId(r.uuid()?),
             replication_factor: r.option(Reader::signed)?,
         }),
+        16 => Record::ClientQuota(decode_client_quota(r)?),
         _ => return Err(DecodeError::UnknownType { record_type }),
     };
     match reader.0.len() {
@@ -341,6 +348,38 @@ fn decode_partition_change(r: &mut Reader<'_>, has_more: bool) -> Result<Partiti
     })
 }
 
+fn encode_client_quota(record: &ClientQuotaRecord, w: &mut Writer<'_>) {
+    let QuotaEntity { user, client_id, ip } = &record.entity;
+    for part in [user, client_id, ip] {
+        w.option(part.as_ref(), |w, name| match name {
+            EntityName::Default => w.bool(false),
+            EntityName::Named(name) => w.option(Some(name), |w, name| w.string(name)),
+        });
+    }
+    w.unsigned(match record.kind {
+        QuotaKind::ProducerByteRate => 0,
+        QuotaKind::ConsumerByteRate => 1,
+        QuotaKind::RequestPercentage => 2,
+        QuotaKind::ControllerMutationRate => 3,
+        QuotaKind::ConnectionCreationRate => 4,
+    });
+    w.option(record.value.as_ref(), |w, value| w.unsigned(value.0));
+}
+
+fn decode_client_quota(r: &mut Reader<'_>) -> Result<ClientQuotaRecord, DecodeError> {
+    let mut part = || r.option(|r| Ok(r.option(Reader::string)?.map_or(EntityName::Default, EntityName::Named)));
+    let entity = QuotaEntity { user: part()?, client_id: part()?, ip: part()? };
+    let kind = match r.byte()? {
+        0 => QuotaKind::ProducerByteRate,
+        1 => QuotaKind::ConsumerByteRate,
+        2 => QuotaKind::RequestPercentage,
+        3 => QuotaKind::ControllerMutationRate,
+        4 => QuotaKind::ConnectionCreationRate,
+        tag => return Err(DecodeError::UnknownTag { tag }),
+    };
+    Ok(ClientQuotaRecord { entity, kind, value: r.option(Reader::unsigned)?.map(QuotaValue) })
+}
+
 fn encode_recovery_state(state: LeaderRecoveryState, w: &mut Writer<'_>) {
     w.bool(match state {
         LeaderRecoveryState::Recovered => false,
@@ -400,7 +439,7 @@ mod tests {
         let newer = encoded(&[Record::FeatureLevel(FeatureLevelRecord { name, level: METADATA_LEVELS.max + 1 })]);
         assert_eq!(
             decode_records(&newer).expect_err("unknown").to_string(),
-            "the cluster's metadata has level 3, and this version of Ottla knows levels up to 2: run the version that the other nodes \
+            "the cluster's metadata has level 4, and this version of Ottla knows levels up to 3: run the version that the other nodes \
              run, or a newer one"
         );
     }

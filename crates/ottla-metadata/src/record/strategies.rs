@@ -9,7 +9,7 @@ use proptest::option;
 use proptest::prelude::*;
 
 use super::*;
-use crate::LevelRange;
+use crate::{EntityName, LevelRange};
 
 /// Any record, sensible or not.
 pub(crate) fn record() -> impl Strategy<Value = Record> {
@@ -35,6 +35,7 @@ pub(crate) fn record() -> impl Strategy<Value = Record> {
             }
         ),
         register_controller(),
+        client_quota(),
         broker().prop_map(|controller_id| Record::UnregisterController(UnregisterControllerRecord { controller_id })),
         broker().prop_map(|broker_id| Record::UnregisterBroker(UnregisterBrokerRecord { broker_id })),
         (topic_id(), option::of(any::<i16>())).prop_map(|(topic_id, replication_factor)| {
@@ -101,6 +102,14 @@ fn candidates() -> impl Strategy<Value = Vec<Candidate>> {
         Candidate { broker_id, position }
     };
     vec((broker(), any::<i32>(), any::<i64>()).prop_map(candidate), 0..3)
+}
+
+fn client_quota() -> impl Strategy<Value = Record> {
+    let part = || option::of(option::of(".*").prop_map(|name| name.map_or(EntityName::Default, EntityName::Named)));
+    let (kind, value) = (prop::sample::select(QuotaKind::ALL.to_vec()), option::of(any::<u64>().prop_map(QuotaValue)));
+    (part(), part(), part(), kind, value).prop_map(|(user, client_id, ip, kind, value)| {
+        Record::ClientQuota(ClientQuotaRecord { entity: QuotaEntity { user, client_id, ip }, kind, value })
+    })
 }
 
 fn register_controller() -> impl Strategy<Value = Record> {

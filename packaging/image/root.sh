@@ -19,12 +19,12 @@ done
 
 # Kafka's tools, as the images of Apache and of others name them.
 for tool in broker-api-versions cluster configs console-consumer console-producer consumer-groups features get-offsets \
-    leader-election metadata-quorum reassign-partitions topics; do
+    delete-records leader-election log-dirs metadata-quorum reassign-partitions topics; do
     ln -s /usr/bin/ottla "$root/opt/kafka/bin/kafka-$tool.sh"
     ln -s /usr/bin/ottla "$root/opt/kafka/bin/kafka-$tool"
 done
 # The others say that they are not served yet.
-for tool in acls delete-records dump-log groups log-dirs producer-perf-test storage server-start transactions; do
+for tool in acls dump-log groups producer-perf-test storage server-start transactions; do
     ln -s /usr/bin/ottla "$root/opt/kafka/bin/kafka-$tool.sh"
 done
 

@@ -37,6 +37,9 @@ const SYNC_CHECK_AT_REST_MAX: Duration = Duration::from_secs(5);
 /// The time that a sync gets to come back after the whole process was paused.
 const SYNC_GRACE: Duration = Duration::from_secs(5);
 
+/// The least time between two checkpoints of log starts. One then serves all that have moved meanwhile.
+const LOG_START_PAUSE: Duration = Duration::from_millis(50);
+
 /// The intervals of the different kinds of work.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Intervals {
@@ -99,7 +102,7 @@ impl Housekeeping {
                 housekeeping,
             };
             loop {
-                timer::sleep(recovery_point_checkpoint).await;
+                round.housekeeping.save_log_starts_for(recovery_point_checkpoint, &*workers).await;
                 if round.housekeeping.is_offline() {
                     return;
                 }
@@ -117,6 +120,24 @@ impl Housekeeping {
             }
         });
         this
+    }
+
+    /// Spends `span` on log starts that move: DeleteRecords waits until they are in the checkpoint, and its caller for the room.
+    async fn save_log_starts_for(self: &Arc<Self>, span: Duration, workers: &dyn Workers) {
+        let until = timer::now() + span;
+        while timer::now() < until && timer::timeout(until - timer::now(), self.logs.log_start_moved()).await.is_ok() {
+            let this = self.clone();
+            // The next tick tries again after an error, and reports it.
+            let _ = offload(workers, Lane::Background, move || this.save_log_starts()).await;
+            timer::sleep(LOG_START_PAUSE).await;
+        }
+    }
+
+    /// Writes the log starts, and deletes the segments below those that have moved.
+    fn save_log_starts(&self) -> Result<(), ReplaceError> {
+        let moved = self.write_log_start_offsets()?;
+        self.retain(moved, self.clock.now());
+        Ok(())
     }
 
     /// Takes the directory offline when a sync is overdue. The check is a job on the workers, because it waits for the locks of partitions,
@@ -177,9 +198,9 @@ impl Housekeeping {
         self.partitions().iter().map(progress_of).collect()
     }
 
-    /// Applies retention to all logs. Expired segments leave their log now; their files are removed after `file.delete.delay.ms`.
-    fn retain(&self, now: Instant) {
-        for partition in self.partitions() {
+    /// Applies retention to `partitions`. Expired segments leave their log now; their files are removed after `file.delete.delay.ms`.
+    fn retain(&self, partitions: Vec<Arc<Partition>>, now: Instant) {
+        for partition in partitions {
             let mut retained = partition.retain(self.clock.wall());
             if retained.as_ref().is_err_and(ottla_replica::Error::is_no_space) && self.logs.release_ballast() {
                 // A segment may have to be closed before it can be deleted, which takes a little room.
@@ -223,20 +244,22 @@ impl Housekeeping {
         Ok(())
     }
 
-    fn write_log_start_offsets(&self) -> Result<(), ReplaceError> {
-        self.write_offsets(Checkpoint::LogStartOffset, |partition| partition.log().log_start_offset())
+    /// Writes the log starts if any has changed, and tells the partitions. Returns those whose log start has moved.
+    fn write_log_start_offsets(&self) -> Result<Vec<Arc<Partition>>, ReplaceError> {
+        let mut starts = Vec::new();
+        self.logs.checkpoints().replace(Checkpoint::LogStartOffset, || {
+            let partitions = self.partitions().into_iter();
+            starts = partitions.map(|partition| (partition.log_start_to_checkpoint(), partition)).collect();
+            starts.iter().map(|(start, partition)| (partition.topic_partition().clone(), *start)).collect()
+        })?;
+        starts.retain(|(start, partition)| partition.on_log_start_checkpointed(*start));
+        Ok(starts.into_iter().map(|(_, partition)| partition).collect())
     }
 
     fn write_high_watermarks(&self) -> Result<(), ReplaceError> {
-        self.write_offsets(Checkpoint::HighWatermark, Partition::high_watermark)
-    }
-
-    fn write_offsets(&self, checkpoint: Checkpoint, offset: fn(&Partition) -> Offset) -> Result<(), ReplaceError> {
-        let gather = || {
-            let partitions = self.partitions();
-            partitions.iter().map(|partition| (partition.topic_partition().clone(), offset(partition))).collect()
-        };
-        self.logs.checkpoints().replace(checkpoint, gather).map(drop)
+        let entry = |partition: &Arc<Partition>| (partition.topic_partition().clone(), partition.high_watermark());
+        let gather = || self.partitions().iter().map(entry).collect();
+        self.logs.checkpoints().replace(Checkpoint::HighWatermark, gather).map(drop)
     }
 }
 
@@ -257,14 +280,14 @@ impl Round {
         self.housekeeping.logs.restore_ballast();
         if now >= self.retention_at {
             self.retention_at = now + self.housekeeping.intervals.retention_check;
-            self.housekeeping.retain(now);
+            self.housekeeping.retain(self.housekeeping.partitions(), now);
         }
         if now >= self.flush_at {
             self.flush_at = now + FLUSH_INTERVAL;
             self.housekeeping.partitions().iter().for_each(Partition::flush);
         }
         let mut is_all_written = self.is_written(self.housekeeping.write_recovery_points())
-            & self.is_written(self.housekeeping.write_log_start_offsets());
+            & self.is_written(self.housekeeping.save_log_starts());
         if now >= self.high_watermarks_at {
             self.high_watermarks_at = now + self.housekeeping.intervals.high_watermark_checkpoint;
             is_all_written &= self.is_written(self.housekeeping.write_high_watermarks());

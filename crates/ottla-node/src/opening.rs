@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ottla_base::{Clock, DirectoryId, PartitionIndex, TopicId, TopicPartition};
 use ottla_metadata::Topic;
-use ottla_replica::{Durability, Partition, PartitionConfig, Replicas};
+use ottla_replica::{Partition, PartitionConfig, Replicas};
 use ottla_settings::{BrokerSettings, Layers, TopicSettings};
 use ottla_storage::{Checkpoint, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
@@ -70,10 +70,7 @@ impl Opening {
             );
         }
         let high_watermark = logs.checkpoints().get(Checkpoint::HighWatermark, name);
-        let health = logs.directory().health().clone();
-        let flusher = logs.flusher().clone();
-        let replica =
-            Partition::new(name.clone(), topic_id, log, config.clone(), high_watermark, Durability { flusher, health });
+        let replica = Partition::new(name.clone(), topic_id, log, config.clone(), high_watermark, logs.durability());
         self.replicas.insert(replica.clone());
         Ok((replica, recovered.created))
     }

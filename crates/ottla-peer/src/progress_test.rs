@@ -58,7 +58,7 @@ fn open_partition(workers: Arc<HandWorkers>, clock: Arc<SimClock>) -> Arc<Partit
     let (log, _) = Log::open(&environment, &folder, opening).expect("the disk is sound");
     let config = PartitionConfig { rules: Rules::default(), log: LogConfig::default(), write_caching: false };
     let name = TopicPartition::new(TopicName::new("t").expect("valid"), PartitionIndex(0));
-    Partition::new(name, TOPIC_ID, log, config, Offset::ZERO, Durability { flusher, health })
+    Partition::new(name, TOPIC_ID, log, config, Offset::ZERO, Durability::new(flusher, health))
 }
 
 fn image_with_secret() -> Image {

@@ -76,7 +76,21 @@ impl ApiKey {
     pub const fn has_long_responses(self) -> bool {
         use ApiKey::*;
         let is_of_groups = matches!(self, OffsetFetch | JoinGroup | SyncGroup | DescribeGroups | ListGroups);
-        is_of_groups || matches!(self, Metadata | CreateTopics | DescribeConfigs)
+        is_of_groups || matches!(self, Metadata | CreateTopics | DescribeConfigs | DescribeLogDirs | DescribeProducers)
+    }
+
+    /// The version in which the codec reads and writes the messages of `version`. It is an older one where the codec does not know a
+    /// version that has changed no field.
+    const fn layout(self, version: i16) -> i16 {
+        match (self, version) {
+            (ApiKey::ListOffsets, 11) => 10,
+            _ => version,
+        }
+    }
+
+    /// The newest version that can be read and written, if the codec itself knows those up to `max`.
+    const fn newest_version(self, max: i16) -> i16 {
+        if self.layout(max + 1) == max { max + 1 } else { max }
     }
 }
 
@@ -112,7 +126,7 @@ macro_rules! apis {
             /// The versions that the codec can read and write. The server decides which of them it serves.
             pub const fn codec_versions(self) -> RangeInclusive<i16> {
                 match self {
-                    $(ApiKey::$api => wire::$request::VERSIONS.min..=wire::$request::VERSIONS.max,)*
+                    $(ApiKey::$api => wire::$request::VERSIONS.min..=self.newest_version(wire::$request::VERSIONS.max),)*
                 }
             }
 
@@ -221,12 +235,18 @@ apis! {
     CreateTopics = 19, CreateTopicsRequest => CreateTopicsResponse;
     /// Deletes topics.
     DeleteTopics = 20, DeleteTopicsRequest => DeleteTopicsResponse;
+    /// Deletes the records before an offset (KIP-107).
+    DeleteRecords = 21, DeleteRecordsRequest => DeleteRecordsResponse;
     /// Assigns an id to an idempotent or transactional producer.
     InitProducerId = 22, InitProducerIdRequest => InitProducerIdResponse;
     /// Finds where a leader epoch ended (KIP-101, KIP-320).
     OffsetForLeaderEpoch = 23, OffsetForLeaderEpochRequest => OffsetForLeaderEpochResponse;
     /// Returns configuration values and their sources.
     DescribeConfigs = 32, DescribeConfigsRequest => DescribeConfigsResponse;
+    /// Moves replicas to other log directories of their broker (KIP-113).
+    AlterReplicaLogDirs = 34, AlterReplicaLogDirsRequest => AlterReplicaLogDirsResponse;
+    /// Lists the log directories of a broker, with the sizes of their replicas (KIP-113).
+    DescribeLogDirs = 35, DescribeLogDirsRequest => DescribeLogDirsResponse;
     /// Adds partitions to topics.
     CreatePartitions = 37, CreatePartitionsRequest => CreatePartitionsResponse;
     /// Deletes groups that have no members.
@@ -245,6 +265,8 @@ apis! {
     UpdateFeatures = 57, UpdateFeaturesRequest => UpdateFeaturesResponse;
     /// Lists the brokers of the cluster (KIP-700).
     DescribeCluster = 60, DescribeClusterRequest => DescribeClusterResponse;
+    /// Lists the producers that a partition knows (KIP-664).
+    DescribeProducers = 61, DescribeProducersRequest => DescribeProducersResponse;
     /// Removes a broker that is gone for good (KIP-500).
     UnregisterBroker = 64, UnregisterBrokerRequest => UnregisterBrokerResponse;
     /// Lists topics and their partitions, page by page (KIP-966).
@@ -285,14 +307,14 @@ fn decode_response<M: Message + Decodable>(api: ApiKey, version: i16, mut body: 
 }
 
 fn decode_message<M: Message + Decodable>(api: ApiKey, version: i16, body: &mut impl ByteBuf) -> Result<M, Malformed> {
-    if !(M::VERSIONS.min..=M::VERSIONS.max).contains(&version) {
+    if !(M::VERSIONS.min..=M::VERSIONS.max).contains(&api.layout(version)) {
         return Err(Malformed::UnknownVersion { api, version });
     }
-    M::decode(body, version).map_err(|e| Malformed::Body { api, version, reason: e.to_string() })
+    M::decode(body, api.layout(version)).map_err(|e| Malformed::Body { api, version, reason: e.to_string() })
 }
 
 fn encode_body<M: Encodable>(api: ApiKey, version: i16, message: &M, mut out: Splicer) -> Result<Encoded, Unencodable> {
-    match message.encode(&mut out, version) {
+    match message.encode(&mut out, api.layout(version)) {
         Ok(()) => Ok(out.finish()),
         Err(e) => Err(Unencodable { api, version, reason: e.to_string() }),
     }

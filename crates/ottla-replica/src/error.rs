@@ -51,6 +51,9 @@ pub enum Error {
         /// The producer of the batch.
         producer_id: ProducerId,
     },
+    /// Records cannot be deleted by their offset, because `cleanup.policy` is `compact` alone.
+    #[error("the topic's cleanup.policy does not allow deleting records")]
+    OnlyCompacted,
     /// The offset is outside of the log.
     #[error("offset {requested} is not within {log_start}..={end}")]
     OffsetOutOfRange {

@@ -42,6 +42,7 @@ pub(crate) struct Follower {
     /// The log generation and the progress that the follower has reported. `None` until a Fetch has shown that its log does not diverge
     /// from the leader's.
     log: Option<(u64, Progress)>,
+    log_start: Option<Offset>,
     /// The latest time at which the follower was known to have everything that the leader had.
     caught_up_at: Option<Instant>,
     /// The leader's log end offset at an earlier time. A follower that gets there was caught up at that time.
@@ -60,6 +61,7 @@ impl Follower {
         Follower {
             replica,
             log: None,
+            log_start: None,
             caught_up_at: replica.is_in_sync.then_some(now),
             mark: None,
             inactive_since: (!replica.is_active).then_some(now),
@@ -139,6 +141,15 @@ impl Follower {
     /// The end of the records that count on this follower. `None` if nothing is known of its log in this epoch.
     pub(crate) fn counted(&self, level: AckLevel) -> Option<Offset> {
         self.log.map(|(_, progress)| progress.counted(level))
+    }
+
+    /// The follower's durable log start. `None` until it has fetched in this epoch, and if its version does not tell it.
+    pub(crate) fn log_start(&self) -> Option<Offset> {
+        self.log_start
+    }
+
+    pub(crate) fn set_log_start(&mut self, log_start: Option<Offset>) {
+        self.log_start = log_start;
     }
 
     /// True if the high watermark must not pass this follower.

@@ -32,6 +32,8 @@ pub struct FetchPosition {
     pub last_epoch: Option<LeaderEpoch>,
     /// The end of the records that survive a power cut.
     pub durable_offset: Offset,
+    /// The log start that survives a power cut, if the follower tells it. The sender of a Fetch adds it.
+    pub durable_log_start: Option<Offset>,
 }
 
 /// The records in a leader's answer to a Fetch.
@@ -86,6 +88,7 @@ impl State {
             offset,
             last_epoch,
             durable_offset: durable_and_whole(&self.log),
+            durable_log_start: None,
         })
     }
 
@@ -97,7 +100,8 @@ impl State {
 
     /// The follower's state, if its log still ends where it did when a request named `position`.
     fn following_from(&mut self, position: &FetchPosition) -> Option<(&mut Log, &mut Following)> {
-        let current = FetchPosition { durable_offset: position.durable_offset, ..self.fetch_position()? };
+        let FetchPosition { durable_offset, durable_log_start, .. } = *position;
+        let current = FetchPosition { durable_offset, durable_log_start, ..self.fetch_position()? };
         match &mut self.duty {
             Duty::Follow(following) if current == *position => Some((&mut self.log, following)),
             _ => None,
@@ -151,7 +155,11 @@ impl Partition {
         state.learn_high_watermark(fetched.high_watermark);
         let State { log, high_watermark, .. } = &mut *state;
         let log_start_offset = fetched.log_start_offset.min(*high_watermark);
-        let followed = appended.and_then(|()| log.advance_log_start_offset(log_start_offset, *high_watermark));
+        // A replica without room for the records follows the log start all the same, which may give it some.
+        let followed = match appended {
+            Err(error) if !error.is_no_space() => Err(error),
+            appended => appended.and(log.advance_log_start_offset(log_start_offset, *high_watermark)),
+        };
         self.publish_and_flush(state);
         followed.map(|_| ()).map_err(|error| self.on_append_error(error, now))
     }

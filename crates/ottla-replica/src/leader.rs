@@ -10,6 +10,7 @@
 //! The leader has no access to the log: [`crate::Partition`], its owner, reports the progress of the local log to it.
 
 use std::cmp::Reverse;
+use std::ops::Range;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, OffsetWatch, PartitionEpoch};
@@ -61,11 +62,16 @@ pub(crate) struct Leader {
     durable_acks_proposed_at: Option<Instant>,
     /// Follows the log end offset, for the fetches of followers. It stands still if there are none.
     log_end: OffsetWatch,
+    /// The log start when the leader epoch began. A predecessor may have promised that the records before it are gone.
+    first_log_start: Offset,
+    /// The least durable log start of the replicas that could lead next.
+    low_watermark: OffsetWatch,
 }
 
 impl Leader {
-    /// Starts a leadership at the log end offset `epoch_start`.
-    pub(crate) fn new(assignment: Assignment, epoch_start: Offset, now: Instant) -> Leader {
+    /// Starts a leadership over a log that has `offsets`.
+    pub(crate) fn new(assignment: Assignment, offsets: Range<Offset>, now: Instant) -> Leader {
+        let epoch_start = offsets.end;
         let mut leader = Leader {
             assignment,
             followers: Vec::new(),
@@ -73,6 +79,8 @@ impl Leader {
             proposed_at: None,
             durable_acks_proposed_at: None,
             log_end: OffsetWatch::new(epoch_start),
+            first_log_start: offsets.start,
+            low_watermark: OffsetWatch::new(Offset::ZERO),
         };
         leader.assign_followers(now);
         leader
@@ -120,9 +128,32 @@ impl Leader {
         (!self.followers.is_empty()).then_some(&self.log_end)
     }
 
-    /// Ends the waits for new records, because the leadership is over.
+    /// Ends the waits for new records and for the low watermark, because the leadership is over.
     pub(crate) fn interrupt(&self) {
         self.log_end.interrupt();
+        self.low_watermark.interrupt();
+    }
+
+    /// The watch on the low watermark.
+    pub(crate) fn low_watermark(&self) -> &OffsetWatch {
+        &self.low_watermark
+    }
+
+    /// Moves the low watermark towards `local`, the durable log start of this replica. It waits for the same followers as the high
+    /// watermark, and like that rests while the ISR is below its minimum: replicas outside of it are then eligible to lead.
+    pub(crate) fn advance_low_watermark(&self, local: Offset) {
+        if local > self.low_watermark.get() && self.check_in_sync_replicas().is_ok() {
+            let waited_for = self.followers.iter().filter(|follower| follower.holds_high_watermark());
+            let starts = waited_for.map(|follower| follower.log_start().unwrap_or(Offset::ZERO));
+            self.low_watermark.advance(starts.fold(local, Offset::min));
+        }
+    }
+
+    /// Takes the durable log start from a follower's Fetch.
+    pub(crate) fn on_log_start(&mut self, sender: (BrokerId, BrokerEpoch), log_start: Option<Offset>) {
+        if let Some(follower) = self.follower(sender) {
+            follower.set_log_start(log_start);
+        }
     }
 
     /// Checks that enough replicas are in sync for `acks=all`.
@@ -229,7 +260,12 @@ impl Leader {
         if self.proposed_at.is_some_and(|since| now.since(since) < PROPOSAL_AGE_MAX) {
             return None;
         }
-        let belongs = |follower: &Follower| follower.belongs_in_isr(level, high_watermark, end, lag_time_max, now);
+        let deleted = self.low_watermark.get().max(self.first_log_start);
+        let belongs = |follower: &Follower| {
+            let has_deleted =
+                follower.replica().is_in_sync || follower.log_start().is_none_or(|start| start >= deleted);
+            has_deleted && follower.belongs_in_isr(level, high_watermark, end, lag_time_max, now)
+        };
         // A follower that was proposed and does not belong there any more may be accepted still, unless another proposal is.
         let changes = |f: &Follower| belongs(f) != f.replica().is_in_sync || (f.is_proposed() && !belongs(f));
         let is_due = self.followers.iter().any(changes);

@@ -43,7 +43,7 @@ impl Fixture {
     /// A leadership that began at offset 5, with a log that ends at 10 and is durable.
     fn new(assignment: Assignment) -> Fixture {
         Fixture {
-            leader: Leader::new(assignment, Offset(5), at(0)),
+            leader: Leader::new(assignment, Offset(0)..Offset(5), at(0)),
             local: progress(10, 10),
             high_watermark: Offset(0),
         }
@@ -242,4 +242,32 @@ fn a_new_leader_has_replicated_all_only_from_the_start_of_its_epoch_on() {
     let fixture = Fixture::new(assignment(1, &[1], 1, AckLevel::Durable));
     let has_all = |durable| fixture.leader.has_replicated_all(progress(10, durable), Offset(0));
     assert_eq!([4, 5].map(has_all), [false, true], "its predecessor may have acknowledged what is below 5");
+}
+
+impl Fixture {
+    /// The low watermark after a follower has told its log start. That of the leader is 8.
+    fn starts_at(&mut self, broker_id: i32, log_start: i64) -> i64 {
+        self.leader.on_log_start((BrokerId(broker_id), BrokerEpoch(7)), Some(Offset(log_start)));
+        self.leader.advance_low_watermark(Offset(8));
+        self.leader.low_watermark().get().0
+    }
+}
+
+#[test]
+fn the_low_watermark_waits_for_every_replica_that_could_lead_next() {
+    let mut whole = Fixture::new(assignment(1, &[1, 2, 3], 2, AckLevel::Durable));
+    assert_eq!([whole.starts_at(2, 9), whole.starts_at(3, 6), whole.starts_at(3, 9)], [0, 6, 8]);
+    let mut alone = Fixture::new(assignment(1, &[1], 2, AckLevel::Durable));
+    assert_eq!(alone.starts_at(2, 8), 0, "broker 3 may be eligible");
+}
+
+#[test]
+fn a_replica_that_still_has_deleted_records_does_not_join() {
+    let mut fixture = Fixture::new(assignment(1, &[1, 2], 2, AckLevel::Durable));
+    assert_eq!(fixture.starts_at(2, 8), 8);
+    fixture.fetches(3, 0, progress(10, 10), 0);
+    fixture.starts_at(3, 7);
+    assert_eq!(fixture.proposal(0), None);
+    fixture.starts_at(3, 8);
+    assert_eq!(fixture.proposal(0), Some(vec![1, 2, 3]));
 }

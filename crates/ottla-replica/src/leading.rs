@@ -77,6 +77,7 @@ impl Partition {
         let leader = state.leader().ok_or(Error::NotLeader)?;
         let progress = Progress { end: position.offset, durable: position.durable_offset.min(position.offset) };
         leader.on_fetch((broker_id, broker_epoch), position.generation, progress, end, now);
+        leader.on_log_start((broker_id, broker_epoch), position.durable_log_start);
         let high_watermark = self.publish_progress(state);
         if position.offset == end || (bytes_max == 0 && !at_least_one_batch) {
             return Ok(ReplicaRead::Fetched(Fetched { records: Bytes::new(), high_watermark, log_start_offset }));

@@ -4,6 +4,7 @@
 //! - `read.rs`: reads by consumers. `lookup.rs`: finding the offset to read from.
 //! - `unsynced.rs`: records that wait for the disk, which clients may already take for written.
 //! - `maintain.rs`: retention, checkpoints and other work that no request asks for.
+//! - `log_start.rs`: deleting the records before an offset, for good.
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
 //! - `leading.rs`: serving followers. `leader.rs`, `follower.rs`: the decisions on high watermark and ISR, without I/O.
 //! - `following.rs`: following another node's leader. `hindrance.rs`: a replica with a full disk or a damaged log.
@@ -20,6 +21,7 @@ mod following;
 mod hindrance;
 mod leader;
 mod leading;
+mod log_start;
 mod lookup;
 mod maintain;
 mod partition;

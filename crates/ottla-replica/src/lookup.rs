@@ -15,13 +15,15 @@ pub enum OffsetLookup {
     MaxTimestamp,
     /// The offset of the first record with this timestamp or a later one.
     AtOrAfter(Timestamp),
+    /// An offset of tiered storage, which no log has.
+    Tiered,
 }
 
 impl OffsetLookup {
     /// True if the lookup reads records, which may have to come from disk.
     pub fn may_block(self) -> bool {
         match self {
-            OffsetLookup::Earliest | OffsetLookup::Latest => false,
+            OffsetLookup::Earliest | OffsetLookup::Latest | OffsetLookup::Tiered => false,
             OffsetLookup::MaxTimestamp | OffsetLookup::AtOrAfter(_) => true,
         }
     }
@@ -57,6 +59,7 @@ impl Partition {
         };
         let found = match lookup {
             OffsetLookup::Earliest => return Ok(Some(self.log_start())),
+            OffsetLookup::Tiered => return Ok(None),
             OffsetLookup::Latest => {
                 self.check_offsets_are_available(current)?;
                 return Ok(Some(FoundOffset { offset: end, timestamp: Timestamp::NONE, leader_epoch: Some(current) }));

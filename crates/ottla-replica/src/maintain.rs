@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ottla_base::Timestamp;
-use ottla_storage::{Deletion, RecoveryPoint};
+use ottla_storage::{Deletion, Log, RecoveryPoint};
 
 use crate::partition::Duty;
 use crate::{Error, Partition};
@@ -31,10 +31,10 @@ impl Partition {
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
         state.log.expire_producers(now);
-        let deleted = match state.duty {
+        let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.duty {
             Duty::Lead(_) => state.log.delete_old_segments(high_watermark, now),
             Duty::Follow(_) | Duty::None => Ok(state.log.delete_below_log_start(high_watermark)),
-        };
+        });
         self.publish_progress(state);
         let renamed = deleted.and_then(|deletion| deletion.rename().map(|()| deletion));
         renamed.map_err(|error| self.on_log_error(error))
@@ -48,5 +48,17 @@ impl Partition {
         if is_dirty {
             self.request_flush();
         }
+    }
+}
+
+/// Closes the active segment if it has only deleted records, so that it can be removed. If there is no room for that, older segments go
+/// first.
+fn roll_if_all_deleted(log: &mut Log, now: Timestamp) -> ottla_storage::Result<()> {
+    if log.log_start_offset() < log.log_end_offset() || log.rot().is_some() {
+        return Ok(());
+    }
+    match log.roll(now) {
+        Err(error) if error.is_no_space() && log.segment_count() > 1 => Ok(()),
+        rolled => rolled,
     }
 }

@@ -13,13 +13,15 @@
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::task::Waker;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, PartitionEpoch, Timestamp, TopicId, TopicPartition, Wait};
 use ottla_records::{Origin, Rules, Validated, ValidationError, validate};
 use ottla_storage::{
-    DirectoryFailure, DirectoryHealth, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, Log, LogReader,
+    DirectoryFailure, DirectoryHealth, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, Log, LogDirectory,
+    LogReader,
 };
 use parking_lot::{Mutex, MutexGuard};
 
@@ -90,6 +92,15 @@ pub struct Durability {
     pub flusher: Flusher,
     /// The log directory's health.
     pub health: DirectoryHealth,
+    /// Wakes the writer of the directory's checkpoint of log starts.
+    pub log_starts: Waker,
+}
+
+impl Durability {
+    /// The parts of a directory that need not hear at once of a new log start.
+    pub fn new(flusher: Flusher, health: DirectoryHealth) -> Durability {
+        Durability { flusher, health, log_starts: Waker::noop().clone() }
+    }
 }
 
 /// One partition of this node.
@@ -104,6 +115,8 @@ pub struct Partition {
     /// Replaced by a new watch if the high watermark goes back, which only a truncation after an unclean election does.
     high_watermark: ArcSwap<OffsetWatch>,
     last_stable_offset: AtomicI64,
+    /// The log start in the checkpoint of the log directory.
+    pub(crate) checkpointed_log_start: AtomicI64,
     traffic: TrafficCounters,
     pub(crate) unsynced: Unsynced,
     /// True if damaged records were found in the log and reported to the operator.
@@ -174,6 +187,7 @@ impl Partition {
             role: ArcSwap::from_pointee(Role::NotLeader),
             high_watermark: ArcSwap::from_pointee(OffsetWatch::new(high_watermark)),
             last_stable_offset: AtomicI64::new(high_watermark.0),
+            checkpointed_log_start: AtomicI64::new(log.log_start_offset().0),
             traffic: TrafficCounters::default(),
             unsynced: Unsynced::default(),
             has_reported_damage: AtomicBool::new(false),
@@ -198,6 +212,11 @@ impl Partition {
     /// The topic's id.
     pub fn topic_id(&self) -> TopicId {
         self.topic_id
+    }
+
+    /// True if the log is in `directory`.
+    pub fn is_in(&self, directory: &LogDirectory) -> bool {
+        self.durability.health.is_same(directory.health())
     }
 
     /// The settings in force.
@@ -439,6 +458,7 @@ impl Partition {
                 if let Some(replicated) = leader.replicated(Progress { end, durable }) {
                     *high_watermark = replicated.max(*high_watermark);
                 }
+                leader.advance_low_watermark(self.durable_log_start());
                 self.unsynced.set_follows_own_disk(leader.follows_own_disk());
                 (leader.log_end().cloned(), end)
             }
@@ -451,6 +471,9 @@ impl Partition {
         self.last_stable_offset.store(last_stable_offset.0, Ordering::Release);
         let watch = self.high_watermark.load();
         drop(state);
+        if self.is_log_start_unsaved() {
+            self.durability.log_starts.wake_by_ref();
+        }
         watch.advance(high_watermark);
         if let Some(watch) = watch_of_duty {
             watch.advance(reached);

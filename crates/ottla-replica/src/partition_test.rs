@@ -51,7 +51,7 @@ fn fixture_on(disk: Arc<SimDisk>, ack_level: AckLevel) -> Fixture {
     let (log, _) = Log::open(&environment, &folder, opening).unwrap();
     let name = TopicPartition::new(TopicName::new("t").unwrap(), ottla_base::PartitionIndex(0));
     let config = PartitionConfig { write_caching: ack_level == AckLevel::Appended, ..durable_acks() };
-    let partition = Partition::new(name, topic_id, log, config, Offset::ZERO, Durability { flusher, health });
+    let partition = Partition::new(name, topic_id, log, config, Offset::ZERO, Durability::new(flusher, health));
     partition.apply_role(&leadership(1, ack_level), Instant::default());
     workers.run_all();
     Fixture { disk, workers, partition }
@@ -475,4 +475,29 @@ fn a_follower_serves_consumers_up_to_its_high_watermark_and_deletes_only_what_it
     assert!(fixture.partition.retain(later).unwrap().is_empty());
     fixture.lead(3, AckLevel::Appended);
     assert!(!fixture.partition.retain(later).unwrap().is_empty());
+}
+
+#[test]
+fn a_deletion_is_confirmed_once_the_log_and_then_its_start_are_durable() {
+    let fixture = fixture(AckLevel::Appended);
+    let partition = &fixture.partition;
+    (0..3).for_each(|sequence| _ = fixture.append(sequence).unwrap());
+    let mut wait = std::pin::pin!(partition.delete_records(Some(Offset(2))).unwrap());
+    let mut is_confirmed = || wait.as_mut().poll(&mut std::task::Context::from_waker(Waker::noop())).is_ready();
+    assert_eq!((partition.log().log_start_offset(), partition.log_start_to_checkpoint()), (Offset(2), Offset(0)));
+    fixture.workers.run_all();
+    assert_eq!(partition.log_start_to_checkpoint(), Offset(2));
+    assert!(!is_confirmed());
+    partition.on_log_start_checkpointed(Offset(2));
+    assert!(is_confirmed());
+}
+
+#[test]
+fn damage_is_forgotten_with_the_deleted_records() {
+    let fixture = fixture(AckLevel::Appended);
+    (0..3).for_each(|sequence| _ = fixture.append(sequence).unwrap());
+    fixture.partition.with_log(|log| log.check_epochs(LeaderEpoch(0)));
+    assert_eq!(fixture.partition.log().damaged_from(), Some(Offset(0)));
+    drop(fixture.partition.delete_records(None).unwrap());
+    assert_eq!(fixture.partition.take_hindrance(), None);
 }

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset};
-use ottla_storage::{AbortedTxn, Access, ReadRequest as LogReadRequest};
+use ottla_storage::{AbortedTxn, Access, ActiveProducer, ReadRequest as LogReadRequest};
 
 use crate::leading::find_divergence;
 use crate::partition::compare_epochs;
@@ -87,6 +87,12 @@ impl Partition {
             self.leader_epoch()?;
         }
         read
+    }
+
+    /// The producers that this replica knows, as leader or as follower. Errors: `NotLeader`, `Deleted`, `DirectoryOffline`.
+    pub fn active_producers(&self) -> Result<Vec<ActiveProducer>, Error> {
+        self.replica_epoch()?;
+        Ok(self.with_log(|log| log.active_producers()))
     }
 
     fn read_visible(&self, request: &ReadRequest) -> Result<ReadResult, Error> {

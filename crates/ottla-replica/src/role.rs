@@ -83,7 +83,7 @@ impl Partition {
         state.log.invalidate_flushes();
         let (duty, role) = if assignment.leader == Some(assignment.broker_id) {
             state.log.assign_epoch(assignment.leader_epoch);
-            let leader = Leader::new(assignment.clone(), state.log.log_end_offset(), now);
+            let leader = Leader::new(assignment.clone(), state.log.log_start_offset()..state.log.log_end_offset(), now);
             (Duty::Lead(leader), Role::Leader(assignment.leader_epoch))
         } else {
             state.log.forget_unused_epochs();
@@ -108,7 +108,8 @@ impl Partition {
     /// Publishes the progress, and requests a flush if there are records that count only once they are durable. Releases the lock.
     pub(crate) fn publish_and_flush(self: &Arc<Self>, state: MutexGuard<'_, State>) {
         let is_dirty = state.log.durable_offset() < state.log.log_end_offset();
-        let is_awaited = state.ack_level == AckLevel::Durable && !matches!(state.duty, Duty::None);
+        let holds_log_start = state.log.durable_offset() < state.log.log_start_offset();
+        let is_awaited = (state.ack_level == AckLevel::Durable || holds_log_start) && !matches!(state.duty, Duty::None);
         self.publish_progress(state);
         if is_dirty && is_awaited {
             self.request_flush();

@@ -69,6 +69,7 @@ impl From<ottla_replica::Error> for Failure {
             Error::WouldBlock => ErrorCode::UnknownServerError.into(),
             Error::NoTransaction { .. } => Failure::new(ErrorCode::InvalidTxnState, error),
             Error::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange.into(),
+            Error::OnlyCompacted => Failure::new(ErrorCode::PolicyViolation, error),
             Error::OffsetNotAvailable { .. } => ErrorCode::OffsetNotAvailable.into(),
             Error::DirectoryOffline(_) => ErrorCode::KafkaStorageError.into(),
             Error::Invalid(invalid) => invalid.into(),

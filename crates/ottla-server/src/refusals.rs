@@ -9,7 +9,6 @@ use crate::api::Api;
 /// Kafka's names of APIs that clients use and that are not served, by key. Source: Kafka `ApiKeys`.
 const NOT_SERVED: &[(i16, &str)] = &[
     (17, "SaslHandshake"),
-    (21, "DeleteRecords"),
     (24, "AddPartitionsToTxn"),
     (25, "AddOffsetsToTxn"),
     (26, "EndTxn"),
@@ -18,8 +17,6 @@ const NOT_SERVED: &[(i16, &str)] = &[
     (30, "CreateAcls"),
     (31, "DeleteAcls"),
     (33, "AlterConfigs"),
-    (34, "AlterReplicaLogDirs"),
-    (35, "DescribeLogDirs"),
     (36, "SaslAuthenticate"),
     (38, "CreateDelegationToken"),
     (43, "ElectLeaders"),
@@ -30,7 +27,6 @@ const NOT_SERVED: &[(i16, &str)] = &[
     (49, "AlterClientQuotas"),
     (50, "DescribeUserScramCredentials"),
     (51, "AlterUserScramCredentials"),
-    (61, "DescribeProducers"),
     (65, "DescribeTransactions"),
     (66, "ListTransactions"),
     (68, "ConsumerGroupHeartbeat"),

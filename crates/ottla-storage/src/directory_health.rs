@@ -122,6 +122,11 @@ impl DirectoryHealth {
         }
     }
 
+    /// True if `other` is the state of the same directory.
+    pub fn is_same(&self, other: &DirectoryHealth) -> bool {
+        Arc::ptr_eq(&self.state, &other.state)
+    }
+
     /// Registers `listener` for the moment when the directory goes offline. If it is offline already, the listener runs at once.
     pub fn on_failure(&self, listener: FailureListener) {
         self.state.lock().listeners.push(listener);

@@ -56,5 +56,6 @@ pub use log_directory::{
 pub use meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties, MetaProperties};
 pub use partition_folder::{PartitionFolder, QUORUM_FOLDER};
 pub use partition_metadata::read_topic_id;
+pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadRequest, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};

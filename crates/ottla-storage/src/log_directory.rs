@@ -267,6 +267,11 @@ impl LogDirectory {
         &self.path
     }
 
+    /// The absolute path without a slash at its end, by which clients name the directory.
+    pub fn absolute_path(&self) -> PathBuf {
+        std::path::absolute(&self.path).map_or_else(|_| self.path.clone(), |path| path.components().collect())
+    }
+
     /// The disk that holds the directory.
     pub fn disk(&self) -> &Arc<dyn Disk> {
         &self.disk

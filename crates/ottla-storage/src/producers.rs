@@ -6,8 +6,10 @@
 //!
 //! Source: Kafka `ProducerStateManager`, `ProducerAppendInfo`, `ProducerStateEntry`.
 
+mod active;
 mod snapshot;
 
+pub use active::ActiveProducer;
 pub use snapshot::SnapshotEntry;
 
 use std::collections::BTreeMap;

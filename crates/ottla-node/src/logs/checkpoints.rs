@@ -7,10 +7,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::task::Wake;
 
 use ottla_base::{Offset, TopicPartition};
 use ottla_storage::{Checkpoint, LogDirectory, ReplaceError};
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 /// One offset for each partition.
 pub(crate) type Offsets = BTreeMap<TopicPartition, Offset>;
@@ -34,6 +36,16 @@ struct CheckpointFile {
     offsets: Offsets,
     /// True after a failed write: the file may hold the offsets of that write instead.
     is_in_doubt: bool,
+}
+
+/// The signal of partitions, which know no runtime, that a log start should be checkpointed.
+#[derive(Debug, Default)]
+pub(super) struct LogStartSignal(pub(super) Notify);
+
+impl Wake for LogStartSignal {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_one();
+    }
 }
 
 impl Checkpoints {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
 use ottla_base::{Clock, Entropy, Instant, Lane, Offset, TopicId, TopicPartition};
-use ottla_replica::{Partition, Replicas};
+use ottla_replica::{Durability, Partition, Replicas};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{self, remove_tree, sync_each, sync_together};
 use ottla_storage::{
@@ -16,7 +16,7 @@ use ottla_storage::{
 };
 use parking_lot::Mutex;
 
-use super::checkpoints::Checkpoints;
+use super::checkpoints::{Checkpoints, LogStartSignal};
 use super::removals::{Removal, Removals};
 use crate::Environment;
 use crate::partition_config::millis;
@@ -35,6 +35,7 @@ pub(crate) struct DirectoryLogs {
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn Entropy>,
     checkpoints: Checkpoints,
+    log_starts: Arc<LogStartSignal>,
     removals: Removals,
     /// The configuration of a log whose topic is not known yet.
     config_until_claimed: LogConfig,
@@ -75,6 +76,7 @@ impl DirectoryLogs {
             clock,
             entropy,
             checkpoints,
+            log_starts: Arc::default(),
             removals: Removals::default(),
             config_until_claimed: LogConfig { producer_id_expiration_ms, ..LogConfig::default() },
             unclaimed: Mutex::default(),
@@ -91,6 +93,17 @@ impl DirectoryLogs {
     /// The flusher that makes the logs durable.
     pub(crate) fn flusher(&self) -> &Flusher {
         &self.flusher
+    }
+
+    /// The parts of the directory that each of its partitions needs.
+    pub(crate) fn durability(&self) -> Durability {
+        let (flusher, health) = (self.flusher.clone(), self.directory.health().clone());
+        Durability { flusher, health, log_starts: self.log_starts.clone().into() }
+    }
+
+    /// Waits until a partition has a log start that the checkpoint lacks.
+    pub(crate) async fn log_start_moved(&self) {
+        self.log_starts.0.notified().await;
     }
 
     /// The logs' checkpointed offsets.

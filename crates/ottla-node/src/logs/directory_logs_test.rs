@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use ottla_base::{BrokerId, LeaderEpoch, PartitionIndex, Timestamp, TopicName, Uuid};
 use ottla_records::{BatchBuilder, Compression, Rules, validate};
-use ottla_replica::{Durability, PartitionConfig};
+use ottla_replica::PartitionConfig;
 use ottla_storage::LogDirectoryOptions;
 use ottla_storage::disk::sim::{SimDisk, SimOptions, SyncFault};
 use ottla_storage::disk::{Disk, Open};
@@ -53,8 +53,7 @@ fn claim(logs: &DirectoryLogs, topic_id: TopicId) -> RecoveredLog {
 /// An open partition of `logs`.
 fn replica(logs: &DirectoryLogs, name: TopicPartition, log: Log) -> Arc<Partition> {
     let config = PartitionConfig { rules: Rules::default(), log: LogConfig::default(), write_caching: false };
-    let durability = Durability { flusher: logs.flusher().clone(), health: logs.directory().health().clone() };
-    Partition::new(name, NEW, log, config, Offset(0), durability)
+    Partition::new(name, NEW, log, config, Offset(0), logs.durability())
 }
 
 fn write_checkpoint(logs: &DirectoryLogs, checkpoint: Checkpoint, offset: i64) {

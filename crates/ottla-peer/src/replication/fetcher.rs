@@ -196,6 +196,7 @@ fn carry_out(work: Work<Arc<Partition>>, now: Timestamp) -> Applied {
 
 /// The position with what has become durable since.
 fn with_durable(partition: &Partition, position: FetchPosition) -> FetchPosition {
+    let position = FetchPosition { durable_log_start: Some(partition.durable_log_start()), ..position };
     let log = partition.log();
     let durable_offset = log.durable_offset().min(position.offset);
     // If the log has been cut since, it can have other records there.

@@ -353,7 +353,14 @@ mod tests {
 
     fn position(offset: i64) -> FetchPosition {
         let offset = Offset(offset);
-        FetchPosition { leader_epoch: EPOCH, generation: 1, offset, last_epoch: None, durable_offset: offset }
+        FetchPosition {
+            leader_epoch: EPOCH,
+            generation: 1,
+            offset,
+            last_epoch: None,
+            durable_offset: offset,
+            durable_log_start: None,
+        }
     }
 
     fn fetched(records: &'static [u8], high_watermark: i64) -> Answer {

@@ -156,6 +156,7 @@ impl LeaderService {
             offset: Offset(partition.fetch_offset),
             last_epoch: (partition.last_fetched_epoch >= 0).then_some(LeaderEpoch(partition.last_fetched_epoch)),
             durable_offset: log.durable_offset,
+            durable_log_start: None,
         };
         let index = PartitionIndex(partition.partition);
         let leader = self.ledger.lock().leaders[&(index, position.leader_epoch)];
@@ -250,7 +251,7 @@ fn open(index: usize, workers: Arc<dyn Workers>, clock: Arc<HandClock>) -> Arc<P
     };
     let (log, _) = Log::open(&environment, &folder, opening).expect("the disk is sound");
     let name = TopicPartition::new(TopicName::new("t").expect("valid"), PartitionIndex(index as i32));
-    Partition::new(name, TOPIC_ID, log, config(), Offset::ZERO, Durability { flusher, health })
+    Partition::new(name, TOPIC_ID, log, config(), Offset::ZERO, Durability::new(flusher, health))
 }
 
 impl World {

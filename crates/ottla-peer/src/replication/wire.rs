@@ -93,6 +93,7 @@ fn fetch_partition(index: PartitionIndex, position: &FetchPosition) -> FetchPart
         .with_partition(index.0)
         .with_current_leader_epoch(position.leader_epoch.0)
         .with_fetch_offset(position.offset.0)
+        .with_log_start_offset(position.durable_log_start.map_or(-1, |offset| offset.0))
         .with_last_fetched_epoch(position.last_epoch.unwrap_or(LeaderEpoch::NONE).0)
         .with_partition_max_bytes(PARTITION_BYTES_MAX);
     FollowerLog { generation, durable_offset }.add_to(partition)
@@ -133,7 +134,7 @@ mod tests {
 
     fn position(offset: i64, last_epoch: Option<LeaderEpoch>) -> FetchPosition {
         let (leader_epoch, offset, durable_offset) = (LeaderEpoch(4), Offset(offset), Offset(2));
-        FetchPosition { leader_epoch, generation: 9, offset, last_epoch, durable_offset }
+        FetchPosition { leader_epoch, generation: 9, offset, last_epoch, durable_offset, durable_log_start: None }
     }
 
     #[test]

@@ -3,12 +3,15 @@
 use bytes::Bytes;
 use ottla_protocol::messages::add_raft_voter_request::Listener;
 use ottla_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+use ottla_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use ottla_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use ottla_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
+use ottla_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use ottla_protocol::messages::delete_topics_request::DeleteTopicState;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use ottla_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use ottla_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use ottla_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use ottla_protocol::messages::elect_leaders_request::TopicPartitions;
@@ -67,9 +70,12 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::ApiVersions => (encoded(version, api_versions(version)), 0),
         ApiKey::CreateTopics => (encoded(version, create_topics()), 4),
         ApiKey::DeleteTopics => (encoded(version, delete_topics(version)), 1),
+        ApiKey::DeleteRecords => (encoded(version, delete_records()), 2),
         ApiKey::InitProducerId => (encoded(version, init_producer_id()), 0),
         ApiKey::OffsetForLeaderEpoch => (encoded(version, offset_for_leader_epoch()), 2),
         ApiKey::DescribeConfigs => (encoded(version, describe_configs()), 2),
+        ApiKey::AlterReplicaLogDirs => (encoded(version, alter_replica_log_dirs()), 3),
+        ApiKey::DescribeLogDirs => (encoded(version, describe_log_dirs()), 2),
         ApiKey::CreatePartitions => (encoded(version, create_partitions()), 3),
         ApiKey::DeleteGroups => (encoded(version, delete_groups()), 1),
         ApiKey::ElectLeaders => (encoded(version, elect_leaders()), 2),
@@ -79,6 +85,7 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::DescribeQuorum => (encoded(version, describe_quorum()), 2),
         ApiKey::UpdateFeatures => (encoded(version, update_features()), 1),
         ApiKey::DescribeCluster => (encoded(version, DescribeClusterRequest::default()), 0),
+        ApiKey::DescribeProducers => (encoded(version, describe_producers()), 2),
         ApiKey::UnregisterBroker => (encoded(version, UnregisterBrokerRequest::default()), 0),
         ApiKey::DescribeTopicPartitions => (encoded(version, describe_topic_partitions()), 1),
         ApiKey::AddRaftVoter => (encoded(version, add_raft_voter()), 1),
@@ -278,6 +285,27 @@ fn describe_topic_partitions() -> DescribeTopicPartitionsRequest {
     DescribeTopicPartitionsRequest::default()
         .with_topics(topics)
         .with_cursor(Some(Cursor::default().with_topic_name(topic())))
+}
+
+fn delete_records() -> DeleteRecordsRequest {
+    let topic = DeleteRecordsTopic::default().with_name(topic());
+    DeleteRecordsRequest::default().with_topics(vec![topic.with_partitions(vec![DeleteRecordsPartition::default()])])
+}
+
+fn alter_replica_log_dirs() -> AlterReplicaLogDirsRequest {
+    let topic = AlterReplicaLogDirTopic::default().with_name(topic()).with_partitions(vec![1]);
+    let directory = AlterReplicaLogDir::default().with_path(text("/d")).with_topics(vec![topic]);
+    AlterReplicaLogDirsRequest::default().with_dirs(vec![directory])
+}
+
+fn describe_log_dirs() -> DescribeLogDirsRequest {
+    let topic = DescribableLogDirTopic::default().with_topic(topic()).with_partitions(vec![1]);
+    DescribeLogDirsRequest::default().with_topics(Some(vec![topic]))
+}
+
+fn describe_producers() -> DescribeProducersRequest {
+    let topic = describe_producers_request::TopicRequest::default().with_name(topic()).with_partition_indexes(vec![1]);
+    DescribeProducersRequest::default().with_topics(vec![topic])
 }
 
 fn elect_leaders() -> ElectLeadersRequest {

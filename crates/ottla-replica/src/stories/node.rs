@@ -100,7 +100,7 @@ impl Node {
             log.on_flushed(plan.ticket);
         }
         let name = TopicPartition::new(TopicName::new("t").unwrap(), PartitionIndex(0));
-        let durability = Durability { flusher, health };
+        let durability = Durability::new(flusher, health);
         (Partition::new(name, topic_id, log, config(false), high_watermark, durability), workers)
     }
 

@@ -28,6 +28,8 @@ const REPLACEMENTS: &[Replacement] = &[
     replace(ApiKey::ListOffsets, 3, KafkaStorageError, NotLeaderOrFollower),
     // KIP-207.
     replace(ApiKey::ListOffsets, 5, OffsetNotAvailable, LeaderNotAvailable),
+    // After the replacement, admin clients ask for the leader and try again.
+    replace(ApiKey::DeleteRecords, NEVER, OffsetNotAvailable, NotLeaderOrFollower),
     // Source: Kafka `OffsetMetadataManager.validateOffsetCommit`.
     replace(ApiKey::OffsetCommit, 9, GroupIdNotFound, IllegalGeneration),
     // While its coordinator loads, a member keeps its place and goes on. Source: Kafka `GroupCoordinatorService.heartbeat`.

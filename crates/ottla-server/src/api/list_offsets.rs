@@ -1,8 +1,9 @@
 //! ListOffsets (key 2): finds offsets by timestamp, and the first and last offsets of partitions.
 //!
-//! Versions 1 to 8. 2 adds the isolation level, 4 the leader epoch in request and response (KIP-320), 5 OFFSET_NOT_AVAILABLE, which a new
+//! Versions 1 to 11. 2 adds the isolation level, 4 the leader epoch in request and response (KIP-320), 5 OFFSET_NOT_AVAILABLE, which a new
 //! leader returns while it does not know the high watermark (older versions get LEADER_NOT_AVAILABLE); 6 is flexible, 7 adds the largest
-//! timestamp (KIP-734), 8 the earliest local offset (KIP-405), which without tiered storage is the earliest offset.
+//! timestamp (KIP-734), 8 the earliest local offset (KIP-405), which without tiered storage is the earliest offset. 9 adds the last
+//! offset in tiered storage (KIP-1005), 10 a timeout for it, and 11 the first offset that waits for it (KIP-1023): neither offset exists.
 //!
 //! All clients get the offsets that consumers see: those below the high watermark, or below the last stable offset. If records behind the
 //! high watermark could change a response and wait only for the disk, the response waits too ([`SyncWait`]). Lookups by timestamp read
@@ -28,6 +29,8 @@ const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
+const LATEST_TIERED: i64 = -5;
+const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 pub(super) struct ListOffsets;
 
@@ -141,6 +144,8 @@ fn lookup(version: i16, timestamp: i64) -> Result<OffsetLookup, ErrorCode> {
         EARLIEST => Ok(OffsetLookup::Earliest),
         MAX_TIMESTAMP if version >= 7 => Ok(OffsetLookup::MaxTimestamp),
         EARLIEST_LOCAL if version >= 8 => Ok(OffsetLookup::Earliest),
+        LATEST_TIERED if version >= 9 => Ok(OffsetLookup::Tiered),
+        EARLIEST_PENDING_UPLOAD if version >= 11 => Ok(OffsetLookup::Tiered),
         0.. => Ok(OffsetLookup::AtOrAfter(Timestamp(timestamp))),
         _ => Err(ErrorCode::UnsupportedVersion),
     }
@@ -182,7 +187,7 @@ impl Query {
 /// True if records behind the high watermark could change the result of a lookup.
 fn depends_on_end(lookup: OffsetLookup, found: &Result<Option<FoundOffset>, ottla_replica::Error>) -> bool {
     match (lookup, found) {
-        (OffsetLookup::Earliest, _) | (OffsetLookup::AtOrAfter(_), Ok(Some(_))) => false,
+        (OffsetLookup::Earliest | OffsetLookup::Tiered, _) | (OffsetLookup::AtOrAfter(_), Ok(Some(_))) => false,
         (OffsetLookup::Latest | OffsetLookup::MaxTimestamp, Ok(_)) | (OffsetLookup::AtOrAfter(_), Ok(None)) => true,
         (_, Err(error)) => matches!(error, ottla_replica::Error::OffsetNotAvailable { .. }),
     }
@@ -219,7 +224,9 @@ mod tests {
         assert_eq!(lookup(1, -2), Ok(OffsetLookup::Earliest));
         assert_eq!((lookup(6, -3), lookup(7, -3)), (unsupported, Ok(OffsetLookup::MaxTimestamp)));
         assert_eq!((lookup(7, -4), lookup(8, -4)), (unsupported, Ok(OffsetLookup::Earliest)));
-        assert_eq!((lookup(8, -5), lookup(8, i64::MIN)), (unsupported, unsupported));
+        assert_eq!((lookup(8, -5), lookup(9, -5)), (unsupported, Ok(OffsetLookup::Tiered)));
+        assert_eq!((lookup(10, -6), lookup(11, -6)), (unsupported, Ok(OffsetLookup::Tiered)));
+        assert_eq!((lookup(11, -7), lookup(11, i64::MIN)), (unsupported, unsupported));
         assert_eq!(lookup(1, 0), Ok(OffsetLookup::AtOrAfter(Timestamp(0))));
     }
 

@@ -14,10 +14,11 @@ use ottla_protocol::{ApiKey, Request};
 use super::handler::{Call, Handler, serve};
 use super::{
     add_raft_voter, alter_partition_reassignments, api_versions, create_partitions, create_topics, delete_groups,
-    delete_topics, describe_cluster, describe_configs, describe_groups, describe_quorum, describe_topic_partitions,
-    elect_leaders, fetch, find_coordinator, heartbeat, init_producer_id, join_group, leave_group, list_groups,
-    list_offsets, list_partition_reassignments, metadata, offset_commit, offset_delete, offset_fetch,
-    offset_for_leader_epoch, produce, remove_raft_voter, sync_group, unregister_broker, update_features,
+    delete_records, delete_topics, describe_cluster, describe_configs, describe_groups, describe_log_dirs,
+    describe_producers, describe_quorum, describe_topic_partitions, elect_leaders, fetch, find_coordinator, heartbeat,
+    init_producer_id, join_group, leave_group, list_groups, list_offsets, list_partition_reassignments, metadata,
+    offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch, produce, remove_raft_voter, sync_group,
+    unregister_broker, update_features,
 };
 use crate::Broker;
 
@@ -25,7 +26,7 @@ use crate::Broker;
 pub(crate) const TABLE: &[Api] = &[
     Api::new::<produce::Produce>(3..=12).advertised_from(0),
     Api::new::<fetch::Fetch>(4..=17),
-    Api::new::<list_offsets::ListOffsets>(1..=8),
+    Api::new::<list_offsets::ListOffsets>(1..=11),
     Api::new::<metadata::Metadata>(0..=13),
     Api::new::<offset_commit::OffsetCommit>(2..=9),
     Api::new::<offset_fetch::OffsetFetch>(1..=9),
@@ -39,9 +40,11 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<api_versions::ApiVersions>(0..=4),
     Api::new::<create_topics::CreateTopics>(2..=7),
     Api::new::<delete_topics::DeleteTopics>(1..=6),
+    Api::new::<delete_records::DeleteRecords>(0..=2),
     Api::new::<init_producer_id::InitProducerId>(0..=5),
     Api::new::<offset_for_leader_epoch::OffsetForLeaderEpoch>(2..=4),
     Api::new::<describe_configs::DescribeConfigs>(1..=4),
+    Api::new::<describe_log_dirs::DescribeLogDirs>(1..=4),
     Api::new::<create_partitions::CreatePartitions>(0..=3),
     Api::new::<delete_groups::DeleteGroups>(0..=2),
     Api::new::<elect_leaders::ElectLeaders>(0..=2),
@@ -51,6 +54,7 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<describe_quorum::DescribeQuorum>(0..=2),
     Api::new::<update_features::UpdateFeatures>(0..=2),
     Api::new::<describe_cluster::DescribeCluster>(0..=2),
+    Api::new::<describe_producers::DescribeProducers>(0..=0),
     Api::new::<unregister_broker::UnregisterBroker>(0..=0),
     Api::new::<describe_topic_partitions::DescribeTopicPartitions>(0..=0),
     Api::new::<add_raft_voter::AddRaftVoter>(0..=0),

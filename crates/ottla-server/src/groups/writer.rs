@@ -81,6 +81,7 @@ fn refusal(error: Error) -> AppendError {
         Error::Log(_)
         | Error::Invalid(_)
         | Error::NoTransaction { .. }
+        | Error::OnlyCompacted
         | Error::WouldBlock
         | Error::OffsetOutOfRange { .. }
         | Error::OffsetNotAvailable { .. } => {

@@ -60,7 +60,7 @@ impl LedPartition {
         let (log, _) = Log::open(&environment, &folder, opening).expect("an empty folder");
         let config = PartitionConfig { rules: Rules::default(), log: LogConfig::default(), write_caching: false };
         let name = TopicPartition::new(TopicName::new(topic).expect("a valid name"), index);
-        let partition = Partition::new(name, topic_id, log, config, Offset::ZERO, Durability { flusher, health });
+        let partition = Partition::new(name, topic_id, log, config, Offset::ZERO, Durability::new(flusher, health));
         let led = LedPartition { partition, disk, syncs };
         led.lead(leader_epoch);
         led

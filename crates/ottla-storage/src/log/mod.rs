@@ -37,7 +37,7 @@ use crate::error::{Error, Result};
 use crate::file_names::{self, EPOCHS, SNAPSHOT, TRUNCATION};
 use crate::flush::FlushPlan;
 use crate::partition_metadata::{self, PartitionMetadata};
-use crate::producers::Producers;
+use crate::producers::{ActiveProducer, Producers};
 use crate::reader::{AtomicOffset, Checks, LogReader, Shared};
 use crate::recovery::{self, RecoveryReport, Restored};
 use crate::segment::Segment;
@@ -276,6 +276,11 @@ impl Log {
         self.producers.expire(now, self.config.producer_id_expiration_ms);
     }
 
+    /// The producers that the log has state of, by id.
+    pub fn active_producers(&self) -> Vec<ActiveProducer> {
+        self.producers.active().collect()
+    }
+
     /// The number of producers that the log has state of.
     #[cfg(test)]
     pub(crate) fn producer_count(&self) -> usize {
@@ -360,7 +365,6 @@ impl Log {
         let start = segments.first().expect("a log has an active segment").base_offset();
         self.shared.log_start_offset.raise_to(start);
         self.dirty_files.forget_before(start);
-        self.forget_damage(..start);
         if !self.dirty_files.has_segments() {
             self.shared.durable_offset.set(self.log_end_offset());
         }
@@ -371,6 +375,7 @@ impl Log {
     pub(crate) fn set_log_start_offset(&mut self, offset: Offset) {
         self.shared.log_start_offset.set(offset);
         self.epochs.truncate_from_start(offset);
+        self.forget_damage(..offset);
         self.check_invariants();
     }
 

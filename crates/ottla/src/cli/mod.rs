@@ -16,6 +16,7 @@ mod culprit;
 mod deletion;
 mod group;
 mod health;
+mod log_dirs;
 // These tools have their own folder because their command lines are Kafka's. They are built on the commands here.
 mod kafka_tools;
 mod log_dump;

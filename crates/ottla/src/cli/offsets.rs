@@ -15,8 +15,8 @@ use super::connect::Session;
 use super::refusal::Refusal;
 use super::topic::topic_name;
 
-/// Begins with the first version that has an isolation level. Version 8 is about tiered storage.
-const VERSIONS: RangeInclusive<i16> = 2..=7;
+/// Begins with the first version that has an isolation level.
+const VERSIONS: RangeInclusive<i16> = 2..=11;
 
 /// A position in a partition whose offset the leader can look up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

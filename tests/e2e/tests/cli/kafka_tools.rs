@@ -60,6 +60,23 @@ fn words(output: &str) -> Vec<Vec<&str>> {
 }
 
 #[test]
+fn records_are_deleted_and_log_directories_shown() {
+    let broker = Broker::start_default().expect("a broker");
+    let tools = Tools::of(&broker);
+    tools.output("kafka-topics.sh", "--create --topic t");
+    let shown = tools.output("kafka-log-dirs.sh", "--describe --broker-list 1 --topic-list t");
+    assert!(shown.contains(r#"[{"partition":"t-0","size":0,"offsetLag":0,"isFuture":false}],"error":null"#), "{shown}");
+
+    tools.run("kafka-console-producer.sh", "--topic t", "a\nb\n");
+    let mut file = tempfile::NamedTempFile::new().expect("a file");
+    file.write_all(br#"{"partitions": [{"topic": "t", "partition": 0, "offset": 1}]}"#).expect("it has room");
+    let shown = tools.output("kafka-delete-records.sh", &format!("--offset-json-file {}", file.path().display()));
+    assert!(shown.ends_with("completed:\npartition: t-0\tlow_watermark: 1\n"), "{shown}");
+    assert_eq!(tools.output("kafka-get-offsets.sh", "--topic t --time earliest-local"), "t:0:1\n");
+    assert_eq!(tools.output("kafka-get-offsets.sh", "--topic t --time earliest-pending-upload"), "");
+}
+
+#[test]
 fn kafka_topics_has_kafkas_output_and_exit_codes() {
     let broker = Broker::start_default().expect("a broker");
     let tools = Tools::of(&broker);

@@ -31,7 +31,7 @@ pub(super) struct GetOffsets {
     #[arg(long, hide = true)]
     topic_partitions: Option<String>,
 
-    /// latest, earliest, max-timestamp, or the milliseconds of a timestamp
+    /// latest, earliest, max-timestamp, earliest-local, latest-tiered, earliest-pending-upload, or the milliseconds of a timestamp
     #[arg(long, default_value = "latest", allow_hyphen_values = true)]
     time: String,
 
@@ -77,11 +77,14 @@ fn position(time: &str) -> anyhow::Result<Position> {
     Ok(match time {
         "latest" | "-1" => Position::End,
         "earliest" | "-2" => Position::Beginning,
-        // The request has this number in place of a timestamp (KIP-734).
+        // The request has these numbers in place of a timestamp.
         "max-timestamp" | "-3" => Position::Time(Timestamp(-3)),
+        "earliest-local" | "-4" => Position::Time(Timestamp(-4)),
+        "latest-tiered" | "-5" => Position::Time(Timestamp(-5)),
+        "earliest-pending-upload" | "-6" => Position::Time(Timestamp(-6)),
         other => {
             let timestamp = other.parse().ok().filter(|timestamp| *timestamp >= 0);
-            let words = || format!("--time {other} is not served: use latest, earliest, max-timestamp or a timestamp");
+            let words = || format!("--time {other} is neither a timestamp nor one of the words in --help");
             Position::Time(Timestamp(timestamp.with_context(words)?))
         }
     })
@@ -98,6 +101,6 @@ mod tests {
         check("earliest", Position::Beginning);
         check("-3", Position::Time(Timestamp(-3)));
         check("1797944053468", Position::Time(Timestamp(1_797_944_053_468)));
-        assert!(position("-5").is_err() && position("soon").is_err());
+        assert!(position("-7").is_err() && position("soon").is_err());
     }
 }

@@ -13,9 +13,11 @@ mod console_consumer;
 mod console_format;
 mod console_producer;
 mod consumer_groups;
+mod delete_records;
 mod features;
 mod get_offsets;
 mod leader_election;
+mod log_dirs;
 mod metadata_quorum;
 mod name_filter;
 mod partitions_file;
@@ -51,9 +53,11 @@ const TOOLS: &[(&str, Run)] = &[
     ("kafka-console-consumer", |line| console_consumer::run(&parse(line))),
     ("kafka-console-producer", |line| console_producer::run(&parse(line))),
     ("kafka-consumer-groups", |line| consumer_groups::run(&parse(line))),
+    ("kafka-delete-records", |line| delete_records::run(&parse(line))),
     ("kafka-features", |line| features::run(&parse(line))),
     ("kafka-get-offsets", |line| get_offsets::run(&parse(line))),
     ("kafka-leader-election", |line| leader_election::run(&parse(line))),
+    ("kafka-log-dirs", |line| log_dirs::run(&parse(line))),
     ("kafka-metadata-quorum", |line| metadata_quorum::run(&parse(line))),
     ("kafka-reassign-partitions", |line| reassign_partitions::run(&parse(line))),
     ("kafka-topics", |line| topics::run(&parse(line))),
@@ -62,10 +66,8 @@ const TOOLS: &[(&str, Run)] = &[
 /// Kafka's other tools, which say that they are not served yet. Any other name is the user's own for the binary.
 const NOT_SERVED: &[&str] = &[
     "kafka-acls",
-    "kafka-delete-records",
     "kafka-dump-log",
     "kafka-groups",
-    "kafka-log-dirs",
     "kafka-producer-perf-test",
     "kafka-server-start",
     "kafka-storage",

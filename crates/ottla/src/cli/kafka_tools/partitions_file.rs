@@ -7,7 +7,7 @@ use ottla_storage::disk::{OsDisk, read_file};
 use serde::{Deserialize, Serialize};
 
 /// The largest file that is read, in bytes.
-const FILE_LEN_MAX: u64 = 64 << 20;
+pub(super) const FILE_LEN_MAX: u64 = 64 << 20;
 
 /// The content of the file.
 #[derive(Debug, Serialize, Deserialize)]

@@ -2,6 +2,7 @@
 
 mod create;
 mod delete;
+mod delete_records;
 mod describe;
 mod list;
 
@@ -10,6 +11,7 @@ use ottla_net::Topics;
 use ottla_protocol::messages::metadata_response::MetadataResponseTopic;
 use ottla_protocol::messages::{StrBytes, TopicName};
 
+pub(super) use self::delete_records::delete_records;
 use super::connect::Session;
 use super::refusal::Refusal;
 
@@ -30,6 +32,8 @@ enum Action {
     Describe(describe::Describe),
     /// Delete topics, with all their records
     Delete(delete::Delete),
+    /// Delete the oldest records of a topic
+    DeleteRecords(delete_records::DeleteRecords),
 }
 
 pub(super) fn run(topic: Topic) -> anyhow::Result<()> {
@@ -38,6 +42,7 @@ pub(super) fn run(topic: Topic) -> anyhow::Result<()> {
         Action::List(list) => list::run(&list),
         Action::Describe(describe) => describe::run(&describe),
         Action::Delete(delete) => delete::run(&delete),
+        Action::DeleteRecords(delete) => delete_records::run(&delete),
     }
 }
 

@@ -1,0 +1,77 @@
+//! Deleting the records before an offset (KIP-107), so that neither a crash nor another leader brings them back.
+//!
+//! ```text
+//!   leader:     delete_records ──► log start ──► checkpoint ──► durable log start ──► low watermark ──► response
+//!                                      │ Fetch                                              ▲ Fetch
+//!   followers:                     log start ──► checkpoint ──► durable log start ──────────┘
+//! ```
+//!
+//! The *low watermark* is the least durable log start of the replicas that could lead next. Others join the ISR only once they have it.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use ottla_base::{Offset, OffsetWatch, Wait};
+
+use crate::{Error, Partition};
+
+impl Partition {
+    /// Moves the log start to `offset`, or to the high watermark without one. Readers no longer get the records before it. Returns a wait
+    /// for the low watermark to follow, which is interrupted if the leadership ends. May block.
+    ///
+    /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `OnlyCompacted`, `OffsetOutOfRange` above the high watermark, and
+    /// `OffsetNotAvailable` while a new leader does not know that yet. Source: Kafka `Partition.deleteRecordsOnLeader`.
+    pub fn delete_records(self: &Arc<Self>, offset: Option<Offset>) -> Result<Wait, Error> {
+        let _folder = self.lock_folder()?;
+        let mut state = self.lock();
+        self.leader_epoch()?;
+        let config = self.config();
+        if config.rules.is_compacted && !config.log.delete_old_segments {
+            return Err(Error::OnlyCompacted);
+        }
+        let high_watermark = state.high_watermark;
+        let leader = state.leader().ok_or(Error::NotLeader)?;
+        if high_watermark < offset.unwrap_or(Offset::MAX).min(leader.epoch_start()) {
+            return Err(Error::OffsetNotAvailable { high_watermark, epoch_start: leader.epoch_start() });
+        }
+        let (low_watermark, fetches) = (leader.low_watermark().clone(), leader.log_end().cloned());
+        let has_moved = state.log.advance_log_start_offset(offset.unwrap_or(high_watermark), high_watermark)?;
+        let wait = low_watermark.wait(state.log.log_start_offset());
+        self.publish_and_flush(state);
+        if has_moved {
+            self.has_reported_damage.store(false, Ordering::Relaxed);
+            // Followers that wait for records get their answer now, and with it the new log start.
+            fetches.iter().for_each(OffsetWatch::interrupt);
+        }
+        Ok(wait)
+    }
+
+    /// The log start that a crash does not take back.
+    pub fn durable_log_start(&self) -> Offset {
+        self.log().log_start_offset().min(self.checkpointed_log_start())
+    }
+
+    /// The log start to write to the checkpoint now. It does not pass the durable offset: after a power cut the log may end there, and the
+    /// checkpoint would hide the records that are appended next.
+    pub fn log_start_to_checkpoint(&self) -> Offset {
+        self.log().log_start_offset().min(self.log().durable_offset().max(self.checkpointed_log_start()))
+    }
+
+    /// Notes that the checkpoint durably has `offset`. Returns true if it had another one before.
+    pub fn on_log_start_checkpointed(&self, offset: Offset) -> bool {
+        let has_moved = self.checkpointed_log_start.swap(offset.0, Ordering::AcqRel) != offset.0;
+        if has_moved {
+            self.publish_progress(self.lock());
+        }
+        has_moved
+    }
+
+    /// True if the checkpoint should have another log start.
+    pub(crate) fn is_log_start_unsaved(&self) -> bool {
+        self.log_start_to_checkpoint() != self.checkpointed_log_start()
+    }
+
+    fn checkpointed_log_start(&self) -> Offset {
+        Offset(self.checkpointed_log_start.load(Ordering::Acquire))
+    }
+}

@@ -1,0 +1,72 @@
+//! `kafka-delete-records.sh`: deletes the records before the offsets in a file. As Kafka's tool, it prints the errors of single partitions
+//! and still exits with 0.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, ensure};
+use ottla_storage::disk::{OsDisk, read_file};
+use serde::Deserialize;
+
+use super::partitions_file::FILE_LEN_MAX;
+use super::refused::Refused;
+use super::server::Server;
+use crate::cli::output::write_to_stdout;
+use crate::cli::topic::delete_records;
+
+/// Delete the records of partitions before an offset.
+#[derive(Debug, clap::Parser)]
+#[command(name = "kafka-delete-records", version, infer_long_args = true)]
+pub(super) struct DeleteRecords {
+    #[command(flatten)]
+    server: Server,
+
+    /// A JSON file with "partitions", each a "topic", a "partition" and an "offset"; -1 is the end
+    #[arg(long, value_name = "FILE")]
+    offset_json_file: PathBuf,
+}
+
+#[derive(Debug, Deserialize)]
+struct OffsetsFile {
+    version: Option<i32>,
+    partitions: Vec<ListedOffset>,
+}
+
+#[derive(Debug, Deserialize)]
+struct ListedOffset {
+    topic: String,
+    partition: i32,
+    offset: i64,
+}
+
+pub(super) fn run(tool: &DeleteRecords) -> anyhow::Result<()> {
+    let (path, name) = (&tool.offset_json_file, tool.offset_json_file.display());
+    let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
+    let topics = parse(&content).with_context(|| name.to_string())?;
+    tool.server.run(async |session| {
+        write_to_stdout(b"Executing records delete operation\nRecords delete operation completed:\n")?;
+        for (topic, offsets) in &topics {
+            for (partition, result) in delete_records(session, topic, offsets).await? {
+                let outcome = match result {
+                    Ok(offset) => format!("low_watermark: {offset}"),
+                    Err(refusal) => format!("error: {}", Refused::of(&refusal)),
+                };
+                write_to_stdout(format!("partition: {topic}-{partition}\t{outcome}\n").as_bytes())?;
+            }
+        }
+        Ok(())
+    })
+}
+
+/// The offsets in the file, by topic and partition.
+fn parse(content: &[u8]) -> anyhow::Result<BTreeMap<String, BTreeMap<i32, i64>>> {
+    let file: OffsetsFile = serde_json::from_slice(content)?;
+    let version = file.version.unwrap_or(1);
+    ensure!(version == 1, "Not supported version field value {version}");
+    let mut topics: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+    for ListedOffset { topic, partition, offset } in file.partitions {
+        let is_new = topics.entry(topic.clone()).or_default().insert(partition, offset).is_none();
+        ensure!(is_new, "Offset json file contains duplicate topic partitions: {topic}-{partition}");
+    }
+    Ok(topics)
+}

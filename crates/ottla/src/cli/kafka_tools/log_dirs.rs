@@ -1,0 +1,117 @@
+//! `kafka-log-dirs.sh`: prints the log directories of brokers and the sizes of their replicas, as JSON.
+
+use anyhow::{Context as _, ensure};
+use ottla_net::Topics;
+use ottla_protocol::messages::BrokerId;
+use ottla_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
+use serde::Serialize;
+
+use super::server::Server;
+use crate::cli::connect::Session;
+use crate::cli::log_dirs::log_dirs;
+use crate::cli::output::write_to_stdout;
+use crate::cli::table::list;
+
+/// The error of a directory that is offline.
+const OFFLINE: &str = "org.apache.kafka.common.errors.KafkaStorageException";
+
+/// Show the log directories of brokers, with the sizes of their replicas.
+#[derive(Debug, clap::Parser)]
+#[command(name = "kafka-log-dirs", version, infer_long_args = true)]
+// In other tools, `--broker-list` is an old name of `--bootstrap-server`.
+#[command(mut_arg("bootstrap_server", |option| option.alias(None)))]
+pub(super) struct LogDirs {
+    #[command(flatten)]
+    server: Server,
+
+    /// Show the directories
+    #[arg(long, required = true)]
+    describe: bool,
+
+    /// The brokers, as in 1,2; all without it
+    #[arg(long, value_name = "BROKERS", value_delimiter = ',')]
+    broker_list: Vec<i32>,
+
+    /// The topics, as in orders,payments; all without it
+    #[arg(long, value_name = "TOPICS", value_delimiter = ',')]
+    topic_list: Vec<String>,
+}
+
+/// The output. Its fields, and those of its parts, are in the order in which Kafka's tool prints them.
+#[derive(Debug, Serialize)]
+struct Description {
+    brokers: Vec<Broker>,
+    version: i32,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Broker {
+    broker: i32,
+    log_dirs: Vec<Directory>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Directory {
+    partitions: Vec<Replica>,
+    error: Option<&'static str>,
+    log_dir: String,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Replica {
+    partition: String,
+    size: i64,
+    offset_lag: i64,
+    is_future: bool,
+}
+
+pub(super) fn run(tool: &LogDirs) -> anyhow::Result<()> {
+    tool.server.run(async |session| {
+        let ids = tool.brokers(session).await?;
+        write_to_stdout(b"Querying brokers for log directories information\n")?;
+        let mut brokers = Vec::new();
+        for &broker in &ids {
+            let ask = async || log_dirs(&session.cluster.broker(BrokerId(broker)).await?.context("it is gone")?).await;
+            let found = session.retrying(ask).await.with_context(|| format!("broker {broker}"))?;
+            brokers.push(Broker { broker, log_dirs: found.iter().map(|found| tool.directory(found)).collect() });
+        }
+        let (ids, json) = (list(&ids), serde_json::to_string(&Description { brokers, version: 1 })?);
+        write_to_stdout(format!("Received log directory information from brokers {ids}\n{json}\n").as_bytes())
+    })
+}
+
+impl LogDirs {
+    /// The brokers to ask, ascending. Errors: `--broker-list` names one that is not there.
+    async fn brokers(&self, session: &Session) -> anyhow::Result<Vec<i32>> {
+        let metadata = session.retrying(async || Ok(session.cluster.metadata(Topics::None).await?)).await?;
+        let mut ids: Vec<i32> = metadata.brokers.iter().map(|broker| broker.node_id.0).collect();
+        ids.sort_unstable();
+        let unknown: Vec<i32> = self.broker_list.iter().copied().filter(|id| !ids.contains(id)).collect();
+        ensure!(
+            unknown.is_empty(),
+            "ERROR: The given brokers do not exist from --broker-list: {}. Current existent brokers: {}",
+            list(&unknown),
+            list(&ids)
+        );
+        ids.retain(|id| self.broker_list.is_empty() || self.broker_list.contains(id));
+        Ok(ids)
+    }
+
+    fn directory(&self, found: &DescribeLogDirsResult) -> Directory {
+        let shows_all = self.topic_list.iter().all(String::is_empty);
+        let is_shown = |name: &str| shows_all || self.topic_list.iter().any(|listed| listed == name);
+        let partitions = found.topics.iter().filter(|topic| is_shown(&topic.name)).flat_map(|topic| {
+            topic.partitions.iter().map(|replica| Replica {
+                partition: format!("{}-{}", topic.name.as_str(), replica.partition_index),
+                size: replica.partition_size,
+                offset_lag: replica.offset_lag,
+                is_future: replica.is_future_key,
+            })
+        });
+        let error = (found.error_code != 0).then_some(OFFLINE);
+        Directory { partitions: partitions.collect(), error, log_dir: found.log_dir.to_string() }
+    }
+}

@@ -1,5 +1,6 @@
 //! Applies records to an image. This cannot fail: a record that does not fit is a broken invariant, not a request to refuse.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, PartitionEpoch};
@@ -119,28 +120,35 @@ impl Image {
     }
 
     fn set_config(&mut self, record: &ConfigRecord) {
-        let set = |configs: &mut Configs| {
-            let configs = Arc::make_mut(configs);
-            match &record.value {
-                Some(value) => configs.insert(record.name.clone(), value.clone()),
-                None => configs.remove(&record.name),
-            };
-        };
-        let broker_id = match &record.resource {
+        match &record.resource {
             ConfigResource::Topic(name) => {
                 let topic_id = self.topics.by_name(name.as_str()).map(|topic| topic.topic_id);
                 let topic = topic_id.and_then(|topic_id| self.topics.get_mut(topic_id));
-                return set(&mut topic.expect("settings are set on topics that exist").configs);
+                set(&mut topic.expect("settings are set on topics that exist").configs, record);
             }
-            ConfigResource::Broker(broker_id) => Some(*broker_id),
-            ConfigResource::ClusterDefault => None,
-        };
-        let brokers = Arc::make_mut(&mut self.broker_configs);
-        let configs = brokers.entry(broker_id).or_default();
-        set(configs);
-        if configs.is_empty() {
-            brokers.remove(&broker_id);
+            ConfigResource::Broker(broker_id) => set_of(&mut self.broker_configs, &Some(*broker_id), record),
+            ConfigResource::ClusterDefault => set_of(&mut self.broker_configs, &None, record),
+            ConfigResource::Group(name) => set_of(&mut self.group_configs, name, record),
+            ConfigResource::ClientMetrics(name) => set_of(&mut self.client_metrics, name, record),
         }
+    }
+}
+
+fn set(configs: &mut Configs, record: &ConfigRecord) {
+    let configs = Arc::make_mut(configs);
+    match &record.value {
+        Some(value) => configs.insert(record.name.clone(), value.clone()),
+        None => configs.remove(&record.name),
+    };
+}
+
+/// Changes a setting of `owner`, which is among the `owners` only while it has settings.
+fn set_of<K: Ord + Clone>(owners: &mut Arc<BTreeMap<K, Configs>>, owner: &K, record: &ConfigRecord) {
+    let owners = Arc::make_mut(owners);
+    let configs = owners.entry(owner.clone()).or_default();
+    set(configs, record);
+    if configs.is_empty() {
+        owners.remove(owner);
     }
 }
 

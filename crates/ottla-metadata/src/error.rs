@@ -174,6 +174,9 @@ pub enum Error {
     /// acknowledged records only in its page cache.
     #[error("acks of the partition are cached, by its topic's settings or until enough replicas are in sync")]
     AcksAreCached,
+    /// AlterConfigs was made for other settings than the resource has by now.
+    #[error("the settings were altered by another request in the meantime")]
+    StaleConfigs,
     /// A broker that is not fenced cannot be unregistered.
     #[error("broker {broker_id} is running: stop it first")]
     BrokerIsRunning {

@@ -317,6 +317,10 @@ pub enum ConfigResource {
     Broker(BrokerId),
     /// All brokers: Kafka's broker resource with the empty name.
     ClusterDefault,
+    /// A group, which need not exist. Level 3.
+    Group(String),
+    /// A subscription to clients' metrics (KIP-714), which exists while it has settings. Level 3.
+    ClientMetrics(String),
 }
 
 /// See [`Record::Config`].

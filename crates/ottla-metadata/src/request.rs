@@ -146,7 +146,7 @@ mod tests {
             Record::RegisterController(registration) => RegisterController { registration }.into(),
             Record::Config(r) => {
                 let changes = vec![ConfigChange { name: r.name, value: r.value }];
-                let resources = vec![ResourceChange { resource: r.resource, changes }];
+                let resources = vec![ResourceChange { resource: r.resource, changes, based_on: None }];
                 AlterConfigs { resources, validate_only: true }.into()
             }
             Record::Partition(r) => {

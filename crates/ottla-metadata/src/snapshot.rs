@@ -31,6 +31,10 @@ impl Image {
             let resource = broker_id.map_or(ConfigResource::ClusterDefault, ConfigResource::Broker);
             records.extend(configs.iter().map(|setting| config_record(&resource, setting)));
         }
+        let groups = self.group_configs.keys().cloned().map(ConfigResource::Group);
+        for resource in groups.chain(self.client_metrics.keys().cloned().map(ConfigResource::ClientMetrics)) {
+            records.extend(self.configs(&resource).iter().map(|setting| config_record(&resource, setting)));
+        }
         self.topics.iter().for_each(|topic| topic_records(topic, &mut records));
         records.push(Record::ProducerIds(ProducerIdsRecord { next_producer_id: self.next_producer_id }));
         records

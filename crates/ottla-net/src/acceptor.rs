@@ -78,6 +78,9 @@ struct OpenConnections {
     by_address: BTreeMap<IpAddr, usize>,
     /// By the runtime that serves them.
     by_runtime: Vec<usize>,
+    /// The limits in effect, which begin as those of [`Limits`].
+    connections_max: usize,
+    connections_per_ip_max: usize,
 }
 
 /// The counts of an [`Acceptor`].
@@ -111,13 +114,19 @@ impl Acceptor {
     pub fn new(service: Arc<dyn Service>, limits: Limits, memory: RequestMemory, runtimes: Arc<[Handle]>) -> Acceptor {
         assert!(!runtimes.is_empty(), "connections need a runtime to be served on");
         let limits = Limits { idle_max: limits.idle_max.clamp(IDLE_MIN, IDLE_MAX), ..limits };
+        let Limits { connections_max, connections_per_ip_max, .. } = limits;
         let shared = Shared {
             service,
             reply_memory: ReplyMemory::new(limits.held_reply_bytes_max),
             limits: Arc::new(limits),
             memory,
             next_id: AtomicU64::new(0),
-            open: Mutex::new(OpenConnections { by_address: BTreeMap::new(), by_runtime: vec![0; runtimes.len()] }),
+            open: Mutex::new(OpenConnections {
+                by_address: BTreeMap::new(),
+                by_runtime: vec![0; runtimes.len()],
+                connections_max,
+                connections_per_ip_max,
+            }),
             traffic: runtimes.iter().map(|_| Arc::default()).collect(),
             runtimes,
             refused: AtomicU64::new(0),
@@ -133,6 +142,13 @@ impl Acceptor {
     /// At a stop they send the replies to the requests that they have taken, and end.
     pub fn serve(&self, name: impl Into<Arc<str>>, listener: Box<dyn Listener>, scope: &TaskScope) {
         scope.spawn(accept_all(self.shared.clone(), name.into(), listener, scope.clone()));
+    }
+
+    /// Takes the limits on the number of connections from `limits`. Connections that are open stay so.
+    pub fn limit_connections(&self, limits: &Limits) {
+        let mut open = self.shared.open.lock();
+        open.connections_max = limits.connections_max;
+        open.connections_per_ip_max = limits.connections_per_ip_max;
     }
 
     /// Logs, a minute later, the clients that were turned away and had no line in the log of their own. Never ends.
@@ -239,11 +255,10 @@ impl Shared {
         let mut open = self.open.lock();
         let total: usize = open.by_runtime.iter().sum();
         let of_address = open.by_address.get(&address).copied().unwrap_or(0);
-        let Limits { connections_max, connections_per_ip_max, .. } = *self.limits;
-        if total >= connections_max {
+        if total >= open.connections_max {
             return Err(ConnectionLimit::Total(total));
         }
-        if of_address >= connections_per_ip_max {
+        if of_address >= open.connections_per_ip_max {
             return Err(ConnectionLimit::OfAddress(of_address));
         }
         open.by_address.insert(address, of_address + 1);

@@ -41,4 +41,5 @@ mod testing;
 pub use data_threads::DataThreads;
 pub use listen::ListenError;
 pub use node::{Environment, Node};
+pub use ottla_server::Loggers;
 pub use recover::recover_quorum;

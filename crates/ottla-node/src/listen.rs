@@ -5,9 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use anyhow::Context;
-use ottla_net::Limits;
 use ottla_net::transport::{Listener, Transport};
-use ottla_settings::{BrokerSettings, Endpoint};
+use ottla_net::{Acceptor, Limits};
+use ottla_server::PublishedImage;
+use ottla_settings::{BrokerSettings, Endpoint, LiveSettings};
 use tokio::runtime;
 
 /// Share of the process's descriptors that connections may have, in eighths. Segments have a half, and the rest is for everything else.
@@ -125,6 +126,18 @@ pub(crate) fn limits(settings: &BrokerSettings, open_files_max: u64) -> Limits {
         connections_max: network.max_connections.min(share.max(CONNECTIONS_MIN)),
         connections_per_ip_max: network.max_connections_per_ip,
         ..defaults
+    }
+}
+
+/// Keeps the acceptor's limits on connections at those of the settings in effect, which change with the metadata.
+pub(crate) async fn follow_limits(
+    acceptor: Acceptor,
+    settings: LiveSettings,
+    mut published: PublishedImage,
+    open_files_max: u64,
+) {
+    while published.changed().await {
+        acceptor.limit_connections(&limits(&settings.get(), open_files_max));
     }
 }
 

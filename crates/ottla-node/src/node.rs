@@ -19,7 +19,7 @@ use ottla_controller::Submit;
 use ottla_metadata::Image;
 use ottla_net::transport::Transport;
 use ottla_net::{TaskScope, offload, timer};
-use ottla_server::Coordinators;
+use ottla_server::{Coordinators, Loggers};
 use ottla_settings::Configuration;
 use ottla_storage::CleanShutdown;
 use ottla_storage::disk::Disk;
@@ -54,6 +54,8 @@ pub struct Environment {
     pub disk: Arc<dyn Disk>,
     /// Largest number of files that the process may have open, sockets included.
     pub open_files_max: u64,
+    /// The levels of the process's log; `None` if the node is not alone in its process.
+    pub loggers: Option<Arc<dyn Loggers>>,
     /// Sockets.
     pub transport: Arc<dyn Transport>,
     /// Runtimes for connections; each connection stays on one of them. They are apart from `control`, so that a disk that stalls a

@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla_base::{Clock, DirectoryId, PartitionIndex, TopicId, TopicPartition};
 use ottla_metadata::Topic;
 use ottla_replica::{Partition, PartitionConfig, Replicas};
-use ottla_settings::{BrokerSettings, Layers, TopicSettings};
+use ottla_settings::{LiveSettings, TopicSettings};
 use ottla_storage::{Checkpoint, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
@@ -17,8 +17,7 @@ use crate::partition_config::partition_config;
 /// Opens, creates and deletes the replicas of this node.
 #[derive(Debug)]
 pub(crate) struct Opening {
-    pub(crate) settings: Arc<BrokerSettings>,
-    pub(crate) layers: Arc<Layers>,
+    pub(crate) settings: LiveSettings,
     pub(crate) logs: Arc<NodeLogs>,
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -103,11 +102,11 @@ impl Opening {
     /// The configuration of the partitions of `topic`.
     pub(crate) fn config_of(&self, topic: &Topic) -> PartitionConfig {
         // The settings were checked when they were set. An error means that a newer version has set one that this version does not know.
-        let (resolved, errors) = TopicSettings::of_existing(&self.layers, &topic.configs);
+        let (resolved, errors) = TopicSettings::of_existing(&self.settings.layers(), &topic.configs);
         for error in errors {
             tracing::error!(topic = %topic.name, %error, "a setting of the topic is not understood: the broker's is used");
         }
-        partition_config(&resolved, &self.settings)
+        partition_config(&resolved, &self.settings.get())
     }
 }
 

@@ -3,6 +3,7 @@
 //! It applies one image at a time, in order, and publishes the image afterwards, so that clients only learn of a change once the node acts
 //! on it. Images may be skipped, because only the difference to the last applied one counts.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +15,7 @@ use ottla_metadata::{
 };
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, PartitionConfig};
-use ottla_server::Unserved;
+use ottla_server::{Unserved, dynamic_configs};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -82,6 +83,7 @@ impl Publisher {
     /// its leader are waiting.
     pub(crate) fn apply(&self, image: Arc<Image>, try_again: bool) {
         let before = self.published.borrow().clone();
+        let are_settings_new = self.opening.settings.update(dynamic_configs(&image, self.broker_id()));
         let changes = image.changed_topics(&before);
         // After `ottla quorum recover`, the metadata may lack topics that were created last. Their files stay: the next start sets them
         // aside.
@@ -94,6 +96,9 @@ impl Publisher {
         let mut missing = Vec::new();
         for (older, topic) in &changes.changed {
             missing.extend(self.change_topic(&image, older, topic));
+        }
+        if are_settings_new {
+            self.reconfigure_all(&image);
         }
         if surroundings_differ(&before, &image) {
             self.renew_roles(&image);
@@ -250,6 +255,16 @@ impl Publisher {
             self.take_role(&replica, image, &assigned);
         }
         missing
+    }
+
+    /// Gives all open replicas their settings again, whose defaults are the broker's.
+    fn reconfigure_all(&self, image: &Image) {
+        for topic in image.topics.iter() {
+            let config = LazyCell::new(|| self.opening.config_of(topic));
+            for replica in self.assigned(topic).filter_map(|assigned| self.replica_of(&assigned)) {
+                replica.reconfigure(PartitionConfig::clone(&config));
+            }
+        }
     }
 
     /// Gives all replicated partitions their roles again.

@@ -384,7 +384,7 @@ pub(crate) fn options(settings: &BrokerSettings, layers: &Layers, directory: &Lo
 pub(crate) fn configured_defaults(layers: &Layers) -> anyhow::Result<Defaults> {
     let described = describe_broker(layers)?;
     let configured = described.iter().filter(|entry| entry.source != Source::Default);
-    Ok(Defaults::of(configured.filter_map(|entry| Some((entry.name, entry.value.as_deref()?)))))
+    Ok(Defaults::of(configured.filter_map(|entry| Some((entry.name.as_str(), entry.value.as_deref()?)))))
 }
 
 /// The controller's access to the node's surroundings.

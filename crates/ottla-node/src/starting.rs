@@ -21,7 +21,7 @@ use ottla_replica::Replicas;
 use ottla_server::{
     Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, LostLeaders, PublishedImage, Unserved,
 };
-use ottla_settings::{BrokerSettings, Configuration, Layers};
+use ottla_settings::{BrokerSettings, Configuration, Layers, LiveSettings};
 use ottla_storage::QUORUM_FOLDER;
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
@@ -68,6 +68,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         publishing: scope.child("publishing", environment.control.clone()),
         replication: scope.child("replication", environment.data[0].clone()),
         environment,
+        live_settings: LiveSettings::new(settings.clone(), layers.clone()),
         settings,
         layers,
         incarnation,
@@ -118,6 +119,8 @@ struct Starting<'a> {
     environment: Environment,
     settings: Arc<BrokerSettings>,
     layers: Arc<Layers>,
+    /// The settings that are in effect, which the publisher keeps up with the metadata.
+    live_settings: LiveSettings,
     /// The id of this run.
     incarnation: Incarnation,
     directories: LogDirectories,
@@ -272,8 +275,7 @@ impl Starting<'_> {
                 .map(|(peers, epoch)| self.follow(peers, epoch, quorum.images())),
         };
         let opening = Opening {
-            settings: self.settings.clone(),
-            layers: self.layers.clone(),
+            settings: self.live_settings.clone(),
             logs: logs.clone(),
             replicas: self.replicas.clone(),
             clock: self.environment.clock.clone(),
@@ -372,7 +374,8 @@ impl Starting<'_> {
         let broker = Arc::new(Broker::new(BrokerParts {
             broker_id: self.broker_id(),
             settings: self.settings.clone(),
-            layers: self.layers.clone(),
+            live_settings: self.live_settings.clone(),
+            loggers: self.environment.loggers.clone(),
             replicas: self.replicas.clone(),
             coordinators: self.coordinators.clone(),
             published: joined.published.clone(),
@@ -388,7 +391,7 @@ impl Starting<'_> {
             workers: workers.clone(),
         }));
         let connections = self.scope.child("connections", data[0].clone());
-        let limits = listen::limits(&self.settings, *open_files_max);
+        let limits = listen::limits(&self.live_settings.get(), *open_files_max);
         let memory = RequestMemory::new(self.settings.network.queued_max_request_bytes.unwrap_or(usize::MAX));
         let dispatcher = Arc::new(Dispatcher::new(broker.clone()));
         let service: Arc<dyn Service> = match &quorum.peers {
@@ -396,6 +399,12 @@ impl Starting<'_> {
             None => dispatcher,
         };
         let acceptor = Acceptor::new(service, limits, memory.clone(), data.clone());
+        self.scope.spawn(listen::follow_limits(
+            acceptor.clone(),
+            self.live_settings.clone(),
+            joined.published.clone(),
+            *open_files_max,
+        ));
         let refusing = acceptor.clone();
         self.scope.spawn(async move { refusing.log_refusals().await });
         let addresses: Vec<_> = listening.iter().map(|bound| bound.address).collect();

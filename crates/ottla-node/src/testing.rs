@@ -21,6 +21,7 @@ pub(crate) fn environment(disk: &Arc<SimDisk>) -> Environment {
         workers: Arc::new(HandWorkers::default()),
         disk: disk.clone(),
         open_files_max: 100,
+        loggers: None,
         transport: Arc::new(network.host("node", IpAddr::V4(Ipv4Addr::LOCALHOST))),
         data: Arc::new([runtime.handle().clone()]),
         control: runtime.handle().clone(),

@@ -76,7 +76,11 @@ impl ApiKey {
     pub const fn has_long_responses(self) -> bool {
         use ApiKey::*;
         let is_of_groups = matches!(self, OffsetFetch | JoinGroup | SyncGroup | DescribeGroups | ListGroups);
-        is_of_groups || matches!(self, Metadata | CreateTopics | DescribeConfigs | DescribeLogDirs | DescribeProducers)
+        is_of_groups
+            || matches!(
+                self,
+                Metadata | CreateTopics | DescribeConfigs | DescribeLogDirs | DescribeProducers | ListConfigResources
+            )
     }
 
     /// The version in which the codec reads and writes the messages of `version`. It is an older one where the codec does not know a
@@ -243,6 +247,8 @@ apis! {
     OffsetForLeaderEpoch = 23, OffsetForLeaderEpochRequest => OffsetForLeaderEpochResponse;
     /// Returns configuration values and their sources.
     DescribeConfigs = 32, DescribeConfigsRequest => DescribeConfigsResponse;
+    /// Replaces all dynamic settings of topics, brokers or groups (KIP-133).
+    AlterConfigs = 33, AlterConfigsRequest => AlterConfigsResponse;
     /// Moves replicas to other log directories of their broker (KIP-113).
     AlterReplicaLogDirs = 34, AlterReplicaLogDirsRequest => AlterReplicaLogDirsResponse;
     /// Lists the log directories of a broker, with the sizes of their replicas (KIP-113).
@@ -253,6 +259,8 @@ apis! {
     DeleteGroups = 42, DeleteGroupsRequest => DeleteGroupsResponse;
     /// Elects leaders: preferred ones, or any for partitions that have none (KIP-183, KIP-460).
     ElectLeaders = 43, ElectLeadersRequest => ElectLeadersResponse;
+    /// Changes single dynamic settings (KIP-339).
+    IncrementalAlterConfigs = 44, IncrementalAlterConfigsRequest => IncrementalAlterConfigsResponse;
     /// Moves partitions to other brokers (KIP-455).
     AlterPartitionReassignments = 45, AlterPartitionReassignmentsRequest => AlterPartitionReassignmentsResponse;
     /// Lists the partitions that are being moved (KIP-455).
@@ -269,6 +277,8 @@ apis! {
     DescribeProducers = 61, DescribeProducersRequest => DescribeProducersResponse;
     /// Removes a broker that is gone for good (KIP-500).
     UnregisterBroker = 64, UnregisterBrokerRequest => UnregisterBrokerResponse;
+    /// Lists everything that has settings (KIP-1142).
+    ListConfigResources = 74, ListConfigResourcesRequest => ListConfigResourcesResponse;
     /// Lists topics and their partitions, page by page (KIP-966).
     DescribeTopicPartitions = 75, DescribeTopicPartitionsRequest => DescribeTopicPartitionsResponse;
     /// Adds a controller to the metadata quorum (KIP-853).

@@ -20,6 +20,7 @@ mod header;
 mod malformed;
 pub mod messages;
 mod metered;
+mod resource_type;
 mod splice;
 
 pub use api::{ApiKey, Request, Response, UnknownApi};
@@ -32,3 +33,4 @@ pub use follower_proof::{follower_proof, is_follower_proof, is_proven_follower, 
 pub use full_disk::{has_full_disk, mark_full_disk};
 pub use header::RequestHeader;
 pub use malformed::{Malformed, Unencodable};
+pub use resource_type::ResourceType;

@@ -9,10 +9,11 @@ use ottla_controller::Submit;
 use ottla_metadata::Image;
 use ottla_protocol::ErrorCode;
 use ottla_replica::{Partition, Replicas};
-use ottla_settings::{BrokerSettings, Layers};
+use ottla_settings::{BrokerSettings, Layers, LiveSettings};
 use ottla_storage::LogDirectory;
 use tokio::sync::watch;
 
+use crate::configs::Loggers;
 use crate::error::Failure;
 use crate::fetch::{FetchSessions, RecordLoader};
 use crate::groups::Coordinators;
@@ -38,10 +39,12 @@ pub struct Broker {
 pub struct BrokerParts {
     /// The node's id.
     pub broker_id: BrokerId,
-    /// The node's settings, resolved.
+    /// The node's settings at its start.
     pub settings: Arc<BrokerSettings>,
-    /// The layers that the settings come from, for DescribeConfigs.
-    pub layers: Arc<Layers>,
+    /// The settings that are in effect now.
+    pub live_settings: LiveSettings,
+    /// The levels of the process's log, if the node may change them.
+    pub loggers: Option<Arc<dyn Loggers>>,
     /// The partitions that have a replica on this node.
     pub replicas: Arc<Replicas>,
     /// The groups that this node coordinates.
@@ -80,6 +83,11 @@ impl PublishedImage {
     /// The current image.
     pub fn get(&self) -> Arc<Image> {
         self.images.borrow().clone()
+    }
+
+    /// Waits for an image that this method has not returned for yet. Returns false if the node is stopping.
+    pub async fn changed(&mut self) -> bool {
+        self.images.changed().await.is_ok()
     }
 
     /// Waits until the image includes the metadata log's records up to `offset`. Has no deadline: the caller sets one.
@@ -161,14 +169,24 @@ impl Broker {
         Ok(registration.broker_epoch)
     }
 
-    /// The node's settings.
+    /// The node's settings at its start. Those that can be altered are read from [`Broker::live_settings`].
     pub(crate) fn settings(&self) -> &BrokerSettings {
         &self.parts.settings
     }
 
-    /// The layers that the node's settings come from.
-    pub(crate) fn layers(&self) -> &Layers {
-        &self.parts.layers
+    /// The settings that are in effect now.
+    pub(crate) fn live_settings(&self) -> &LiveSettings {
+        &self.parts.live_settings
+    }
+
+    /// The layers that they come from.
+    pub(crate) fn layers(&self) -> Arc<Layers> {
+        self.live_settings().layers()
+    }
+
+    /// The levels of the process's log.
+    pub(crate) fn loggers(&self) -> Option<&dyn Loggers> {
+        self.parts.loggers.as_deref()
     }
 
     /// The metadata that this node has applied.

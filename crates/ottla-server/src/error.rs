@@ -52,7 +52,16 @@ impl Failure {
 
 impl From<ottla_settings::Error> for Failure {
     fn from(error: ottla_settings::Error) -> Failure {
-        Failure::new(ErrorCode::InvalidConfig, error)
+        use ottla_settings::Error;
+        let code = match error {
+            Error::Refused(_) => ErrorCode::InvalidRequest,
+            Error::UnknownName { .. }
+            | Error::InvalidValue { .. }
+            | Error::Conflict(_)
+            | Error::Several(_)
+            | Error::Syntax { .. } => ErrorCode::InvalidConfig,
+        };
+        Failure::new(code, error)
     }
 }
 
@@ -189,6 +198,7 @@ impl From<ottla_metadata::Error> for Failure {
             Error::NotLeader { .. } | Error::InvalidIsr => ErrorCode::InvalidRequest,
             Error::StalePartitionEpoch { .. } => ErrorCode::InvalidUpdateVersion,
             Error::IneligibleReplica { .. } => ErrorCode::IneligibleReplica,
+            Error::StaleConfigs => ErrorCode::RequestTimedOut,
             Error::AcksAreCached => ErrorCode::InvalidConfig,
             Error::ProducerIdsExhausted | Error::Unknown { .. } => ErrorCode::UnknownServerError,
             Error::BrokerIsRunning { .. } | Error::DuplicatePartition => ErrorCode::InvalidRequest,

@@ -4,6 +4,7 @@
 //! - `api/`: one file for each API key; `api/table.rs` is the table that dispatch, ApiVersions and the documentation derive from.
 //! - `broker.rs`: [`Broker`], the state that the handlers share. `decide.rs`: submits requests to the active controller.
 //! - `topic_creation.rs`: creates topics, in a starting cluster once their brokers are there.
+//! - `configs/`: alters settings and the levels of [`Loggers`].
 //! - `fetch/`: the long poll of Fetch.
 //! - `groups/`: [`Coordinators`], the groups that this node coordinates, and the queries by which handlers reach them.
 //! - `request_times.rs`: [`RequestTimes`], durations by API. `request_errors.rs`: [`RequestErrors`], error counts by API.
@@ -15,6 +16,7 @@
 mod api;
 mod auto_creation;
 mod broker;
+mod configs;
 mod decide;
 mod dispatch;
 mod endpoints;
@@ -38,6 +40,7 @@ mod unserved;
 mod wire;
 
 pub use broker::{Broker, BrokerParts, PublishedImage};
+pub use configs::{Loggers, dynamic_configs};
 pub use dispatch::Dispatcher;
 pub use groups::{CoordinatorSeams, Coordinators, GroupFigures};
 pub use lost_leaders::LostLeaders;

@@ -23,14 +23,14 @@ use ottla_net::{
 };
 use ottla_protocol::{Request, RequestHeader, Response};
 use ottla_replica::Replicas;
-use ottla_settings::Configuration;
+use ottla_settings::{Configuration, LiveSettings};
 use ottla_storage::disk::sim::{SimDisk, SimOptions};
 use tokio::runtime;
 use tokio::sync::watch;
 
 pub(crate) use led_partition::LedPartition;
 
-use crate::{Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, PublishedImage};
+use crate::{Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, PublishedImage, dynamic_configs};
 
 const NODE: BrokerId = BrokerId(1);
 const DIRECTORY: DirectoryId = DirectoryId(Uuid([1; 16]));
@@ -66,6 +66,7 @@ pub(crate) struct TestBroker {
     replicas: Arc<Replicas>,
     coordinators: Arc<Coordinators>,
     published: watch::Sender<Arc<Image>>,
+    live_settings: LiveSettings,
     is_cut_off: Arc<AtomicBool>,
     lost_leaders: watch::Sender<BTreeMap<BrokerId, ottla_net::timer::Instant>>,
     scope: TaskScope,
@@ -98,10 +99,13 @@ impl TestBroker {
         let replicas = Arc::new(Replicas::new());
         let is_cut_off = Arc::new(AtomicBool::default());
         let lost_leaders = watch::Sender::default();
+        let settings = Arc::new(settings);
+        let live_settings = LiveSettings::new(settings.clone(), Arc::new(layers));
         let broker = Broker::new(BrokerParts {
             broker_id: NODE,
-            settings: Arc::new(settings),
-            layers: Arc::new(layers),
+            settings,
+            live_settings: live_settings.clone(),
+            loggers: None,
             replicas: replicas.clone(),
             coordinators: coordinators.clone(),
             published: PublishedImage::new(published.subscribe()),
@@ -122,6 +126,7 @@ impl TestBroker {
             replicas,
             coordinators,
             published,
+            live_settings,
             is_cut_off,
             lost_leaders,
             scope,
@@ -182,15 +187,19 @@ impl TestBroker {
 
     /// Applies the controller's current metadata.
     pub(crate) fn apply_metadata(&self) {
+        self.live_settings.update(dynamic_configs(&self.controller.image(), NODE));
         self.published.send_replace(self.controller.image());
     }
 
     /// Applies all metadata from now on, as soon as the controller has it.
     pub(crate) fn follow_metadata(&self) {
         let (published, mut images) = (self.published.clone(), self.controller.images());
+        let live_settings = self.live_settings.clone();
         self.scope.spawn(async move {
             while images.changed().await.is_ok() {
-                published.send_replace(images.borrow_and_update().clone());
+                let image = images.borrow_and_update().clone();
+                live_settings.update(dynamic_configs(&image, NODE));
+                published.send_replace(image);
             }
         });
     }

@@ -2,19 +2,19 @@
 //!
 //! Source: Kafka `ConfigHelper`, `DynamicBrokerConfig.brokerConfigSynonyms`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::error::Error;
-use crate::layers::{Layers, RawValue, Source, View, parse};
+use crate::layers::{Layer, Layers, RawValue, Source, View, parse};
 use crate::spec::{Kind, Setting, Synonym, Update};
-use crate::table::TOPIC;
+use crate::table::{GROUP, SUBSCRIPTION, TOPIC};
 use crate::value::Value;
 
 /// The description of one setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigEntry {
     /// The setting's name.
-    pub name: &'static str,
+    pub name: String,
     /// The value in effect; `None` if it is null or a secret.
     pub value: Option<String>,
     /// The layer that the value comes from.
@@ -25,8 +25,8 @@ pub struct ConfigEntry {
     pub is_sensitive: bool,
     /// The configured values of the setting and its synonyms, strongest first, beginning with the one in effect.
     pub synonyms: Vec<ConfigSynonym>,
-    /// The setting's type.
-    pub kind: Kind,
+    /// The setting's type; `None` if no table has the name.
+    pub kind: Option<Kind>,
     /// The setting's documentation.
     pub documentation: &'static str,
 }
@@ -35,14 +35,14 @@ pub struct ConfigEntry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigSynonym {
     /// The name under which the layer has the value.
-    pub name: &'static str,
+    pub name: String,
     /// The value as it was configured; `None` if it is a secret.
     pub value: Option<String>,
     /// The layer.
     pub source: Source,
 }
 
-/// Every setting of a broker, by name.
+/// Every setting of a broker, by name, and then the dynamic configs that are listed only while they are set.
 ///
 /// Errors: a value that is not allowed; never for the layers of a [`Configuration`](crate::Configuration).
 pub fn describe_broker(layers: &Layers) -> Result<Vec<ConfigEntry>, Error> {
@@ -56,37 +56,99 @@ pub fn describe_broker(layers: &Layers) -> Result<Vec<ConfigEntry>, Error> {
         let is_read_only = setting.update == Update::ReadOnly;
         Ok(entry(setting, &value, configured_synonyms(layers, setting.name, &family(setting.name)), is_read_only))
     };
-    layers.table.broker_settings().filter(|setting| !setting.hidden).map(describe).collect()
+    let listed = layers.table.broker_settings().filter(|setting| !setting.hidden).map(describe);
+    let dynamic = [(Source::DynamicBroker, &layers.dynamic_broker), (Source::DynamicCluster, &layers.dynamic_cluster)];
+    let names: BTreeSet<_> = dynamic.iter().flat_map(|(_, layer)| layer.keys()).collect();
+    let unlisted = names.into_iter().filter(|name| layers.table.broker(name).is_none_or(|setting| setting.hidden));
+    listed.chain(unlisted.map(|name| Ok(dynamic_entry(layers, name, &dynamic)))).collect()
+}
+
+/// The dynamic configs of all brokers, by name.
+pub fn describe_cluster(layers: &Layers) -> Vec<ConfigEntry> {
+    let dynamic = [(Source::DynamicCluster, &layers.dynamic_cluster)];
+    layers.dynamic_cluster.keys().map(|name| dynamic_entry(layers, name, &dynamic)).collect()
+}
+
+/// Describes a name that one of the `dynamic` layers has. The value of an unknown name may be a secret.
+fn dynamic_entry(layers: &Layers, name: &str, dynamic: &[(Source, &Layer)]) -> ConfigEntry {
+    let setting = layers.table.broker_or_prefixed(name);
+    let is_sensitive = setting.is_none_or(Setting::is_sensitive);
+    let synonym = |(source, layer): &(Source, &Layer)| {
+        let value = Some(layer.get(name)?.text.clone()).filter(|_| !is_sensitive);
+        Some(ConfigSynonym { name: name.to_owned(), value, source: *source })
+    };
+    let synonyms: Vec<_> = dynamic.iter().filter_map(synonym).collect();
+    let ConfigSynonym { name, value, source } = synonyms.first().expect("a layer has the name").clone();
+    ConfigEntry {
+        is_read_only: layers.table.broker(&name).is_none(),
+        name,
+        value,
+        source,
+        is_sensitive,
+        synonyms,
+        kind: setting.map(|setting| setting.kind),
+        documentation: setting.map_or("", |setting| setting.documentation.trim()),
+    }
 }
 
 /// Every setting of a topic with these configs, by name.
 ///
 /// Errors: as [`TopicSettings::resolve`](crate::TopicSettings::resolve); never for configs that it accepted.
 pub fn describe_topic(layers: &Layers, configs: &BTreeMap<String, String>) -> Result<Vec<ConfigEntry>, Error> {
+    describe_own(layers, layers.table.topic_settings(), configs, Source::Topic)
+}
+
+/// Every setting of a group with these configs. Errors: a value that is not allowed.
+pub fn describe_group(layers: &Layers, configs: &BTreeMap<String, String>) -> Result<Vec<ConfigEntry>, Error> {
+    let mut entries = describe_own(layers, GROUP.settings(), configs, Source::Group)?;
+    // Kafka lists a default that no broker setting gives as a synonym for groups, and not for topics.
+    for (entry, setting) in entries.iter_mut().zip(GROUP.settings()) {
+        let default = |text: &str| ConfigSynonym {
+            name: setting.name.to_owned(),
+            value: Some(text.to_owned()),
+            source: Source::Default,
+        };
+        entry.synonyms.extend(setting.default.map(default));
+    }
+    Ok(entries)
+}
+
+/// Every setting of a subscription to clients' metrics with these configs. Errors: a value that is not allowed.
+pub fn describe_subscription(layers: &Layers, configs: &BTreeMap<String, String>) -> Result<Vec<ConfigEntry>, Error> {
+    describe_own(layers, SUBSCRIPTION.settings(), configs, Source::Subscription)
+}
+
+/// Describes the `settings` of an owner whose `configs` lie over the broker's layers, as `source`.
+fn describe_own(
+    layers: &Layers,
+    settings: impl Iterator<Item = &'static Setting>,
+    configs: &BTreeMap<String, String>,
+    source: Source,
+) -> Result<Vec<ConfigEntry>, Error> {
     let view = View::of_topic(layers, configs);
     let describe = |setting: &'static Setting| {
         let value = view.value(setting)?;
         let own = configs.get(setting.name).map(|_| ConfigSynonym {
-            name: setting.name,
+            name: setting.name.to_owned(),
             value: value.text(),
-            source: Source::Topic,
+            source,
         });
         let names = names(setting.synonyms);
         let of_broker = names.first().map(|first| configured_synonyms(layers, first, &names)).unwrap_or_default();
         Ok(entry(setting, &value, own.into_iter().chain(of_broker).collect(), false))
     };
-    layers.table.topic_settings().filter(|setting| !setting.hidden).map(describe).collect()
+    settings.filter(|setting| !setting.hidden || configs.contains_key(setting.name)).map(describe).collect()
 }
 
 fn entry(setting: &'static Setting, value: &Value, synonyms: Vec<ConfigSynonym>, is_read_only: bool) -> ConfigEntry {
     ConfigEntry {
-        name: setting.name,
+        name: setting.name.to_owned(),
         value: value.text().filter(|_| !setting.is_sensitive()),
         source: synonyms.first().map_or(Source::Default, |strongest| strongest.source),
         is_read_only,
         is_sensitive: setting.is_sensitive(),
         synonyms,
-        kind: setting.kind,
+        kind: Some(setting.kind),
         documentation: setting.documentation.trim(),
     }
 }
@@ -108,7 +170,7 @@ fn names(synonyms: &[Synonym]) -> Vec<&'static str> {
 fn configured_synonyms(layers: &Layers, name: &str, family: &[&'static str]) -> Vec<ConfigSynonym> {
     let settings = || family.iter().map(|name| layers.table.broker(name).expect("a family is of broker settings"));
     let synonym = |setting: &Setting, text: &str, source| ConfigSynonym {
-        name: setting.name,
+        name: setting.name.to_owned(),
         value: (!setting.is_sensitive()).then(|| text.to_owned()),
         source,
     };
@@ -144,7 +206,11 @@ mod tests {
     fn hidden_settings_are_accepted_but_not_described() {
         let layers = layers(&["unstable.api.versions.enable=true", "super.users=User:a"]);
         let described = describe_broker(&layers).unwrap();
-        assert!(!described.iter().any(|entry| ["unstable.api.versions.enable", "super.users"].contains(&entry.name)));
+        assert!(
+            !described
+                .iter()
+                .any(|entry| ["unstable.api.versions.enable", "super.users"].contains(&entry.name.as_str()))
+        );
         let described = describe_topic(&layers, &BTreeMap::new()).unwrap();
         assert!(!described.iter().any(|entry| entry.name == "internal.segment.bytes"));
     }
@@ -189,6 +255,6 @@ mod tests {
         let rows = describe_broker(&Layers::default()).unwrap();
         let read_only = |name| rows.iter().find(|entry| entry.name == name).unwrap().is_read_only;
         assert!(read_only("num.partitions") && read_only("log.dirs") && read_only("log.retention.hours"));
-        assert!(!read_only("log.retention.ms") && !read_only("message.max.bytes") && !read_only("listeners"));
+        assert!(!read_only("log.retention.ms") && !read_only("message.max.bytes"));
     }
 }

@@ -75,7 +75,7 @@ pub enum Error {
     UnknownName {
         /// The unknown name.
         name: String,
-        /// `broker` or `topic`.
+        /// `broker`, `topic` or `group`.
         scope: &'static str,
         /// The setting that the user probably meant, or the place where the name belongs.
         hint: Option<String>,
@@ -94,9 +94,12 @@ pub enum Error {
         /// The place of the value.
         origin: Origin,
     },
-    /// Values that are allowed each by itself but contradict each other.
+    /// Values that are allowed each by itself but contradict each other, or a rule.
     #[error("{0}")]
     Conflict(String),
+    /// A change in a running cluster that Kafka answers with `INVALID_REQUEST`, and not with `INVALID_CONFIG`.
+    #[error("{0}")]
+    Refused(String),
     /// The errors in one request.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Several(Vec<Error>),
@@ -117,7 +120,7 @@ impl Error {
             Error::UnknownName { origin, .. } | Error::InvalidValue { origin, .. } | Error::Syntax { origin, .. } => {
                 Some(origin)
             }
-            Error::Conflict(_) | Error::Several(_) => None,
+            Error::Conflict(_) | Error::Refused(_) | Error::Several(_) => None,
         }
     }
 }

@@ -18,6 +18,12 @@ use crate::value::Value;
 pub enum Source {
     /// A topic's own config (`DYNAMIC_TOPIC_CONFIG`).
     Topic,
+    /// A group's own config (`DYNAMIC_GROUP_CONFIG`).
+    Group,
+    /// A config of a subscription to clients' metrics (`DYNAMIC_CLIENT_METRICS_CONFIG`).
+    Subscription,
+    /// The level of a logger (`DYNAMIC_BROKER_LOGGER_CONFIG`).
+    Logger,
     /// A config of this broker in the metadata (`DYNAMIC_BROKER_CONFIG`).
     DynamicBroker,
     /// A config of all brokers in the metadata (`DYNAMIC_DEFAULT_BROKER_CONFIG`).
@@ -42,8 +48,8 @@ pub(crate) type Layer = BTreeMap<String, RawValue>;
 #[derive(Clone, Debug)]
 pub struct Layers {
     pub(crate) table: Table,
-    dynamic_broker: Layer,
-    dynamic_cluster: Layer,
+    pub(crate) dynamic_broker: Layer,
+    pub(crate) dynamic_cluster: Layer,
     statics: Layer,
 }
 
@@ -60,18 +66,27 @@ impl Layers {
         Layers { table: Table::new(), dynamic_broker: Layer::new(), dynamic_cluster: Layer::new(), statics }
     }
 
-    /// Returns these layers with new dynamic configs: `cluster` for all brokers, `broker` for this one. Both come from the
-    /// metadata, where a newer version may have written them, so a name or value that this version does not know is
-    /// dropped rather than preventing the broker from starting. Not called yet: nothing sets dynamic configs until
-    /// AlterConfigs is served.
-    pub fn with_dynamic(&self, cluster: &BTreeMap<String, String>, broker: &BTreeMap<String, String>) -> Layers {
-        let known = |configs: &BTreeMap<String, String>| {
-            let known = configs.iter().filter(|(name, text)| {
-                self.table.broker(name).is_some_and(|setting| self.table.check(setting, text).is_ok())
-            });
-            known.map(|(name, text)| (name.clone(), RawValue { text: text.clone(), origin: Origin::Request })).collect()
-        };
-        Layers { dynamic_cluster: known(cluster), dynamic_broker: known(broker), ..self.clone() }
+    /// Returns these layers with new dynamic configs: `cluster` for all brokers, `broker` for this one.
+    pub(crate) fn with_dynamic(&self, cluster: &BTreeMap<String, String>, broker: &BTreeMap<String, String>) -> Layers {
+        Layers {
+            dynamic_cluster: self.dynamic_layer(cluster),
+            dynamic_broker: self.dynamic_layer(broker),
+            ..self.clone()
+        }
+    }
+
+    /// The layer of configs from the metadata. A newer version may have written them, so a value that this version does not take is dropped
+    /// rather than stopping the broker.
+    pub(crate) fn dynamic_layer(&self, configs: &BTreeMap<String, String>) -> Layer {
+        let allowed = configs.iter().filter(|(name, text)| {
+            self.table.broker(name).is_none_or(|setting| self.table.check(setting, text).is_ok())
+        });
+        allowed.map(|(name, text)| (name.clone(), RawValue { text: text.clone(), origin: Origin::Request })).collect()
+    }
+
+    /// Drops the node's static values of the settings that a cluster shares.
+    pub(crate) fn drop_shared_statics(&mut self) {
+        self.statics.retain(|name, _| !self.table.broker(name).is_some_and(|setting| setting.is_shared));
     }
 
     /// The layers above the defaults, strongest first.
@@ -95,7 +110,7 @@ pub(crate) struct Configured<'a> {
     pub(crate) origin: &'a Origin,
 }
 
-/// The layers as they apply to a broker, or to a topic whose own configs lie on top.
+/// The layers as they apply to a broker, or to a topic or group whose own configs lie on top.
 #[derive(Clone, Copy)]
 pub(crate) struct View<'a> {
     layers: &'a Layers,

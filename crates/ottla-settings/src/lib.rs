@@ -11,6 +11,8 @@
 //! - `rules/`: settings that contradict each other, and values with consequences. `listeners.rs`: the same for addresses.
 //! - `membership.rs`: the node's place in its cluster.
 //! - `layers.rs`: the layers of values. `broker.rs` and `topic.rs` resolve the settings of a node and of a topic from them.
+//! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
+//! - `group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics. `pattern.rs`: regular expressions.
 //! - `value.rs` parses a value, and `typed/` gives it its Rust type.
 //! - `error.rs` and `warning.rs`: messages.
 //!
@@ -19,22 +21,27 @@
 //! **Architecture invariant:** this crate handles values only. It opens no file or socket and does not read the process's
 //! environment; a topic is known here only by its configs, which are strings.
 
+mod alter;
 mod broker;
 mod describe;
 mod environment;
 mod error;
 mod examination;
+mod group;
 #[cfg(test)]
 mod kafka_test;
 mod layers;
 mod listeners;
+mod live;
 mod load;
 mod membership;
+mod pattern;
 mod properties;
 mod reference;
 mod rules;
 mod sources;
 mod spec;
+mod subscription;
 mod table;
 mod text;
 mod topic;
@@ -42,16 +49,22 @@ mod typed;
 mod value;
 mod warning;
 
+pub use alter::{Alteration, Operation, Owner, alter};
 pub use broker::BrokerSettings;
-pub use describe::{ConfigEntry, ConfigSynonym, describe_broker, describe_topic};
+pub use describe::{
+    ConfigEntry, ConfigSynonym, describe_broker, describe_cluster, describe_group, describe_subscription,
+    describe_topic,
+};
 pub use error::{Error, Errors, Origin};
 pub use examination::{Change, Examination};
 pub use layers::{Layers, Source};
 pub use listeners::{DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT};
+pub use live::{DynamicConfigs, LiveSettings};
 pub use load::{Configuration, PropertiesFile, load, load_with_environment};
 pub use properties::{Property, SyntaxError, parse_properties};
 pub use reference::reference;
 pub use spec::Kind;
+pub use subscription::Subscription;
 pub use table::groups::Groups;
 pub use table::network::Network;
 pub use table::node::Node;

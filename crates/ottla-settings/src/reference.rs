@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use crate::layers::{Layers, View};
-use crate::spec::{Allowed, Kind, Setting};
-use crate::table::{BROKER, Subject, TOPIC, retired};
+use crate::spec::{Allowed, Kind, Scope, Setting, Update};
+use crate::table::{BROKER, GROUP, SUBSCRIPTION, Subject, TOPIC, retired};
 
 const HEAD: &str = "# Settings
 
@@ -14,7 +14,8 @@ Every setting that Ottla knows. `cargo xtask docs` writes this page from the tab
 Names, types, ranges and resolution are Apache Kafka's. A node reads them, weakest first, from a properties file, from
 the environment under the names of the apache/kafka image (`KAFKA_LOG_RETENTION_MS` is `log.retention.ms`; `__` stands
 for an underscore, `___` for a hyphen), and from `--override name=value`. A topic's own config wins over what its broker
-has. Nothing can be altered yet: a broker's settings are read at its start, a topic's are given when it is created.
+has. The settings of topics, groups and subscriptions can be [altered](../docs/configuration.md#altering-settings) at
+any time. A broker's setting is read at the start only, unless its entry says otherwise.
 
 Where a default is not Kafka's, the entry says why; settings marked *ours* are unknown to Kafka; settings marked
 *no effect* are accepted and change nothing, with a warning unless they have their default. So are a listener's own
@@ -33,7 +34,7 @@ created with them.
 /// The text of `config/reference.md`.
 pub fn reference() -> String {
     let mut page = HEAD.to_owned();
-    for subject in [TOPIC].into_iter().chain(BROKER) {
+    for subject in [TOPIC].into_iter().chain(BROKER).chain([GROUP, SUBSCRIPTION]) {
         describe_subject(&mut page, subject).expect("writing to a string cannot fail");
     }
     page.push_str(RETIRED_HEAD);
@@ -54,11 +55,27 @@ fn describe_subject(page: &mut String, subject: &Subject) -> std::fmt::Result {
             let names: Vec<String> = setting.synonyms.iter().map(|synonym| code(synonym.name)).collect();
             writeln!(page, "- Without it, the broker's {}.", names.join(", then "))?;
         }
+        if let Some(whom) = alterable_for(setting) {
+            writeln!(page, "- Can be altered for {whom}.")?;
+        }
         if let Some(why) = setting.without_effect {
             writeln!(page, "- *No effect*: {why}.")?;
         }
     }
     Ok(())
+}
+
+/// The brokers for which a broker's setting can be altered while they run.
+fn alterable_for(setting: &Setting) -> Option<&'static str> {
+    match setting.update {
+        _ if setting.scope != Scope::Broker => None,
+        _ if setting.is_shared => {
+            Some("all brokers together. A cluster begins with the value of the node that founded it")
+        }
+        Update::ReadOnly => None,
+        Update::PerBroker if !setting.hidden => Some("one broker"),
+        Update::PerBroker | Update::ClusterWide => Some("one broker or for all"),
+    }
 }
 
 /// Type, unit, range and default, in one line.

@@ -71,6 +71,8 @@ pub(crate) enum Update {
 pub(crate) enum Scope {
     Broker,
     Topic,
+    Group,
+    Subscription,
 }
 
 /// A broker setting that gives another setting its value while that one is not set.
@@ -112,6 +114,9 @@ pub(crate) struct Setting {
     pub(crate) allowed: Allowed,
     pub(crate) scope: Scope,
     pub(crate) update: Update,
+    /// True if the controller decides by the setting, so that it has one value in a cluster. It can be altered for all brokers, whatever
+    /// `update` says, and never for one.
+    pub(crate) is_shared: bool,
     /// The settings that give this one its value while it is not set, strongest first. A topic setting lists the
     /// broker settings that give its default.
     pub(crate) synonyms: &'static [Synonym],
@@ -138,6 +143,7 @@ impl Setting {
             allowed: Allowed::Anything,
             scope: Scope::Broker,
             update: Update::ReadOnly,
+            is_shared: false,
             synonyms: &[],
             deviation: None,
             ours: false,
@@ -231,6 +237,19 @@ impl Setting {
 
     pub(crate) const fn per_broker(self) -> Setting {
         Setting { update: Update::PerBroker, ..self }
+    }
+
+    pub(crate) const fn shared(self) -> Setting {
+        Setting { is_shared: true, ..self }
+    }
+
+    /// Makes this a group's setting whose default comes from these broker settings.
+    pub(crate) const fn of_group(self, synonyms: &'static [Synonym]) -> Setting {
+        Setting { scope: Scope::Group, synonyms, ..self }
+    }
+
+    pub(crate) const fn of_subscription(self) -> Setting {
+        Setting { scope: Scope::Subscription, ..self }
     }
 
     /// Makes this a topic setting whose default comes from these broker settings.

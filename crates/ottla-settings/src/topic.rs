@@ -12,7 +12,7 @@ use crate::warning::Warning;
 const ERRORS_MAX: usize = 10;
 
 impl TopicSettings {
-    /// The settings of a topic with these configs. CreateTopics and AlterConfigs also call it to check new configs.
+    /// The settings of a topic with these configs. CreateTopics also calls it to check new configs.
     ///
     /// Errors: what is wrong with the configs, which Kafka answers with `INVALID_CONFIG`. The first is the one that Kafka reports: unknown
     /// names come before values that are not allowed, and those before contradictions. Source: Kafka `LogConfig.validate`.
@@ -50,7 +50,8 @@ impl TopicSettings {
     }
 }
 
-fn check(layers: &Layers, name: &str, text: &str) -> Result<(), Error> {
+/// Checks one config of a topic.
+pub(crate) fn check(layers: &Layers, name: &str, text: &str) -> Result<(), Error> {
     let setting = layers.table.topic(name).ok_or_else(|| layers.table.unknown_topic_setting(name))?;
     parse(setting, text, &Origin::Request).map(|_| ())
 }

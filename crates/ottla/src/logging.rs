@@ -1,10 +1,16 @@
-//! The log of the process: one line for each event, on standard error, coloured on a terminal.
+//! The log of the process: one line for each event, on standard error, coloured on a terminal. Its levels can be altered
+//! while the node runs.
 
+use std::collections::BTreeMap;
 use std::io::IsTerminal;
+use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use tracing_subscriber::EnvFilter;
+use ottla_node::Loggers;
+use parking_lot::Mutex;
 use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::prelude::*;
+use tracing_subscriber::{EnvFilter, Registry, reload};
 
 /// The environment variable that chooses what is logged, in the syntax of `tracing` (`info,ottla_net=debug`).
 const FILTER_VARIABLE: &str = "OTTLA_LOG";
@@ -20,19 +26,79 @@ const QUORUM_FILTER: &str = "openraft=off";
 const ALLOWED: &str =
     "allowed are error, warn, info, debug, trace and off, and more for a part, as in info,ottla_net=debug";
 
+/// The logger whose level counts where no other is set, by Kafka's name for it.
+const ROOT: &str = "root";
+
+/// The parts of the program that log.
+const PARTS: [&str; 9] = [
+    "openraft",
+    "ottla_base",
+    "ottla_controller",
+    "ottla_net",
+    "ottla_node",
+    "ottla_peer",
+    "ottla_replica",
+    "ottla_server",
+    "ottla_storage",
+];
+
+/// The filter of the running process.
+#[derive(Debug)]
+struct Levels {
+    /// The filter of the start.
+    initial: String,
+    /// The levels that were set since, by logger.
+    altered: Mutex<BTreeMap<String, LevelFilter>>,
+    filter: reload::Handle<EnvFilter, Registry>,
+}
+
+impl Loggers for Levels {
+    fn levels(&self) -> BTreeMap<String, LevelFilter> {
+        let directives =
+            self.initial.split(',').map(|directive| directive.split_once('=').unwrap_or((ROOT, directive)));
+        let mut set: BTreeMap<_, _> =
+            directives.filter_map(|(logger, level)| Some((logger.to_owned(), level.parse().ok()?))).collect();
+        set.extend(self.altered.lock().clone());
+        // As in the filter, the longest name counts that a logger's begins with.
+        let level = |logger: &str| {
+            let nearest = set.iter().rfind(|(name, _)| logger.starts_with(*name)).map(|(_, level)| level);
+            nearest.or(set.get(ROOT)).copied().unwrap_or(LevelFilter::OFF)
+        };
+        let loggers = set.keys().map(String::as_str).chain(PARTS).chain([ROOT]);
+        loggers.map(|logger| (logger.to_owned(), level(logger))).collect()
+    }
+
+    fn set(&self, logger: &str, level: Option<LevelFilter>) {
+        let mut altered = self.altered.lock();
+        match level {
+            Some(level) => altered.insert(logger.to_owned(), level),
+            None => altered.remove(logger),
+        };
+        // Of two directives for one logger the later counts.
+        let mut directives = vec![self.initial.clone()];
+        directives.extend(
+            altered
+                .iter()
+                .map(|(logger, level)| if logger == ROOT { level.to_string() } else { format!("{logger}={level}") }),
+        );
+        self.filter.reload(EnvFilter::new(directives.join(","))).expect("the log lasts as long as the process");
+    }
+}
+
 /// Starts logging. Called once, by the command. Errors: the environment variable holds no valid filter.
-pub(crate) fn init() -> anyhow::Result<()> {
+pub(crate) fn init() -> anyhow::Result<Arc<dyn Loggers>> {
     let chosen = std::env::var(FILTER_VARIABLE).unwrap_or_default();
     let filter = filter(&chosen).with_context(|| format!("{FILTER_VARIABLE}={chosen}"))?;
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
+    let initial = filter.to_string();
+    let (filtering, filter) = reload::Layer::new(filter);
+    let lines = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal() && !is_set("NO_COLOR"))
         .with_target(false)
         // Otherwise `tracing` would report on standard error, and panic, that standard error cannot be written.
-        .log_internal_errors(false)
-        .init();
-    Ok(())
+        .log_internal_errors(false);
+    tracing_subscriber::registry().with(filtering).with(lines).init();
+    Ok(Arc::new(Levels { initial, altered: Mutex::default(), filter }))
 }
 
 /// Parses the chosen filter; an empty one stands for [`FILTER`]. Errors: it is not valid.

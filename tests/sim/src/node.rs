@@ -178,6 +178,7 @@ impl SimNode {
             workers: Arc::new(workers),
             disk: self.disk.clone(),
             open_files_max: OPEN_FILES_MAX,
+            loggers: None,
             transport: Arc::new(self.transport.clone()),
             data: Arc::new([Handle::current()]),
             control: Handle::current(),

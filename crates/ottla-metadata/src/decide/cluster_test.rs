@@ -131,7 +131,7 @@ fn settings_that_equal_the_defaults_are_the_clusters_too() {
     let mut cluster = Cluster::founded_at(1);
     cluster.defaults = Defaults::of(own.into_iter().chain([("log.dirs", "/data"), (dynamic.0, "7")]));
     let changes = vec![ConfigChange { name: dynamic.0.to_owned(), value: Some(dynamic.1.to_owned()) }];
-    let resources = vec![ResourceChange { resource: ConfigResource::ClusterDefault, changes }];
+    let resources = vec![ResourceChange { resource: ConfigResource::ClusterDefault, changes, based_on: None }];
     cluster.submit(&AlterConfigs { resources, validate_only: false }).remove(0).expect("a valid change");
     raise(&mut cluster, METADATA_FEATURE, 2).expect("this version knows it");
     let settings = cluster.image.configs(&ConfigResource::ClusterDefault);

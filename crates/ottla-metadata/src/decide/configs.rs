@@ -1,11 +1,14 @@
-//! AlterConfigs: sets and removes dynamic settings one by one (KIP-339). No client request reaches this decision yet.
+//! AlterConfigs: sets and removes dynamic settings one by one (KIP-339).
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use super::election::Change;
+use super::levels::require_level_3;
 use super::settings::write_caching;
 use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
-use crate::{ConfigRecord, ConfigResource, Error, Record};
+use crate::{ConfigRecord, ConfigResource, Error, Record, Topic};
 
 /// Changes dynamic settings. Each resource succeeds or fails by itself. The caller has validated names and values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,10 +22,13 @@ pub struct AlterConfigs {
 /// One resource of [`AlterConfigs`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResourceChange {
-    /// The topic, broker or cluster that the settings belong to.
+    /// The owner of the settings.
     pub resource: ConfigResource,
     /// The changes, in order.
     pub changes: Vec<ConfigChange>,
+    /// The settings from which the caller has computed and validated the changes. If the resource has others by now, the result is
+    /// [`Error::StaleConfigs`]. `None` changes them whatever they are.
+    pub based_on: Option<BTreeMap<String, String>>,
 }
 
 /// One setting of a [`ResourceChange`].
@@ -67,9 +73,13 @@ fn alter_resource(context: &Context<'_>, change: &ResourceChange) -> Result<Vec<
         ConfigResource::Broker(broker_id) if context.image.brokers.get(*broker_id).is_none() => {
             return Err(Error::UnknownBroker { broker_id: *broker_id });
         }
-        _ => {}
+        ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => require_level_3(context)?,
+        ConfigResource::Topic(_) | ConfigResource::Broker(_) | ConfigResource::ClusterDefault => {}
     }
     let current = context.image.configs(&change.resource);
+    if change.based_on.as_ref().is_some_and(|based_on| *based_on != *current) {
+        return Err(Error::StaleConfigs);
+    }
     let differs = |config: &&ConfigChange| current.get(&config.name) != config.value.as_ref();
     let record = |config: &ConfigChange| {
         let ConfigChange { name, value } = config.clone();
@@ -81,9 +91,15 @@ fn alter_resource(context: &Context<'_>, change: &ResourceChange) -> Result<Vec<
 /// The changes of partitions that follow from the new settings.
 fn partition_changes(context: &Context<'_>, settings: &[Record]) -> Vec<Record> {
     let after = context.image.apply(settings, context.image.metadata_offset);
+    let before = context.image;
+    let are_all_altered =
+        before.configs(&ConfigResource::ClusterDefault) != after.configs(&ConfigResource::ClusterDefault);
+    let is_altered = |topic: &Topic| {
+        are_all_altered || before.topics.by_id(topic.topic_id).is_some_and(|older| older.configs != topic.configs)
+    };
     let context = Context { image: &after, ..*context };
     let mut records = Vec::new();
-    for topic in after.topics.iter() {
+    for topic in after.topics.iter().filter(|topic| is_altered(topic)) {
         let is_cached = write_caching(&after, context.defaults, &topic.configs);
         for (index, partition) in topic.indexed_partitions() {
             let mut change = Change::of(&context, topic, index, partition);

@@ -140,7 +140,11 @@ impl History {
                     change("write.caching", caching.map(|value| value.to_string())),
                     change("min.insync.replicas", min_isr.map(|value| value.to_string())),
                 ];
-                let resources = vec![ResourceChange { resource: ConfigResource::Topic(name(TOPICS[topic])), changes }];
+                let resources = vec![ResourceChange {
+                    resource: ConfigResource::Topic(name(TOPICS[topic])),
+                    changes,
+                    based_on: None,
+                }];
                 self.submit(&AlterConfigs { resources, validate_only: false });
             }
             Step::AlterIsr { topic, members, durable, recovered } => self.alter_isr(topic, members, durable, recovered),

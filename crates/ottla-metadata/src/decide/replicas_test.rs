@@ -22,7 +22,7 @@ pub(super) fn set(
     value: Option<&str>,
 ) -> Result<(), Error> {
     let changes = vec![ConfigChange { name: setting.to_owned(), value: value.map(str::to_owned) }];
-    let resources = vec![ResourceChange { resource, changes }];
+    let resources = vec![ResourceChange { resource, changes, based_on: None }];
     cluster.submit(&AlterConfigs { resources, validate_only: false }).remove(0)
 }
 

@@ -25,7 +25,8 @@ fn minus_one_selects_the_defaults() {
     let mut cluster = Cluster::of(3);
     let changes = [("num.partitions", "4"), ("default.replication.factor", "2")]
         .map(|(name, value)| ConfigChange { name: name.to_owned(), value: Some(value.to_owned()) });
-    let resources = vec![ResourceChange { resource: ConfigResource::ClusterDefault, changes: changes.into() }];
+    let resources =
+        vec![ResourceChange { resource: ConfigResource::ClusterDefault, changes: changes.into(), based_on: None }];
     cluster.submit(&AlterConfigs { resources, validate_only: false })[0].as_ref().expect("always there");
     let created = cluster.create(new_topic("t", -1, -1)).expect("defaults are valid");
     assert_eq!((created.partitions, created.replication_factor), (4, 2));

@@ -21,7 +21,7 @@ use crate::{
     RegisterControllerRecord,
 };
 
-/// The dynamic settings of a topic, a broker or the cluster, by name.
+/// The dynamic settings of a [`ConfigResource`], by name.
 pub type Configs = Arc<BTreeMap<String, String>>;
 
 /// The cluster's metadata at one offset of its log. A clone costs a few reference counts.
@@ -40,6 +40,10 @@ pub struct Image {
     pub brokers: Brokers,
     /// The dynamic settings of each broker, and with the key `None` those of all brokers.
     pub broker_configs: Arc<BTreeMap<Option<BrokerId>, Configs>>,
+    /// The dynamic settings of groups, by their ids.
+    pub group_configs: Arc<BTreeMap<String, Configs>>,
+    /// The settings of the subscriptions to clients' metrics, by their names.
+    pub client_metrics: Arc<BTreeMap<String, Configs>>,
     /// The first producer id that has not been allocated.
     pub next_producer_id: ProducerId,
     /// The generation of the metadata log, with its secret; `None` at metadata level 1.
@@ -60,6 +64,8 @@ impl Image {
             topics: Topics::default(),
             brokers: Brokers::default(),
             broker_configs: Arc::default(),
+            group_configs: Arc::default(),
+            client_metrics: Arc::default(),
             next_producer_id: ProducerId(0),
             generation: None,
             controllers: Arc::default(),
@@ -105,6 +111,8 @@ impl Image {
             ConfigResource::Topic(name) => self.topics.by_name(name.as_str()).map(|topic| &topic.configs),
             ConfigResource::Broker(broker_id) => self.broker_configs.get(&Some(*broker_id)),
             ConfigResource::ClusterDefault => self.broker_configs.get(&None),
+            ConfigResource::Group(name) => self.group_configs.get(name),
+            ConfigResource::ClientMetrics(name) => self.client_metrics.get(name),
         };
         configs.cloned().unwrap_or_default()
     }

@@ -94,7 +94,10 @@ fn version(record: &Record) -> u64 {
 /// The level of the metadata from which on `record` may be written.
 pub(crate) fn level_of(record: &Record) -> i16 {
     match record {
-        Record::ClientQuota(_) => 3,
+        Record::ClientQuota(_)
+        | Record::Config(ConfigRecord {
+            resource: ConfigResource::Group(_) | ConfigResource::ClientMetrics(_), ..
+        }) => 3,
         _ if version(record) > 0 || record_type(record) > 10 => 2,
         _ => 1,
     }
@@ -402,6 +405,14 @@ fn encode_resource(resource: &ConfigResource, w: &mut Writer<'_>) {
             w.broker(broker_id);
         }
         ConfigResource::ClusterDefault => w.unsigned(2),
+        ConfigResource::Group(name) => {
+            w.unsigned(3);
+            w.string(name);
+        }
+        ConfigResource::ClientMetrics(name) => {
+            w.unsigned(4);
+            w.string(name);
+        }
     }
 }
 
@@ -410,6 +421,8 @@ fn decode_resource(r: &mut Reader<'_>) -> Result<ConfigResource, DecodeError> {
         0 => Ok(ConfigResource::Topic(r.topic_name()?)),
         1 => Ok(ConfigResource::Broker(r.broker()?)),
         2 => Ok(ConfigResource::ClusterDefault),
+        3 => Ok(ConfigResource::Group(r.string()?)),
+        4 => Ok(ConfigResource::ClientMetrics(r.string()?)),
         tag => Err(DecodeError::UnknownTag { tag }),
     }
 }

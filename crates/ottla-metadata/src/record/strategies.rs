@@ -73,6 +73,8 @@ fn resource() -> impl Strategy<Value = ConfigResource> {
         topic_name().prop_map(ConfigResource::Topic),
         broker().prop_map(ConfigResource::Broker),
         Just(ConfigResource::ClusterDefault),
+        ".{1,8}".prop_map(ConfigResource::Group),
+        ".{1,8}".prop_map(ConfigResource::ClientMetrics),
     ]
 }
 

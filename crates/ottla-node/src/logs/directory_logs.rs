@@ -19,7 +19,6 @@ use parking_lot::Mutex;
 use super::checkpoints::{Checkpoints, LogStartSignal};
 use super::removals::{Removal, Removals};
 use crate::Environment;
-use crate::partition_config::millis;
 
 /// Largest number of new logs that are synced file by file. One sync for all of them would also wait for the other dirty data on the file
 /// system, such as that of another program's build, and delay the topic's first client.
@@ -68,7 +67,8 @@ impl DirectoryLogs {
         let seams = FlusherSeams { disk, file_system, workers, clock: clock.clone() };
         let flusher = Flusher::new(Lane::Flush, settings.storage.log_dir_failure_timeout, health, seams);
         let checkpoints = Checkpoints::read(directory.clone());
-        let producer_id_expiration_ms = millis(settings.storage.producer_id_expiration).unsigned_abs();
+        // The metadata may have a longer `producer.id.expiration.ms` than the start, so recovery forgets no producer.
+        let producer_id_expiration_ms = i64::MAX.unsigned_abs();
         DirectoryLogs {
             directory,
             environment: log_environment,

@@ -74,11 +74,13 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::InitProducerId => (encoded(version, init_producer_id()), 0),
         ApiKey::OffsetForLeaderEpoch => (encoded(version, offset_for_leader_epoch()), 2),
         ApiKey::DescribeConfigs => (encoded(version, describe_configs()), 2),
+        ApiKey::AlterConfigs => (encoded(version, alter_configs()), 2),
         ApiKey::AlterReplicaLogDirs => (encoded(version, alter_replica_log_dirs()), 3),
         ApiKey::DescribeLogDirs => (encoded(version, describe_log_dirs()), 2),
         ApiKey::CreatePartitions => (encoded(version, create_partitions()), 3),
         ApiKey::DeleteGroups => (encoded(version, delete_groups()), 1),
         ApiKey::ElectLeaders => (encoded(version, elect_leaders()), 2),
+        ApiKey::IncrementalAlterConfigs => (encoded(version, incremental_alter_configs()), 2),
         ApiKey::AlterPartitionReassignments => (encoded(version, alter_partition_reassignments()), 3),
         ApiKey::ListPartitionReassignments => (encoded(version, list_partition_reassignments()), 2),
         ApiKey::OffsetDelete => (encoded(version, offset_delete()), 2),
@@ -87,6 +89,7 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::DescribeCluster => (encoded(version, DescribeClusterRequest::default()), 0),
         ApiKey::DescribeProducers => (encoded(version, describe_producers()), 2),
         ApiKey::UnregisterBroker => (encoded(version, UnregisterBrokerRequest::default()), 0),
+        ApiKey::ListConfigResources => (encoded(version, list_config_resources(version)), usize::from(version >= 1)),
         ApiKey::DescribeTopicPartitions => (encoded(version, describe_topic_partitions()), 1),
         ApiKey::AddRaftVoter => (encoded(version, add_raft_voter()), 1),
         ApiKey::RemoveRaftVoter => (encoded(version, RemoveRaftVoterRequest::default()), 0),
@@ -193,6 +196,24 @@ fn describe_configs() -> DescribeConfigsRequest {
         .with_resource_name(text("orders"))
         .with_configuration_keys(Some(vec![text("retention.ms")]));
     DescribeConfigsRequest::default().with_resources(vec![resource])
+}
+
+fn alter_configs() -> AlterConfigsRequest {
+    use alter_configs_request::{AlterConfigsResource, AlterableConfig};
+    let config = AlterableConfig::default().with_name(text("n")).with_value(Some(text("v")));
+    let resource = AlterConfigsResource::default().with_resource_name(text("r")).with_configs(vec![config]);
+    AlterConfigsRequest::default().with_resources(vec![resource])
+}
+
+fn incremental_alter_configs() -> IncrementalAlterConfigsRequest {
+    use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+    let config = AlterableConfig::default().with_name(text("n")).with_value(Some(text("v")));
+    let resource = AlterConfigsResource::default().with_resource_name(text("r")).with_configs(vec![config]);
+    IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
+}
+
+fn list_config_resources(version: i16) -> ListConfigResourcesRequest {
+    ListConfigResourcesRequest::default().with_resource_types(if version >= 1 { vec![2] } else { Vec::new() })
 }
 
 fn create_partitions() -> CreatePartitionsRequest {

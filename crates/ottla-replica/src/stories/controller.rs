@@ -175,7 +175,7 @@ impl Controller {
     pub(super) fn set_write_caching(&mut self, write_caching: bool) {
         let change = ConfigChange { name: WRITE_CACHING.to_owned(), value: Some(write_caching.to_string()) };
         let resource = ConfigResource::Topic(TopicName::new(TOPIC).unwrap());
-        let resources = vec![ResourceChange { resource, changes: vec![change] }];
+        let resources = vec![ResourceChange { resource, changes: vec![change], based_on: None }];
         let alter = AlterConfigs { resources, validate_only: false };
         self.submit(|context| alter.decide(context)).remove(0).unwrap();
     }

@@ -346,7 +346,7 @@ fn a_topic_that_comes_before_its_brokers_waits_for_them() {
         };
         let (name, value) = ("default.replication.factor".to_owned(), Some("2".to_owned()));
         let changes = vec![ConfigChange { name, value }];
-        let resources = vec![ResourceChange { resource: ConfigResource::ClusterDefault, changes }];
+        let resources = vec![ResourceChange { resource: ConfigResource::ClusterDefault, changes, based_on: None }];
         let epochs = broker.register(BrokerId(2)).await;
         broker.decide(AlterConfigs { resources, validate_only: false }).await;
         broker.decide(FenceBroker { broker_id: BrokerId(2), broker_epoch: epochs }).await.expect("registered");

@@ -36,11 +36,11 @@ impl Handler for CreateTopics {
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateTopicsRequest) -> Outcome<CreateTopicsResponse> {
     let version = call.version;
     let image = broker.image();
-    let new_topic = |topic| new_topic(broker.layers(), &image, topic);
+    let new_topic = |topic| new_topic(&broker.layers(), &image, topic);
     let changes = read_by_name(&request.topics, |topic| topic.name.as_str(), new_topic);
     let topics = valid_changes(&changes);
     if topics.is_empty() {
-        return Outcome::Done(response(version, broker.layers(), changes, Ok(Vec::new())));
+        return Outcome::Done(response(version, &broker.layers(), changes, Ok(Vec::new())));
     }
     let broker = broker.clone();
     let (timeout, validate_only, memory) = (wire::millis(request.timeout_ms), request.validate_only, call.memory);
@@ -48,7 +48,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateTopicsRequest) ->
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
         let decided = create_topics(&broker, CreateTopicsDecision { topics, validate_only }, timeout).await;
-        response(version, broker.layers(), changes, decided)
+        response(version, &broker.layers(), changes, decided)
     })
 }
 

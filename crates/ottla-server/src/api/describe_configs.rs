@@ -1,27 +1,34 @@
-//! DescribeConfigs (key 32): the settings of topics and of this broker, with their sources.
+//! DescribeConfigs (key 32): the settings of topics, brokers, loggers, groups and subscriptions, with their sources.
 //!
 //! Versions 1 to 4. 1 has synonyms on demand and sources (KIP-226), 3 types, and documentation on demand (KIP-569), 4 is flexible. The
 //! response has only the requested keys; null or an empty list requests all. A repeated resource is described once, while Kafka describes
 //! it each time.
 //!
-//! A broker describes only itself. The broker with the empty name stands for the settings that are set dynamically on all brokers. It has
-//! none, because settings cannot be altered yet. Loggers, client metrics and groups are not served.
+//! A broker describes only itself. The broker with the empty name stands for the settings that are set dynamically on all brokers.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, TopicName};
-use ottla_protocol::ErrorCode;
+use ottla_metadata::{ConfigResource, Defaults, Image, effective_min_isr};
+use ottla_protocol::ResourceType;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use ottla_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
-use ottla_settings::{ConfigEntry, ConfigSynonym, Kind, Source, describe_broker, describe_topic};
+use ottla_settings::{
+    ConfigEntry, ConfigSynonym, Kind, Layers, Source, describe_broker, describe_cluster, describe_group,
+    describe_subscription, describe_topic,
+};
 
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use crate::configs::{describe_loggers, invalid};
 use crate::error::Failure;
 use crate::{Broker, wire};
+
+/// The most groups and subscriptions in a request. Any name has settings there, so that a small request could cause a huge response.
+const FREE_NAMES_MAX: usize = 2000;
 
 pub(super) struct DescribeConfigs;
 
@@ -45,8 +52,15 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeConfigsRequest)
         types: call.version >= 3,
         documentation: call.version >= 3 && request.include_documentation,
     };
+    let mut free_names = 0;
     let resources = distinct(request.resources).into_iter().map(|resource| {
-        let described = describe(broker, &resource);
+        let has_free_name =
+            matches!(ResourceType::of(resource.resource_type), Some(ResourceType::Group | ResourceType::ClientMetrics));
+        free_names += usize::from(has_free_name);
+        let described = match has_free_name && free_names > FREE_NAMES_MAX {
+            true => invalid(format!("At most {FREE_NAMES_MAX} groups in a request")),
+            false => describe(broker, &resource),
+        };
         result(resource, described, detail)
     });
     Outcome::Done(DescribeConfigsResponse::default().with_results(resources.collect()))
@@ -57,42 +71,51 @@ fn distinct(resources: Vec<DescribeConfigsResource>) -> Vec<DescribeConfigsResou
     wire::distinct_by(resources, |resource| (resource.resource_type, resource.resource_name.clone()))
 }
 
-/// The name of a resource type. Source: Kafka `ConfigResource.Type`.
-fn type_name(resource_type: i8) -> Option<&'static str> {
-    match resource_type {
-        2 => Some("TOPIC"),
-        4 => Some("BROKER"),
-        8 => Some("BROKER_LOGGER"),
-        16 => Some("CLIENT_METRICS"),
-        32 => Some("GROUP"),
-        _ => None,
+fn describe(broker: &Broker, resource: &DescribeConfigsResource) -> Result<Vec<ConfigEntry>, Failure> {
+    let (image, layers) = (broker.image(), broker.layers());
+    let Some(resource_type) = ResourceType::of(resource.resource_type) else {
+        return invalid("Unsupported resource type: UNKNOWN");
+    };
+    match (resource_type, resource.resource_name.as_str()) {
+        (ResourceType::Topic, name) => of_topic(&image, &layers, name),
+        (ResourceType::Broker, "") => Ok(describe_cluster(&layers)),
+        (ResourceType::Broker, name) => {
+            check_broker_name(broker.broker_id(), name)?;
+            Ok(describe_broker(&layers)?)
+        }
+        (ResourceType::BrokerLogger, "") => invalid("Broker id must not be empty"),
+        (ResourceType::BrokerLogger, name) if name.parse() == Ok(broker.broker_id().0) => {
+            Ok(describe_loggers(broker.loggers()))
+        }
+        (ResourceType::BrokerLogger, name) => {
+            invalid(format!("Unexpected broker id, expected {} but received {name}", broker.broker_id()))
+        }
+        (ResourceType::ClientMetrics, "") => invalid("Client metrics subscription name must not be empty"),
+        (ResourceType::ClientMetrics, name) => {
+            Ok(describe_subscription(&layers, &image.configs(&ConfigResource::ClientMetrics(name.to_owned())))?)
+        }
+        (ResourceType::Group, "") => invalid("Group name must not be empty"),
+        (ResourceType::Group, name) => {
+            Ok(describe_group(&layers, &image.configs(&ConfigResource::Group(name.to_owned())))?)
+        }
     }
 }
 
-fn describe(broker: &Broker, resource: &DescribeConfigsResource) -> Result<Vec<ConfigEntry>, Failure> {
-    let name = resource.resource_name.as_str();
-    match type_name(resource.resource_type) {
-        Some("TOPIC") => {
-            TopicName::new(name).map_err(|invalid| Failure::invalid_topic_name(name, &invalid))?;
-            let image = broker.image();
-            let topic = image.topics.by_name(name).ok_or_else(Failure::unknown_topic)?;
-            Ok(describe_topic(broker.layers(), &topic.configs)?)
-        }
-        Some("BROKER") if name.is_empty() => Ok(Vec::new()),
-        Some("BROKER") => {
-            check_broker_name(broker.broker_id(), name)?;
-            Ok(describe_broker(broker.layers())?)
-        }
-        other => {
-            let message = format!("Unsupported resource type: {}", other.unwrap_or("UNKNOWN"));
-            Err(Failure::new(ErrorCode::InvalidRequest, message))
-        }
+fn of_topic(image: &Image, layers: &Layers, name: &str) -> Result<Vec<ConfigEntry>, Failure> {
+    TopicName::new(name).map_err(|invalid| Failure::invalid_topic_name(name, &invalid))?;
+    let topic = image.topics.by_name(name).ok_or_else(Failure::unknown_topic)?;
+    let mut entries = describe_topic(layers, &topic.configs)?;
+    // The default of this setting follows the number of replicas.
+    let unset = entries.iter_mut().find(|entry| entry.name == "min.insync.replicas" && entry.source == Source::Default);
+    if let Some((entry, partition)) = unset.zip(topic.partitions.first()) {
+        entry.value = Some(effective_min_isr(image, &Defaults::default(), topic, partition).to_string());
+        entry.synonyms.iter_mut().for_each(|synonym| synonym.value.clone_from(&entry.value));
     }
+    Ok(entries)
 }
 
 /// Checks that `name` is this broker's id. Source: Kafka `ConfigHelper.describeConfigs`.
 fn check_broker_name(own_id: BrokerId, name: &str) -> Result<(), Failure> {
-    let invalid = |message| Err(Failure::new(ErrorCode::InvalidRequest, message));
     match name.parse::<i32>() {
         Ok(id) if id == own_id.0 => Ok(()),
         Ok(_) => invalid(format!("Unexpected broker id, expected {own_id} or empty string, but received {name}")),
@@ -107,7 +130,7 @@ fn result(
 ) -> DescribeConfigsResult {
     let keys = resource.configuration_keys.unwrap_or_default();
     let keys: BTreeSet<_> = keys.iter().map(|key| key.as_str()).collect();
-    let is_requested = |entry: &ConfigEntry| keys.is_empty() || keys.contains(entry.name);
+    let is_requested = |entry: &ConfigEntry| keys.is_empty() || keys.contains(entry.name.as_str());
     let result = DescribeConfigsResult::default()
         .with_resource_type(resource.resource_type)
         .with_resource_name(resource.resource_name);
@@ -129,7 +152,7 @@ fn config(entry: ConfigEntry, detail: Detail) -> DescribeConfigsResourceResult {
         .with_config_source(source_code(entry.source))
         .with_is_sensitive(entry.is_sensitive)
         .with_synonyms(synonyms.into_iter().map(synonym).collect())
-        .with_config_type(if detail.types { type_code(entry.kind) } else { 0 })
+        .with_config_type(entry.kind.filter(|_| detail.types).map_or(0, type_code))
         .with_documentation(detail.documentation.then(|| wire::text(entry.documentation)))
 }
 
@@ -148,6 +171,9 @@ pub(super) fn source_code(source: Source) -> i8 {
         Source::DynamicCluster => 3,
         Source::Static => 4,
         Source::Default => 5,
+        Source::Logger => 6,
+        Source::Subscription => 7,
+        Source::Group => 8,
     }
 }
 
@@ -169,7 +195,6 @@ fn type_code(kind: Kind) -> i8 {
 #[cfg(test)]
 mod tests {
     use ottla_protocol::{ApiKey, Response};
-    use ottla_settings::Layers;
 
     use super::*;
     use crate::api::table::served_versions;

@@ -8,6 +8,7 @@
 //!   `authorized_operations.rs`, `sync_wait.rs`: shared by several handlers.
 
 mod add_raft_voter;
+mod alter_configs;
 mod alter_partition_reassignments;
 mod api_versions;
 mod authorized_operations;
@@ -37,9 +38,11 @@ mod fetch_session_stories;
 mod find_coordinator;
 mod handler;
 mod heartbeat;
+mod incremental_alter_configs;
 mod init_producer_id;
 mod join_group;
 mod leave_group;
+mod list_config_resources;
 mod list_groups;
 mod list_offsets;
 mod list_partition_reassignments;

@@ -13,12 +13,13 @@ use ottla_protocol::{ApiKey, Request};
 
 use super::handler::{Call, Handler, serve};
 use super::{
-    add_raft_voter, alter_partition_reassignments, api_versions, create_partitions, create_topics, delete_groups,
-    delete_records, delete_topics, describe_cluster, describe_configs, describe_groups, describe_log_dirs,
-    describe_producers, describe_quorum, describe_topic_partitions, elect_leaders, fetch, find_coordinator, heartbeat,
-    init_producer_id, join_group, leave_group, list_groups, list_offsets, list_partition_reassignments, metadata,
-    offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch, produce, remove_raft_voter, sync_group,
-    unregister_broker, update_features,
+    add_raft_voter, alter_configs, alter_partition_reassignments, api_versions, create_partitions, create_topics,
+    delete_groups, delete_records, delete_topics, describe_cluster, describe_configs, describe_groups,
+    describe_log_dirs, describe_producers, describe_quorum, describe_topic_partitions, elect_leaders, fetch,
+    find_coordinator, heartbeat, incremental_alter_configs, init_producer_id, join_group, leave_group,
+    list_config_resources, list_groups, list_offsets, list_partition_reassignments, metadata, offset_commit,
+    offset_delete, offset_fetch, offset_for_leader_epoch, produce, remove_raft_voter, sync_group, unregister_broker,
+    update_features,
 };
 use crate::Broker;
 
@@ -44,10 +45,12 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<init_producer_id::InitProducerId>(0..=5),
     Api::new::<offset_for_leader_epoch::OffsetForLeaderEpoch>(2..=4),
     Api::new::<describe_configs::DescribeConfigs>(1..=4),
+    Api::new::<alter_configs::AlterConfigs>(0..=2),
     Api::new::<describe_log_dirs::DescribeLogDirs>(1..=4),
     Api::new::<create_partitions::CreatePartitions>(0..=3),
     Api::new::<delete_groups::DeleteGroups>(0..=2),
     Api::new::<elect_leaders::ElectLeaders>(0..=2),
+    Api::new::<incremental_alter_configs::IncrementalAlterConfigs>(0..=1),
     Api::new::<alter_partition_reassignments::AlterPartitionReassignments>(0..=1),
     Api::new::<list_partition_reassignments::ListPartitionReassignments>(0..=0),
     Api::new::<offset_delete::OffsetDelete>(0..=0),
@@ -56,6 +59,7 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<describe_cluster::DescribeCluster>(0..=2),
     Api::new::<describe_producers::DescribeProducers>(0..=0),
     Api::new::<unregister_broker::UnregisterBroker>(0..=0),
+    Api::new::<list_config_resources::ListConfigResources>(0..=1),
     Api::new::<describe_topic_partitions::DescribeTopicPartitions>(0..=0),
     Api::new::<add_raft_voter::AddRaftVoter>(0..=0),
     Api::new::<remove_raft_voter::RemoveRaftVoter>(0..=0),

@@ -3,8 +3,8 @@
 //! Most settings of topics have a default among the settings of brokers, often under another name: `retention.ms` and `log.retention.ms`.
 //! Either name leads to the other.
 
-use super::Table;
 use super::retired::{retired, retired_from_topics};
+use super::{NAME_BYTES_MAX, Table};
 use crate::error::{Error, Origin};
 use crate::spec::Setting;
 
@@ -92,7 +92,8 @@ impl Table {
 /// The name in `known` that is the fewest edits away from `name`, the first if there are several. `None` if the edits are more than one
 /// `share`th of the known name's length, which is too many for a typing error.
 fn nearest(name: &str, known: impl Iterator<Item = &'static str>, share: usize) -> Option<&'static str> {
-    let name = name.to_lowercase();
+    // A client may send a name of any length, and the comparison takes time for each character.
+    let name = Some(name).filter(|name| name.len() <= NAME_BYTES_MAX)?.to_lowercase();
     known
         .map(|candidate| (edits(&name, candidate), candidate))
         .min_by_key(|(distance, _)| *distance)

@@ -90,8 +90,8 @@ settings! {
             .cluster_wide();
 
         /// Number of replicas that must be in sync for a write with acks=all to be accepted. Without the setting it is 2 for a
-        /// partition of three or more replicas. It is the cluster's: a cluster keeps the value of the node that founded it.
-        _ = Setting::int("min.insync.replicas").default("1").at_least(1).cluster_wide();
+        /// partition of three or more replicas.
+        _ = Setting::int("min.insync.replicas").default("1").at_least(1).cluster_wide().shared();
 
         /// Creates the file of a new segment at its full size.
         _ = Setting::boolean("log.preallocate").default("false").cluster_wide()
@@ -127,9 +127,9 @@ settings! {
         _ = Setting::int("log.roll.jitter.hours").default("0").at_least(0);
 
         /// Lets a replica that is not in sync lead if no other can, which loses acknowledged records.
-        _ = Setting::boolean("unclean.leader.election.enable").default("false").cluster_wide();
+        _ = Setting::boolean("unclean.leader.election.enable").default("false").cluster_wide().shared();
 
         /// Answers acks=all once the records are in the page cache, as Kafka does, and not only once they are on disk.
-        _ = Setting::boolean("log.write.caching").default("false").cluster_wide().ours();
+        _ = Setting::boolean("log.write.caching").default("false").cluster_wide().ours().shared();
     }
 }

@@ -12,6 +12,7 @@
 //! defaults) belong in its `names`, with `_` for the field.
 
 mod consumer_groups;
+mod group;
 pub(crate) mod groups;
 mod hints;
 mod internal;
@@ -32,6 +33,7 @@ mod security;
 mod share_groups;
 pub(crate) mod storage;
 mod streams_groups;
+mod subscription;
 mod tls;
 pub(crate) mod topic;
 pub(crate) mod topics;
@@ -90,6 +92,10 @@ impl Subject {
     pub(crate) fn settings(&self) -> impl Iterator<Item = &'static Setting> + use<> {
         self.fields.iter().chain(self.names)
     }
+
+    pub(crate) fn find(&self, name: &str) -> Option<&'static Setting> {
+        self.settings().find(|setting| setting.name == name)
+    }
 }
 
 /// The settings of brokers, by subject.
@@ -119,6 +125,16 @@ pub(crate) const BROKER: &[Subject] = &[
 /// The settings of topics.
 pub(crate) const TOPIC: &Subject =
     &Subject { title: "Settings of a topic", fields: topic::FIELDS, names: topic::NAMES };
+
+/// The settings of groups.
+pub(crate) const GROUP: &Subject = &Subject { title: "Settings of a group", fields: &[], names: group::NAMES };
+
+/// The settings of subscriptions to clients' metrics.
+pub(crate) const SUBSCRIPTION: &Subject =
+    &Subject { title: "Settings of a subscription to clients' metrics", fields: &[], names: subscription::NAMES };
+
+/// The length of the longest name that may be a setting's, with the prefix of a listener or a plug-in.
+pub(crate) const NAME_BYTES_MAX: usize = 255;
 
 /// The entries by name.
 #[derive(Clone, Debug)]
@@ -173,7 +189,7 @@ mod tests {
     use crate::value::Value;
 
     fn all() -> impl Iterator<Item = &'static Setting> {
-        BROKER.iter().chain([TOPIC]).flat_map(Subject::settings)
+        BROKER.iter().chain([TOPIC, GROUP, SUBSCRIPTION]).flat_map(Subject::settings)
     }
 
     #[test]

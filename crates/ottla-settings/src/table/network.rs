@@ -13,7 +13,7 @@ settings! {
     pub struct Network {
         /// Addresses that the node listens on, as NAME://host:port. An empty host is every address of the machine, and
         /// `localhost` is both 127.0.0.1 and [::1].
-        listeners: Vec<Endpoint> = Setting::list("listeners").default("PLAINTEXT://localhost:9092").per_broker()
+        listeners: Vec<Endpoint> = Setting::list("listeners").default("PLAINTEXT://localhost:9092")
             .kafka_has(Some("PLAINTEXT://:9092"), "without authentication a new node serves its own machine, until told otherwise");
 
         /// Addresses that clients are told to connect to. Without it, or with an empty host, each client is told the
@@ -29,7 +29,7 @@ settings! {
         /// that its name is.
         listener_security_protocol_map: BTreeMap<String, SecurityProtocol> =
             Setting::string("listener.security.protocol.map")
-            .default("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT").per_broker();
+            .default("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT");
 
         /// Listener on which brokers talk to each other. Without it, it is the one that is named like
         /// `security.inter.broker.protocol`.

@@ -30,6 +30,11 @@ pub(crate) struct PrefixedName {
 }
 
 impl Table {
+    /// The broker setting whose values `name` takes, with or without the prefix of a listener.
+    pub(crate) fn broker_or_prefixed(&self, name: &str) -> Option<&'static Setting> {
+        self.broker(name).or_else(|| self.prefixed_name(name)?.setting)
+    }
+
     /// Recognises `name`, which has no entry in the table, by its prefix.
     pub(crate) fn prefixed_name(&self, name: &str) -> Option<PrefixedName> {
         if let Some(rest) = name.strip_prefix(LISTENER_PREFIX) {

@@ -19,8 +19,7 @@ settings! {
 
         /// Threads for work that blocks: recovery after an unclean stop, cold reads, retention, deletion.
         num_recovery_threads_per_data_dir: usize = Setting::int("num.recovery.threads.per.data.dir").default("2")
-            .at_least(1)
-            .cluster_wide();
+            .at_least(1);
 
         /// Interval at which each partition's old segments are deleted.
         log_retention_check_interval: Duration = Setting::long("log.retention.check.interval.ms").default("300000")

@@ -8,7 +8,7 @@ settings! {
     /// Creation and deletion of topics.
     pub struct Topics {
         /// Partitions of a topic that is created without a number of partitions.
-        num_partitions: i32 = Setting::int("num.partitions").default("1").at_least(1);
+        num_partitions: i32 = Setting::int("num.partitions").default("1").at_least(1).shared();
 
         /// Creates a missing topic when a client asks for its metadata or produces to it.
         auto_create_topics_enable: bool = Setting::boolean("auto.create.topics.enable").default("true");
@@ -19,8 +19,8 @@ settings! {
 
     names {
         /// Replicas of each partition of a topic that is created without a replication factor. Without the setting there are
-        /// as many as nodes, three at most. It is the cluster's: a cluster keeps the value of the node that founded it.
-        _ = Setting::int("default.replication.factor").default("1").between(1, 32_767);
+        /// as many as nodes, three at most.
+        _ = Setting::int("default.replication.factor").default("1").between(1, 32_767).shared();
 
         /// A Java class that decides which topics may be created.
         _ = Setting::class("create.topic.policy.class.name").without_effect(NO_JVM);

@@ -40,12 +40,14 @@ pub(super) struct Start {
 }
 
 pub(super) fn run(start: &Start) -> anyhow::Result<()> {
-    logging::init()?;
+    let loggers = logging::init()?;
     tracing::info!("{}", start_screen::version());
     let examination = start.sources.examine()?;
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!("{line}"));
     let loaded = examination.into_configuration()?;
-    in_environment(&loaded, |environment, control| control.block_on(run_node(environment, loaded.clone())))
+    in_environment(&loaded, |environment, control| {
+        control.block_on(run_node(Environment { loggers: Some(loggers), ..environment }, loaded.clone()))
+    })
 }
 
 /// Runs `work` with the operating system's clock, entropy, threads, disk and network.
@@ -67,6 +69,7 @@ pub(super) fn in_environment<T>(
         )),
         disk: Arc::new(OsDisk),
         open_files_max,
+        loggers: None,
         transport: Arc::new(TcpTransport),
         data: data.handles(),
         control: control.handle().clone(),

@@ -26,8 +26,11 @@ fn a_leader_that_shrinks_its_isr_while_min_isr_is_raised_acknowledges_nothing_al
 
         cluster.node(4).workers().unwrap().hold(METADATA_LANE);
         let changes = vec![ConfigChange { name: "min.insync.replicas".to_owned(), value: Some("2".to_owned()) }];
-        let resources =
-            vec![ResourceChange { resource: ConfigResource::Topic(TopicName::new(TOPIC).unwrap()), changes }];
+        let resources = vec![ResourceChange {
+            resource: ConfigResource::Topic(TopicName::new(TOPIC).unwrap()),
+            changes,
+            based_on: None,
+        }];
         assert_eq!(cluster.submit(1, AlterConfigs { resources, validate_only: false }).await, [Ok(())]);
         cluster.cut(4, &[5]);
         let produced = cluster.produce(4, "on one").await;

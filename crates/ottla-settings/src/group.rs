@@ -1,0 +1,53 @@
+//! Checks of a group's own settings. Source: Kafka `GroupConfig.validate`.
+
+use std::collections::BTreeMap;
+
+use crate::error::{Error, Origin};
+use crate::layers::{Layers, View, parse};
+use crate::pattern::Pattern;
+use crate::rules::Values;
+use crate::table::GROUP;
+use crate::value::Value;
+
+/// Checks one value, also against the bounds that the broker's settings give it: `group.share.min.session.timeout.ms` is the lower one of
+/// `share.session.timeout.ms`.
+pub(crate) fn check(layers: &Layers, name: &str, text: &str) -> Result<(), Error> {
+    let unknown = || Error::UnknownName { name: name.to_owned(), scope: "group", hint: None, origin: Origin::Request };
+    let value = parse(GROUP.find(name).ok_or_else(unknown)?, text, &Origin::Request)?;
+    let (Value::Whole(number), Some((protocol, rest))) = (value, name.split_once('.')) else { return Ok(()) };
+    for (end, relation, is_within) in [("min", "greater", i64::ge as fn(&i64, &i64) -> bool), ("max", "less", i64::le)]
+    {
+        let bound = format!("group.{protocol}.{end}.{}", rest.trim_start_matches("num."));
+        let limit = layers.table.broker(&bound).and_then(|_| Values::of_broker(layers).number(&bound));
+        if limit.is_some_and(|limit| !is_within(&number, &limit)) {
+            return Err(Error::Conflict(format!("{name} must be {relation} than or equal to {bound}")));
+        }
+    }
+    Ok(())
+}
+
+/// The contradictions between the settings of a group with these configs.
+pub(crate) fn conflicts(layers: &Layers, configs: &BTreeMap<String, String>) -> Vec<String> {
+    let number = |name: &str| View::of_topic(layers, configs).read::<i32>(GROUP.find(name)?).ok();
+    let conflict = |protocol| {
+        let (session, heartbeat) =
+            (format!("{protocol}.session.timeout.ms"), format!("{protocol}.heartbeat.interval.ms"));
+        (number(&session)? <= number(&heartbeat)?).then(|| format!("{session} must be greater than {heartbeat}"))
+    };
+    ["consumer", "share", "streams"].into_iter().filter_map(conflict).collect()
+}
+
+/// Checks a value of `share.auto.offset.reset`.
+pub(crate) fn is_offset_reset(value: &Value) -> Result<(), String> {
+    let text = value.to_string();
+    if ["earliest", "latest"].contains(&text.as_str()) || text.strip_prefix("by_duration:").is_some_and(is_duration) {
+        return Ok(());
+    }
+    Err("The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.".to_owned())
+}
+
+/// True for a duration of ISO 8601 in days and smaller units.
+fn is_duration(text: &str) -> bool {
+    let form = Pattern::new(r"(?i)P(\d+D)?(T(\d+H)?(\d+M)?(\d+([.,]\d{0,9})?S)?)?");
+    !text.ends_with(['P', 'p', 'T', 't']) && form.expect("a valid expression").matches(text)
+}

@@ -1,0 +1,112 @@
+//! [`LiveSettings`]: the settings that are in effect in a running node.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+
+use crate::broker::BrokerSettings;
+use crate::layers::Layers;
+
+/// The settings that are in effect now: this broker's dynamic ones, over those of all brokers, over those of the start. Clones share them.
+///
+/// Reading takes no lock. Code that depends on a setting that can be altered keeps a clone, and reads the setting each time it needs it.
+/// The node updates them before it publishes the metadata that has the change.
+#[derive(Clone, Debug)]
+pub struct LiveSettings {
+    static_layers: Arc<Layers>,
+    current: Arc<ArcSwap<Current>>,
+}
+
+/// The part of the metadata that a node's settings depend on.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DynamicConfigs {
+    /// The configs of all brokers.
+    pub cluster: Arc<BTreeMap<String, String>>,
+    /// The configs of this broker.
+    pub broker: Arc<BTreeMap<String, String>>,
+    /// True if the settings that a cluster shares are in `cluster` alone, so that the node's static values of them do not count.
+    pub has_shared: bool,
+}
+
+#[derive(Debug)]
+struct Current {
+    dynamic: DynamicConfigs,
+    layers: Arc<Layers>,
+    broker: Arc<BrokerSettings>,
+}
+
+impl LiveSettings {
+    /// The settings of a node that has just started.
+    pub fn new(broker: Arc<BrokerSettings>, layers: Arc<Layers>) -> LiveSettings {
+        let current = Current { dynamic: DynamicConfigs::default(), layers: layers.clone(), broker };
+        LiveSettings { static_layers: layers, current: Arc::new(ArcSwap::from_pointee(current)) }
+    }
+
+    /// The node's settings.
+    pub fn get(&self) -> Arc<BrokerSettings> {
+        self.current.load().broker.clone()
+    }
+
+    /// The layers that the settings of the node and of its topics come from.
+    pub fn layers(&self) -> Arc<Layers> {
+        self.current.load().layers.clone()
+    }
+
+    /// Puts `dynamic` into effect, and returns true if that is a change. For one caller at a time.
+    pub fn update(&self, dynamic: DynamicConfigs) -> bool {
+        let before = self.current.load();
+        if before.dynamic == dynamic {
+            return false;
+        }
+        let mut layers = self.static_layers.with_dynamic(&dynamic.cluster, &dynamic.broker);
+        if dynamic.has_shared {
+            layers.drop_shared_statics();
+        }
+        // The start has settled the node's place in its cluster, which the layers alone do not tell.
+        let BrokerSettings { node, quorum, voters, .. } = BrokerSettings::clone(&before.broker);
+        let read = BrokerSettings::read(&layers).expect("layers have only values that are allowed");
+        let broker = Arc::new(BrokerSettings { node, quorum, voters, ..read });
+        self.current.store(Arc::new(Current { dynamic, layers: Arc::new(layers), broker }));
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::load;
+
+    fn started(setting: &str) -> LiveSettings {
+        let loaded = load(None, &[setting.to_owned()]).unwrap();
+        LiveSettings::new(Arc::new(loaded.broker), Arc::new(loaded.layers))
+    }
+
+    #[test]
+    fn the_strongest_value_that_is_allowed_is_in_effect() {
+        let live = started("max.connections=10");
+        let limit = |cluster, broker| {
+            let configs = |text: Option<&str>| {
+                Arc::new(text.iter().map(|text| ("max.connections".to_owned(), (*text).to_owned())).collect())
+            };
+            assert!(live.update(DynamicConfigs {
+                cluster: configs(cluster),
+                broker: configs(broker),
+                has_shared: false
+            }));
+            live.get().network.max_connections
+        };
+        assert_eq!(limit(Some("20"), Some("30")), 30);
+        assert_eq!(limit(Some("20"), Some("of a newer version")), 20);
+        assert_eq!(limit(None, None), 10);
+        assert!(!live.update(DynamicConfigs::default()));
+    }
+
+    #[test]
+    fn a_nodes_own_value_of_a_shared_setting_does_not_count_in_a_cluster() {
+        let live = started("num.partitions=7");
+        assert_eq!(live.get().topics.num_partitions, 7);
+        live.update(DynamicConfigs { has_shared: true, ..DynamicConfigs::default() });
+        assert_eq!(live.get().topics.num_partitions, 1);
+    }
+}

@@ -8,6 +8,7 @@ const COMPRESSION_MASK: i16 = 0b111;
 const LOG_APPEND_TIME: i16 = 1 << 3;
 const TRANSACTIONAL: i16 = 1 << 4;
 const CONTROL: i16 = 1 << 5;
+const DELETE_HORIZON: i16 = 1 << 6;
 
 /// The clock that a batch's timestamps come from (`message.timestamp.type`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +66,14 @@ impl Attributes {
     #[must_use]
     pub fn with_control(self, is_control: bool) -> Attributes {
         self.with_bit(CONTROL, is_control)
+    }
+
+    pub(crate) fn has_delete_horizon(self) -> bool {
+        self.0 & DELETE_HORIZON != 0
+    }
+
+    pub(crate) fn with_delete_horizon(self, has_one: bool) -> Attributes {
+        self.with_bit(DELETE_HORIZON, has_one)
     }
 
     fn with_bit(self, bit: i16, on: bool) -> Attributes {

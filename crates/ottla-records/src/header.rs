@@ -127,6 +127,16 @@ impl Header {
         Offset(self.last_offset().0.saturating_add(1))
     }
 
+    /// The largest timestamp of a record; `NONE` if compaction has removed all records.
+    pub fn max_record_timestamp(&self) -> Timestamp {
+        if self.record_count == 0 { Timestamp::NONE } else { self.max_timestamp }
+    }
+
+    /// The time from which on compaction may remove the batch's tombstones, or its marker (KIP-534). It stands in the base timestamp.
+    pub fn delete_horizon(&self) -> Option<Timestamp> {
+        self.attributes.has_delete_horizon().then_some(self.base_timestamp)
+    }
+
     /// The last record's sequence number; [`NO_SEQUENCE`] if the batch has none.
     pub fn last_sequence(&self) -> i32 {
         match self.base_sequence {

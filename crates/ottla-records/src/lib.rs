@@ -4,6 +4,7 @@
 //! - [`Records`], [`Record`]: decoded records, for callers that need them. The hot path of Produce and Fetch does not.
 //! - [`validate`]: everything that a leader checks before it appends a batch, and the rewrites that it may have to make.
 //! - [`BatchBuilder`], [`EndTxnMarker`]: new batches. [`compress`], [`decompress`]: the four codecs.
+//! - [`DecodedBatch`]: batches without some of their records, for compaction.
 //! - [`increment_sequence`]: the arithmetic of idempotent producers (KIP-98).
 //!
 //! ```text
@@ -20,6 +21,7 @@ mod attributes;
 mod builder;
 mod compression;
 mod control;
+mod filter;
 mod header;
 mod record;
 mod sequence;
@@ -32,6 +34,7 @@ pub use attributes::{Attributes, TimestampType};
 pub use builder::BatchBuilder;
 pub use compression::{Compression, DecompressError, UnknownCompression, compress, decompress};
 pub use control::{ControlRecordType, EndTxnMarker, InvalidControlRecord, TransactionResult};
+pub use filter::{DecodedBatch, KeyedRecord};
 pub use header::{CRC_COVERED_FROM, HEADER_LEN, Header, Malformed};
 pub use record::{Record, RecordHeader, Records, RecordsError};
 pub use sequence::{NO_SEQUENCE, increment_sequence};

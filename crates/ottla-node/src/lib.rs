@@ -7,7 +7,7 @@
 //! - `publish.rs`: turns new metadata into replicas and their roles. `opening.rs`: opens and removes replicas. `role.rs`: makes them
 //!   leaders and followers. `partition_config.rs`: turns a topic's settings into its partitions' configuration.
 //! - `isr.rs`: proposes other in-sync replicas to the controller. `replica_watch.rs`: hands over replicas that are full or damaged.
-//! - `housekeeping.rs`: periodic work: checkpoints, retention, the check for overdue syncs.
+//! - `housekeeping.rs`: periodic work: checkpoints, retention, the check for overdue syncs. `cleaner.rs`: compaction.
 //! - `listen.rs`: binds the listeners. `advertise.rs`: the addresses by which others find them. `data_threads.rs`: the threads that serve
 //!   connections.
 //! - `admin/`: `/metrics` and `/healthz`.
@@ -17,6 +17,7 @@
 
 mod admin;
 mod advertise;
+mod cleaner;
 mod data_threads;
 mod directory_failures;
 mod housekeeping;

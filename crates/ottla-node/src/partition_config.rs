@@ -3,7 +3,7 @@
 use ottla_records::{Compression, Origin, Rules, TimestampType};
 use ottla_replica::PartitionConfig;
 use ottla_settings::{BrokerSettings, CompressionType, TopicSettings};
-use ottla_storage::LogConfig;
+use ottla_storage::{CompactionConfig, LogConfig};
 
 /// The configuration of `topic`'s partitions on a node with the settings `broker`.
 pub(crate) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -> PartitionConfig {
@@ -47,12 +47,17 @@ fn log_config(topic: &TopicSettings, broker: &BrokerSettings) -> LogConfig {
         segment_jitter_ms: millis(topic.segment_jitter).unsigned_abs(),
         segment_index_bytes: topic.segment_index_bytes,
         index_interval_bytes: topic.index_interval_bytes,
-        // Compaction is not implemented yet: until then a compacted log is kept whole, whatever else its policy names.
-        delete_old_segments: topic.cleanup_policy.delete && !topic.cleanup_policy.compact,
+        delete_old_segments: topic.cleanup_policy.delete,
         retention_ms: topic.retention.map(|span| millis(span).unsigned_abs()),
         retention_bytes: topic.retention_bytes,
         file_delete_delay: topic.file_delete_delay,
         producer_id_expiration_ms: millis(broker.storage.producer_id_expiration).unsigned_abs(),
+        compaction: topic.cleanup_policy.compact.then(|| CompactionConfig {
+            dirty_ppm_min: (topic.min_cleanable_dirty_ratio * 1e6) as u32,
+            lag_ms_min: millis(topic.min_compaction_lag).unsigned_abs(),
+            lag_ms_max: millis(topic.max_compaction_lag).unsigned_abs(),
+            delete_retention_ms: millis(topic.delete_retention).unsigned_abs(),
+        }),
     }
 }
 

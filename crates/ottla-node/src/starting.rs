@@ -28,6 +28,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::admin::{Admin, Directory, Observed, QuorumStatus, RoleChanges};
 use crate::advertise;
+use crate::cleaner::{Cleaner, CleanerFigures};
 use crate::directory_failures::{self, Outage};
 use crate::housekeeping::{Housekeeping, Intervals};
 use crate::isr::Proposer;
@@ -76,6 +77,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         failures,
         replicas,
         coordinators,
+        cleaner_figures: Arc::default(),
         lost_leaders: watch::Sender::default(),
     };
     let logs = starting.open_logs().await?;
@@ -88,6 +90,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         joined = starting.join_cluster(&quorum, &logs, &room, &listening) => joined?,
     };
     let housekeeping = starting.start_housekeeping(&quorum, &logs, joined.broker_epoch);
+    starting.start_cleaner(&logs, &joined.published);
     let (connections, addresses) = starting.serve(&quorum, &logs, room, &joined, listening, &admin);
     Ok(Node {
         scope: scope.clone(),
@@ -127,6 +130,7 @@ struct Starting<'a> {
     failures: watch::Receiver<Outage>,
     replicas: Arc<Replicas>,
     coordinators: Arc<Coordinators>,
+    cleaner_figures: Arc<CleanerFigures>,
     /// The leaders to which replication has lost its connection.
     lost_leaders: watch::Sender<BTreeMap<BrokerId, timer::Instant>>,
     /// The scope of the task that applies the metadata.
@@ -359,6 +363,19 @@ impl Starting<'_> {
         housekeeping
     }
 
+    fn start_cleaner(&self, logs: &Arc<NodeLogs>, published: &PublishedImage) {
+        let cleaner = Cleaner {
+            settings: self.live_settings.clone(),
+            logs: logs.clone(),
+            replicas: self.replicas.clone(),
+            published: published.clone(),
+            clock: self.environment.clock.clone(),
+            workers: self.environment.workers.clone(),
+            figures: self.cleaner_figures.clone(),
+        };
+        cleaner.start(self.scope);
+    }
+
     /// Starts to accept connections and shows the node on the admin pages. Returns the connections' scope and the addresses where they are
     /// accepted.
     fn serve(
@@ -422,6 +439,7 @@ impl Starting<'_> {
             unserved: joined.unserved.clone(),
             directories: logs.all().iter().map(|logs| Directory::of(logs)).collect(),
             room,
+            cleaner: self.cleaner_figures.clone(),
             acceptor,
             memory,
             broker,

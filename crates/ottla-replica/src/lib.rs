@@ -3,8 +3,8 @@
 //! - `partition.rs`: [`Partition`], its lock, and the state that is published to readers without it.
 //! - `read.rs`: reads by consumers. `lookup.rs`: finding the offset to read from.
 //! - `unsynced.rs`: records that wait for the disk, which clients may already take for written.
-//! - `maintain.rs`: retention, checkpoints and other work that no request asks for.
 //! - `log_start.rs`: deleting the records before an offset, for good.
+//! - `maintain.rs`: retention, checkpoints and other work that no request asks for. `compact.rs`: compaction.
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
 //! - `leading.rs`: serving followers. `leader.rs`, `follower.rs`: the decisions on high watermark and ISR, without I/O.
 //! - `following.rs`: following another node's leader. `hindrance.rs`: a replica with a full disk or a damaged log.
@@ -14,6 +14,7 @@
 //! partition's state is reached only through `Partition::lock` and `with_log`, and the lock is never held across an await.
 
 mod assignment;
+mod compact;
 mod config;
 mod error;
 mod follower;

@@ -420,9 +420,14 @@ impl Partition {
     /// not hold the partition's lock, as the report takes the lock of each partition in the directory.
     pub(crate) fn on_log_error(&self, error: ottla_storage::Error) -> Error {
         if let Some(failure) = error.directory_failure() {
-            self.durability.health.fail(failure);
+            self.fail_directory(failure);
         }
         error.into()
+    }
+
+    /// Takes the log directory offline. The caller must not hold the partition's lock.
+    pub(crate) fn fail_directory(&self, failure: DirectoryFailure) {
+        self.durability.health.fail(failure);
     }
 
     /// Takes the lock that prevents the partition from being deleted. Errors: `Deleted`.

@@ -43,7 +43,7 @@ pub struct ReadRequest {
 pub struct ReadResult {
     /// The batches. Empty if there is nothing to read yet. If they were read with [`Access::Map`], only the kernel may read them.
     pub records: Bytes,
-    /// The number of records in `records`, including those before the requested offset.
+    /// The number of records in `records`, including those before the requested offset and those that compaction has removed.
     pub record_count: u64,
     /// True if the reader then has everything that it may see now.
     pub reaches_end: bool,
@@ -120,14 +120,16 @@ impl Partition {
         if result.diverging.is_some() {
             return Ok(result);
         }
-        let read = self.log().read(LogReadRequest {
-            from: request.from,
-            up_to,
-            bytes_max: request.bytes_max,
-            at_least_one_batch: request.at_least_one_batch,
-            access: request.access,
-        });
-        let read = read.map_err(|error| self.on_read_error(request.from, error))?;
+        let ReadRequest { bytes_max, at_least_one_batch, access, .. } = *request;
+        let read_from = |from| {
+            let read = self.log().read(LogReadRequest { from, up_to, bytes_max, at_least_one_batch, access });
+            read.map_err(|error| self.on_read_error(from, error))
+        };
+        let mut read = read_from(request.from)?;
+        // Some clients ask for the same offset again and again if a response has batches and no records.
+        while read.end_offset < up_to && read.is_hollow() {
+            read = read_from(read.end_offset)?;
+        }
         if request.isolation == Isolation::ReadCommitted && !read.bytes.is_empty() {
             result.aborted = self.log().aborted_transactions(request.from..read.end_offset)?;
         }

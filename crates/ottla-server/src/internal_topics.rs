@@ -7,6 +7,6 @@ pub(crate) const CLUSTER_METADATA: &str = "__cluster_metadata";
 pub(crate) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 
 /// Returns true if brokers themselves write the topic. Source: Kafka `Topic.isInternal`.
-pub(crate) fn is_internal(topic: &str) -> bool {
+pub fn is_internal(topic: &str) -> bool {
     matches!(topic, CONSUMER_OFFSETS | "__transaction_state" | "__share_group_state")
 }

@@ -43,6 +43,7 @@ pub use broker::{Broker, BrokerParts, PublishedImage};
 pub use configs::{Loggers, dynamic_configs};
 pub use dispatch::Dispatcher;
 pub use groups::{CoordinatorSeams, Coordinators, GroupFigures};
+pub use internal_topics::is_internal;
 pub use lost_leaders::LostLeaders;
 pub use request_errors::RequestErrors;
 pub use request_times::RequestTimes;

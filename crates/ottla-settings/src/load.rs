@@ -161,8 +161,8 @@ mod tests {
 
     #[test]
     fn a_setting_without_effect_warns_with_its_reason() {
-        let warnings = load_file("log.cleaner.threads=4", &[]).unwrap().warnings;
-        let expected = "server.properties:1: log.cleaner.threads has no effect: compaction does not run yet; compacted logs are kept whole";
+        let warnings = load_file("log.cleaner.io.buffer.load.factor=0.5", &[]).unwrap().warnings;
+        let expected = "server.properties:1: log.cleaner.io.buffer.load.factor has no effect: the memory for keys is filled to four fifths";
         assert_eq!(texts(&warnings), [expected]);
     }
 

@@ -22,6 +22,9 @@ const ACCEPTED_HERE: &[(&str, &str)] = &[
     ("connection.failed.authentication.delay.ms", "there is no authentication yet"),
     ("'log.dir' must not be empty", "log.dirs counts where both are set"),
     ("to prevent frequent changes in ISR", "a node that has started with this goes on starting"),
+    ("1MB per cleaner thread", "compaction makes do with less, in more rounds"),
+    ("log.cleaner.threads=0\t\tnull", "Kafka fails without a message; here it turns compaction off"),
+    ("/ by zero", "the same"),
     ("be found", "a name of a Java class is not looked up, because there is no JVM to load it"),
     (
         "No security protocol defined",
@@ -130,7 +133,10 @@ fn kafkas_verdicts_hold_but_for_the_listed_differences() {
             (false, true) if case.is_without_effect(&without_effect) => continue,
             (false, true) => {
                 let alone = accepted_alone.iter_mut().filter(|_| case.is_alone());
-                accepted.iter_mut().chain(alone).find(|(message, _)| case.kafka.contains(**message))
+                accepted
+                    .iter_mut()
+                    .chain(alone)
+                    .find(|(text, _)| case.kafka.contains(**text) || case.line.ends_with(**text))
             }
             _ => continue,
         };

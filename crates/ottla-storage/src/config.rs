@@ -25,6 +25,21 @@ pub struct LogConfig {
     pub file_delete_delay: Duration,
     /// `producer.id.expiration.ms`: the state of a producer that has appended nothing for this long is removed.
     pub producer_id_expiration_ms: u64,
+    /// The settings of compaction, if `cleanup.policy` contains `compact`.
+    pub compaction: Option<CompactionConfig>,
+}
+
+/// The settings of a compacted log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CompactionConfig {
+    /// `min.cleanable.dirty.ratio`, in millionths: the share of the closed segments that must be uncompacted for a compaction to begin.
+    pub dirty_ppm_min: u32,
+    /// `min.compaction.lag.ms`: segments with a younger record are left alone.
+    pub lag_ms_min: u64,
+    /// `max.compaction.lag.ms`: an uncompacted record of this age begins a compaction, also in the active segment.
+    pub lag_ms_max: u64,
+    /// `delete.retention.ms`: the time that a tombstone stays after its first compaction.
+    pub delete_retention_ms: u64,
 }
 
 impl LogConfig {
@@ -54,6 +69,7 @@ impl Default for LogConfig {
             retention_bytes: None,
             file_delete_delay: Duration::from_secs(60),
             producer_id_expiration_ms: DAY_MS,
+            compaction: None,
         }
     }
 }

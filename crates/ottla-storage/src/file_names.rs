@@ -15,6 +15,10 @@ pub(crate) const CLEANED: &str = ".log.cleaned";
 pub(crate) const CUT: &str = ".cut";
 /// Appended to the full name of a file that waits for its removal.
 pub(crate) const DELETED: &str = ".deleted";
+/// Appended to the full names of the files of a compacted segment, until it takes the place of the old ones.
+pub(crate) const STAGED: &str = ".staged";
+/// The suffixes of a segment's files.
+pub(crate) const OF_SEGMENT: [&str; 4] = [LOG, OFFSET_INDEX, TIME_INDEX, TXN_INDEX];
 
 /// The file of leader epochs, see `epochs.rs`.
 pub(crate) const EPOCHS: &str = "leader-epoch-checkpoint";

@@ -39,9 +39,9 @@ mod segment_cache;
 mod snapshot_file;
 
 pub use ballast::{BALLAST_FILE, Ballast};
-pub use clean::{Deletion, Reason};
+pub use clean::{Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Reason, SwapError};
 pub use clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
-pub use config::LogConfig;
+pub use config::{CompactionConfig, LogConfig};
 pub use directory_health::{DirectoryFailure, DirectoryHealth, FailureListener, FullDiskListener};
 pub use disk_room::{DiskRoom, FullDisk};
 pub use environment::LogEnvironment;

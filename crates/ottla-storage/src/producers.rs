@@ -221,6 +221,23 @@ impl Producers {
         self.producers.retain(|_, producer| producer.transaction.is_some() || !is_old(producer.last_timestamp));
     }
 
+    /// The last offsets of the batches by which duplicates are detected.
+    pub(crate) fn remembered_batches(&self) -> impl Iterator<Item = Offset> {
+        self.producers.values().flat_map(|producer| &producer.batches).map(|batch| batch.last_offset)
+    }
+
+    /// This state without the producers that `later` has forgotten.
+    pub(crate) fn of_those_in(mut self, later: &Producers) -> Producers {
+        self.producers.retain(|producer_id, _| later.producers.contains_key(producer_id));
+        self
+    }
+
+    /// The producers whose epoch stands only in a marker.
+    pub(crate) fn known_by_markers(&self) -> impl Iterator<Item = (ProducerId, ProducerEpoch)> {
+        let without_batches = self.producers.iter().filter(|(_, producer)| producer.batches.is_empty());
+        without_batches.map(|(producer_id, producer)| (*producer_id, producer.epoch))
+    }
+
     /// The number of known producers.
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {

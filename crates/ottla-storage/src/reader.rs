@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use ottla_base::Offset;
+use ottla_records::{HEADER_LEN, Header};
 
 use crate::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 use crate::disk::{File, Map};
@@ -31,7 +32,7 @@ mod checked;
 mod timestamps;
 mod window;
 
-use window::Window;
+use window::{MAPPED_BYTES_MIN, Window};
 
 pub(crate) use checked::Checks;
 pub use timestamps::TimestampOffset;
@@ -48,6 +49,8 @@ pub(crate) struct Shared {
     /// Readers may hold mapped bytes of offsets below this, and hold none at or above it.
     pub(crate) mapped_end: AtomicOffset,
     pub(crate) generation: AtomicU64,
+    /// The number of times that compaction has replaced segments.
+    pub(crate) swaps: AtomicU64,
     /// The size in bytes for which the active segment is mapped: `segment.bytes`.
     pub(crate) segment_bytes: AtomicU64,
     pub(crate) checks: Checks,
@@ -126,6 +129,16 @@ pub struct Read {
 }
 
 impl Read {
+    /// True if the read has a few batches, and compaction has removed all their records.
+    pub fn is_hollow(&self) -> bool {
+        // Longer reads may lie in a map, which only the kernel may read.
+        (1..MAPPED_BYTES_MIN).contains(&self.bytes.len())
+            && self
+                .bytes
+                .chunks(HEADER_LEN)
+                .all(|bytes| Header::read(bytes).is_ok_and(|header| header.record_count == 0))
+    }
+
     /// The result of a read from `from` on that finds nothing yet.
     fn nothing(from: Offset) -> Read {
         Read { bytes: Bytes::new(), base_offset: from, end_offset: from }
@@ -240,17 +253,18 @@ impl LogReader {
         self.log_start_offset()..self.log_end_offset()
     }
 
-    /// Runs `read` with the current segments, and repeats it if a truncation or a deletion has interfered.
+    /// Runs `read` with the current segments, and repeats it if a truncation, a compaction or a deletion has interfered.
     fn consistently<T>(&self, read: impl Fn(&[Arc<Segment>]) -> Result<T>) -> Result<T> {
         let mut retries = 0;
+        let version = || (self.generation(), self.shared.swaps.load(Ordering::SeqCst));
         loop {
-            let generation = self.generation();
+            let before = version();
             // The log end offset is read before the segments, so that everything published up to it is in these segments.
             let end = self.log_end_offset();
             let segments = self.shared.segments.load_full();
             debug_assert!(!segments.is_empty(), "a log has an active segment");
             let result = read(&segments);
-            let is_same = self.generation() == generation;
+            let is_same = version() == before;
             let were_replaced = || !Arc::ptr_eq(&segments, &self.shared.segments.load_full());
             let is_settled = match &result {
                 Ok(_) | Err(Error::NotInMemory) => is_same,

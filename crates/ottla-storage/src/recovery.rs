@@ -32,6 +32,7 @@ use std::sync::Arc;
 use ottla_base::Offset;
 
 use crate::LogConfig;
+use crate::clean::compaction;
 use crate::disk::{self, Disk, atomic_write, file_len, remove_if_there};
 use crate::environment::LogEnvironment;
 use crate::epochs::LeaderEpochs;
@@ -104,6 +105,7 @@ pub(crate) fn restore(
     options: &LogOpenOptions,
 ) -> Result<(Restored, RecoveryReport)> {
     let recovery = Recovery { environment, directory, config: &options.config };
+    compaction::recover(recovery.disk(), directory)?;
     let folder = Folder::read(recovery.disk(), directory)?;
     let truncated_to = read_truncation(recovery.disk(), directory)?;
     let recovery_point = truncated_to.map_or(options.recovery_point, |offset| offset.min(options.recovery_point));

@@ -36,6 +36,9 @@ use crate::segment_cache::SegmentCache;
 pub(crate) struct Segment {
     base_offset: Offset,
     directory: Arc<Path>,
+    /// The text behind the usual names of the files. It is empty except around a swap, and changes only under both locks below, which
+    /// readers hold while they open a file.
+    name_ending: Mutex<&'static str>,
     /// The published end offset relative to the base offset in the upper 32 bits, the published size in bytes in the lower 32.
     published: AtomicU64,
     handles: Mutex<Handles>,
@@ -78,14 +81,24 @@ impl Segment {
     /// Creates the file of a segment that begins at `base_offset`. An existing file of that name is left from a failed creation, and is
     /// emptied.
     pub(crate) fn create(disk: &dyn Disk, directory: Arc<Path>, base_offset: Offset) -> disk::Result<Segment> {
-        let path = file_names::path(&directory, base_offset, LOG);
-        let file = disk.open(&path, Open::CreateIfMissing)?;
-        file.set_len(0)?;
-        for suffix in [OFFSET_INDEX, TIME_INDEX, TXN_INDEX] {
-            remove_if_there(disk, &file_names::path(&directory, base_offset, suffix))?;
-        }
+        Segment::create_named(disk, directory, base_offset, "")
+    }
+
+    /// Like [`Segment::create`], with `name_ending` behind the names of all files.
+    pub(crate) fn create_named(
+        disk: &dyn Disk,
+        directory: Arc<Path>,
+        base_offset: Offset,
+        name_ending: &'static str,
+    ) -> disk::Result<Segment> {
         let published = Published { end_offset: base_offset, size: 0 };
-        Ok(Segment::new(directory, base_offset, published, Indexes::empty()))
+        let mut segment = Segment::new(directory, base_offset, published, Indexes::empty());
+        *segment.name_ending.get_mut() = name_ending;
+        disk.open(&segment.path(LOG), Open::CreateIfMissing)?.set_len(0)?;
+        for suffix in [OFFSET_INDEX, TIME_INDEX, TXN_INDEX] {
+            remove_if_there(disk, &segment.path(suffix))?;
+        }
+        Ok(segment)
     }
 
     /// Opens a segment from existing files whose indexes can be trusted.
@@ -111,6 +124,7 @@ impl Segment {
         let segment = Segment {
             base_offset,
             directory,
+            name_ending: Mutex::new(""),
             published: AtomicU64::new(0),
             handles: Mutex::default(),
             allocation: Allocation::default(),
@@ -127,7 +141,14 @@ impl Segment {
     }
 
     pub(crate) fn path(&self, suffix: &str) -> PathBuf {
-        file_names::path(&self.directory, self.base_offset, suffix)
+        file_names::path(&self.directory, self.base_offset, &[suffix, *self.name_ending.lock()].concat())
+    }
+
+    /// Runs `rename`, after which the names of the files end with `name_ending`. No reader opens a file meanwhile.
+    pub(crate) fn rename<T>(&self, name_ending: &'static str, rename: impl FnOnce() -> T) -> T {
+        let _locks = (self.handles.lock(), self.indexes.lock());
+        *self.name_ending.lock() = name_ending;
+        rename()
     }
 
     /// The part of the segment that readers may see.
@@ -246,8 +267,8 @@ impl Segment {
         let relative_offset = self.relative(header.last_offset()).expect("a roll keeps offsets in range");
         let mut indexes = self.indexes.lock();
         let indexes = &mut *indexes;
-        if indexes.largest.is_none_or(|largest| header.max_timestamp.0 > largest.timestamp) {
-            indexes.largest = Some(TimeEntry { timestamp: header.max_timestamp.0, relative_offset });
+        if indexes.largest.is_none_or(|largest| header.max_record_timestamp().0 > largest.timestamp) {
+            indexes.largest = Some(TimeEntry { timestamp: header.max_record_timestamp().0, relative_offset });
             indexes.is_largest_checked = true;
         }
         if indexes.bytes_since_entry > u64::from(config.index_interval_bytes) {

@@ -9,6 +9,7 @@
 //! **Architecture invariant:** the tests know the broker from outside only and share nothing of its code but the codecs. They expect what
 //! Kafka does or what the project promises.
 
+mod compacted;
 mod group;
 mod group_ledger;
 mod kcat_records;
@@ -23,6 +24,7 @@ mod stored_replicas;
 mod target;
 mod under_load;
 
+pub use compacted::{EAGER_CLEANER, EAGER_TOPIC, compacted_topic, eager_launcher, fetch_all};
 pub use group::{Group, MemberEvent, PartitionOffset};
 pub use group_ledger::{FetchedCommit, GroupCommit, GroupFault, GroupLedger, Span};
 pub use kcat_records::{kcat_read, kcat_samples, kcat_write};

@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use e2e::{Load, Sample, damaged_copy, log_files, produce, samples};
+use e2e::{Load, Sample, compacted_topic, damaged_copy, eager_launcher, log_files, produce, samples};
 use testkit::{Broker, KafkaTools, Launcher, requests, wait};
 
 const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
@@ -108,6 +108,19 @@ fn kafka_reads_what_was_written_with_every_codec() {
         assert!(log_files(broker.data_dir(), codec, "log").len() > 2, "{codec}: segments were rolled");
         judge_topic(&tools, broker.data_dir(), codec, written.len() as u64);
     }
+}
+
+#[test]
+fn kafka_reads_what_compaction_left() {
+    let tools = KafkaTools::get().expect("Kafka's tools");
+    let mut broker = eager_launcher().start().expect("the broker starts");
+    let left = compacted_topic(&broker, "table", "lz4");
+    broker.stop().expect("it stops when it is told to");
+    let files = |extension| log_files(broker.data_dir(), "table", extension);
+    assert_eq!(judge_logs(&tools, &files("log")), Ok(left.len() as u64));
+    assert_eq!(judge_indexes(&tools, &[files("index"), files("timeindex")].concat()), Ok(()));
+    let batches = tools.dump_log(&[], &files("log")).expect("the files are dumped");
+    assert!(batches.contains("deleteHorizonMs: OptionalLong[") && batches.contains(" count: 0 "), "{batches}");
 }
 
 #[test]

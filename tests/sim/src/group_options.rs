@@ -94,6 +94,10 @@ impl Options {
             "offsets.topic.replication.factor=1".to_owned(),
             format!("offsets.load.buffer.size={}", one_of(&[1, 1000, 5_242_880])),
             format!("group.initial.rebalance.delay.ms={}", one_of(&[0, 100, 1000])),
+            // Coordinators then load logs that are compacted, or being compacted.
+            "log.cleaner.backoff.ms=3000".to_owned(),
+            "log.cleaner.max.compaction.lag.ms=4000".to_owned(),
+            "log.cleaner.delete.retention.ms=20000".to_owned(),
             "group.min.session.timeout.ms=1000".to_owned(),
         ]);
         let groups = (0..1 + entropy.below(2)).map(|number| draw_group(entropy, number));

@@ -11,6 +11,7 @@ use ottla_server::{Broker, Coordinators, PublishedImage, Unserved};
 use ottla_storage::{DirectoryHealth, Flusher};
 
 use super::role_changes::RoleChanges;
+use crate::cleaner::CleanerFigures;
 use crate::logs::DirectoryLogs;
 use crate::room_watch::RoomWatch;
 
@@ -36,6 +37,8 @@ pub(crate) struct Observed {
     pub(crate) directories: Vec<Directory>,
     /// The watch over the room on their disks.
     pub(crate) room: Arc<RoomWatch>,
+    /// The counts of compaction.
+    pub(crate) cleaner: Arc<CleanerFigures>,
     /// The acceptor of clients' connections.
     pub(crate) acceptor: Acceptor,
     /// The memory that requests share.

@@ -1,7 +1,7 @@
 //! Broker settings that give topics their defaults. No field reads them: the topic settings in `topic.rs` name them as
 //! synonyms.
 
-use super::reasons::{FLUSHED_BY_ITSELF, GROWS, NO_COMPACTION, NOT_REMOTE, OWN_LEVEL};
+use super::reasons::{FLUSHED_BY_ITSELF, GROWS, NOT_REMOTE, OWN_LEVEL};
 use super::settings;
 use crate::spec::Setting;
 use crate::typed::{CompressionType, TimestampType};
@@ -28,8 +28,7 @@ settings! {
             .without_effect(OWN_LEVEL);
 
         /// Time that a tombstone is kept in a compacted log, so that a reader who began before it can see it.
-        _ = Setting::long("log.cleaner.delete.retention.ms").default("86400000").at_least(0).cluster_wide()
-            .without_effect(NO_COMPACTION);
+        _ = Setting::long("log.cleaner.delete.retention.ms").default("86400000").at_least(0).cluster_wide();
 
         /// Time that the files of a deleted segment stay on disk.
         _ = Setting::long("log.segment.delete.delay.ms").default("60000").at_least(0).cluster_wide();
@@ -64,16 +63,13 @@ settings! {
 
         /// Longest time that a record waits for compaction.
         _ = Setting::long("log.cleaner.max.compaction.lag.ms").default("9223372036854775807").at_least(1)
-            .cluster_wide()
-            .without_effect(NO_COMPACTION);
+            .cluster_wide();
 
         /// Shortest time that a record is kept before compaction may drop it.
-        _ = Setting::long("log.cleaner.min.compaction.lag.ms").default("0").at_least(0).cluster_wide()
-            .without_effect(NO_COMPACTION);
+        _ = Setting::long("log.cleaner.min.compaction.lag.ms").default("0").at_least(0).cluster_wide();
 
         /// Share of a log that must be uncompacted for compaction to begin.
-        _ = Setting::double("log.cleaner.min.cleanable.ratio").default("0.5").between_decimals(0.0, 1.0).cluster_wide()
-            .without_effect(NO_COMPACTION);
+        _ = Setting::double("log.cleaner.min.cleanable.ratio").default("0.5").between_decimals(0.0, 1.0).cluster_wide();
 
         /// Largest batch that is accepted, compressed as it arrives.
         _ = Setting::int("message.max.bytes").default("1048588").at_least(0).cluster_wide();

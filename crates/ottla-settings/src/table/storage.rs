@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::reasons::NO_COMPACTION;
 use super::settings;
 use crate::spec::{Setting, same};
 
@@ -30,6 +29,29 @@ settings! {
             .default("1000")
             .at_least(1)
             .kafka_has(Some("60000"), "a restart reads only what was written since, and the point stands for what was acknowledged");
+
+        /// Compacts the logs whose cleanup policy asks for it.
+        log_cleaner_enable: bool = Setting::boolean("log.cleaner.enable").default("true");
+
+        /// With 0, nothing is compacted. With any other number, one log at a time is compacted in each log directory.
+        log_cleaner_threads: u32 = Setting::int("log.cleaner.threads").default("1").at_least(0).cluster_wide();
+
+        /// Pause between two looks for logs to compact.
+        log_cleaner_backoff: Duration = Setting::long("log.cleaner.backoff.ms").default("15000").at_least(0)
+            .cluster_wide();
+
+        /// Most memory for the keys of the logs under compaction, with 25 bytes for each. It is taken only while they are
+        /// compacted.
+        log_cleaner_dedupe_buffer_size: i64 = Setting::long("log.cleaner.dedupe.buffer.size").default("134217728")
+            .cluster_wide();
+
+        /// Bytes that compaction reads at once.
+        log_cleaner_io_buffer_size: usize = Setting::int("log.cleaner.io.buffer.size").default("524288").at_least(0)
+            .cluster_wide();
+
+        /// Bytes that compaction reads and writes in a second, in all log directories together.
+        log_cleaner_io_max_bytes_per_second: f64 = Setting::double("log.cleaner.io.max.bytes.per.second")
+            .default("1.7976931348623157E308").cluster_wide();
 
         /// Time that the state of a silent producer is kept, so that its retries are recognised.
         producer_id_expiration: Duration = Setting::int("producer.id.expiration.ms").default("86400000").at_least(1)
@@ -59,31 +81,9 @@ settings! {
         _ = Setting::list("cordoned.log.dirs").default("").per_broker()
             .without_effect("directories are not cordoned yet");
 
-        /// Compacts the logs whose cleanup policy asks for it.
-        _ = Setting::boolean("log.cleaner.enable").default("true").without_effect(NO_COMPACTION);
-
-        /// Threads that compact logs.
-        _ = Setting::int("log.cleaner.threads").default("1").at_least(0).cluster_wide().without_effect(NO_COMPACTION);
-
-        /// Pause of compaction when there is nothing to compact.
-        _ = Setting::long("log.cleaner.backoff.ms").default("15000").at_least(0).cluster_wide()
-            .without_effect(NO_COMPACTION);
-
-        /// Memory for the keys of the logs under compaction.
-        _ = Setting::long("log.cleaner.dedupe.buffer.size").default("134217728").cluster_wide()
-            .without_effect(NO_COMPACTION);
-
-        /// Share of that memory that may be filled.
+        /// Share of the memory for keys that compaction fills.
         _ = Setting::double("log.cleaner.io.buffer.load.factor").default("0.9").cluster_wide()
-            .without_effect(NO_COMPACTION);
-
-        /// Memory for compaction's reads and writes.
-        _ = Setting::int("log.cleaner.io.buffer.size").default("524288").at_least(0).cluster_wide()
-            .without_effect(NO_COMPACTION);
-
-        /// Bytes that compaction reads and writes in a second.
-        _ = Setting::double("log.cleaner.io.max.bytes.per.second").default("1.7976931348623157E308").cluster_wide()
-            .without_effect(NO_COMPACTION);
+            .without_effect("the memory for keys is filled to four fifths");
 
         /// Threads that move replicas from one of `log.dirs` to another; without it, one for each.
         _ = Setting::int("num.replica.alter.log.dirs.threads")

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::reasons::{FLUSHED_BY_ITSELF, GROWS, INTERNAL, NO_COMPACTION, NO_THROTTLE, NOT_REMOTE, OWN_LEVEL};
+use super::reasons::{FLUSHED_BY_ITSELF, GROWS, INTERNAL, NO_THROTTLE, NOT_REMOTE, OWN_LEVEL};
 use super::settings;
 use crate::spec::{Setting, hours, minutes, same};
 use crate::typed::{CleanupPolicy, CompressionType, TimestampType};
@@ -70,6 +70,22 @@ settings! {
 
         /// Answers acks=all once the records are in the page cache, as Kafka does, and not only once they are on disk.
         write_caching: bool = Setting::boolean("write.caching").of_topic(&[same("log.write.caching")]).ours();
+
+        /// Time that a tombstone is kept in a compacted log, so that a reader who began before it can see it.
+        delete_retention: Duration = Setting::long("delete.retention.ms").at_least(0)
+            .of_topic(&[same("log.cleaner.delete.retention.ms")]);
+
+        /// Longest time that a record waits for compaction.
+        max_compaction_lag: Duration = Setting::long("max.compaction.lag.ms").at_least(1)
+            .of_topic(&[same("log.cleaner.max.compaction.lag.ms")]);
+
+        /// Shortest time that a record is kept before compaction may drop it.
+        min_compaction_lag: Duration = Setting::long("min.compaction.lag.ms").at_least(0)
+            .of_topic(&[same("log.cleaner.min.compaction.lag.ms")]);
+
+        /// Share of the log that must be uncompacted for compaction to begin.
+        min_cleanable_dirty_ratio: f64 = Setting::double("min.cleanable.dirty.ratio").between_decimals(0.0, 1.0)
+            .of_topic(&[same("log.cleaner.min.cleanable.ratio")]);
     }
 
     names {
@@ -106,23 +122,6 @@ settings! {
         /// Lets a replica that is not in sync lead if no other can, which loses acknowledged records.
         _ = Setting::boolean("unclean.leader.election.enable")
             .of_topic(&[same("unclean.leader.election.enable")]);
-
-        /// Time that a tombstone is kept in a compacted log, so that a reader who began before it can see it.
-        _ = Setting::long("delete.retention.ms").at_least(0).of_topic(&[same("log.cleaner.delete.retention.ms")])
-            .without_effect(NO_COMPACTION);
-
-        /// Longest time that a record waits for compaction.
-        _ = Setting::long("max.compaction.lag.ms").at_least(1).of_topic(&[same("log.cleaner.max.compaction.lag.ms")])
-            .without_effect(NO_COMPACTION);
-
-        /// Shortest time that a record is kept before compaction may drop it.
-        _ = Setting::long("min.compaction.lag.ms").at_least(0).of_topic(&[same("log.cleaner.min.compaction.lag.ms")])
-            .without_effect(NO_COMPACTION);
-
-        /// Share of the log that must be uncompacted for compaction to begin.
-        _ = Setting::double("min.cleanable.dirty.ratio").between_decimals(0.0, 1.0)
-            .of_topic(&[same("log.cleaner.min.cleanable.ratio")])
-            .without_effect(NO_COMPACTION);
 
         /// Partitions, as partition:broker, whose replicas' reads of the leader are throttled; `*` is all.
         _ = Setting::list("leader.replication.throttled.replicas").default("").throttled_replicas().of_topic(&[])

@@ -1,5 +1,8 @@
-//! Deletion of old records. Compaction is not implemented: logs with `cleanup.policy=compact` keep all their records.
+//! Removal of old records: `retention.rs` deletes whole segments, and `compaction` the records whose key has a newer one.
 
+pub(crate) mod compaction;
 mod retention;
 
+pub use compaction::{Compaction, CompactionOptions, CompactionReport, CompactionStep, SwapError};
+pub(crate) use retention::is_older;
 pub use retention::{Deletion, Reason};

@@ -269,6 +269,7 @@ fn is_log(file: &Path) -> bool {
     file.to_string_lossy().ends_with(LOG)
 }
 
-fn is_older(newest: Timestamp, now: Timestamp, retention_ms: u64) -> bool {
+/// True if more than `retention_ms` have passed since `newest`.
+pub(crate) fn is_older(newest: Timestamp, now: Timestamp, retention_ms: u64) -> bool {
     u64::try_from(now.0.saturating_sub(newest.0)).is_ok_and(|age_ms| age_ms > retention_ms)
 }

@@ -62,6 +62,10 @@ impl Log {
                 }
             }
         }
+        let (size, segment_bytes) = (batch.size_in_bytes(), self.config.segment_bytes);
+        if size > segment_bytes as usize {
+            return Err(Error::LargerThanSegment { size, segment_bytes });
+        }
         let base_offset = self.log_end_offset();
         let header = Header { base_offset, leader_epoch, ..*batch.header() };
         self.prepare_append(&header, now)?;
@@ -78,13 +82,13 @@ impl Log {
 
     /// Appends complete batches that already have their offsets and leader epochs: a follower's batches from its leader, or entries of a
     /// Raft log. An incomplete batch at the end is ignored. Producers' epochs and sequences are not checked, because the leader has done
-    /// that.
+    /// that. Nor is the size: a batch may have grown in a compaction, or be older than the topic's `segment.bytes`.
     ///
     /// Returns the offsets from the first batch to the last, or `None` if there was no complete batch. If a batch causes an error, the
     /// batches before it have been appended.
     ///
     /// Errors: `Malformed`, `CorruptBatch` (each batch's CRC is verified), `UnexpectedOffset` if a batch begins below the log end offset,
-    /// `LargerThanSegment`, `Rot`, `Disk`.
+    /// `Rot`, `Disk`.
     pub fn append_replicated(&mut self, bytes: Bytes, now: Timestamp) -> Result<Option<AppendInfo>> {
         self.check_writable()?;
         let mut appended: Option<AppendInfo> = None;
@@ -160,7 +164,7 @@ impl Log {
         }
     }
 
-    /// Prepares the log for the batch of `header`: makes a new log's name durable, checks the batch's size and offsets, and rolls if the
+    /// Prepares the log for the batch of `header`: makes a new log's name durable, checks the batch's offsets, and rolls if the
     /// active segment must not take it.
     ///
     /// Source: Kafka `LogSegment.shouldRoll`.
@@ -169,11 +173,6 @@ impl Log {
             // The name of the first segment must be durable before the first record: recovery takes a log that begins at a higher offset
             // for one whose first segments were deleted.
             self.begin_flush().map_or(Ok(()), |plan| self.sync(plan)).map_err(Error::Sync)?;
-        }
-        let segment_bytes = u64::from(self.config.segment_bytes.min(i32::MAX as u32));
-        if header.size_in_bytes() as u64 > segment_bytes {
-            let segment_bytes = self.config.segment_bytes;
-            return Err(Error::LargerThanSegment { size: header.size_in_bytes(), segment_bytes });
         }
         let expected = self.log_end_offset();
         if header.last_offset() - expected > i64::from(i32::MAX) {

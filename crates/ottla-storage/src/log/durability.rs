@@ -211,11 +211,15 @@ impl Log {
     /// Reports that the checkpoint durably holds `recovery_point`. A truncation then no longer needs its file
     /// `truncation-checkpoint`, because the older recovery point, which may be above the truncation, is overwritten.
     pub fn on_checkpointed(&mut self, recovery_point: RecoveryPoint) -> crate::error::Result<()> {
-        if self.truncated_to.is_some() && recovery_point.generation == self.generation() {
+        if recovery_point.generation != self.generation() {
+            return Ok(());
+        }
+        if self.truncated_to.is_some() {
             // If a crash brings the file back, recovery only reads more than it must.
             remove_if_there(self.disk(), &truncation_path(&self.directory))?;
             self.truncated_to = None;
         }
+        self.checkpointed = recovery_point.offset;
         Ok(())
     }
 }

@@ -11,10 +11,11 @@
 //!
 //! - `append.rs`: appending and rolling. `durability.rs`: the files to sync, and the durable offset. `closing.rs`: a clean stop.
 //! - `truncate.rs`: removing records at the end. `clean/retention.rs`: deleting segments at the beginning. `recovery.rs`: opening a log.
-//! - `condition.rs`: lost records. `damage.rs`: damaged ones, which another replica has whole.
+//! - `condition.rs`: lost records. `damage.rs`: damaged ones, which another replica has whole. `compact.rs`: the log's part in compaction.
 
 mod append;
 mod closing;
+mod compact;
 mod condition;
 mod damage;
 mod durability;
@@ -30,6 +31,7 @@ use arc_swap::ArcSwap;
 use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId};
 
 use crate::LogConfig;
+use crate::clean::compaction::Progress;
 use crate::disk::{self, Disk, atomic_write, remove_if_there};
 use crate::environment::LogEnvironment;
 use crate::epochs::LeaderEpochs;
@@ -103,6 +105,9 @@ pub struct Log {
     failed_roll_offset: Option<Offset>,
     /// The offset in the file [`TRUNCATION`], if there is one.
     truncated_to: Option<Offset>,
+    /// No recovery after a crash has a recovery point below this offset, unless it has none at all.
+    checkpointed: Offset,
+    compacted: Progress,
     rot: Option<Rot>,
     /// The offset of the first missing record that has others behind it.
     first_gap: Option<Offset>,
@@ -191,9 +196,11 @@ impl Log {
             durable_offset: AtomicOffset::new(durable_offset),
             mapped_end: AtomicOffset::new(log_start_offset),
             generation: AtomicU64::new(environment.first_generation()),
+            swaps: AtomicU64::new(0),
             segment_bytes: AtomicU64::new(u64::from(options.config.segment_bytes)),
             checks: Checks::new(end_offset, restored.epochs.clone()),
         });
+        let compacted = Progress::read(disk, &directory)?;
         let mut log = Log {
             environment: environment.clone(),
             directory,
@@ -214,11 +221,14 @@ impl Log {
             is_new,
             failed_roll_offset: None,
             truncated_to: restored.truncated_to,
+            checkpointed: recovery_point.min(durable_offset),
+            compacted,
             rot: recovered.rot.map(|at| Rot { at, recovery_point }),
             first_gap: recovered.missing.first().map(|gap| gap.start),
             condition: Condition::of(&recovered, is_lacking),
             is_marked_lacking: stored.or(created).is_some_and(|metadata| metadata.is_lacking),
         };
+        log.forget_compaction_above(log.active.base_offset())?;
         log.producers.expire(options.now, log.config.producer_id_expiration_ms);
         if is_new {
             log.mark_if_lacking()?;

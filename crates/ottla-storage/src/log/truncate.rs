@@ -17,7 +17,7 @@ use crate::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 use crate::disk::{atomic_write, remove_if_there};
 use crate::error::{Error, Result};
 use crate::file_copy::copy_to_new_file;
-use crate::file_names::{self, CLEANED, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TXN_INDEX};
+use crate::file_names::{self, CLEANED, LOG, OF_SEGMENT, SNAPSHOT};
 use crate::recovery;
 use crate::segment::{Published, Segment};
 
@@ -61,6 +61,7 @@ impl Log {
         let cut = self.find_cut_point(last, offset)?;
         self.mark_if_lacking()?;
         self.void_recovery_point(cut.end_offset)?;
+        self.forget_compaction_above(last.base_offset())?;
         let before = self.hide_from_readers(&segments[..kept], &cut);
         if self.shared.mapped_end.get() <= cut.end_offset {
             self.truncate_in_place(last, cut.position)?;
@@ -98,6 +99,7 @@ impl Log {
         // A crash can bring back any of the removed files, so there may be gaps between the remaining segments. The void recovery point
         // makes recovery treat none of them as durable.
         self.void_recovery_point(offset.min(segments[0].base_offset()))?;
+        self.forget_compaction_above(Offset::ZERO)?;
         self.shared.log_start_offset.set(offset);
         self.shared.log_end_offset.set(offset);
         self.shared.durable_offset.set(offset);
@@ -127,6 +129,7 @@ impl Log {
 
     /// Voids the checkpointed recovery point, durably, if it may be above `offset`.
     fn void_recovery_point(&mut self, offset: Offset) -> Result<()> {
+        self.checkpointed = self.checkpointed.min(offset);
         let is_void_already = self.truncated_to.is_some_and(|truncated_to| truncated_to <= offset);
         if offset < self.recovery_point().offset && !is_void_already {
             let text = recovery::truncation_text(offset);
@@ -155,7 +158,11 @@ impl Log {
             return Ok(CutPoint { end_offset: offset, position });
         }
         Ok(match last.find(self.disk(), &file, offset)? {
-            Some(found) => CutPoint { end_offset: offset.min(found.header.base_offset), position: found.position },
+            Some(found) => {
+                // Compaction may have left a gap before the batch. Recovery knows only logs that end with their last batch.
+                let before = last.end_offset_at(self.disk(), &file, found.position)?.unwrap_or(offset);
+                CutPoint { end_offset: before.min(offset).min(found.header.base_offset), position: found.position }
+            }
             None => CutPoint { end_offset: offset.min(self.log_end_offset()), position: last.published().size },
         })
     }
@@ -216,7 +223,7 @@ impl Log {
     }
 
     fn remove_files(&self, segment: &Segment) -> Result<()> {
-        for suffix in [LOG, OFFSET_INDEX, TIME_INDEX, TXN_INDEX] {
+        for suffix in OF_SEGMENT {
             remove_if_there(self.disk(), &segment.path(suffix))?;
         }
         Ok(())
@@ -228,7 +235,7 @@ impl Log {
         if self.rot.take().is_some() | self.failed_roll_offset.take().is_some() {
             for entry in self.disk().list(&self.directory)? {
                 let is_behind = |suffix| file_names::offset_of(&entry.name, suffix).is_some_and(|offset| offset > last);
-                if [LOG, OFFSET_INDEX, TIME_INDEX, TXN_INDEX].into_iter().any(is_behind) {
+                if OF_SEGMENT.into_iter().any(is_behind) {
                     self.disk().remove_file(&self.directory.join(&entry.name))?;
                 }
             }

@@ -83,8 +83,8 @@ impl LogReader {
         let known = segment.largest_timestamp_before(environment, offsets.end)?;
         let mut largest = known.filter(|_| offsets.start <= segment.base_offset()).unwrap_or(none);
         self.each_batch(segment, largest.1..offsets.end, |_, found| {
-            if found.header.max_timestamp > largest.0 {
-                largest = (found.header.max_timestamp, found.header.last_offset());
+            if found.header.max_record_timestamp() > largest.0 {
+                largest = (found.header.max_record_timestamp(), found.header.last_offset());
             }
             Ok(None::<()>)
         })?;
@@ -102,7 +102,7 @@ impl LogReader {
     ) -> Result<Option<TimestampOffset>> {
         let start = offsets.start;
         self.each_batch(segment, walk_from.max(start)..offsets.end, |file, found| {
-            if found.header.max_timestamp < timestamp {
+            if found.header.max_record_timestamp() < timestamp {
                 return Ok(None);
             }
             let record = first_record(file, found, |record| record.timestamp >= timestamp && record.offset >= start)?;

@@ -22,8 +22,8 @@ impl Segment {
             let position = (walk.position() - header.size_in_bytes() as u64) as u32;
             batches.push(OffsetEntry { relative_offset, position });
             let so_far = largest.last().map_or(i64::MIN, |entry: &TimeEntry| entry.timestamp);
-            if header.max_timestamp.0 > so_far {
-                largest.push(TimeEntry { timestamp: header.max_timestamp.0, relative_offset });
+            if header.max_record_timestamp().0 > so_far {
+                largest.push(TimeEntry { timestamp: header.max_record_timestamp().0, relative_offset });
             }
         }
         let indexes = self.indexes.lock();

@@ -120,6 +120,18 @@ impl Segment {
         Ok(end)
     }
 
+    /// Returns the offset after the batches that lie before the file position `position`; `None` if no readable batch ends there.
+    pub(crate) fn end_offset_at(&self, disk: &dyn Disk, file: &Arc<dyn File>, position: u64) -> Result<Option<Offset>> {
+        let Some(last_byte) = position.checked_sub(1) else { return Ok(Some(self.base_offset)) };
+        let mut walk = BatchWalk::new(file.clone(), self.position_before(disk, last_byte)?, position, LOOKUP_CHUNK);
+        while let Some(Ok(found)) = walk.next()? {
+            if found.end_position() == position {
+                return Ok(Some(found.header.next_offset()).filter(|end| *end > self.base_offset));
+            }
+        }
+        Ok(None)
+    }
+
     /// Returns the last index entry at or before `offset`, and the entry of the batch that contains `offset`, if it probably has one.
     fn search_entry(
         &self,

@@ -72,7 +72,7 @@ impl Segment {
         let Ok(Some(found)) = file.and_then(|file| self.find(disk, &file, offset)) else {
             return offset >= self.published().end_offset;
         };
-        let is_damaged = (found.header.max_timestamp, found.header.last_offset()) != (timestamp, offset);
+        let is_damaged = (found.header.max_record_timestamp(), found.header.last_offset()) != (timestamp, offset);
         if is_damaged {
             tracing::warn!(index = %self.path(TIME_INDEX).display(), %offset, "a damaged index entry is passed over");
         }
@@ -85,7 +85,7 @@ impl Segment {
         let mut walk = BatchWalk::new(file, 0, self.published().size, SCAN_CHUNK);
         let mut largest: Option<TimeEntry> = None;
         while let Some(Ok(found)) = walk.next()? {
-            let timestamp = found.header.max_timestamp.0;
+            let timestamp = found.header.max_record_timestamp().0;
             if let Some(relative_offset) = self.relative(found.header.last_offset())
                 && largest.is_none_or(|largest| timestamp > largest.timestamp)
             {

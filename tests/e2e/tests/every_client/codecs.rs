@@ -1,12 +1,15 @@
-//! Every client reads what every other client writes, with each codec, byte for byte.
+//! Every client reads what every other client writes, with each codec, byte for byte, and what compaction leaves of it.
 
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 use std::thread;
 
-use e2e::{Sample, Target, assert_same, kcat_read, kcat_samples, kcat_write, parse_records, record_lines, samples};
+use e2e::{
+    Sample, Target, assert_same, compacted_topic, eager_launcher, kcat_read, kcat_samples, kcat_write, parse_records,
+    record_lines, samples,
+};
 use ottla_records::Compression;
-use testkit::ClientProgram;
+use testkit::{ClientProgram, Kcat};
 
 const CODECS: [(&str, Compression); 5] = [
     ("none", Compression::None),
@@ -74,17 +77,17 @@ fn assert_has_read(reader: &str, read: &BTreeMap<String, Vec<Sample>>, written: 
     }
 }
 
-fn read_by_program(target: &Target, program: ClientProgram, written: &[Written]) -> BTreeMap<String, Vec<Sample>> {
+fn read_by_program(bootstrap: &str, program: ClientProgram, written: &[Written]) -> BTreeMap<String, Vec<Sample>> {
     let counts: Vec<String> =
         written.iter().map(|Written { topic, records }| format!("{topic}={}", records.len())).collect();
-    let mut arguments = vec!["consume", target.bootstrap()];
+    let mut arguments = vec!["consume", bootstrap];
     arguments.extend(counts.iter().map(String::as_str));
     parse_records(&program.run(&arguments, b"").expect("it reads"))
 }
 
-fn read_by_kcat(target: &Target, written: &[Written]) -> BTreeMap<String, Vec<Sample>> {
+fn read_by_kcat(bootstrap: &str, written: &[Written]) -> BTreeMap<String, Vec<Sample>> {
     let read_topic = |Written { topic, records }: &Written| {
-        (topic.clone(), kcat_read(&target.kcat(), topic, 0, "beginning", records.len(), &[]))
+        (topic.clone(), kcat_read(&Kcat::new(bootstrap), topic, 0, "beginning", records.len(), &[]))
     };
     written.iter().map(read_topic).collect()
 }
@@ -98,6 +101,16 @@ fn with_all<T: Send>(each: impl Fn(usize, ClientProgram) -> T + Sync, here: impl
         here();
         started.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
     })
+}
+
+fn assert_all_read(bootstrap: &str, written: &[Written]) {
+    let read_by_programs = with_all(
+        |_, program| read_by_program(bootstrap, program, written),
+        || assert_has_read("kcat", &read_by_kcat(bootstrap, written), written),
+    );
+    for (program, read) in ClientProgram::ALL.into_iter().zip(read_by_programs) {
+        assert_has_read(program.name(), &read, written);
+    }
 }
 
 #[test]
@@ -116,11 +129,13 @@ fn every_client_reads_what_every_client_writes_with_every_codec() {
         }
     }
 
-    let read_by_programs = with_all(
-        |_, program| read_by_program(&target, program, &written),
-        || assert_has_read("kcat", &read_by_kcat(&target, &written), &written),
-    );
-    for (program, read) in ClientProgram::ALL.into_iter().zip(read_by_programs) {
-        assert_has_read(program.name(), &read, &written);
-    }
+    assert_all_read(target.bootstrap(), &written);
+}
+
+#[test]
+fn every_client_reads_compacted_topics() {
+    let broker = eager_launcher().start().expect("the broker starts");
+    let written =
+        CODECS.map(|(codec, _)| Written { topic: codec.to_owned(), records: compacted_topic(&broker, codec, codec) });
+    assert_all_read(&broker.bootstrap(), &written);
 }

@@ -33,6 +33,15 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 100,
     },
     Proof {
+        name: "crash-images-compaction",
+        shows: "A crash at any disk operation of a compaction leaves the newest record of each key, and brings back no deleted or aborted \
+                one.",
+        method: Method::Unit { test: "log::stories::compaction_crashes::every_crash_leaves_the_table_of_the_model" },
+        counted: "images",
+        goal: 100_000,
+        round: 100,
+    },
+    Proof {
         name: "crash-images-controller",
         shows: "A crash at any disk operation leaves a metadata log that has its vote and every acknowledged entry, and none that was \
                 cut off.",

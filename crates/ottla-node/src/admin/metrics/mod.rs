@@ -3,6 +3,7 @@
 //! The names are an interface: dashboards and alerts use them. Each begins with `ottla_`, or with `process_` if Prometheus' own clients
 //! have the same metric. Nothing is counted here; each value is read from the part of the node that counts it.
 
+mod compaction;
 mod exposition;
 mod groups;
 mod network;
@@ -29,6 +30,7 @@ pub(super) fn render(node: &Observed) -> String {
     text.family("ottla_info", Kind::Gauge, "Who the node is. Always 1.").sample(&info, 1);
     network::write(&mut text, node);
     partitions::write(&mut text, node);
+    compaction::write(&mut text, &node.cleaner);
     replication::write(&mut text, node);
     groups::write(&mut text, node);
     process::write(&mut text, node.open_files_max);

@@ -483,7 +483,7 @@ fn judge(seeds: impl Iterator<Item = u64>, images: usize, bug: PlantedBug) -> Ju
 }
 
 /// The range of seeds in `PROVE_CASES`.
-fn seeds_to_prove() -> Option<Range<u64>> {
+pub(super) fn seeds_to_prove() -> Option<Range<u64>> {
     let text = std::env::var("PROVE_CASES").ok()?;
     let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
     Some(range.expect("PROVE_CASES is FIRST..END"))

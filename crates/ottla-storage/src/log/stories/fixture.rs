@@ -178,7 +178,7 @@ fn filled(mut builder: BatchBuilder, values: &[&str], timestamp: Timestamp) -> B
     builder.build()
 }
 
-fn validated(batch: Batch) -> Validated {
+pub(super) fn validated(batch: Batch) -> Validated {
     let max_timestamp = batch.header().max_timestamp;
     Validated { batch, max_timestamp, offset_delta_of_max_timestamp: 0, log_append_time: None }
 }

@@ -2,6 +2,8 @@
 
 mod appending;
 mod closing;
+mod compacting;
+mod compaction_crashes;
 mod conditions;
 mod crashes;
 mod fixture;

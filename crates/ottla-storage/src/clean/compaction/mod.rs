@@ -1,0 +1,267 @@
+//! [`Compaction`]: removes the records of a log whose key has a newer record. Offsets and the order of records never change.
+//!
+//! ```text
+//!    log start             first dirty               end of the key map        active segment
+//!        |                      |                            |                       |
+//!  ------|======compacted=======|===========dirty============|=======left alone======|=======
+//!                               |-- 1. keys into the map --->|
+//!        |-- 2. kept records into new segments, each swapped in by itself -->|
+//! ```
+//!
+//! The work comes in short steps that need no lock, so that the owner sets the pace and can stop at any time. Segments are swapped oldest
+//! first: wherever a crash interrupts, no value has outlived its tombstone, and no transaction its marker.
+//!
+//! `log/compact.rs` plans a compaction. `scan.rs` reads, `key_map.rs` has the newest offset of each key, `filter.rs` decides what stays,
+//! `staged.rs` writes a new segment, `swap.rs` moves its files into place, and `progress.rs` remembers how far the log is compacted.
+//! Source: Kafka `Cleaner`.
+
+mod filter;
+mod key_map;
+mod progress;
+mod scan;
+mod staged;
+mod swap;
+
+use std::collections::VecDeque;
+use std::ops::DerefMut;
+use std::path::Path;
+use std::sync::Arc;
+
+use ottla_base::{Offset, Timestamp};
+
+pub(crate) use self::filter::Filter;
+use self::key_map::KeyMap;
+pub(crate) use self::progress::Progress;
+use self::scan::{Chunk, decode, unreadable};
+use self::staged::StagedSegment;
+pub use self::swap::SwapError;
+pub(crate) use self::swap::recover;
+use crate::error::Result;
+use crate::segment::Segment;
+use crate::{Log, LogConfig, LogEnvironment, LogReader};
+
+/// The terms of a compaction that are no settings of the log.
+#[derive(Clone, Copy, Debug)]
+pub struct CompactionOptions {
+    /// The most memory for keys. A log with more dirty keys takes several compactions.
+    pub key_map_bytes: usize,
+    /// The bytes that one step reads, but for a batch that is larger.
+    pub step_bytes: usize,
+    /// False if tombstones and markers have to stay, because a replica may not have copied them yet.
+    pub removes_tombstones: bool,
+    /// The current wall-clock time.
+    pub now: Timestamp,
+}
+
+/// The next thing that the owner of a compaction has to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CompactionStep {
+    /// Call [`Compaction::work`].
+    Work,
+    /// Call [`Compaction::swap`].
+    Swap,
+    /// Nothing: the compaction has ended.
+    Done,
+}
+
+/// The figures of a compaction so far.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct CompactionReport {
+    /// The bytes that were read and written.
+    pub io_bytes: u64,
+    /// The size of the segments that were replaced.
+    pub bytes_before: u64,
+    /// The size of the segments that have replaced them.
+    pub bytes_after: u64,
+    /// True if the key map was full before the last dirty record.
+    pub is_partial: bool,
+}
+
+/// One compaction of a log, under way.
+#[derive(Debug)]
+pub struct Compaction {
+    environment: Arc<LogEnvironment>,
+    directory: Arc<Path>,
+    config: LogConfig,
+    reader: LogReader,
+    step_bytes: usize,
+    /// The segments that are still to be copied.
+    sources: VecDeque<Arc<Segment>>,
+    /// The last segment with records in the key map. If it is truncated, the map may name records that are gone.
+    newest: Arc<Segment>,
+    keys: KeyMap,
+    filter: Filter,
+    phase: Phase,
+    /// The offset of the next record to copy.
+    copy_from: Offset,
+    staged: Option<StagedSegment>,
+    report: CompactionReport,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Map,
+    Copy,
+    Swap,
+    Done,
+}
+
+impl Compaction {
+    pub(crate) fn new(
+        log: &Log,
+        environment: Arc<LogEnvironment>,
+        segments: Vec<Arc<Segment>>,
+        first_dirty: Offset,
+        filter: Filter,
+        options: &CompactionOptions,
+    ) -> Compaction {
+        let newest = segments.last().expect("a compaction has a segment").clone();
+        Compaction {
+            keys: KeyMap::new(first_dirty..newest.published().end_offset, options.key_map_bytes, &*environment.entropy),
+            environment,
+            directory: log.directory().into(),
+            config: log.config().clone(),
+            reader: log.reader(),
+            step_bytes: options.step_bytes,
+            sources: segments.into(),
+            newest,
+            filter,
+            phase: Phase::Map,
+            copy_from: log.log_start_offset(),
+            staged: None,
+            report: CompactionReport::default(),
+        }
+    }
+
+    /// The next thing to do.
+    pub fn next_step(&self) -> CompactionStep {
+        match self.phase {
+            Phase::Map | Phase::Copy => CompactionStep::Work,
+            Phase::Swap => CompactionStep::Swap,
+            Phase::Done => CompactionStep::Done,
+        }
+    }
+
+    /// The figures so far.
+    pub fn report(&self) -> CompactionReport {
+        self.report
+    }
+
+    /// False if records that the compaction needs were deleted from `log` or truncated. Its errors then mean nothing.
+    pub fn is_current(&self, log: &Log) -> bool {
+        log.may_compact(&self.newest) && log.log_start_offset() <= self.copy_from
+    }
+
+    /// Works through [`CompactionOptions::step_bytes`] of the log. Blocks; needs no lock.
+    ///
+    /// Errors, which end the compaction and leave the log as it is: `OffsetOutOfRange` if records were deleted or truncated meanwhile,
+    /// `CorruptBatch`, `Disk`.
+    pub fn work(&mut self) -> Result<()> {
+        match self.phase {
+            Phase::Map => self.map_keys(),
+            Phase::Copy => self.copy(),
+            Phase::Swap | Phase::Done => Ok(()),
+        }
+        .inspect_err(|_| self.abandon())
+    }
+
+    /// Puts the new segment in the place of the old ones, durably, or ends the compaction if the log has changed too much. Blocks, but not
+    /// while it holds the result of `lock`. The caller sees to it that the log is neither truncated nor deleted from during the call.
+    pub fn swap<L: DerefMut<Target = Log>>(&mut self, lock: impl Fn() -> L) -> Result<(), SwapError> {
+        assert_eq!(self.phase, Phase::Swap, "the new segment is complete");
+        let staged = self.staged.as_ref().expect("a segment waits for its swap");
+        if ![&staged.replaced()[0], &self.newest].into_iter().all(|segment| lock().may_compact(segment)) {
+            self.abandon();
+            return Ok(());
+        }
+        let disk = &*self.environment.disk;
+        let swapped = swap::swap(disk, &self.directory, staged, || lock().swap_in(staged.segment().clone()));
+        if let Err(error) = swapped {
+            self.phase = Phase::Done;
+            return Err(error);
+        }
+        self.report.bytes_before += staged.replaced().iter().map(|segment| segment.published().size).sum::<u64>();
+        self.report.bytes_after += staged.size();
+        self.phase = if self.sources.is_empty() { Phase::Done } else { Phase::Copy };
+        if self.phase == Phase::Done {
+            let progress = Progress { first_dirty: self.keys.end_offset(), delete_horizon: self.filter.next_horizon() };
+            lock().on_compacted(progress);
+            progress.write(disk, &self.directory).map_err(SwapError::Harmless)?;
+        }
+        Ok(())
+    }
+
+    /// Ends the compaction, and removes the files of a segment that was not swapped in. Blocks.
+    pub fn abandon(&mut self) {
+        self.phase = Phase::Done;
+        if let Some(staged) = self.staged.take() {
+            staged.discard();
+        }
+    }
+
+    fn map_keys(&mut self) -> Result<()> {
+        let (from, end) = (self.keys.end_offset(), self.newest.published().end_offset);
+        let chunk = Chunk::read(&self.reader, from..end, self.step_bytes)?;
+        self.report.io_bytes += chunk.bytes;
+        let first_left_out = self.add_keys(&chunk)?;
+        self.keys.extend_to(first_left_out.unwrap_or(chunk.end_offset));
+        self.report.is_partial = first_left_out.is_some();
+        if self.report.is_partial || chunk.end_offset == end {
+            self.sources.retain(|segment| segment.base_offset() < self.keys.end_offset());
+            self.phase = Phase::Copy;
+        }
+        Ok(())
+    }
+
+    /// Adds the keys of `chunk` to the map. Returns the offset of the first record for which it has no room.
+    fn add_keys(&mut self, chunk: &Chunk) -> Result<Option<Offset>> {
+        for batch in &chunk.batches {
+            if batch.header().attributes.is_control() || chunk.aborted_transaction(batch.header()).is_some() {
+                continue;
+            }
+            for record in decode(batch)?.records() {
+                let record = record.map_err(|_| unreadable(batch))?;
+                if let Some(key) = record.key.filter(|_| record.offset >= self.keys.end_offset())
+                    && !self.keys.put(key, record.offset)
+                {
+                    return Ok(Some(record.offset));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn copy(&mut self) -> Result<()> {
+        let source = self.sources[0].clone();
+        let end = source.published().end_offset;
+        // The files of replaced segments are closed here and not in the swap, because freeing their space takes time.
+        let unfinished = self.staged.take().filter(|staged| !staged.is_sealed());
+        let create = || StagedSegment::create(&self.environment, &self.directory, &self.config, source.base_offset());
+        let staged = self.staged.insert(unfinished.map_or_else(create, Ok)?);
+
+        let chunk = Chunk::read(&self.reader, self.copy_from..end, self.step_bytes)?;
+        let ends_source = chunk.end_offset == end;
+        let mut ends_segment = ends_source;
+        for batch in &chunk.batches {
+            let is_last = batch.header().next_offset() == end;
+            if let Some(next) = self.sources.get(1).filter(|_| is_last) {
+                ends_segment = !staged.has_room_for(batch, next)?;
+            }
+            let aborted = chunk.aborted_transaction(batch.header());
+            if let Some(kept) = self.filter.apply(batch, &self.keys, aborted.is_some(), is_last && ends_segment)? {
+                staged.add(&kept, aborted)?;
+            }
+        }
+        self.report.io_bytes += chunk.bytes + staged.write(chunk.end_offset)?;
+        self.copy_from = chunk.end_offset;
+        if ends_source {
+            self.sources.pop_front();
+            staged.take_place_of(source);
+        }
+        if ends_segment {
+            staged.seal()?;
+            self.phase = Phase::Swap;
+        }
+        Ok(())
+    }
+}

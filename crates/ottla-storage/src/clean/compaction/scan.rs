@@ -1,0 +1,64 @@
+//! [`Chunk`]: the batches that one step of a compaction reads. All are checked, because a rewritten batch gets a new CRC, which would
+//! make damage look sound, and because a damaged key would remove the records of another.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use ottla_base::{Offset, ProducerId};
+use ottla_records::{Batch, DecodedBatch, Header, batches};
+
+use crate::error::{Error, Result};
+use crate::{AbortedTxn, Access, LogReader, ReadRequest};
+
+/// Limit in bytes for the decompressed records of one batch. Appending a batch has decompressed it before.
+const DECODED_BYTES_MAX: usize = 1 << 30;
+
+/// Consecutive batches of one segment.
+pub(super) struct Chunk {
+    pub(super) batches: Vec<Batch>,
+    pub(super) bytes: u64,
+    /// The offset at which the next chunk begins.
+    pub(super) end_offset: Offset,
+    /// The aborted transactions that have batches here, by their producer and the offset of their marker.
+    aborted: BTreeMap<(ProducerId, Offset), AbortedTxn>,
+}
+
+impl Chunk {
+    /// Reads the first batches of `offsets`, which end with a segment. Errors: those of [`LogReader::read`].
+    pub(super) fn read(reader: &LogReader, offsets: Range<Offset>, bytes_max: usize) -> Result<Chunk> {
+        let Range { start: from, end: up_to } = offsets;
+        let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
+        let bytes = reader.read(request)?.bytes;
+        let batches: Vec<Batch> = batches(bytes.clone()).collect::<Result<_, _>>()?;
+        let mut end_offset = None;
+        for batch in &batches {
+            let header = batch.header();
+            let is_in_order = end_offset.is_none_or(|end| end <= header.base_offset) && header.next_offset() <= up_to;
+            if !is_in_order || !batch.crc_is_valid() {
+                return Err(Error::CorruptBatch { offset: end_offset.unwrap_or(from) });
+            }
+            end_offset = Some(header.next_offset());
+        }
+        let end_offset = end_offset.unwrap_or(up_to);
+        let has_transactions = batches.iter().any(|batch| batch.header().attributes.is_transactional());
+        let aborted = if has_transactions { reader.aborted_transactions(from..end_offset)? } else { Vec::new() };
+        let aborted =
+            aborted.into_iter().map(|aborted| ((aborted.producer_id, aborted.last_offset), aborted)).collect();
+        Ok(Chunk { batches, bytes: bytes.len() as u64, end_offset, aborted })
+    }
+
+    /// The aborted transaction that the batch of `header` belongs to, as records or as its marker.
+    pub(super) fn aborted_transaction(&self, header: &Header) -> Option<AbortedTxn> {
+        let later = (header.producer_id, header.base_offset)..=(header.producer_id, Offset::MAX);
+        let (_, next) = self.aborted.range(later).next()?;
+        (next.first_offset <= header.base_offset).then_some(*next)
+    }
+}
+
+pub(super) fn decode(batch: &Batch) -> Result<DecodedBatch> {
+    DecodedBatch::new(batch, DECODED_BYTES_MAX).map_err(|_| unreadable(batch))
+}
+
+pub(super) fn unreadable(batch: &Batch) -> Error {
+    Error::CorruptBatch { offset: batch.header().base_offset }
+}

@@ -1,0 +1,110 @@
+//! The swap: a staged segment takes the place of old ones, so that a crash at any point leaves either all of these or the new one.
+//!
+//! 1. The staged files and their names are durable.
+//! 2. The empty file `<first offset>-<end offset>.swap` is created, durably. It decides the swap: a start that finds it goes on with
+//!    step 3, and a start that does not removes the staged files.
+//! 3. The staged files get the names of the first old segment, and the other old segments are removed, durably.
+//! 4. The file of step 2 is removed, durably.
+//!
+//! Readers change over between steps 2 and 3, and never wait for a sync.
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use ottla_base::Offset;
+
+use super::staged::StagedSegment;
+use crate::disk::{self, Disk, Open, remove_if_there};
+use crate::file_names::{self, DELETED, OF_SEGMENT, SNAPSHOT, STAGED, offset_of};
+use crate::snapshot_file;
+
+const SWAP: &str = ".swap";
+
+/// The error of a swap.
+#[derive(Debug, thiserror::Error)]
+pub enum SwapError {
+    /// The log's files are in order.
+    #[error(transparent)]
+    Harmless(disk::Error),
+    /// The swap is decided, and only the next start can finish it. The owner takes the log directory offline.
+    #[error(transparent)]
+    Unfinished(disk::Error),
+}
+
+/// Swaps `staged` in. `publish` shows it to readers.
+pub(super) fn swap(
+    disk: &dyn Disk,
+    directory: &Path,
+    staged: &StagedSegment,
+    publish: impl FnOnce(),
+) -> Result<(), SwapError> {
+    let segment = staged.segment();
+    let swap = Swap { disk, directory, offsets: segment.base_offset()..segment.published().end_offset };
+    swap.decide().inspect_err(|_| staged.discard()).map_err(SwapError::Harmless)?;
+    disk.sync_dir(directory).map_err(SwapError::Unfinished)?;
+    publish();
+    // A read under way must not open a new file for an old segment. It finds none, and begins again.
+    staged.replaced().iter().for_each(|old| old.rename(DELETED, || ()));
+    segment.rename("", || swap.rename_staged()).and_then(|()| swap.finish()).map_err(SwapError::Unfinished)
+}
+
+/// Finishes a swap in `directory` that a crash has interrupted, and removes the files of a compaction that had not come so far.
+pub(crate) fn recover(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
+    let entries = disk.list(directory)?;
+    for offsets in entries.iter().filter_map(|entry| swapped_offsets(&entry.name)) {
+        // If only the process has crashed, the decision may not be durable yet.
+        disk.sync_dir(directory)?;
+        let swap = Swap { disk, directory, offsets };
+        swap.rename_staged()?;
+        swap.finish()?;
+    }
+    let mut staged = entries.iter().filter(|entry| entry.name.ends_with(STAGED));
+    staged.try_for_each(|entry| remove_if_there(disk, &directory.join(&entry.name)))
+}
+
+fn swapped_offsets(name: &str) -> Option<Range<Offset>> {
+    let (first, end) = name.split_once('-')?;
+    Some(offset_of(first, "")?..offset_of(end, SWAP)?)
+}
+
+struct Swap<'a> {
+    disk: &'a dyn Disk,
+    directory: &'a Path,
+    offsets: Range<Offset>,
+}
+
+impl Swap<'_> {
+    fn path(&self) -> PathBuf {
+        self.directory.join(format!("{:020}-{:020}{SWAP}", self.offsets.start, self.offsets.end))
+    }
+
+    fn decide(&self) -> disk::Result<()> {
+        // The producers' state is then read from this snapshot, and not from batches that are gone.
+        snapshot_file::sync(self.disk, self.directory, self.offsets.end)?;
+        self.disk.sync_dir(self.directory)?;
+        self.disk.open(&self.path(), Open::CreateNew).map(drop)
+    }
+
+    fn rename_staged(&self) -> disk::Result<()> {
+        let path = |suffix: &str| file_names::path(self.directory, self.offsets.start, suffix);
+        for suffix in OF_SEGMENT {
+            match self.disk.rename(&path(&[suffix, STAGED].concat()), &path(suffix)) {
+                Err(error) if error.is_not_found() => {}
+                renamed => renamed?,
+            }
+        }
+        Ok(())
+    }
+
+    fn finish(&self) -> disk::Result<()> {
+        for entry in self.disk.list(self.directory)? {
+            let offset = OF_SEGMENT.iter().chain(&[SNAPSHOT]).find_map(|suffix| offset_of(&entry.name, suffix));
+            if offset.is_some_and(|offset| self.offsets.start < offset && offset < self.offsets.end) {
+                remove_if_there(self.disk, &self.directory.join(&entry.name))?;
+            }
+        }
+        self.disk.sync_dir(self.directory)?;
+        self.disk.remove_file(&self.path())?;
+        self.disk.sync_dir(self.directory)
+    }
+}

@@ -1,0 +1,157 @@
+//! The log's part in compaction: it tells when one is due, and takes in the compacted segments. `clean/compaction` does the work between
+//! these, without the log. Source: Kafka `LogCleanerManager.cleanableOffsets`, `grabFilthiestCompactedLog`.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use ottla_base::{Offset, Timestamp};
+
+use super::Log;
+use crate::clean::compaction::{Filter, Progress};
+use crate::clean::is_older;
+use crate::error::Result;
+use crate::segment::{Segment, segments_from};
+use crate::{Compaction, CompactionConfig, CompactionOptions, snapshot_file};
+
+/// The size from which on [`Log::roll_if_outgrown`] closes an active segment, and the same for one that has had no record for a while.
+const OUTGROWN_BYTES: u64 = 256 << 10;
+const OUTGROWN_AT_REST_BYTES: u64 = 4 << 10;
+const REST_MS: u64 = 10_000;
+
+impl Log {
+    /// Closes the active segment of a compacted log if its first record has waited for `max.compaction.lag.ms`. Returns true if it did.
+    pub fn roll_if_overdue(&mut self, now: Timestamp) -> Result<bool> {
+        match self.config.compaction {
+            Some(config) if self.is_overdue(&self.active, &config, now)? => self.roll(now).map(|()| true),
+            _ => Ok(false),
+        }
+    }
+
+    /// Closes the active segment of a compacted log if it is larger than all others together, so that the log's size follows the number
+    /// of its keys and not `segment.bytes`. Returns true if it did.
+    pub fn roll_if_outgrown(&mut self, now: Timestamp) -> Result<bool> {
+        let size = self.active.published().size;
+        if self.config.compaction.is_none() || size < OUTGROWN_AT_REST_BYTES || 2 * size <= self.size_in_bytes() {
+            return Ok(false);
+        }
+        if size < OUTGROWN_BYTES && self.has_younger_record(&self.active, REST_MS, now)? {
+            return Ok(false);
+        }
+        self.roll(now).map(|()| true)
+    }
+
+    /// True if a closed segment cannot be compacted before the next flush.
+    pub fn has_unsynced_closed_segment(&self) -> bool {
+        self.durable_offset() < self.active.base_offset()
+    }
+
+    /// Returns the compaction that is due, if there is one. The owner runs one at a time. Errors: `CorruptBatch`, `Disk`.
+    pub fn plan_compaction(
+        &mut self,
+        high_watermark: Offset,
+        options: CompactionOptions,
+    ) -> Result<Option<Compaction>> {
+        let Some(config) = self.config.compaction else { return Ok(None) };
+        let segments = self.cleanable_segments(high_watermark, &config, options.now)?;
+        let first_dirty = self.compacted.first_dirty.max(self.log_start_offset());
+        let Some(end) = segments.last().map(|last| last.published().end_offset) else { return Ok(None) };
+        if !self.is_compaction_due(&segments, &config, &options)? {
+            return Ok(None);
+        }
+        // The producers count as they were at the end of these segments, because their later batches may still be lost.
+        let at_end =
+            snapshot_file::read(self.disk(), &self.directory, end)?.map(|then| then.of_those_in(&self.producers));
+        let filter = Filter::new(at_end.as_ref().unwrap_or(&self.producers), first_dirty, &config, &options);
+        Ok(Some(Compaction::new(self, self.environment.clone(), segments, first_dirty, filter, &options)))
+    }
+
+    /// The closed segments whose records are decided and old enough. They also lie below the checkpointed recovery point, because recovery
+    /// expects a batch to end there.
+    fn cleanable_segments(
+        &mut self,
+        high_watermark: Offset,
+        config: &CompactionConfig,
+        now: Timestamp,
+    ) -> Result<Vec<Arc<Segment>>> {
+        let end = self.last_stable_offset(high_watermark).min(self.checkpointed).min(self.whole_up_to());
+        let segments = self.segments();
+        let (_active, closed) =
+            segments_from(&segments, self.log_start_offset()).split_last().expect("a log has a segment");
+        let mut cleanable = Vec::new();
+        for segment in closed.iter().take_while(|segment| segment.published().end_offset <= end) {
+            let may_be_young = config.lag_ms_min > 0 && segment.published().end_offset > self.compacted.first_dirty;
+            if may_be_young && self.has_younger_record(segment, config.lag_ms_min, now)? {
+                break;
+            }
+            cleanable.push(segment.clone());
+        }
+        Ok(cleanable)
+    }
+
+    fn is_compaction_due(
+        &self,
+        cleanable: &[Arc<Segment>],
+        config: &CompactionConfig,
+        options: &CompactionOptions,
+    ) -> Result<bool> {
+        let Progress { first_dirty, delete_horizon } = self.compacted;
+        if cleanable.last().is_some_and(|last| last.published().end_offset < first_dirty) {
+            // The high watermark is not known yet after a start.
+            return Ok(false);
+        }
+        if options.removes_tombstones && delete_horizon.is_some_and(|horizon| horizon <= options.now) {
+            return Ok(true);
+        }
+        let dirty = &cleanable[cleanable.partition_point(|segment| segment.published().end_offset <= first_dirty)..];
+        let Some(first) = dirty.first() else { return Ok(false) };
+        let bytes = |segments: &[Arc<Segment>]| segments.iter().map(|s| u128::from(s.published().size)).sum::<u128>();
+        let ran_out_of_memory = first.base_offset() < first_dirty;
+        let is_dirty_enough = bytes(dirty) * 1_000_000 > bytes(cleanable) * u128::from(config.dirty_ppm_min);
+        Ok(ran_out_of_memory || is_dirty_enough || self.is_overdue(first, config, options.now)?)
+    }
+
+    fn is_overdue(&self, segment: &Arc<Segment>, config: &CompactionConfig, now: Timestamp) -> Result<bool> {
+        // With the default, no record is old enough, and no file has to be opened to see that.
+        if !is_older(Timestamp(0), now, config.lag_ms_max) {
+            return Ok(false);
+        }
+        let first = segment.first_timestamp(self.disk(), &self.environment.segment_cache)?;
+        Ok(first.is_some_and(|first| is_older(first, now, config.lag_ms_max)))
+    }
+
+    fn has_younger_record(&self, segment: &Arc<Segment>, age_ms: u64, now: Timestamp) -> Result<bool> {
+        Ok(segment.largest_timestamp(&self.environment)?.is_some_and(|(newest, _)| !is_older(newest, now, age_ms)))
+    }
+
+    /// True if the log is still compacted, and `segment` has been neither deleted, nor truncated, nor given up.
+    pub(crate) fn may_compact(&self, segment: &Arc<Segment>) -> bool {
+        self.config.compaction.is_some()
+            && Arc::ptr_eq(&segments_from(&self.segments(), segment.base_offset())[0], segment)
+            && segment.published().end_offset <= self.whole_up_to()
+    }
+
+    /// Puts `compacted` in the place of the segments that have its offsets.
+    pub(crate) fn swap_in(&mut self, compacted: Arc<Segment>) {
+        let mut segments = self.segments().to_vec();
+        let place_of = |offset| segments.partition_point(|segment| segment.base_offset() < offset);
+        let replaced = place_of(compacted.base_offset())..place_of(compacted.published().end_offset);
+        segments.splice(replaced, [compacted]);
+        self.publish_segments(segments);
+        self.shared.swaps.fetch_add(1, Ordering::SeqCst);
+        self.check_invariants();
+    }
+
+    pub(crate) fn on_compacted(&mut self, progress: Progress) {
+        self.compacted = progress;
+    }
+
+    /// Makes all records count as uncompacted, durably, if those from `offset` on do not. Otherwise the records that replace them would
+    /// pass for compacted, and a tombstone among them would be removed before the values that it deletes.
+    pub(super) fn forget_compaction_above(&mut self, offset: Offset) -> Result<()> {
+        if self.compacted.first_dirty > offset {
+            Progress::remove(self.disk(), &self.directory)?;
+            self.compacted = Progress::NONE;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,235 @@
+//! Tests of the rules of compaction. `compaction_crashes.rs` compares random logs with a model.
+
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
+use ottla_records::{Batch, BatchBuilder, batches};
+use parking_lot::Mutex;
+
+use super::fixture::*;
+use crate::{Compaction, CompactionConfig, CompactionOptions, CompactionStep, Error, Log, LogConfig};
+
+pub(super) const EAGER: CompactionConfig =
+    CompactionConfig { dirty_ppm_min: 0, lag_ms_min: 0, lag_ms_max: u64::MAX, delete_retention_ms: 1000 };
+
+pub(super) fn options(now: Timestamp) -> CompactionOptions {
+    CompactionOptions { key_map_bytes: 1 << 20, step_bytes: 400, removes_tombstones: true, now }
+}
+
+/// Takes the next step. Returns false if there is none.
+pub(super) fn advance(compaction: &mut Compaction, log: &Mutex<Log>) -> Result<bool, Error> {
+    match compaction.next_step() {
+        CompactionStep::Work => compaction.work()?,
+        CompactionStep::Swap => compaction.swap(|| log.lock()).unwrap(),
+        CompactionStep::Done => return Ok(false),
+    }
+    Ok(true)
+}
+
+/// Runs the compaction that is due. Returns false if none is.
+pub(super) fn compact(log: &Mutex<Log>, options: CompactionOptions) -> Result<bool, Error> {
+    let end = log.lock().log_end_offset();
+    let Some(mut compaction) = log.lock().plan_compaction(end, options)? else { return Ok(false) };
+    while advance(&mut compaction, log)? {}
+    Ok(true)
+}
+
+pub(super) fn all_batches(log: &Log) -> Vec<Batch> {
+    let (mut found, mut from) = (Vec::<Batch>::new(), log.log_start_offset());
+    while from < log.log_end_offset() {
+        let bytes = read(&log.reader(), from.0, i64::MAX).unwrap();
+        assert!(!bytes.is_empty(), "there is something at {from}");
+        found.extend(batches(bytes).map(Result::unwrap));
+        from = found.last().unwrap().header().next_offset();
+    }
+    found
+}
+
+fn at(ms: i64) -> Timestamp {
+    Timestamp(NOW.0 + ms)
+}
+
+/// A compacted log whose records are written as `key=value`, and tombstones as `key`.
+struct Table {
+    fixture: Fixture,
+    log: Mutex<Log>,
+}
+
+impl Table {
+    fn with(compaction: CompactionConfig) -> Table {
+        let config = LogConfig { compaction: Some(compaction), delete_old_segments: false, ..small_segments(1 << 20) };
+        let fixture = Fixture::with(config);
+        Table { log: Mutex::new(fixture.create()), fixture }
+    }
+
+    fn append(&self, ms: i64, records: &str) {
+        for record in records.split(' ') {
+            let (key, value) = record.split_once('=').map_or((record, None), |(key, value)| (key, Some(value)));
+            let mut builder = BatchBuilder::default();
+            builder.append(at(ms), Some(key.as_bytes()), value.map(str::as_bytes));
+            self.log.lock().append(&validated(builder.build()), LeaderEpoch(0), at(ms)).unwrap();
+        }
+    }
+
+    fn checkpoint(&self) {
+        let mut log = self.log.lock();
+        self.fixture.flush(&mut log);
+        let point = log.recovery_point();
+        log.on_checkpointed(point).unwrap();
+    }
+
+    fn segment(&self, ms: i64, records: &str) {
+        self.append(ms, records);
+        self.log.lock().roll(at(ms)).unwrap();
+        self.checkpoint();
+    }
+
+    fn records(&self) -> String {
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let records =
+            all_batches(&self.log.lock()).into_iter().flat_map(|batch| batch.records(1 << 20)).map(Result::unwrap);
+        let texts =
+            records.map(|r| text(&r.key.unwrap()) + &r.value.map_or(String::new(), |v| format!("={}", text(&v))));
+        texts.collect::<Vec<_>>().join(" ")
+    }
+
+    fn compacted(&self, ms: i64) -> String {
+        compact(&self.log, options(at(ms))).unwrap();
+        self.records()
+    }
+}
+
+#[test]
+fn closed_segments_keep_the_newest_record_of_each_key_and_are_joined() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1 b=1 c=1");
+    table.segment(0, "a=2 b=2");
+    table.append(0, "a=3 a=4");
+    assert_eq!(table.compacted(0), "c=1 a=2 b=2 a=3 a=4");
+    assert_eq!(table.log.lock().segment_count(), 2);
+    assert!(!compact(&table.log, options(NOW)).unwrap());
+}
+
+#[test]
+fn records_above_the_high_watermark_or_the_checkpoint_replace_nothing() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1 a=2");
+    assert!(table.log.lock().plan_compaction(Offset(1), options(NOW)).unwrap().is_none());
+    table.append(0, "a=3");
+    table.log.lock().roll(NOW).unwrap();
+    assert_eq!(table.compacted(0), "a=2 a=3");
+}
+
+#[test]
+fn compaction_waits_for_the_dirty_ratio_or_the_longest_lag() {
+    let table = Table::with(CompactionConfig { dirty_ppm_min: 500_000, lag_ms_max: 100, ..EAGER });
+    table.segment(0, "a=1 b=1 c=1");
+    table.compacted(0);
+    table.segment(0, "a=2");
+    assert_eq!(table.compacted(100), "a=1 b=1 c=1 a=2");
+    assert_eq!(table.compacted(101), "b=1 c=1 a=2");
+    table.segment(200, "b=2 b=3 b=4 b=5");
+    assert_eq!(table.compacted(200), "c=1 a=2 b=5");
+    table.append(200, "c=2");
+    assert_eq!([300, 301].map(|ms| table.log.lock().roll_if_overdue(at(ms)).unwrap()), [false, true]);
+}
+
+#[test]
+fn young_records_are_left_alone() {
+    let table = Table::with(CompactionConfig { lag_ms_min: 100, ..EAGER });
+    table.segment(0, "a=1 a=2");
+    table.segment(50, "a=3 a=4");
+    assert_eq!([100, 150, 151].map(|ms| table.compacted(ms)), ["a=1 a=2 a=3 a=4", "a=2 a=3 a=4", "a=4"]);
+}
+
+#[test]
+fn a_tombstone_goes_at_its_horizon_without_further_records_and_across_a_restart() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1 b=1 a");
+    assert_eq!(table.compacted(5000), "b=1 a");
+    *table.log.lock() = table.fixture.recover(3).0;
+    assert!(!compact(&table.log, options(at(5999))).unwrap());
+    assert_eq!(table.compacted(6000), "b=1");
+    assert!(!compact(&table.log, options(at(9000))).unwrap());
+}
+
+#[test]
+fn tombstones_stay_while_a_replica_may_lack_them() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1 a");
+    table.compacted(0);
+    table.segment(0, "b=1 b=2");
+    assert!(compact(&table.log, CompactionOptions { removes_tombstones: false, ..options(at(5000)) }).unwrap());
+    assert_eq!(table.records(), "a b=2");
+}
+
+#[test]
+fn retention_still_reaches_old_records_of_a_log_that_is_compacted_often() {
+    let table = Table::with(EAGER);
+    let config = LogConfig { delete_old_segments: true, retention_ms: Some(800), ..table.fixture.config.clone() };
+    table.log.lock().set_config(config);
+    table.segment(0, "old=1");
+    for ms in (50..=950).step_by(50) {
+        table.segment(ms, &format!("new={ms}"));
+        table.compacted(ms);
+    }
+    table.log.lock().delete_old_segments(Offset::MAX, at(950)).unwrap().rename().unwrap();
+    assert_eq!(table.records(), "new=950");
+}
+
+#[test]
+fn lookups_by_time_find_only_records_that_are_left() {
+    let table = Table::with(EAGER);
+    table.segment(900, "a=1");
+    table.segment(100, "a=2");
+    table.compacted(1000);
+    let reader = table.log.lock().reader();
+    assert_eq!(reader.offset_of_max_timestamp(Offset::MAX).unwrap().map(|found| found.offset), Some(Offset(1)));
+    assert_eq!(reader.offset_for_timestamp(at(101), Offset::MAX).unwrap(), None);
+}
+
+#[test]
+fn a_log_that_has_outgrown_its_keys_is_rolled_early() {
+    let table = Table::with(EAGER);
+    let is_rolled = |ms| table.log.lock().roll_if_outgrown(at(ms)).unwrap();
+    table.append(0, &format!("a={}", "1".repeat(5000)));
+    assert_eq!([0, 60_000].map(is_rolled), [false, true], "a small one only at rest");
+    table.append(0, &format!("a={}", "1".repeat(4500)));
+    assert!(!is_rolled(60_000));
+    table.append(0, &format!("a={}", "1".repeat(300_000)));
+    assert!(is_rolled(0));
+}
+
+#[test]
+fn damage_or_a_full_disk_ends_a_compaction_and_changes_nothing() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1 b=1 c=1");
+    let (disk, names) = (&table.fixture.disk, table.fixture.names());
+    let segment = "00000000000000000000.log";
+    let last_key = table.fixture.read_file(segment).len() as u64 - 4;
+    let flip = || disk.rot(&table.fixture.path(segment), last_key, b'b' ^ b'c').unwrap();
+    flip();
+    assert!(matches!(compact(&table.log, options(NOW)), Err(Error::CorruptBatch { offset: Offset(2) })));
+    flip();
+    disk.set_capacity(Some(0));
+    assert!(compact(&table.log, options(NOW)).unwrap_err().is_no_space());
+    assert_eq!((table.fixture.names(), table.records()), (names, "a=1 b=1 c=1".to_owned()));
+}
+
+#[test]
+fn readers_see_every_key_while_segments_are_swapped_under_them() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=0 b=0 first=kept");
+    let reader = table.log.lock().reader();
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            for round in 0..300 {
+                table.segment(0, &format!("a={round} b={round} {round}=kept"));
+                assert!(compact(&table.log, options(NOW)).unwrap());
+            }
+        });
+        while !writer.is_finished() {
+            let kept: Vec<i64> =
+                read_all(&reader).into_iter().filter(|record| record.1 == "kept").map(|record| record.0).collect();
+            assert!(!kept.is_empty() && kept.iter().zip(0..).all(|(offset, n)| *offset == 3 * n + 2), "{kept:?}");
+        }
+    });
+}

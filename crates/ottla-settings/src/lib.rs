@@ -12,7 +12,8 @@
 //! - `membership.rs`: the node's place in its cluster.
 //! - `layers.rs`: the layers of values. `broker.rs` and `topic.rs` resolve the settings of a node and of a topic from them.
 //! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
-//! - `group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics. `pattern.rs`: regular expressions.
+//! - `group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics.
+//! - `pattern.rs`: regular expressions in settings.
 //! - `value.rs` parses a value, and `typed/` gives it its Rust type.
 //! - `error.rs` and `warning.rs`: messages.
 //!

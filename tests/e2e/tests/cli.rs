@@ -1,5 +1,7 @@
 //! The binary's command line: with a broker, next to other clients, and on its own.
 
+#[path = "cli/altering.rs"]
+mod altering;
 #[path = "cli/cluster.rs"]
 mod cluster;
 #[path = "cli/files.rs"]

@@ -64,7 +64,7 @@ and then, from another terminal:
 enum Subcommands {
     /// Start a node (what `ottla` alone does too)
     Start(start::Start),
-    /// Create, list, describe and delete topics
+    /// Create, list, describe, alter and delete topics
     Topic(topic::Topic),
     /// Write records: one for each line of standard input
     Produce(produce::Produce),
@@ -80,7 +80,7 @@ enum Subcommands {
     Broker(broker::Broker),
     /// Describe the controllers, and change who has a vote
     Quorum(quorum::Quorum),
-    /// Describe the configuration of a broker or a topic
+    /// Describe, alter and check the settings of brokers, topics and groups
     Config(config::Config),
     /// Say whether a node answers: exit code 0 if it does, 1 if not
     Health(health::Health),

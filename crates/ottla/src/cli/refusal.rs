@@ -46,6 +46,11 @@ impl Refusal {
         Refusal { code: ErrorCode::LeaderNotAvailable.code(), words: None }
     }
 
+    /// The broker's message, if it sent one.
+    pub(super) fn words(&self) -> Option<&str> {
+        self.words.as_deref()
+    }
+
     /// The code, if it is in Kafka's table.
     pub(super) fn code(&self) -> Option<ErrorCode> {
         ErrorCode::from_code(self.code)

@@ -60,6 +60,26 @@ fn words(output: &str) -> Vec<Vec<&str>> {
 }
 
 #[test]
+fn settings_are_altered_and_described() {
+    let broker = Broker::start_default().expect("a broker");
+    let tools = Tools::of(&broker);
+    let configs = |line: &str| tools.output("kafka-configs.sh", line);
+    let altered =
+        configs("--alter --broker-defaults --add-config log.cleanup.policy=[compact,delete],log.roll.ms=9000");
+    assert_eq!(altered, "Completed updating default config for brokers in the cluster.\n");
+    configs("--alter --entity-type brokers --entity-default --delete-config log.roll.ms");
+    let expected = "Dynamic configs for broker 1 are:\nDefault configs for brokers in the cluster are:\n  \
+        log.cleanup.policy=compact,delete sensitive=false synonyms={DYNAMIC_DEFAULT_BROKER_CONFIG:log.cleanup.policy=compact,delete}\n";
+    assert_eq!(configs("--describe --entity-type brokers"), expected);
+
+    configs("--alter --group g --add-config share.auto.offset.reset=earliest");
+    let groups = configs("--describe --entity-type groups");
+    assert!(groups.starts_with("Dynamic configs for group g are:\n  share.auto.offset.reset=earliest "), "{groups}");
+    let (code, _, errors) = tools.run("kafka-configs.sh", "--alter --broker 1 --add-config log.dirs=/a", "");
+    assert!(code == Some(1) && errors.contains("InvalidRequestException: Cannot update these configs"), "{errors}");
+}
+
+#[test]
 fn records_are_deleted_and_log_directories_shown() {
     let broker = Broker::start_default().expect("a broker");
     let tools = Tools::of(&broker);

@@ -15,16 +15,18 @@ const FILE_LEN_MAX: u64 = 1 << 20;
 #[derive(Debug, Default)]
 pub(super) struct ClientSettings(BTreeMap<String, String>);
 
+/// The names and values in a properties file.
+pub(super) fn read_properties(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+    let name = path.display();
+    let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
+    let properties = parse_properties(&String::from_utf8_lossy(&content)).with_context(|| name.to_string())?;
+    Ok(properties.into_iter().map(|property| (property.key, property.value.trim().to_owned())).collect())
+}
+
 impl ClientSettings {
     /// Reads `file`, and then `options`, which win. Errors: the file cannot be read, or the settings ask for TLS or SASL.
     pub(super) fn read(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<ClientSettings> {
-        let mut settings = BTreeMap::new();
-        if let Some(path) = file {
-            let name = path.display();
-            let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
-            let properties = parse_properties(&String::from_utf8_lossy(&content)).with_context(|| name.to_string())?;
-            settings.extend(properties.into_iter().map(|property| (property.key, property.value.trim().to_owned())));
-        }
+        let mut settings = file.map(read_properties).transpose()?.unwrap_or_default();
         settings.extend(options.iter().cloned());
         let settings = ClientSettings(settings);
         let protocol = settings.get("security.protocol").unwrap_or("PLAINTEXT");

@@ -32,17 +32,16 @@ impl Refused {
         match Refusal::of(code, words) {
             None => Ok(()),
             Some(refusal) if refusal.is_transient() => Err(refusal.into()),
-            Some(refusal) => {
-                let words = words.map(|words| words.to_string()).filter(|words| !words.is_empty());
-                let words = words.unwrap_or_else(|| refusal.to_string());
-                Err(Refused { exception: exception(refusal.code()), words }.into())
-            }
+            Some(refusal) => Err(Refused::of(&refusal).into()),
         }
     }
 
-    /// The refusal of a response that has no words.
+    /// The refusal with the broker's words, if it has them.
     pub(super) fn of(refusal: &Refusal) -> Refused {
-        Refused { exception: exception(refusal.code()), words: refusal.to_string() }
+        Refused {
+            exception: exception(refusal.code()),
+            words: refusal.words().map_or_else(|| refusal.to_string(), str::to_owned),
+        }
     }
 
     /// A refusal that no broker has sent.
@@ -67,6 +66,7 @@ fn exception(code: Option<ErrorCode>) -> &'static str {
         Some(ErrorCode::RequestTimedOut) => "TimeoutException",
         Some(ErrorCode::InvalidPartitions) => "InvalidPartitionsException",
         Some(ErrorCode::InvalidReplicationFactor) => "InvalidReplicationFactorException",
+        Some(ErrorCode::InvalidRequest) => "InvalidRequestException",
         Some(ErrorCode::InvalidConfig) => "InvalidConfigurationException",
         Some(ErrorCode::GroupIdNotFound) => "GroupIdNotFoundException",
         Some(ErrorCode::NonEmptyGroup) => "GroupNotEmptyException",

@@ -1,5 +1,6 @@
-//! `ottla topic`: creates, lists, describes and deletes topics.
+//! `ottla topic`: creates, lists, describes, alters and deletes topics.
 
+mod alter;
 mod create;
 mod delete;
 mod delete_records;
@@ -30,6 +31,8 @@ enum Action {
     List(list::List),
     /// Show partitions, leaders, offsets and settings of topics
     Describe(describe::Describe),
+    /// Change the settings of a topic, or add partitions
+    Alter(alter::Alter),
     /// Delete topics, with all their records
     Delete(delete::Delete),
     /// Delete the oldest records of a topic
@@ -41,6 +44,7 @@ pub(super) fn run(topic: Topic) -> anyhow::Result<()> {
         Action::Create(create) => create::run(&create),
         Action::List(list) => list::run(&list),
         Action::Describe(describe) => describe::run(&describe),
+        Action::Alter(alter) => alter::run(&alter),
         Action::Delete(delete) => delete::run(&delete),
         Action::DeleteRecords(delete) => delete_records::run(&delete),
     }

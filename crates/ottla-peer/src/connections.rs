@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -73,8 +74,10 @@ struct Connection {
     incarnation: Incarnation,
     /// The time since which the other node has given no sign of life though it was sent messages.
     silent_since: Arc<Mutex<Option<Instant>>>,
-    /// True if the other node was found to be gone while an answer was awaited. Locked by the caller that looks.
-    is_gone: Arc<tokio::sync::Mutex<bool>>,
+    /// True if the other node was found to be gone while an answer was awaited.
+    is_gone: Arc<AtomicBool>,
+    /// Locked by the caller that looks whether the other node is gone.
+    probe: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Clone)]
@@ -213,14 +216,14 @@ impl Connections {
     /// Waits until the process at the other end of `connection` is not there any more. A host that loses its power resets no connection,
     /// and a process that hangs keeps its connections open. One of all callers looks.
     async fn gone(&self, node_id: BrokerId, connection: &Connection) {
-        let mut is_gone = connection.is_gone.lock().await;
-        while !*is_gone {
+        let _probe = connection.probe.lock().await;
+        while !connection.is_gone.load(Ordering::Relaxed) {
             timer::sleep(PROBE_INTERVAL).await;
             let found = self.meet(&connection.endpoint, Some(node_id)).await;
             if found.is_ok_and(|found| found.incarnation == connection.incarnation) {
                 *connection.silent_since.lock() = Some(timer::now());
             } else {
-                *is_gone = true;
+                connection.is_gone.store(true, Ordering::Relaxed);
             }
         }
     }
@@ -272,7 +275,15 @@ impl State {
         let destination = Destination { endpoint, expected: Some(node_id) };
         let Dialled { client, version, identity, .. } = self.dial(&destination, purpose).await?;
         let (endpoint, incarnation) = (destination.endpoint, identity.incarnation);
-        Ok(Connection { client, version, endpoint, incarnation, silent_since: Arc::default(), is_gone: Arc::default() })
+        Ok(Connection {
+            client,
+            version,
+            endpoint,
+            incarnation,
+            silent_since: Arc::default(),
+            is_gone: Arc::default(),
+            probe: Arc::default(),
+        })
     }
 
     async fn dial(&self, destination: &Destination, purpose: Purpose) -> Result<Dialled, DialError> {
@@ -303,8 +314,7 @@ impl State {
 impl Connection {
     fn is_broken(&self, now: Instant) -> bool {
         let is_silent = self.silent_since.lock().is_some_and(|since| now - since >= SILENCE_MAX);
-        let is_gone = self.is_gone.try_lock().is_ok_and(|is_gone| *is_gone);
-        self.client.is_closed() || is_silent || is_gone
+        self.client.is_closed() || is_silent || self.is_gone.load(Ordering::Relaxed)
     }
 }
 

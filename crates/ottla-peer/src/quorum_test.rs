@@ -10,14 +10,14 @@ use futures_util::FutureExt;
 use futures_util::future::join;
 use ottla_base::{BrokerId, DirectoryId, Entropy, Incarnation, Offset, SeededEntropy, Uuid};
 use ottla_controller::{Answer, Error, Submit};
-use ottla_metadata::{Decide, Image, Listener, RegisterBroker};
+use ottla_metadata::{Decide, Image, Listener, RegisterBroker, Request};
 use ottla_net::transport::Endpoint;
 use ottla_net::{Client, ClientOptions, TaskScope, timer};
 use parking_lot::Mutex;
 use tokio::runtime;
 use tokio::sync::watch;
 
-use crate::messages::{GREETING, to_json};
+use crate::messages::{GREETING, SUBMISSION, to_json};
 use crate::testing::{Cluster, Directory, PORT, REQUEST_MAX, address, identity, name, simulate, voters};
 use crate::{Connections, Greeting, LocalNode, Purpose, Submissions};
 
@@ -344,6 +344,26 @@ fn a_request_reaches_the_active_controller_from_every_node() {
         let begin = timer::now();
         alone.submissions.submit(registration(99)).await.expect_err("no majority is left");
         assert!(begin.elapsed() <= REQUEST_MAX + Duration::from_secs(1), "{:?}", begin.elapsed());
+    });
+}
+
+#[test]
+fn two_callers_that_repeat_at_once_give_up_the_connection_to_a_node_that_is_gone() {
+    simulate(5, async {
+        let mut cluster = Cluster::of_three(5).await;
+        let active = cluster.active().await;
+        let connections = cluster.nodes[&(1 + active % 3)].connections.clone();
+        let body = to_json(&Request::from(registration(1)));
+        let call = || connections.call(BrokerId(active), Purpose::Submissions, SUBMISSION, &body, REQUEST_MAX);
+        call().await.expect("the node runs");
+        // The host is back before anybody has noticed, and resets no connection.
+        let directory = cluster.crash(active).await;
+        cluster.boot_at(active, directory, address(50)).await;
+        let caller = || async {
+            call().await.expect_err("nobody is at the other end");
+            call().await.expect("a new connection reaches the node");
+        };
+        join(caller(), caller()).await;
     });
 }
 

@@ -11,8 +11,10 @@ use ottla_server::PublishedImage;
 use ottla_settings::{BrokerSettings, Endpoint, LiveSettings};
 use tokio::runtime;
 
-/// Share of the process's descriptors that connections may have, in eighths. Segments have a half, and the rest is for everything else.
-const CONNECTIONS_EIGHTHS: u64 = 3;
+use crate::logs::open_segments_max;
+
+/// Share of the process's descriptors that segments and connections may have together, in eighths. The rest is for everything else.
+const SHARED_EIGHTHS: u64 = 7;
 
 /// Smallest limit on connections, however few descriptors there are.
 const CONNECTIONS_MIN: usize = 64;
@@ -113,11 +115,12 @@ async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     Ok(tokio::net::lookup_host((host, port)).await?.collect())
 }
 
-/// The limits on clients from the settings. Whatever number of connections the settings allow, the logs and the quorum keep the larger part
+/// The limits on clients from the settings. Whatever number of connections the settings allow, the logs and the quorum keep their part
 /// of the `open_files_max` descriptors, so that clients cannot keep the node from writing.
 pub(crate) fn limits(settings: &BrokerSettings, open_files_max: u64) -> Limits {
     let network = &settings.network;
-    let share = usize::try_from(open_files_max / 8 * CONNECTIONS_EIGHTHS).unwrap_or(usize::MAX);
+    let share = usize::try_from(open_files_max / 8 * SHARED_EIGHTHS).unwrap_or(usize::MAX);
+    let share = share.saturating_sub(open_segments_max(open_files_max));
     let defaults = Limits::default();
     Limits {
         record_frame_bytes_max: network.socket_request_max_bytes,
@@ -149,6 +152,7 @@ mod tests {
     fn connections_leave_descriptors_for_the_logs() {
         let settings = |settings: &[String]| ottla_settings::load(None, settings).unwrap().broker;
         assert_eq!(limits(&settings(&[]), 1024).connections_max, 384);
+        assert_eq!(limits(&settings(&[]), 16_384).connections_max, 10_240);
         assert_eq!(limits(&settings(&[]), 24).connections_max, CONNECTIONS_MIN);
         assert_eq!(limits(&settings(&["max.connections=10".to_owned()]), 1024).connections_max, 10);
     }

@@ -15,6 +15,6 @@ mod removals;
 
 pub(crate) use directories::LogDirectories;
 pub(crate) use directory_logs::{DirectoryLogs, RecoveredLog};
-pub(crate) use node_logs::{NodeLogs, PlaceError};
+pub(crate) use node_logs::{NodeLogs, PlaceError, open_segments_max};
 pub(crate) use recover::recover;
 pub(crate) use removals::Removal;

@@ -163,7 +163,8 @@ fn free(logs: &Arc<DirectoryLogs>) -> Option<u64> {
     is_usable.then(|| room.space.map_or(0, |space| space.free))
 }
 
-fn open_segments_max(open_files_max: u64) -> usize {
+/// The most segments that are open at a time, each with one descriptor.
+pub(crate) fn open_segments_max(open_files_max: u64) -> usize {
     let share = open_files_max / OPEN_FILES_PER_SEGMENT;
     usize::try_from(share.clamp(1, OPEN_SEGMENTS_MAX)).expect("it is clamped")
 }

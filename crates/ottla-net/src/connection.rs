@@ -12,8 +12,8 @@
 //! ```
 //!
 //! Besides the socket, two [`Signal`]s wake the task: one for the replies, and one for the rest (memory, the timer, a stop). So a read does
-//! not poll a hundred parked futures. There is one timer, which is reset only when it fires or when a large frame needs an earlier
-//! deadline.
+//! not poll a hundred parked futures. The timer for deadlines is reset only when it fires or when a large frame or buffer needs an
+//! earlier deadline.
 
 use std::future::Future;
 use std::io;
@@ -21,6 +21,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use tokio::io::AsyncReadExt;
 use tokio::time::Sleep;
@@ -39,6 +40,9 @@ use crate::{Service, ServiceOutcome, TaskScope};
 /// After handling this many bytes of requests, which takes half a millisecond, the task yields to the other tasks and sockets of its
 /// thread.
 const TURN_BYTES_MAX: usize = 1024 * 1024;
+
+/// A connection that has been silent for this time, or for twice as long at most, gives back its large receive buffer.
+const REST: Duration = Duration::from_secs(5);
 
 /// The cause of a connection's end.
 #[derive(Debug, thiserror::Error)]
@@ -141,6 +145,8 @@ pub(crate) struct Connection {
     held_replies: HeldReplies,
     /// The wait for room for the next frame's reply.
     awaiting_room: Option<BoxFuture<()>>,
+    /// The wait for the end of the time for which the service has muted the connection.
+    muted: Option<Pin<Box<Sleep>>>,
     reply_signal: Signal,
     other_signal: Signal,
     timer: Pin<Box<Sleep>>,
@@ -162,7 +168,7 @@ pub(crate) struct Connection {
 enum Progress {
     /// All complete frames are handled.
     All,
-    /// The next frame waits for memory, or for replies to go out.
+    /// The next frame waits for memory, for replies to go out, or for the end of a muting.
     Blocked,
     /// The task has handled [`TURN_BYTES_MAX`] and is to yield.
     TurnOver,
@@ -194,6 +200,7 @@ impl Connection {
             sender: ReplySender::default(),
             held_replies,
             awaiting_room: None,
+            muted: None,
             reply_signal: Signal::new(),
             other_signal: Signal::new(),
             timer: Box::pin(scope.rare_timer(stranger_until.map_or(idle_at, |until| until.min(idle_at)))),
@@ -235,7 +242,7 @@ impl Connection {
             match progress {
                 Progress::TurnOver => yield_turn(context),
                 // Sending, or a reply that was there at once, may have made room for the next request.
-                Progress::Blocked if sent.is_ready() && self.has_room() && !self.awaits_memory() => continue,
+                Progress::Blocked if sent.is_ready() && self.has_room() && !self.is_waiting() => continue,
                 Progress::All if self.may_read() && self.poll_read(context)?.is_ready() => continue,
                 Progress::All | Progress::Blocked => (),
             }
@@ -249,7 +256,7 @@ impl Connection {
         }
     }
 
-    /// Polls what the connection waits for besides the socket and the replies: a stop, memory and the timer.
+    /// Polls what the connection waits for besides the socket and the replies: a stop, memory and the timers.
     fn on_other_signal(&mut self) -> Result<(), End> {
         if self.held_replies.must_close() {
             return Err(End::Unread);
@@ -269,6 +276,7 @@ impl Connection {
         {
             self.awaiting_room = None;
         }
+        self.muted.take_if(|muted| muted.as_mut().poll(&mut context).is_ready());
         while self.timer.as_mut().poll(&mut self.other_signal.context()).is_ready() {
             let next = self.on_timer()?;
             self.timer.as_mut().reset(next);
@@ -291,7 +299,8 @@ impl Connection {
             return Err(End::Slow);
         }
         // A client that waits for a reply is not idle. One that does not read its replies is, and so is one that has closed its side.
-        let awaits_reply = self.replies.count() > 0 && self.sender.is_empty() && self.ending.is_none();
+        let is_unanswered = self.replies.count() > 0 || self.info.session.muted_until().is_some();
+        let awaits_reply = is_unanswered && self.sender.is_empty() && self.ending.is_none();
         let mut idle_deadline = self.active_at + self.limits.idle_max;
         if idle_deadline <= now {
             if !awaits_reply {
@@ -299,7 +308,11 @@ impl Connection {
             }
             idle_deadline = now + self.limits.idle_max;
         }
-        let others = [transfer_deadline, self.stranger_until].into_iter().flatten();
+        if self.active_at + REST <= now {
+            self.decoder.shrink();
+        }
+        let rest_at = self.decoder.is_grown().then(|| now + REST);
+        let others = [transfer_deadline, self.stranger_until, rest_at].into_iter().flatten();
         Ok(others.fold(idle_deadline, Instant::min))
     }
 
@@ -338,7 +351,7 @@ impl Connection {
             if !complete && !self.decoder.needs_large(head) {
                 return Progress::All;
             }
-            if !self.has_room() || !self.has_reply_room(head) {
+            if !self.has_room() || self.is_muted() || !self.has_reply_room(head) {
                 // Other connections may need the memory sooner. A large frame keeps it, because its buffer is allocated; it has a deadline.
                 self.charged = self.charged.take().filter(|_| self.transfer_began_at.is_some());
                 return Progress::Blocked;
@@ -382,6 +395,20 @@ impl Connection {
         self.replies.push(outcome, &mut self.reply_signal.context());
     }
 
+    /// Returns true if the connection is muted, and then waits for the end of that. A large frame that has begun is exempt: it holds
+    /// memory, and has a deadline.
+    fn is_muted(&mut self) -> bool {
+        if self.muted.is_none()
+            && self.transfer_began_at.is_none()
+            && let Some(until) = self.info.session.muted_until()
+        {
+            self.muted = Some(Box::pin(timer::sleep_until(until)));
+            // `on_other_signal` polls it for the first time.
+            self.other_signal.raise();
+        }
+        self.muted.is_some()
+    }
+
     /// Returns true if there is room for the next frame's reply. Otherwise the connection waits for it from now on.
     fn has_reply_room(&mut self, head: FrameHead) -> bool {
         if self.awaiting_room.is_none() {
@@ -417,7 +444,11 @@ impl Connection {
     fn begin_large(&mut self, head: FrameHead) {
         self.decoder.begin_large(head);
         self.transfer_began_at = Some(timer::now());
-        let deadline = self.transfer_deadline().expect("it has begun");
+        self.set_timer_by(self.transfer_deadline().expect("it has begun"));
+    }
+
+    /// Has the timer fire at `deadline` or earlier.
+    fn set_timer_by(&mut self, deadline: Instant) {
         if deadline < self.timer.deadline() {
             self.timer.as_mut().reset(deadline);
             // `on_other_signal` must poll the timer again, so that it registers its waker.
@@ -458,8 +489,12 @@ impl Connection {
     }
 
     fn poll_read(&mut self, context: &mut Context<'_>) -> Result<Poll<()>, End> {
-        let mut space = self.decoder.space();
-        let read = match pin!(self.stream.read_buf(&mut space)).poll(context) {
+        let was_grown = self.decoder.is_grown();
+        let polled = pin!(self.stream.read_buf(&mut self.decoder.space())).poll(context);
+        if self.decoder.is_grown() && !was_grown {
+            self.set_timer_by(timer::now() + REST);
+        }
+        let read = match polled {
             Poll::Ready(read) => read?,
             Poll::Pending => return Ok(Poll::Pending),
         };
@@ -488,8 +523,8 @@ impl Connection {
         self.limits.unsent_bytes_max.saturating_sub(self.sender.bytes())
     }
 
-    fn awaits_memory(&self) -> bool {
-        self.charging.is_some() || self.awaiting_room.is_some()
+    fn is_waiting(&self) -> bool {
+        self.charging.is_some() || self.awaiting_room.is_some() || self.muted.is_some()
     }
 
     fn take_end(&mut self) -> End {

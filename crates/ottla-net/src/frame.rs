@@ -9,9 +9,13 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::Limits;
 
-/// The size of the receive buffer. Every connection may have one without charge: request memory is charged only when a frame is complete in
-/// it or has filled it.
+/// The full size of the receive buffer. Every connection may have one without charge: request memory is charged only when a frame is
+/// complete in it or has filled it.
 pub(crate) const BUFFER_BYTES: usize = 64 * 1024;
+
+/// The size of the receive buffer until more than that arrives at once, and again after [`FrameDecoder::shrink`]. Most connections of a
+/// large cluster send only small requests, or none.
+const SMALL_BUFFER_BYTES: usize = 4 * 1024;
 
 /// The least free space that a read gets while the length of the next frame is not known. If a large frame is expected, this is also the
 /// most that is read into the receive buffer, which is enough to learn the frame's length.
@@ -70,6 +74,8 @@ pub enum FrameError {
 pub struct FrameDecoder {
     sizes: FrameSizes,
     buffer: BytesMut,
+    /// True if `buffer` has its full size.
+    is_grown: bool,
     /// The buffer and the size of a frame that has a buffer of its own. While there is one, `buffer` is empty.
     large: Option<(BytesMut, usize)>,
     /// The size of the frame that was taken last if it had a buffer of its own, else 0. The next frame is likely to be similar.
@@ -113,7 +119,7 @@ impl FrameSizes {
 impl FrameDecoder {
     /// A decoder at the beginning of a stream. It allocates its receive buffer with the first [`FrameDecoder::space`].
     pub fn new(sizes: FrameSizes) -> FrameDecoder {
-        FrameDecoder { sizes, buffer: BytesMut::new(), large: None, last_large: 0 }
+        FrameDecoder { sizes, buffer: BytesMut::new(), is_grown: false, large: None, last_large: 0 }
     }
 
     /// Changes the allowed lengths, from the next frame on.
@@ -210,6 +216,18 @@ impl FrameDecoder {
         }
     }
 
+    /// Returns true if the receive buffer has its full size.
+    pub(crate) fn is_grown(&self) -> bool {
+        self.is_grown
+    }
+
+    /// Frees the receive buffer if it is empty. The next one is small.
+    pub(crate) fn shrink(&mut self) {
+        if self.buffer.is_empty() {
+            (self.buffer, self.is_grown) = (BytesMut::new(), false);
+        }
+    }
+
     fn large_key(&self) -> i16 {
         self.large.as_ref().and_then(|(large, _)| large.first_chunk()).map_or(0, |key| i16::from_be_bytes(*key))
     }
@@ -224,8 +242,10 @@ impl FrameDecoder {
         if !self.buffer.is_empty() && free >= needed {
             return;
         }
-        if !self.buffer.try_reclaim(BUFFER_BYTES - self.buffer.len()) {
-            let mut fresh = BytesMut::with_capacity(BUFFER_BYTES);
+        self.is_grown |= !self.buffer.is_empty();
+        let size = if self.is_grown { BUFFER_BYTES } else { SMALL_BUFFER_BYTES };
+        if !self.buffer.try_reclaim(size - self.buffer.len()) {
+            let mut fresh = BytesMut::with_capacity(size);
             fresh.extend_from_slice(&self.buffer);
             self.buffer = fresh;
         }
@@ -288,6 +308,17 @@ mod tests {
     }
 
     #[test]
+    fn the_receive_buffer_shrinks_only_when_it_is_empty() {
+        let (mut decoder, bytes) = (FrameDecoder::new(SIZES), frame(0, 20_000));
+        push(&mut decoder, &bytes[..10_000]).expect("legal");
+        decoder.shrink();
+        assert_eq!(push(&mut decoder, &bytes[10_000..]).expect("legal"), [&bytes[4..]]);
+        assert_eq!(decoder.space().remaining_mut(), BUFFER_BYTES);
+        decoder.shrink();
+        assert_eq!(decoder.space().remaining_mut(), SMALL_BUFFER_BYTES);
+    }
+
+    #[test]
     fn a_frame_that_is_kept_keeps_its_bytes() {
         let mut decoder = FrameDecoder::new(SIZES);
         let kept = push(&mut decoder, &frame(0, 100)).expect("legal");
@@ -301,7 +332,8 @@ mod tests {
     fn nothing_is_reserved_for_a_large_frame_until_it_is_begun() {
         let mut decoder = FrameDecoder::new(SIZES);
         let bytes = frame(0, 900_000);
-        assert_eq!(feed(&mut decoder, &bytes), BUFFER_BYTES);
+        assert_eq!(feed(&mut decoder, &bytes), SMALL_BUFFER_BYTES);
+        assert_eq!(feed(&mut decoder, &bytes[SMALL_BUFFER_BYTES..]), BUFFER_BYTES - SMALL_BUFFER_BYTES);
         let head = decoder.head().expect("legal").expect("known");
         assert!(decoder.needs_large(head) && decoder.buffer.capacity() == BUFFER_BYTES);
         decoder.begin_large(head);

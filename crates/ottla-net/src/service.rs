@@ -11,7 +11,9 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use ottla_protocol::Encoded;
+use parking_lot::Mutex;
 
+use crate::timer::{self, Instant};
 use crate::transport::BoxFuture;
 use crate::{ClientName, MemoryPermit};
 
@@ -97,6 +99,10 @@ type Place = OnceLock<Box<Fact>>;
 /// Says that the client is known.
 struct Admitted;
 
+/// The end of the time for which the connection is muted; `None` once that is known to have passed.
+#[derive(Default)]
+struct Muted(Mutex<Option<Instant>>);
+
 struct Fact {
     value: Box<dyn Any + Send + Sync>,
     next: Place,
@@ -127,6 +133,20 @@ impl Session {
 
     pub(crate) fn is_admitted(&self) -> bool {
         self.get::<Admitted>().is_some()
+    }
+
+    /// Has the connection handle no further request before `until`, or before the end of an earlier muting. Replies are still sent.
+    pub fn mute(&self, until: Instant) {
+        self.begin(Muted::default());
+        let mut muted = self.get::<Muted>().expect("it is set by now").0.lock();
+        *muted = (*muted).max(Some(until));
+    }
+
+    /// The time until which the connection is muted, if it is. The clock is read only then.
+    pub fn muted_until(&self) -> Option<Instant> {
+        let mut muted = self.get::<Muted>()?.0.lock();
+        *muted = muted.filter(|until| *until > timer::now());
+        *muted
     }
 
     /// The facts of type `T`, if they are set.

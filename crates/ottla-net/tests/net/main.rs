@@ -6,4 +6,5 @@ mod common;
 mod fairness;
 mod limits;
 mod loading;
+mod muting;
 mod serving;

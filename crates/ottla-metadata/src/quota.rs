@@ -29,6 +29,55 @@ pub enum EntityName {
     Named(String),
 }
 
+impl QuotaEntity {
+    /// The parts that the entity has, each with Kafka's name of its type.
+    pub fn parts(&self) -> impl Iterator<Item = (&'static str, &EntityName)> {
+        let parts = [("user", &self.user), ("client-id", &self.client_id), ("ip", &self.ip)];
+        parts.into_iter().filter_map(|(entity_type, name)| Some((entity_type, name.as_ref()?)))
+    }
+
+    /// Returns true if the entity can have a quota of `kind`.
+    pub fn can_have(&self, kind: QuotaKind) -> bool {
+        self.ip.is_some() == (kind == QuotaKind::ConnectionCreationRate)
+    }
+
+    /// The part whose type Kafka calls `entity_type`; `None` if there is no such type.
+    pub fn part_mut(&mut self, entity_type: &str) -> Option<&mut Option<EntityName>> {
+        match entity_type {
+            "user" => Some(&mut self.user),
+            "client-id" => Some(&mut self.client_id),
+            "ip" => Some(&mut self.ip),
+            _ => None,
+        }
+    }
+}
+
+/// Writes `user=alice,client-id=<default>`.
+impl fmt::Display for QuotaEntity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, (entity_type, name)) in self.parts().enumerate() {
+            let separator = if index == 0 { "" } else { "," };
+            write!(f, "{separator}{entity_type}={}", name.get().unwrap_or("<default>"))?;
+        }
+        Ok(())
+    }
+}
+
+impl EntityName {
+    /// `name`, or the default for `None`, as Kafka's messages have it.
+    pub fn new(name: Option<&str>) -> EntityName {
+        name.map_or(EntityName::Default, |name| EntityName::Named(name.to_owned()))
+    }
+
+    /// The name; `None` for the default.
+    pub fn get(&self) -> Option<&str> {
+        match self {
+            EntityName::Default => None,
+            EntityName::Named(name) => Some(name),
+        }
+    }
+}
+
 /// The resource that a quota limits on each broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum QuotaKind {
@@ -53,6 +102,11 @@ impl QuotaKind {
         QuotaKind::ControllerMutationRate,
         QuotaKind::ConnectionCreationRate,
     ];
+
+    /// The kind that Kafka calls `name`.
+    pub fn by_name(name: &str) -> Option<QuotaKind> {
+        QuotaKind::ALL.into_iter().find(|kind| kind.name() == name)
+    }
 
     /// Kafka's name.
     pub fn name(self) -> &'static str {

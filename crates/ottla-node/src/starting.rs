@@ -407,6 +407,7 @@ impl Starting<'_> {
             clock: clock.clone(),
             workers: workers.clone(),
         }));
+        self.scope.spawn(broker.quotas().follow_metadata());
         let connections = self.scope.child("connections", data[0].clone());
         let limits = listen::limits(&self.live_settings.get(), *open_files_max);
         let memory = RequestMemory::new(self.settings.network.queued_max_request_bytes.unwrap_or(usize::MAX));

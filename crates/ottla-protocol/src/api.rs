@@ -58,6 +58,9 @@ pub trait Response: fmt::Debug + Clone + PartialEq + Default + Send + Sync + Siz
     /// Decodes a whole response frame; returns the correlation id and the message. Never panics; see [`Request::decode`] for forged
     /// lengths.
     fn decode(version: i16, frame: Bytes) -> Result<(i32, Self), Malformed>;
+
+    /// Tells the client how long it is to pause for a quota (KIP-219). Versions and APIs without the field leave it out.
+    fn set_throttle_time_ms(&mut self, millis: i32);
 }
 
 impl ApiKey {
@@ -76,11 +79,8 @@ impl ApiKey {
     pub const fn has_long_responses(self) -> bool {
         use ApiKey::*;
         let is_of_groups = matches!(self, OffsetFetch | JoinGroup | SyncGroup | DescribeGroups | ListGroups);
-        is_of_groups
-            || matches!(
-                self,
-                Metadata | CreateTopics | DescribeConfigs | DescribeLogDirs | DescribeProducers | ListConfigResources
-            )
+        let is_of_settings = matches!(self, DescribeConfigs | ListConfigResources | DescribeClientQuotas);
+        is_of_groups || is_of_settings || matches!(self, Metadata | CreateTopics | DescribeLogDirs | DescribeProducers)
     }
 
     /// The version in which the codec reads and writes the messages of `version`. It is an older one where the codec does not know a
@@ -107,7 +107,7 @@ impl fmt::Display for ApiKey {
 macro_rules! apis {
     ($(
         $(#[$doc:meta])*
-        $api:ident = $key:literal, $request:ident $([$sent:ident])? => $response:ident $([$answered:ident])?;
+        $api:ident = $key:literal, $request:ident $([$sent:ident])? => $response:ident $([$answered:ident])? $(, $exception:ident)?;
     )*) => {
         /// One of Kafka's APIs, by its key.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -199,11 +199,17 @@ macro_rules! apis {
                     let correlation_id = decode_response_header(&mut frame, flexible).ok_or(Malformed::Header)?;
                     Ok((correlation_id, decode_response(ApiKey::$api, version, frame)?))
                 }
+
+                fn set_throttle_time_ms(&mut self, millis: i32) {
+                    apis!(@throttle self, millis $(, $exception)?);
+                }
             }
         )*
     };
     (@records $message:expr) => { std::iter::empty() };
     (@records $message:expr, $records:ident) => { $records($message) };
+    (@throttle $message:expr, $millis:expr) => { $message.throttle_time_ms = $millis };
+    (@throttle $message:expr, $millis:expr, without_throttle_time) => { let _ = $millis; };
 }
 
 apis! {
@@ -267,8 +273,12 @@ apis! {
     ListPartitionReassignments = 46, ListPartitionReassignmentsRequest => ListPartitionReassignmentsResponse;
     /// Deletes a group's committed offsets of topics that it is not subscribed to (KIP-496).
     OffsetDelete = 47, OffsetDeleteRequest => OffsetDeleteResponse;
+    /// Lists the quotas of clients (KIP-546).
+    DescribeClientQuotas = 48, DescribeClientQuotasRequest => DescribeClientQuotasResponse;
+    /// Sets and removes quotas of clients (KIP-546).
+    AlterClientQuotas = 49, AlterClientQuotasRequest => AlterClientQuotasResponse;
     /// Returns the voters of the metadata quorum and their progress (KIP-595).
-    DescribeQuorum = 55, DescribeQuorumRequest => DescribeQuorumResponse;
+    DescribeQuorum = 55, DescribeQuorumRequest => DescribeQuorumResponse, without_throttle_time;
     /// Raises the levels of features (KIP-584).
     UpdateFeatures = 57, UpdateFeaturesRequest => UpdateFeaturesResponse;
     /// Lists the brokers of the cluster (KIP-700).
@@ -279,6 +289,10 @@ apis! {
     UnregisterBroker = 64, UnregisterBrokerRequest => UnregisterBrokerResponse;
     /// Lists everything that has settings (KIP-1142).
     ListConfigResources = 74, ListConfigResourcesRequest => ListConfigResourcesResponse;
+    /// Tells a client which of its metrics to send, and how often (KIP-714).
+    GetTelemetrySubscriptions = 71, GetTelemetrySubscriptionsRequest => GetTelemetrySubscriptionsResponse;
+    /// Takes a client's metrics (KIP-714).
+    PushTelemetry = 72, PushTelemetryRequest => PushTelemetryResponse;
     /// Lists topics and their partitions, page by page (KIP-966).
     DescribeTopicPartitions = 75, DescribeTopicPartitionsRequest => DescribeTopicPartitionsResponse;
     /// Adds a controller to the metadata quorum (KIP-853).

@@ -20,6 +20,7 @@ use crate::groups::Coordinators;
 use crate::known_brokers::KnownBrokers;
 use crate::lost_leaders::LostLeaders;
 use crate::producer_ids::ProducerIds;
+use crate::quotas::Quotas;
 use crate::request_errors::RequestErrors;
 use crate::request_times::RequestTimes;
 use crate::unserved::Unserved;
@@ -33,6 +34,7 @@ pub struct Broker {
     record_loader: Arc<RecordLoader>,
     fetch_sessions: FetchSessions,
     known_brokers: KnownBrokers,
+    quotas: Quotas,
 }
 
 /// The parts of a [`Broker`] that the node provides.
@@ -117,7 +119,17 @@ impl Broker {
         let sessions_max = parts.settings.network.max_incremental_fetch_session_cache_slots;
         let fetch_sessions = FetchSessions::new(sessions_max, parts.coordinators.entropy().clone());
         let known_brokers = KnownBrokers::default();
-        Broker { producer_ids, request_times, request_errors, record_loader, fetch_sessions, known_brokers, parts }
+        let quotas = Quotas::new(&parts.settings.quotas, parts.published.clone());
+        Broker {
+            producer_ids,
+            quotas,
+            request_times,
+            request_errors,
+            record_loader,
+            fetch_sessions,
+            known_brokers,
+            parts,
+        }
     }
 
     /// The durations of requests so far.
@@ -128,6 +140,11 @@ impl Broker {
     /// The counts of errors in responses so far.
     pub fn request_errors(&self) -> &RequestErrors {
         &self.request_errors
+    }
+
+    /// The quotas of clients.
+    pub fn quotas(&self) -> &Quotas {
+        &self.quotas
     }
 
     /// Brings records into memory before they are sent.

@@ -7,6 +7,7 @@
 //! - `configs/`: alters settings and the levels of [`Loggers`].
 //! - `fetch/`: the long poll of Fetch.
 //! - `groups/`: [`Coordinators`], the groups that this node coordinates, and the queries by which handlers reach them.
+//! - `quotas/`: [`Quotas`], which slow down clients that take too much.
 //! - `request_times.rs`: [`RequestTimes`], durations by API. `request_errors.rs`: [`RequestErrors`], error counts by API.
 //! - `endpoints.rs`: the endpoints of brokers as one client sees them. `known_brokers.rs`: the brokers that clients know.
 //! - `error.rs`: maps every cause to one of Kafka's error codes. `wire.rs`: converts names and ids to those in messages and back.
@@ -27,6 +28,7 @@ mod internal_topics;
 mod known_brokers;
 mod lost_leaders;
 mod producer_ids;
+mod quotas;
 mod refusals;
 mod request_errors;
 mod request_times;
@@ -45,6 +47,7 @@ pub use dispatch::Dispatcher;
 pub use groups::{CoordinatorSeams, Coordinators, GroupFigures};
 pub use internal_topics::is_internal;
 pub use lost_leaders::LostLeaders;
+pub use quotas::{QuotaFigures, Quotas};
 pub use request_errors::RequestErrors;
 pub use request_times::RequestTimes;
 pub use unserved::Unserved;

@@ -21,16 +21,12 @@ const NOT_SERVED: &[(i16, &str)] = &[
     (43, "ElectLeaders"),
     (45, "AlterPartitionReassignments"),
     (46, "ListPartitionReassignments"),
-    (48, "DescribeClientQuotas"),
-    (49, "AlterClientQuotas"),
     (50, "DescribeUserScramCredentials"),
     (51, "AlterUserScramCredentials"),
     (65, "DescribeTransactions"),
     (66, "ListTransactions"),
     (68, "ConsumerGroupHeartbeat"),
     (69, "ConsumerGroupDescribe"),
-    (71, "GetTelemetrySubscriptions"),
-    (72, "PushTelemetry"),
     (76, "ShareGroupHeartbeat"),
 ];
 

@@ -15,8 +15,9 @@ use ottla_base::{
 };
 use ottla_controller::{Handle, Options, Seams};
 use ottla_metadata::{
-    CreateTopics, Image, Listener, METADATA_FEATURE, METADATA_LEVELS, NewTopic, RegisterBroker, RequestType,
-    UnfenceBroker, UpdateFeatures, supported_features,
+    AlterClientQuotas, CreateTopics, EntityName, Image, Listener, METADATA_FEATURE, METADATA_LEVELS, NewTopic,
+    QuotaAlteration, QuotaEntity, QuotaKind, QuotaValue, RegisterBroker, RequestType, UnfenceBroker, UpdateFeatures,
+    supported_features,
 };
 use ottla_net::{
     ClientName, ConnectionId, ConnectionInfo, Frame, MemoryPermit, Reply, Service, ServiceOutcome, Session, TaskScope,
@@ -120,6 +121,7 @@ impl TestBroker {
             clock,
             workers,
         });
+        scope.spawn(broker.quotas().follow_metadata());
         TestBroker {
             dispatcher: Dispatcher::new(Arc::new(broker)),
             controller,
@@ -160,10 +162,27 @@ impl TestBroker {
 
     /// Registers and unfences another broker, and returns its epoch.
     pub(crate) async fn register(&self, broker_id: BrokerId) -> BrokerEpoch {
+        self.upgrade().await;
+        register(&self.controller, broker_id).await
+    }
+
+    /// Raises the metadata to the newest level.
+    pub(crate) async fn upgrade(&self) {
         let levels = BTreeMap::from([(METADATA_FEATURE.to_owned(), METADATA_LEVELS.max)]);
         let several = self.controller.submit(UpdateFeatures { levels, validate_only: false }).await;
         several.expect("committed").expect("this version knows it");
-        register(&self.controller, broker_id).await
+    }
+
+    /// Sets a quota for all clients, and returns once it is in effect.
+    pub(crate) async fn set_quota(&self, kind: QuotaKind, value: Option<f64>) {
+        let mut entity = QuotaEntity::default();
+        let part = if entity.can_have(kind) { &mut entity.user } else { &mut entity.ip };
+        *part = Some(EntityName::Default);
+        let alterations = vec![QuotaAlteration { entity, changes: vec![(kind, value.map(QuotaValue::new))] }];
+        self.upgrade().await;
+        assert_eq!(self.decide(AlterClientQuotas { alterations, validate_only: false }).await, [Ok(())]);
+        self.apply_metadata();
+        tokio::task::yield_now().await;
     }
 
     /// Has the controller decide `request`.

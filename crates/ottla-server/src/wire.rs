@@ -2,7 +2,7 @@
 //! connection's receive buffer from being reused while the response waits.
 
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use ottla_base::{LeaderEpoch, PartitionIndex, TopicId, TopicPartition, Uuid};
@@ -61,6 +61,11 @@ pub(crate) fn existing_partition(
     let topic = image.topics.by_name(topic).filter(|topic| topic.partition(index).is_some());
     let partition = topic.map(|topic| TopicPartition::new(topic.name.clone(), index));
     partition.ok_or(ErrorCode::UnknownTopicOrPartition)
+}
+
+/// The one way to write the IP address `text`; `None` if it is none.
+pub(crate) fn canonical_address(text: &str) -> Option<String> {
+    Some(text.parse::<IpAddr>().ok()?.to_canonical().to_string())
 }
 
 /// A client's address in Java's notation, which Kafka's tools show.

@@ -248,7 +248,7 @@ impl Owner {
     pub fn without_effect(self, layers: &Layers, name: &str) -> Option<&'static str> {
         match self.setting(layers, name).filter(|setting| setting.name == name) {
             Some(setting) => setting.without_effect,
-            None => Some(layers.table.prefixed_name(name).map_or(NO_SUCH_SETTING, |prefixed| prefixed.why)),
+            None => layers.table.prefixed_name(name).map_or(Some(NO_SUCH_SETTING), |prefixed| prefixed.why),
         }
     }
 

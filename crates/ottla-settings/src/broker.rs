@@ -1,12 +1,16 @@
 //! Resolution of a node's settings from the layers, and the checks that involve several settings.
 
+use std::collections::BTreeMap;
+
 use crate::error::Error;
 use crate::layers::{Layers, View};
 use crate::rules::Values;
 use crate::table::groups::Groups;
 use crate::table::network::Network;
 use crate::table::node::Node;
+use crate::table::prefixed_names::rate_limited_listener;
 use crate::table::quorum::Quorum;
+use crate::table::quotas::Quotas;
 use crate::table::replication::Replication;
 use crate::table::storage::Storage;
 use crate::table::topics::Topics;
@@ -29,6 +33,10 @@ pub struct BrokerSettings {
     pub groups: Groups,
     /// The metadata quorum.
     pub quorum: Quorum,
+    /// The quotas of clients.
+    pub quotas: Quotas,
+    /// The `max.connection.creation.rate` of the listeners that have their own, by their names in upper case.
+    pub listener_connection_rates: BTreeMap<String, u32>,
     /// The voters of the quorum, from `controller.quorum.voters` or else from `controller.quorum.bootstrap.servers`. Empty if the node is
     /// the only one and does not name itself.
     pub voters: Vec<ControllerAddress>,
@@ -46,6 +54,8 @@ impl BrokerSettings {
             replication: Replication::read(view)?,
             groups: Groups::read(view)?,
             quorum: Quorum::read(view)?,
+            quotas: Quotas::read(view)?,
+            listener_connection_rates: read_listener_connection_rates(layers),
             voters: read_voters(Values::of_broker(layers)),
         };
         // Kafka reads 0 as no bound too.
@@ -104,6 +114,15 @@ impl BrokerSettings {
         let controller_default = self.is_controller_listener(listener).then_some(SecurityProtocol::Plaintext);
         mapped.or_else(|| SecurityProtocol::by_name(listener)).or(controller_default)
     }
+}
+
+fn read_listener_connection_rates(layers: &Layers) -> BTreeMap<String, u32> {
+    let weakest_first = layers.by_precedence().into_iter().rev().flat_map(|(_, layer)| layer);
+    weakest_first
+        .filter_map(|(name, value)| {
+            Some((rate_limited_listener(name)?.to_uppercase(), value.text.trim().parse().ok()?))
+        })
+        .collect()
 }
 
 /// Reads the voters. Entries that are not allowed are left out, because they are reported elsewhere.

@@ -197,7 +197,7 @@ fn check(table: &Table, name: &str, value: &RawValue) -> Verdict {
     if let Some(prefixed) = table.prefixed_name(name) {
         return match prefixed.setting.map(|setting| (setting, setting.parse(text))) {
             Some((setting, Err(allowed))) => refused(setting, allowed),
-            _ => Verdict::Accepted(without_effect(prefixed.why)),
+            _ => Verdict::Accepted(prefixed.why.and_then(without_effect)),
         };
     }
     if let Some(why) = retired(name) {

@@ -70,6 +70,7 @@ pub use table::groups::Groups;
 pub use table::network::Network;
 pub use table::node::Node;
 pub use table::quorum::Quorum;
+pub use table::quotas::Quotas;
 pub use table::replication::Replication;
 pub use table::storage::Storage;
 pub use table::topic::TopicSettings;

@@ -84,12 +84,16 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::AlterPartitionReassignments => (encoded(version, alter_partition_reassignments()), 3),
         ApiKey::ListPartitionReassignments => (encoded(version, list_partition_reassignments()), 2),
         ApiKey::OffsetDelete => (encoded(version, offset_delete()), 2),
+        ApiKey::DescribeClientQuotas => (encoded(version, describe_client_quotas()), 1),
+        ApiKey::AlterClientQuotas => (encoded(version, alter_client_quotas()), 3),
         ApiKey::DescribeQuorum => (encoded(version, describe_quorum()), 2),
         ApiKey::UpdateFeatures => (encoded(version, update_features()), 1),
         ApiKey::DescribeCluster => (encoded(version, DescribeClusterRequest::default()), 0),
         ApiKey::DescribeProducers => (encoded(version, describe_producers()), 2),
         ApiKey::UnregisterBroker => (encoded(version, UnregisterBrokerRequest::default()), 0),
         ApiKey::ListConfigResources => (encoded(version, list_config_resources(version)), usize::from(version >= 1)),
+        ApiKey::GetTelemetrySubscriptions => (encoded(version, GetTelemetrySubscriptionsRequest::default()), 0),
+        ApiKey::PushTelemetry => (encoded(version, PushTelemetryRequest::default().with_metrics("m".into())), 0),
         ApiKey::DescribeTopicPartitions => (encoded(version, describe_topic_partitions()), 1),
         ApiKey::AddRaftVoter => (encoded(version, add_raft_voter()), 1),
         ApiKey::RemoveRaftVoter => (encoded(version, RemoveRaftVoterRequest::default()), 0),
@@ -343,6 +347,17 @@ fn alter_partition_reassignments() -> AlterPartitionReassignmentsRequest {
 fn list_partition_reassignments() -> ListPartitionReassignmentsRequest {
     let topic = ListPartitionReassignmentsTopics::default().with_name(topic()).with_partition_indexes(vec![1]);
     ListPartitionReassignmentsRequest::default().with_topics(Some(vec![topic]))
+}
+
+fn describe_client_quotas() -> DescribeClientQuotasRequest {
+    let component = describe_client_quotas_request::ComponentData::default().with_entity_type(text("user"));
+    DescribeClientQuotasRequest::default().with_components(vec![component])
+}
+
+fn alter_client_quotas() -> AlterClientQuotasRequest {
+    use alter_client_quotas_request::{EntityData, EntryData, OpData};
+    let entry = EntryData::default().with_entity(vec![EntityData::default().with_entity_type(text("user"))]);
+    AlterClientQuotasRequest::default().with_entries(vec![entry.with_ops(vec![OpData::default().with_key(text("k"))])])
 }
 
 fn describe_quorum() -> DescribeQuorumRequest {

@@ -1,6 +1,6 @@
 //! CreatePartitions (key 37): adds partitions to topics (KIP-195), or only validates that.
 //!
-//! Versions 0 to 3; 2 is flexible, 3 has its own quota error (KIP-599), but there are no quotas yet. The response comes when this broker
+//! Versions 0 to 3; 2 is flexible, 3 has its own quota error (KIP-599). The response comes when this broker
 //! has applied the new partitions. Results are in the order of the request, one for each name.
 //!
 //! Unlike in Kafka, `__consumer_offsets` cannot get more partitions. The number of partitions decides which of them a group belongs to, so
@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, TopicName};
-use ottla_metadata::{CreatePartitions as CreatePartitionsDecision, Error, NewPartitions};
+use ottla_metadata::{CreatePartitions as CreatePartitionsDecision, Error, Image, NewPartitions};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use ottla_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -17,11 +17,15 @@ use ottla_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse
 
 use super::by_topic::{TopicChange, outcomes, read_by_name, valid_changes};
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use super::mutations::Mutations;
 use crate::decide::decide;
 use crate::error::Failure;
 use crate::internal_topics::CONSUMER_OFFSETS;
 use crate::room::check_room;
 use crate::{Broker, wire};
+
+/// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
+const QUOTA_ERROR_FROM: i16 = 3;
 
 pub(super) struct CreatePartitions;
 
@@ -32,9 +36,14 @@ impl Handler for CreatePartitions {
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest) -> Outcome<CreatePartitionsResponse> {
-    let changes = read_by_name(&request.topics, |topic| topic.name.as_str(), new_partitions);
+    let mut changes = read_by_name(&request.topics, |topic| topic.name.as_str(), new_partitions);
+    let mut mutations = Mutations::new(broker, &call, QUOTA_ERROR_FROM);
+    if !request.validate_only {
+        mutations.charge(&mut changes, |new| added_partitions(&broker.image(), new));
+    }
     let topics = valid_changes(&changes);
     if topics.is_empty() {
+        mutations.settle::<()>(&[]);
         return Outcome::Done(response(changes, Ok(Vec::new())));
     }
     let broker = broker.clone();
@@ -46,8 +55,14 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest
             Ok(()) => decide(&broker, CreatePartitionsDecision { topics, validate_only }, timeout).await,
             Err(failure) => Err(failure),
         };
+        mutations.settle(decided.as_deref().unwrap_or_default());
         response(changes, decided)
     })
+}
+
+fn added_partitions(image: &Image, new: &NewPartitions) -> usize {
+    let count = usize::try_from(new.count).unwrap_or(0);
+    image.topics.by_name(new.name.as_str()).map_or(0, |topic| count.saturating_sub(topic.partitions.len()))
 }
 
 fn new_partitions(topic: &CreatePartitionsTopic) -> Result<NewPartitions, Failure> {

@@ -20,10 +20,14 @@ use ottla_settings::{Layers, TopicSettings, describe_topic};
 use super::by_topic::{TopicChange, outcomes, read_by_name, valid_changes};
 use super::describe_configs::source_code;
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use super::mutations::{Mutations, default_partitions};
 use crate::error::Failure;
 use crate::internal_topics::CLUSTER_METADATA;
 use crate::topic_creation::create_topics;
 use crate::{Broker, wire};
+
+/// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
+const QUOTA_ERROR_FROM: i16 = 6;
 
 pub(super) struct CreateTopics;
 
@@ -37,9 +41,14 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateTopicsRequest) ->
     let version = call.version;
     let image = broker.image();
     let new_topic = |topic| new_topic(&broker.layers(), &image, topic);
-    let changes = read_by_name(&request.topics, |topic| topic.name.as_str(), new_topic);
+    let mut changes = read_by_name(&request.topics, |topic| topic.name.as_str(), new_topic);
+    let mut mutations = Mutations::new(broker, &call, QUOTA_ERROR_FROM);
+    if !request.validate_only {
+        mutations.charge(&mut changes, |topic| partitions(broker, topic));
+    }
     let topics = valid_changes(&changes);
     if topics.is_empty() {
+        mutations.settle::<()>(&[]);
         return Outcome::Done(response(version, &broker.layers(), changes, Ok(Vec::new())));
     }
     let broker = broker.clone();
@@ -48,8 +57,16 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateTopicsRequest) ->
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
         let decided = create_topics(&broker, CreateTopicsDecision { topics, validate_only }, timeout).await;
+        mutations.settle(decided.as_deref().unwrap_or_default());
         response(version, &broker.layers(), changes, decided)
     })
+}
+
+fn partitions(broker: &Broker, topic: &NewTopic) -> usize {
+    match topic.assignments.len() {
+        0 => usize::try_from(topic.partitions).unwrap_or_else(|_| default_partitions(broker)),
+        assigned => assigned,
+    }
 }
 
 /// Checks the name and the configs, which the controller does not. The checks are in Kafka's order, so that a request with two mistakes

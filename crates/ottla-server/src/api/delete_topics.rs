@@ -17,9 +17,13 @@ use ottla_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, Uuid};
 
 use super::by_topic::{TopicChange, outcomes, valid_changes};
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use super::mutations::Mutations;
 use crate::decide::decide;
 use crate::error::Failure;
 use crate::{Broker, wire};
+
+/// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
+const QUOTA_ERROR_FROM: i16 = 5;
 
 pub(super) struct DeleteTopics;
 
@@ -44,9 +48,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteTopicsRequest) ->
         false => keys.iter().map(|_| Err(deletion_is_disabled(call.version))).collect(),
     };
     let distinct = wire::distinct_by(keys.into_iter().zip(references), |(key, _)| key.clone());
-    let changes: Vec<_> = distinct.into_iter().map(|(topic, change)| TopicChange { topic, change }).collect();
+    let mut changes: Vec<_> = distinct.into_iter().map(|(topic, change)| TopicChange { topic, change }).collect();
+    let mut mutations = Mutations::new(broker, &call, QUOTA_ERROR_FROM);
+    mutations.charge(&mut changes, |topic| partitions(&broker.image(), topic));
     let topics = valid_changes(&changes);
     if topics.is_empty() {
+        mutations.settle::<()>(&[]);
         return Outcome::Done(response(changes, Ok(Vec::new())));
     }
     let broker = broker.clone();
@@ -55,8 +62,17 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteTopicsRequest) ->
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
         let decided = decide(&broker, DeleteTopicsDecision { topics }, timeout).await;
+        mutations.settle(decided.as_deref().unwrap_or_default());
         response(changes, decided)
     })
+}
+
+fn partitions(image: &Image, topic: &TopicReference) -> usize {
+    let topic = match topic {
+        TopicReference::Name(name) => image.topics.by_name(name.as_str()),
+        TopicReference::Id(topic_id) => image.topics.by_id(*topic_id),
+    };
+    topic.map_or(0, |topic| topic.partitions.len())
 }
 
 /// Every topic that the request names. Versions up to 5 have them in one list, later versions in another.

@@ -52,6 +52,10 @@ impl Handler for Fetch {
         partitions.map(|partition| &mut partition.error_code).chain([&mut response.error_code])
     }
 
+    fn is_from_broker(broker: &Broker, request: &FetchRequest) -> bool {
+        replica_fetch::is_proven(broker, &request.replica_state)
+    }
+
     fn name_leaders(response: &mut FetchResponse, version: i16, mut leaders: CurrentLeaders) {
         if version < 16 {
             return;
@@ -114,6 +118,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
     };
     let wait_max = wire::millis(request.max_wait_ms);
     let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes);
+    let bytes_max = bytes_max.min(broker.quotas().fetch_bytes_max(&call));
     let bytes_min = usize::try_from(request.min_bytes).unwrap_or(0).min(bytes_max);
     let isolation = if request.isolation_level == 0 { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
     let (mut scope, queries, bytes_possible) = match session {

@@ -1,17 +1,18 @@
-//! [`Handler`]: one API's part of serving a request, and [`serve`], which is the same for all: decode, handle, count, encode.
+//! [`Handler`]: one API's part of serving a request, and [`serve`], which is the same for all: decode, handle, charge, encode.
 
-use std::future::Future;
-use std::pin::Pin;
+use std::future::{Future, poll_fn};
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ottla_net::{ConnectionId, ConnectionInfo, MemoryPermit, Reply, ServiceOutcome};
+use ottla_net::{ConnectionId, ConnectionInfo, MemoryPermit, Reply, ServiceOutcome, Session, timer};
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::{ErrorCode, Request, Response};
 
 use super::current_leaders::{self, CurrentLeaders};
 use super::expected_errors::expected_code;
 use crate::Broker;
+use crate::quotas::{Meter, admit_connection};
 
 /// The circumstances of one request.
 pub(crate) struct Call<'a> {
@@ -70,6 +71,18 @@ pub(super) trait Handler {
 
     /// Tells the client the current leaders of partitions for which it has asked the wrong broker (KIP-951).
     fn name_leaders(_response: &mut <Self::Request as Request>::Response, _version: i16, _leaders: CurrentLeaders) {}
+
+    /// Returns true if `request` is proven to come from another broker of the cluster, to which no quota of clients applies.
+    fn is_from_broker(_broker: &Broker, _request: &Self::Request) -> bool {
+        false
+    }
+}
+
+/// The facts of a request that its response needs.
+struct Exchange {
+    version: i16,
+    correlation_id: i32,
+    meter: Meter,
 }
 
 /// Serves the request whose body is `body` with the handler `H`.
@@ -79,6 +92,7 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
     let record_time = move |broker: &Broker, connection: ConnectionId| {
         broker.request_times().record(H::Request::KEY, connection, broker.clock().now() - arrived_at);
     };
+    let request_bytes = body.len();
     let request = match H::Request::decode(version, body) {
         Ok(request) => request,
         Err(error) => {
@@ -87,25 +101,41 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
             return ServiceOutcome::Close;
         }
     };
-    let finish = |outcome| {
+    let is_exempt = || H::is_from_broker(broker, &request);
+    let meter = Meter::new(broker.quotas(), H::Request::KEY, &call, is_exempt);
+    let outcome = match admit_connection(broker, connection, is_exempt) {
+        Ok(None) => (H::HANDLE)(broker, call, request),
+        Ok(Some(turn)) => handle_at(turn, H::HANDLE, broker, call, request),
+        Err(limit) => {
+            let reason = format_args!("there are more new connections than {limit} allows");
+            connection.refuse((limit, ""), reason, call.client_id.as_deref());
+            return ServiceOutcome::Close;
+        }
+    };
+    meter.on_request(&connection.session, request_bytes, || broker.clock().now() - arrived_at);
+    let exchange = Exchange { version, correlation_id, meter };
+    let finish = |outcome, exchange: Exchange| {
         let (broker, connection) = (broker.clone(), connection.clone());
         async move {
-            let reply = reply::<H>(&broker, &connection, outcome, version, correlation_id).await;
+            let mut reply = pin!(reply::<H>(&broker, &connection, outcome, &exchange));
+            let reply = poll_fn(|context| exchange.meter.timed(broker.clock(), || reply.as_mut().poll(context))).await;
             record_time(&broker, connection.id);
             reply
         }
     };
-    match (H::HANDLE)(broker, call, request) {
-        Outcome::Done(response) => match encode::<H>(broker, connection, response, version, correlation_id) {
-            Reply::Send(reply) => {
-                record_time(broker, connection.id);
-                ServiceOutcome::Done(reply)
+    match outcome {
+        Outcome::Done(response) => {
+            match exchange.meter.timed(broker.clock(), || encode::<H>(broker, connection, response, &exchange)) {
+                Reply::Send(reply) => {
+                    record_time(broker, connection.id);
+                    ServiceOutcome::Done(reply)
+                }
+                Reply::Nothing | Reply::Close => ServiceOutcome::Close,
             }
-            Reply::Nothing | Reply::Close => ServiceOutcome::Close,
-        },
-        outcome @ Outcome::Later(_) => ServiceOutcome::Later(Box::pin(finish(outcome))),
+        }
+        outcome @ Outcome::Later(_) => ServiceOutcome::Later(Box::pin(finish(outcome, exchange))),
         outcome @ (Outcome::LaterAlone(_) | Outcome::Unfinished(_)) => {
-            ServiceOutcome::LaterAlone(Box::pin(finish(outcome)))
+            ServiceOutcome::LaterAlone(Box::pin(finish(outcome, exchange)))
         }
         Outcome::NoResponse => {
             record_time(broker, connection.id);
@@ -115,12 +145,27 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
     }
 }
 
+/// Puts off the ordered part of a request until `turn`.
+fn handle_at<R: Request>(
+    turn: timer::Instant,
+    handle: HandleFn<R>,
+    broker: &Arc<Broker>,
+    call: Call<'_>,
+    request: R,
+) -> Outcome<R::Response> {
+    let Call { connection, version, correlation_id, client_id, memory } = call;
+    let (broker, connection) = (broker.clone(), connection.clone());
+    Outcome::Unfinished(Box::pin(async move {
+        timer::sleep_until(turn).await;
+        handle(&broker, Call { connection: &connection, version, correlation_id, client_id, memory }, request)
+    }))
+}
+
 async fn reply<H: Handler>(
     broker: &Broker,
     connection: &ConnectionInfo,
     mut outcome: Outcome<<H::Request as Request>::Response>,
-    version: i16,
-    correlation_id: i32,
+    exchange: &Exchange,
 ) -> Reply {
     let response = loop {
         match outcome {
@@ -131,17 +176,17 @@ async fn reply<H: Handler>(
             Outcome::Close => return Reply::Close,
         }
     };
-    encode::<H>(broker, connection, response, version, correlation_id)
+    encode::<H>(broker, connection, response, exchange)
 }
 
 fn encode<H: Handler>(
     broker: &Broker,
     connection: &ConnectionInfo,
     mut response: <H::Request as Request>::Response,
-    version: i16,
-    correlation_id: i32,
+    exchange: &Exchange,
 ) -> Reply {
     let api = H::Request::KEY;
+    let Exchange { version, correlation_id, ref meter } = *exchange;
     let mut asked_wrong_broker = false;
     for code in H::error_codes(&mut response).filter(|code| **code != ErrorCode::None.code()) {
         *code = expected_code(api, version, *code);
@@ -151,7 +196,14 @@ fn encode<H: Handler>(
         H::name_leaders(&mut response, version, CurrentLeaders::new(broker, connection));
     }
     broker.request_errors().record(api, H::error_codes(&mut response).map(|code| *code));
-    match response.encode(version, correlation_id) {
+    let encoded = response.encode(version, correlation_id).and_then(|encoded| {
+        // The pause depends on the size of the response, so the response to a client that must pause is encoded twice.
+        meter.on_response(&connection.session, encoded.size_in_bytes());
+        let Some(millis) = throttle_time_ms(&connection.session) else { return Ok(encoded) };
+        response.set_throttle_time_ms(millis);
+        response.encode(version, correlation_id)
+    });
+    match encoded {
         Ok(encoded) if i32::try_from(encoded.size_in_bytes()).is_err() => {
             tracing::warn!(bytes = encoded.size_in_bytes(), "closing: no frame can carry so long an answer");
             Reply::Close
@@ -162,4 +214,10 @@ fn encode<H: Handler>(
             Reply::Close
         }
     }
+}
+
+/// The time for which the connection stays muted, rounded up; `None` if it is not muted.
+fn throttle_time_ms(session: &Session) -> Option<i32> {
+    let pause = session.muted_until()?.saturating_duration_since(timer::now());
+    Some(i32::try_from(pause.as_micros().div_ceil(1000)).unwrap_or(i32::MAX))
 }

@@ -23,6 +23,7 @@ use ottla_protocol::messages::{self, MetadataRequest, MetadataResponse};
 use super::authorized_operations::{OF_CLUSTER, OF_TOPIC};
 use super::client_view::ClientView;
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use super::mutations::charge_auto_creation;
 use crate::auto_creation::{self, is_creatable};
 use crate::internal_topics::is_internal;
 use crate::{Broker, wire};
@@ -77,6 +78,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: MetadataRequest) -> Out
     if missing.is_empty() {
         return respond_with_live_leaders(broker, call, query, &image);
     }
+    charge_auto_creation(broker, &call, missing.len());
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::later(async move {
         // The query was read from the request and lives until the response, so its memory stays charged as long.

@@ -5,9 +5,10 @@
 //! - `expected_errors.rs`: the error codes that clients do not expect, by API and version.
 //! - `replica_fetch.rs`: the Fetch of a follower.
 //! - `by_topic.rs`, `by_partition.rs`, `named_partitions.rs`, `quorum_change.rs`, `client_view.rs`, `current_leaders.rs`,
-//!   `authorized_operations.rs`, `sync_wait.rs`: shared by several handlers.
+//!   `authorized_operations.rs`, `mutations.rs`, `sync_wait.rs`: shared by several handlers.
 
 mod add_raft_voter;
+mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod api_versions;
@@ -23,6 +24,7 @@ mod current_leaders;
 mod delete_groups;
 mod delete_records;
 mod delete_topics;
+mod describe_client_quotas;
 mod describe_cluster;
 mod describe_configs;
 mod describe_groups;
@@ -47,6 +49,7 @@ mod list_groups;
 mod list_offsets;
 mod list_partition_reassignments;
 mod metadata;
+mod mutations;
 mod named_partitions;
 mod offset_commit;
 mod offset_delete;

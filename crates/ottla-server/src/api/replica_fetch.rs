@@ -180,7 +180,7 @@ impl ReplicaFetch {
 }
 
 /// True if the request comes from a broker of this cluster, in the epoch that it names. Versions below 15 cannot tell.
-fn is_proven(broker: &Broker, replica: &ReplicaState) -> bool {
+pub(super) fn is_proven(broker: &Broker, replica: &ReplicaState) -> bool {
     let image = broker.image();
     image.generation.as_ref().is_some_and(|generation| is_proven_follower(&generation.secret.0, replica))
 }

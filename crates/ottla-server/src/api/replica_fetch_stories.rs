@@ -154,6 +154,24 @@ fn have_records(data: &[PartitionData]) -> Vec<bool> {
 }
 
 #[test]
+fn no_quota_of_clients_applies_to_a_follower() {
+    run(async {
+        let story = Story::begin_with(&["max.connection.creation.rate=1"]).await;
+        for kind in ottla_metadata::QuotaKind::ALL {
+            story.broker.set_quota(kind, Some(0.000_001)).await;
+        }
+        story.write(0);
+        let (request, began_at) = (story.request(vec![at(0, 0)]), timer::now());
+        for _ in 0..30 {
+            assert_eq!(story.broker.call(VERSION, request.clone()).await.throttle_time_ms, 0);
+        }
+        assert_eq!(began_at.elapsed(), Duration::ZERO);
+        let unproven = request.with_replica_state(ReplicaState::default().with_replica_id(FOLLOWER.0.into()));
+        assert!(story.broker.call(VERSION, unproven).await.throttle_time_ms > 0);
+    });
+}
+
+#[test]
 fn a_follower_reads_to_the_log_end_and_moves_the_high_watermark() {
     run(async {
         let story = Story::begin().await;

@@ -21,9 +21,9 @@ mod metrics;
 pub(crate) mod network;
 pub(crate) mod node;
 mod oauthbearer;
-mod prefixed_names;
+pub(crate) mod prefixed_names;
 pub(crate) mod quorum;
-mod quotas;
+pub(crate) mod quotas;
 pub(crate) mod reasons;
 mod remote;
 pub(crate) mod replication;
@@ -116,7 +116,7 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "Authentication by SASL", fields: &[], names: sasl::NAMES },
     Subject { title: "Authentication by OAuth tokens", fields: &[], names: oauthbearer::NAMES },
     Subject { title: "TLS", fields: &[], names: tls::NAMES },
-    Subject { title: "Quotas", fields: &[], names: quotas::NAMES },
+    Subject { title: "Quotas", fields: quotas::FIELDS, names: quotas::NAMES },
     Subject { title: "Remote storage", fields: &[], names: remote::NAMES },
     Subject { title: "Metrics", fields: &[], names: metrics::NAMES },
     Subject { title: "Settings of Kafka's own tests", fields: &[], names: internal::NAMES },

@@ -59,6 +59,11 @@ settings! {
         max_connections_per_ip: usize = Setting::int("max.connections.per.ip").default("2147483647").at_least(0)
             .cluster_wide();
 
+        /// Number of clients' new connections that the node serves in a second; further ones wait. With the prefix
+        /// `listener.name.NAME.` it is a limit of that listener besides.
+        max_connection_creation_rate: u32 = Setting::int("max.connection.creation.rate").default("2147483647")
+            .at_least(0).cluster_wide();
+
         /// Largest number of bytes in the response to one Fetch, whatever it asks for; a larger first batch is sent
         /// whole.
         fetch_max_bytes: usize = Setting::int("fetch.max.bytes").default("57671680").at_least(1024);
@@ -91,10 +96,6 @@ settings! {
         /// Exceptions from `max.connections.per.ip`, as address:count.
         _ = Setting::string("max.connections.per.ip.overrides").default("").cluster_wide()
             .without_effect("the limit is the same for every address");
-
-        /// Number of connections that the node accepts in a second.
-        _ = Setting::int("max.connection.creation.rate").default("2147483647").at_least(0).cluster_wide()
-            .without_effect("connections are limited in number, not in rate");
 
         /// Threads that read and write sockets.
         _ = Setting::int("num.network.threads").default("3").at_least(1).cluster_wide()

@@ -21,12 +21,12 @@ const FOREIGN_PREFIXES: &[(&str, &str)] = &[
     ("strimzi.", NO_SUCH_SETTING),
 ];
 
-/// A name that Kafka accepts for its prefix. It has no effect in Ottla.
+/// A name that Kafka accepts for its prefix.
 pub(crate) struct PrefixedName {
     /// The setting whose values the name takes; `None` if it takes any value.
     pub(crate) setting: Option<&'static Setting>,
-    /// The reason why the name has no effect.
-    pub(crate) why: &'static str,
+    /// The reason why the name has no effect; `None` if it has one.
+    pub(crate) why: Option<&'static str>,
 }
 
 impl Table {
@@ -42,11 +42,19 @@ impl Table {
             let of_mechanism = || rest.split_once('.').and_then(|(_mechanism, rest)| self.broker(rest));
             let setting = self.broker(rest).or_else(of_mechanism)?;
             let why = setting.without_effect.unwrap_or("the value is one for all listeners");
-            return Some(PrefixedName { setting: Some(setting), why });
+            return Some(PrefixedName {
+                setting: Some(setting),
+                why: rate_limited_listener(name).is_none().then_some(why),
+            });
         }
         let (_, why) = FOREIGN_PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix))?;
-        Some(PrefixedName { setting: None, why })
+        Some(PrefixedName { setting: None, why: Some(why) })
     }
+}
+
+/// The listener whose own `max.connection.creation.rate` the setting `name` is, if it is one.
+pub(crate) fn rate_limited_listener(name: &str) -> Option<&str> {
+    name.strip_prefix(LISTENER_PREFIX)?.strip_suffix(".max.connection.creation.rate")
 }
 
 #[cfg(test)]

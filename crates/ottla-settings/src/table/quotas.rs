@@ -1,25 +1,29 @@
 //! Quotas of clients and replicas.
 
-use super::reasons::{NO_JVM, NO_QUOTAS, NO_THROTTLE};
+use super::reasons::{NO_JVM, NO_THROTTLE};
 use super::settings;
 use crate::spec::Setting;
 
 settings! {
+    /// The quotas of clients.
+    pub struct Quotas {
+        /// Number of windows of time for which a client may save up the unused part of a quota.
+        quota_window_num: u32 = Setting::int("quota.window.num").default("11").at_least(1);
+
+        /// Length of each window of `quota.window.num`.
+        quota_window_size_seconds: u64 = Setting::int("quota.window.size.seconds").default("1").at_least(1);
+
+        /// Number of windows of time for which a client may save up the unused part of its `controller_mutation_rate`.
+        controller_quota_window_num: u32 = Setting::int("controller.quota.window.num").default("11").at_least(1);
+
+        /// Length of each window of `controller.quota.window.num`.
+        controller_quota_window_size_seconds: u64 = Setting::int("controller.quota.window.size.seconds").default("1")
+            .at_least(1);
+    }
+
     names {
         /// Java class that chooses the quota of a client.
         _ = Setting::class("client.quota.callback.class").without_effect(NO_JVM);
-
-        /// Number of windows of time over which a client's use is counted.
-        _ = Setting::int("quota.window.num").default("11").at_least(1).without_effect(NO_QUOTAS);
-
-        /// Length of each window of `quota.window.num`.
-        _ = Setting::int("quota.window.size.seconds").default("1").at_least(1).without_effect(NO_QUOTAS);
-
-        /// Number of windows of time over which a client's changes of topics are counted.
-        _ = Setting::int("controller.quota.window.num").default("11").at_least(1).without_effect(NO_QUOTAS);
-
-        /// Length of each window of `controller.quota.window.num`.
-        _ = Setting::int("controller.quota.window.size.seconds").default("1").at_least(1).without_effect(NO_QUOTAS);
 
         /// Number of windows of time over which the bytes of throttled replicas are counted.
         _ = Setting::int("replication.quota.window.num").default("11").at_least(1).without_effect(NO_THROTTLE);

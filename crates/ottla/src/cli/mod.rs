@@ -27,6 +27,7 @@ mod partition;
 mod place;
 mod produce;
 mod quorum;
+mod quota;
 mod record_json;
 mod refusal;
 mod start;
@@ -82,6 +83,8 @@ enum Subcommands {
     Quorum(quorum::Quorum),
     /// Describe, alter and check the settings of brokers, topics and groups
     Config(config::Config),
+    /// List, set and delete the quotas of clients
+    Quota(quota::Quota),
     /// Say whether a node answers: exit code 0 if it does, 1 if not
     Health(health::Health),
     /// Look into the files of a log, without a node
@@ -104,6 +107,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Some(Subcommands::Broker(broker)) => broker::run(broker),
         Some(Subcommands::Quorum(quorum)) => quorum::run(quorum),
         Some(Subcommands::Config(config)) => config::run(config),
+        Some(Subcommands::Quota(quota)) => quota::run(quota),
         Some(Subcommands::Health(health)) => health::run(&health),
         Some(Subcommands::Log(log)) => log_dump::run(&log),
         Some(Subcommands::Completion(completion)) => completion::run(&completion),

@@ -192,7 +192,9 @@ fn a_batch_over_max_message_bytes_is_refused_and_the_connection_stays_open() {
 fn assert_each_sample_is_answered(rest: &[u8]) {
     let target = Target::start();
     let served = served(&mut target.client());
-    for sample in samples().into_iter().filter(|sample| served[&sample.api].contains(&sample.version)) {
+    for sample in
+        samples().into_iter().filter(|sample| served.get(&sample.api).is_some_and(|it| it.contains(&sample.version)))
+    {
         if sample.api == ApiKey::Produce && sample.version < 3 {
             continue;
         }

@@ -35,14 +35,19 @@ pub(crate) fn served(client: &mut Client) -> BTreeMap<ApiKey, RangeInclusive<i16
         Some((ApiKey::try_from(served.api_key).ok()?, served.min_version..=served.max_version))
     };
     let served: BTreeMap<_, _> = response.api_keys.iter().filter_map(entry).collect();
-    assert!(served.len() >= ApiKey::ALL.len(), "every API that there are samples of: {served:?}");
+    let is_optional = |api| matches!(api, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry);
+    let is_complete = ApiKey::ALL.iter().all(|api| served.contains_key(api) || is_optional(*api));
+    assert!(is_complete, "every API that there are samples of: {served:?}");
     served
 }
 
-/// The samples whose versions the broker serves.
+/// The samples whose versions the broker serves. It serves the APIs of telemetry without advertising them.
 pub(crate) fn served_samples(client: &mut Client) -> Vec<Sample> {
     let served = served(client);
-    samples().into_iter().filter(|sample| served[&sample.api].contains(&sample.version)).collect()
+    samples()
+        .into_iter()
+        .filter(|sample| served.get(&sample.api).is_none_or(|versions| versions.contains(&sample.version)))
+        .collect()
 }
 
 /// Sends `frame` over a new connection, closes the sending side, and waits for a response or the connection's end.

@@ -16,6 +16,8 @@ pub(crate) enum Method {
     /// The tests in one file of `tests/e2e`, against the release binary. This includes tests that are ignored by default because they take
     /// long.
     RealBinary { file: &'static str },
+    /// The same for the tests in one module of such a file, one after the other, so that they can measure times.
+    RealBinaryAlone { file: &'static str, module: &'static str },
     /// A target of `tests/fuzz`, which needs cargo-fuzz. A case is one second.
     Fuzz { target: &'static str },
 }
@@ -23,13 +25,15 @@ pub(crate) enum Method {
 impl Method {
     /// True if the proof needs the packages of [`crate::packages`].
     pub(crate) fn needs_clients(&self) -> bool {
-        matches!(self, Method::RealBinary { .. })
+        matches!(self, Method::RealBinary { .. } | Method::RealBinaryAlone { .. })
     }
 
     /// The command that must run before the first round, if there is any.
     pub(crate) fn preparation(&self) -> Option<Command> {
         match self {
-            Method::RealBinary { .. } => Some(cargo(&["build", "--release", "--package", "ottla"])),
+            Method::RealBinary { .. } | Method::RealBinaryAlone { .. } => {
+                Some(cargo(&["build", "--release", "--package", "ottla"]))
+            }
             Method::Test { .. } | Method::Unit { .. } | Method::Fuzz { .. } => None,
         }
     }
@@ -40,6 +44,9 @@ impl Method {
             Method::Test { file } => tests(&["--test", file, "--", "--nocapture"]),
             Method::Unit { test } => tests(&["--lib", test, "--", "--exact", "--nocapture"]),
             Method::RealBinary { file } => tests(&["--test", file, "--", "--nocapture", "--include-ignored"]),
+            Method::RealBinaryAlone { file, module } => {
+                tests(&["--test", file, "--", module, "--nocapture", "--include-ignored", "--test-threads=1"])
+            }
             Method::Fuzz { target } => fuzz(target, cases.end - cases.start)?,
         };
         command.env("PROVE_CASES", format!("{}..{}", cases.start, cases.end));

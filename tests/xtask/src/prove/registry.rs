@@ -221,6 +221,24 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "quotas",
+        shows: "A producer and a consumer of librdkafka that take all they can get stay within 5 % of their quotas of 2 MB/s, and the p99 of \
+                a neighbour's writes with `acks=1` is at most 1.5 times what it is without them.",
+        method: Method::RealBinaryAlone { file: "neighbours", module: "quotas::" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "hurting-load",
+        shows: "10,000 idle connections take less than 20 KiB each, also after large requests. 1,000 clients that fetch and never read take no \
+                more memory than ARCHITECTURE.md allows, and at most double the p99 of a neighbour's writes with `acks=1`.",
+        method: Method::RealBinaryAlone { file: "neighbours", module: "load::" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
         name: "scale",
         shows: "A thousand groups of five members commit once a second, and a hundred thousand committed offsets are served within 2 s \
                 of a start.",

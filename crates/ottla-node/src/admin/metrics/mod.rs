@@ -9,6 +9,7 @@ mod groups;
 mod network;
 mod partitions;
 mod process;
+mod quotas;
 mod replication;
 
 use hyper::header::HeaderValue;
@@ -33,6 +34,7 @@ pub(super) fn render(node: &Observed) -> String {
     compaction::write(&mut text, &node.cleaner);
     replication::write(&mut text, node);
     groups::write(&mut text, node);
+    quotas::write(&mut text, node);
     process::write(&mut text, node.open_files_max);
     text.finish()
 }

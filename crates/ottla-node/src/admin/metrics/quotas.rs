@@ -1,0 +1,32 @@
+//! Metrics of the quotas of clients.
+
+use std::cmp::Reverse;
+
+use ottla_server::QuotaFigures;
+
+use super::SERIES_MAX;
+use super::exposition::{Exposition, Kind};
+use crate::admin::Observed;
+
+pub(super) fn write(text: &mut Exposition, node: &Observed) {
+    let mut accounts = node.broker.quotas().figures();
+    accounts.sort_by_key(|account| Reverse(account.throttled));
+    accounts.truncate(SERIES_MAX);
+    let mut write = |name, kind, help, value: fn(&QuotaFigures) -> f64| {
+        let mut family = text.family(name, kind, help);
+        for account in &accounts {
+            let (entity, QuotaFigures { kind, user, client, .. }) = (account.entity.to_string(), account);
+            family.sample(
+                &[("quota", kind.name()), ("entity", &entity), ("user", user), ("client", client)],
+                value(account),
+            );
+        }
+    };
+    let help =
+        "The value of a quota that is in use. For a default, user and client (an id or an address) say who has it.";
+    write("ottla_quota_limit", Kind::Gauge, help, |account| account.limit);
+    let help = "Use of a quota. Its rate per second has the unit of the limit.";
+    write("ottla_quota_used_total", Kind::Counter, help, |account| account.used);
+    let help = "Time during which clients had to pause for a quota.";
+    write("ottla_quota_throttled_seconds_total", Kind::Counter, help, |account| account.throttled.as_secs_f64());
+}

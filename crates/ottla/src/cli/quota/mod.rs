@@ -1,0 +1,208 @@
+//! `ottla quota`: lists, sets and deletes the quotas of clients.
+
+pub(super) mod requests;
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use anyhow::ensure;
+use ottla_metadata::{EntityName, QuotaEntity, QuotaKind};
+use serde::Serialize;
+
+use self::requests::{Values, alter, describe};
+use super::connect::Connect;
+use super::name_value;
+use super::output::{Output, note};
+use super::table::Table;
+
+/// The arguments of `ottla quota`.
+#[derive(Debug, clap::Args)]
+pub(super) struct Quota {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// List all quotas
+    List(List),
+    /// Limit what clients may take of each broker
+    Set(Set),
+    /// Delete quotas
+    Delete(Delete),
+}
+
+/// The arguments of `ottla quota list`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:
+    ottla quota list --json")]
+struct List {
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The arguments of `ottla quota set`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Quotas of users and client ids, on each broker:
+    producer_byte_rate        bytes written per second
+    consumer_byte_rate        bytes read per second
+    request_percentage        percent of one thread's time
+    controller_mutation_rate  partitions created or deleted per second
+Of addresses:
+    connection_creation_rate  new connections per second
+
+Example:
+    ottla quota set --client backfill producer_byte_rate=1000000")]
+struct Set {
+    #[command(flatten)]
+    clients: Clients,
+
+    /// The quotas; others stay as they are
+    #[arg(value_name = "QUOTA=VALUE", required = true, value_parser = parse_quota)]
+    quotas: Vec<(QuotaKind, f64)>,
+
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The arguments of `ottla quota delete`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:
+    ottla quota delete --client backfill producer_byte_rate")]
+struct Delete {
+    #[command(flatten)]
+    clients: Clients,
+
+    /// The quotas; all of these clients if none is named
+    #[arg(value_name = "QUOTA", value_parser = parse_kind)]
+    quotas: Vec<QuotaKind>,
+
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The options that name an entity.
+#[derive(Debug, clap::Args)]
+#[group(required = true)]
+struct Clients {
+    /// The clients with this client.id, together
+    #[arg(long, value_name = "ID", conflicts_with_all = ["client_default", "ip", "ip_default"])]
+    client: Option<String>,
+
+    /// Each client.id that has no quota of its own
+    #[arg(long, conflicts_with_all = ["ip", "ip_default"])]
+    client_default: bool,
+
+    /// The clients of this user, together; without authentication all are ANONYMOUS
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["user_default", "ip", "ip_default"])]
+    user: Option<String>,
+
+    /// Each user that has no quota of its own
+    #[arg(long, conflicts_with_all = ["ip", "ip_default"])]
+    user_default: bool,
+
+    /// The connections from this address
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "ip_default")]
+    ip: Option<IpAddr>,
+
+    /// Each address that has no quota of its own
+    #[arg(long)]
+    ip_default: bool,
+}
+
+/// The output for one entity.
+#[derive(Debug, Serialize)]
+struct Entry<'a> {
+    /// The name of each part by its type; null for the default.
+    entity: BTreeMap<&'static str, Option<&'a str>>,
+    quotas: &'a Values,
+}
+
+pub(super) fn run(quota: Quota) -> anyhow::Result<()> {
+    match quota.action {
+        Action::List(arguments) => list(&arguments),
+        Action::Set(arguments) => set(&arguments),
+        Action::Delete(arguments) => delete(&arguments),
+    }
+}
+
+fn list(List { connect, output }: &List) -> anyhow::Result<()> {
+    let all = connect.run(async |session| session.retrying(async || describe(session).await).await)?;
+    let entries: Vec<_> = all.iter().map(|(entity, quotas)| Entry::new(entity, quotas)).collect();
+    if all.is_empty() {
+        return output.show(&entries, &"there are no quotas: `ottla quota set --help` tells how to set one\n");
+    }
+    let mut table = Table::new(["entity", "quota", "value"]);
+    for (entity, quotas) in &all {
+        quotas.iter().for_each(|(name, value)| table.row([entity.to_string(), name.clone(), value.to_string()]));
+    }
+    output.show(&entries, &table)
+}
+
+fn set(Set { clients, quotas, connect, output }: &Set) -> anyhow::Result<()> {
+    let entity = clients.entity();
+    for (kind, _) in quotas {
+        let options = if entity.ip.is_some() { "--client, --user or their defaults" } else { "--ip or --ip-default" };
+        ensure!(entity.can_have(*kind), "{} is set with {options}", kind.name());
+    }
+    let quotas = quotas.iter().map(|(kind, value)| (kind.name().to_owned(), *value)).collect();
+    connect.run(async |session| session.retrying(async || alter(session, &entity, &quotas, &[]).await).await)?;
+    if clients.user.as_ref().is_some_and(|user| user != "ANONYMOUS") {
+        note("without authentication every client is the user ANONYMOUS, so this quota applies to nobody");
+    }
+    output.show(&Entry::new(&entity, &quotas), &format_args!("set {} for {entity}\n", listed(&quotas)))
+}
+
+fn delete(Delete { clients, quotas, connect, output }: &Delete) -> anyhow::Result<()> {
+    let entity = clients.entity();
+    connect.run(async |session| {
+        let mut deleted = session.retrying(async || describe(session).await).await?.remove(&entity).unwrap_or_default();
+        deleted.retain(|name, _| quotas.is_empty() || quotas.iter().any(|kind| kind.name() == name));
+        ensure!(!deleted.is_empty(), "{entity} has no such quota: `ottla quota list` shows those that are set");
+        let names: Vec<_> = deleted.keys().cloned().collect();
+        session.retrying(async || alter(session, &entity, &Values::new(), &names).await).await?;
+        output.show(&Entry::new(&entity, &deleted), &format_args!("deleted {} of {entity}\n", listed(&deleted)))
+    })
+}
+
+impl Clients {
+    fn entity(&self) -> QuotaEntity {
+        let part = |name: Option<String>, is_default: bool| {
+            name.map(EntityName::Named).or(is_default.then_some(EntityName::Default))
+        };
+        QuotaEntity {
+            user: part(self.user.clone(), self.user_default),
+            client_id: part(self.client.clone(), self.client_default),
+            ip: part(self.ip.map(|ip| ip.to_canonical().to_string()), self.ip_default),
+        }
+    }
+}
+
+impl<'a> Entry<'a> {
+    fn new(entity: &'a QuotaEntity, quotas: &'a Values) -> Entry<'a> {
+        Entry { entity: entity.parts().map(|(entity_type, name)| (entity_type, name.get())).collect(), quotas }
+    }
+}
+
+fn listed(quotas: &Values) -> String {
+    quotas.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(", ")
+}
+
+fn parse_kind(name: &str) -> Result<QuotaKind, String> {
+    QuotaKind::by_name(name).ok_or_else(|| format!("the quotas are {}", QuotaKind::ALL.map(QuotaKind::name).join(", ")))
+}
+
+fn parse_quota(text: &str) -> Result<(QuotaKind, f64), String> {
+    let (name, value) = name_value::parse(text)?;
+    let number = value.parse().ok().filter(|number| *number > 0.0);
+    Ok((parse_kind(&name)?, number.ok_or("the value is a number above 0, without a unit")?))
+}

@@ -15,7 +15,7 @@ use crate::charge::PRODUCE_OVERHEAD_MAX;
 use crate::header::decode_response_header;
 use crate::metered::Metered;
 use crate::splice::Splicer;
-use crate::{Encoded, Malformed, RequestHeader, Unencodable};
+use crate::{Encoded, Malformed, RequestHeader, Unencodable, intended_node};
 
 /// An API key that Kafka does not have, or that this crate cannot decode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -84,10 +84,11 @@ impl ApiKey {
     }
 
     /// The version in which the codec reads and writes the messages of `version`. It is an older one where the codec does not know a
-    /// version that has changed no field.
+    /// version that has changed no field, or only those of `intended_node.rs`.
     const fn layout(self, version: i16) -> i16 {
         match (self, version) {
             (ApiKey::ListOffsets, 11) => 10,
+            (ApiKey::ApiVersions, 5) => 4,
             _ => version,
         }
     }
@@ -178,7 +179,7 @@ macro_rules! apis {
                     assert_eq!(header.api_key, ApiKey::$api, "the header is this request's");
                     let mut out = Splicer::new(apis!(@records self $(, $sent)?));
                     header.encode(&mut out);
-                    encode_body(ApiKey::$api, header.api_version, self, out)
+                    encode_request(ApiKey::$api, header.api_version, self, out)
                 }
             }
 
@@ -311,7 +312,14 @@ fn fetched_records(response: &wire::FetchResponse) -> impl Iterator<Item = &Byte
     response.responses.iter().flat_map(|topic| &topic.partitions).filter_map(|partition| partition.records.as_ref())
 }
 
-fn decode_request<M: Message + Decodable>(api: ApiKey, version: i16, body: Bytes) -> Result<M, Malformed> {
+fn decode_request<M: Message + Decodable>(api: ApiKey, version: i16, mut body: Bytes) -> Result<M, Malformed> {
+    if intended_node::is_in(api, version) {
+        body = intended_node::from_wire(body).ok_or_else(|| Malformed::Body {
+            api,
+            version,
+            reason: "it ends early".to_owned(),
+        })?;
+    }
     let allowance = if api.carries_records() { PRODUCE_OVERHEAD_MAX } else { usize::MAX };
     let mut body = Metered::new(body, allowance);
     let decoded = decode_message(api, version, &mut body);
@@ -335,6 +343,21 @@ fn decode_message<M: Message + Decodable>(api: ApiKey, version: i16, body: &mut 
         return Err(Malformed::UnknownVersion { api, version });
     }
     M::decode(body, api.layout(version)).map_err(|e| Malformed::Body { api, version, reason: e.to_string() })
+}
+
+fn encode_request<M: Encodable>(
+    api: ApiKey,
+    version: i16,
+    message: &M,
+    mut out: Splicer,
+) -> Result<Encoded, Unencodable> {
+    if !intended_node::is_in(api, version) {
+        return encode_body(api, version, message, out);
+    }
+    let body = encode_body(api, version, message, Splicer::new(std::iter::empty()))?.into_bytes();
+    let unknown = || Unencodable { api, version, reason: "it has unknown tagged fields".to_owned() };
+    out.put_slice(&intended_node::to_wire(body).ok_or_else(unknown)?);
+    Ok(out.finish())
 }
 
 fn encode_body<M: Encodable>(api: ApiKey, version: i16, message: &M, mut out: Splicer) -> Result<Encoded, Unencodable> {

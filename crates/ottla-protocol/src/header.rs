@@ -77,7 +77,7 @@ fn decode_client_id(frame: &mut Bytes) -> Result<Option<StrBytes>, Malformed> {
 }
 
 /// Skips the tagged fields (KIP-482); Kafka defines none for a header. Returns `None` if they are malformed.
-fn skip_tagged_fields(frame: &mut Bytes) -> Option<()> {
+pub(crate) fn skip_tagged_fields(frame: &mut Bytes) -> Option<()> {
     for _ in 0..unsigned_varint(frame)? {
         unsigned_varint(frame)?;
         let size = unsigned_varint(frame)? as usize;
@@ -89,7 +89,7 @@ fn skip_tagged_fields(frame: &mut Bytes) -> Option<()> {
     Some(())
 }
 
-fn unsigned_varint(frame: &mut Bytes) -> Option<u32> {
+pub(crate) fn unsigned_varint(frame: &mut Bytes) -> Option<u32> {
     let mut value = 0_u32;
     for shift in (0..35).step_by(7) {
         let byte = frame.try_get_u8().ok()?;

@@ -4,7 +4,7 @@
 //! versions of ApiVersions itself, so that the client can ask again (KIP-511). The response's header never has tagged fields.
 //!
 //! From version 4 on it also has the levels of features (KIP-584). Those are tagged fields, which librdkafka before 2.2 misreads in version
-//! 3.
+//! 3. In version 5 a client names the node that it means to reach, and bootstraps again if it has come to another (KIP-1242).
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use ottla_metadata::{FOUNDING_FEATURE, Image, supported_features};
 use ottla_net::ServiceOutcome;
 use ottla_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use ottla_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use ottla_protocol::{ApiKey, ErrorCode, Response};
+use ottla_protocol::{ApiKey, ErrorCode, IntendedNode, Response};
 
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::table::{Api, TABLE};
@@ -36,6 +36,9 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ApiVersionsRequest) -> 
     let software =
         (call.version >= 3).then(|| format!("{} {}", request.client_software_name, request.client_software_version));
     call.connection.client.introduce(call.client_id.as_deref(), software.as_deref());
+    if let Err(error) = check_node(broker, &call, IntendedNode::of(&request)) {
+        return Outcome::Done(ApiVersionsResponse::default().with_error_code(error.code()));
+    }
     tracing::debug!(
         connection = %call.connection.id,
         client_id = call.client_id.as_deref().unwrap_or_default(),
@@ -45,6 +48,26 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ApiVersionsRequest) -> 
     );
     let response = ApiVersionsResponse::default().with_api_keys(TABLE.iter().map(advertised).collect());
     Outcome::Done(if call.version >= FEATURES_FROM { with_features(response, &broker.image()) } else { response })
+}
+
+/// Errors: REBOOTSTRAP_REQUIRED if the client means another node; INVALID_REQUEST if it names only one of the two ids.
+fn check_node(broker: &Broker, call: &Call<'_>, intended: IntendedNode) -> Result<(), ErrorCode> {
+    let (cluster_id, node_id) = match (intended.cluster_id, intended.node_id) {
+        (None, None) => return Ok(()),
+        (Some(cluster_id), Some(node_id)) => (cluster_id, node_id),
+        _ => return Err(ErrorCode::InvalidRequest),
+    };
+    let reason = if broker.image().cluster_id.is_none_or(|own| own.to_string() != cluster_id) {
+        format!("it looks for another cluster at this address, with the id {cluster_id}")
+    } else if node_id != broker.broker_id().0 {
+        format!(
+            "it looks for node {node_id} at this address: if that goes on, check the advertised.listeners of that node"
+        )
+    } else {
+        return Ok(());
+    };
+    call.connection.refuse(("misrouted", ""), reason, None);
+    Err(ErrorCode::RebootstrapRequired)
 }
 
 /// Adds the features that this version supports, and the levels of those that the cluster uses.
@@ -95,6 +118,29 @@ fn is_valid_name(name: &str, version: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::{TestBroker, run};
+
+    #[test]
+    fn a_client_that_means_another_node_is_told_to_bootstrap_again() {
+        run(async {
+            let broker = TestBroker::start(&[]).await;
+            let own = broker.image().cluster_id.map(|id| id.to_string());
+            for (cluster_id, node_id, expected) in [
+                (None, None, ErrorCode::None),
+                (own.clone(), Some(1), ErrorCode::None),
+                (own.clone(), Some(2), ErrorCode::RebootstrapRequired),
+                (Some("other".repeat(50)), Some(1), ErrorCode::RebootstrapRequired),
+                (own, None, ErrorCode::InvalidRequest),
+                (None, Some(1), ErrorCode::InvalidRequest),
+            ] {
+                let request = ApiVersionsRequest::default()
+                    .with_client_software_name("a".into())
+                    .with_client_software_version("1".into());
+                let response = broker.call(5, IntendedNode { cluster_id, node_id }.add_to(request)).await;
+                assert_eq!(response.error_code, expected.code());
+            }
+        });
+    }
 
     #[test]
     fn client_names_have_letters_and_digits_and_inside_also_dots_and_dashes() {

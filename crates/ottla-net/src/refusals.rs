@@ -82,6 +82,11 @@ impl ClientName {
         self.introduction.get_or_init(introduction);
     }
 
+    /// The name and the version of the client's software, if it has told them.
+    pub fn software(&self) -> Option<(&str, &str)> {
+        self.introduction.get()?.software.as_ref()?.split_once(' ')
+    }
+
     /// Logs that the client at `address` is turned away. `cause` and `api` are the refusal's kind; `reason` says it in a sentence for the
     /// operator. `client_id` counts if the client has not introduced itself.
     pub fn refuse(&self, address: SocketAddr, (cause, api): Kind, reason: impl Display, client_id: Option<&str>) {

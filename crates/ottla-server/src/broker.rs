@@ -23,6 +23,7 @@ use crate::producer_ids::ProducerIds;
 use crate::quotas::Quotas;
 use crate::request_errors::RequestErrors;
 use crate::request_times::RequestTimes;
+use crate::telemetry::Telemetry;
 use crate::unserved::Unserved;
 
 /// The state that all handlers share. A node has one.
@@ -35,6 +36,7 @@ pub struct Broker {
     fetch_sessions: FetchSessions,
     known_brokers: KnownBrokers,
     quotas: Quotas,
+    telemetry: Telemetry,
 }
 
 /// The parts of a [`Broker`] that the node provides.
@@ -123,6 +125,7 @@ impl Broker {
         Broker {
             producer_ids,
             quotas,
+            telemetry: Telemetry::default(),
             request_times,
             request_errors,
             record_loader,
@@ -145,6 +148,11 @@ impl Broker {
     /// The quotas of clients.
     pub fn quotas(&self) -> &Quotas {
         &self.quotas
+    }
+
+    /// The metrics that clients have pushed.
+    pub fn telemetry(&self) -> &Telemetry {
+        &self.telemetry
     }
 
     /// Brings records into memory before they are sent.

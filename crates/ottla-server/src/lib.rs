@@ -7,7 +7,7 @@
 //! - `configs/`: alters settings and the levels of [`Loggers`].
 //! - `fetch/`: the long poll of Fetch.
 //! - `groups/`: [`Coordinators`], the groups that this node coordinates, and the queries by which handlers reach them.
-//! - `quotas/`: [`Quotas`], which slow down clients that take too much.
+//! - `quotas/`: [`Quotas`], which slow down clients that take too much. `telemetry/`: [`Telemetry`], the metrics that clients push.
 //! - `request_times.rs`: [`RequestTimes`], durations by API. `request_errors.rs`: [`RequestErrors`], error counts by API.
 //! - `endpoints.rs`: the endpoints of brokers as one client sees them. `known_brokers.rs`: the brokers that clients know.
 //! - `error.rs`: maps every cause to one of Kafka's error codes. `wire.rs`: converts names and ids to those in messages and back.
@@ -35,6 +35,7 @@ mod request_times;
 mod room;
 #[cfg(test)]
 mod stories;
+mod telemetry;
 #[cfg(test)]
 mod testing;
 mod topic_creation;
@@ -50,4 +51,5 @@ pub use lost_leaders::LostLeaders;
 pub use quotas::{QuotaFigures, Quotas};
 pub use request_errors::RequestErrors;
 pub use request_times::RequestTimes;
+pub use telemetry::{Report, Series, Telemetry};
 pub use unserved::Unserved;

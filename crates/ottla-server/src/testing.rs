@@ -62,6 +62,7 @@ pub(crate) fn connection_to(local_address: &str) -> ConnectionInfo {
 
 /// A registered and unfenced broker.
 pub(crate) struct TestBroker {
+    broker: Arc<Broker>,
     dispatcher: Dispatcher,
     controller: Handle,
     replicas: Arc<Replicas>,
@@ -122,8 +123,10 @@ impl TestBroker {
             workers,
         });
         scope.spawn(broker.quotas().follow_metadata());
+        let broker = Arc::new(broker);
         TestBroker {
-            dispatcher: Dispatcher::new(Arc::new(broker)),
+            dispatcher: Dispatcher::new(broker.clone()),
+            broker,
             controller,
             replicas,
             coordinators,
@@ -148,6 +151,11 @@ impl TestBroker {
     /// The partitions of the broker.
     pub(crate) fn replicas(&self) -> &Replicas {
         &self.replicas
+    }
+
+    /// The metrics that clients have pushed.
+    pub(crate) fn telemetry(&self) -> &crate::Telemetry {
+        self.broker.telemetry()
     }
 
     /// The broker's group coordinators.

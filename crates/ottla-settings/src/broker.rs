@@ -6,6 +6,7 @@ use crate::error::Error;
 use crate::layers::{Layers, View};
 use crate::rules::Values;
 use crate::table::groups::Groups;
+use crate::table::metrics::Metrics;
 use crate::table::network::Network;
 use crate::table::node::Node;
 use crate::table::prefixed_names::rate_limited_listener;
@@ -35,6 +36,8 @@ pub struct BrokerSettings {
     pub quorum: Quorum,
     /// The quotas of clients.
     pub quotas: Quotas,
+    /// The metrics of clients.
+    pub metrics: Metrics,
     /// The `max.connection.creation.rate` of the listeners that have their own, by their names in upper case.
     pub listener_connection_rates: BTreeMap<String, u32>,
     /// The voters of the quorum, from `controller.quorum.voters` or else from `controller.quorum.bootstrap.servers`. Empty if the node is
@@ -55,6 +58,7 @@ impl BrokerSettings {
             groups: Groups::read(view)?,
             quorum: Quorum::read(view)?,
             quotas: Quotas::read(view)?,
+            metrics: Metrics::read(view)?,
             listener_connection_rates: read_listener_connection_rates(layers),
             voters: read_voters(Values::of_broker(layers)),
         };

@@ -67,6 +67,7 @@ pub use reference::reference;
 pub use spec::Kind;
 pub use subscription::Subscription;
 pub use table::groups::Groups;
+pub use table::metrics::Metrics;
 pub use table::network::Network;
 pub use table::node::Node;
 pub use table::quorum::Quorum;

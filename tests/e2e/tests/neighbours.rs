@@ -6,6 +6,8 @@
 mod load;
 #[path = "neighbours/quotas.rs"]
 mod quotas;
+#[path = "neighbours/telemetry.rs"]
+mod telemetry;
 
 use std::time::Duration;
 

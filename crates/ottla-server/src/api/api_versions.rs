@@ -46,8 +46,10 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ApiVersionsRequest) -> 
         version = %request.client_software_version,
         "client introduces itself"
     );
-    let response = ApiVersionsResponse::default().with_api_keys(TABLE.iter().map(advertised).collect());
-    Outcome::Done(if call.version >= FEATURES_FROM { with_features(response, &broker.image()) } else { response })
+    let image = broker.image();
+    let offered = TABLE.iter().filter(|api| is_offered(api.key, &image));
+    let response = ApiVersionsResponse::default().with_api_keys(offered.map(advertised).collect());
+    Outcome::Done(if call.version >= FEATURES_FROM { with_features(response, &image) } else { response })
 }
 
 /// Errors: REBOOTSTRAP_REQUIRED if the client means another node; INVALID_REQUEST if it names only one of the two ids.
@@ -68,6 +70,12 @@ fn check_node(broker: &Broker, call: &Call<'_>, intended: IntendedNode) -> Resul
     };
     call.connection.refuse(("misrouted", ""), reason, None);
     Err(ErrorCode::RebootstrapRequired)
+}
+
+/// Returns true if clients are told of the API. They take up telemetry wherever they see it, so it is hidden until an operator asks
+/// for some, as Kafka hides it without a plug-in.
+fn is_offered(api: ApiKey, image: &Image) -> bool {
+    !matches!(api, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry) || !image.client_metrics.is_empty()
 }
 
 /// Adds the features that this version supports, and the levels of those that the cluster uses.

@@ -38,6 +38,7 @@ mod fetch;
 #[cfg(test)]
 mod fetch_session_stories;
 mod find_coordinator;
+mod get_telemetry_subscriptions;
 mod handler;
 mod heartbeat;
 mod incremental_alter_configs;
@@ -56,6 +57,7 @@ mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
 mod produce;
+mod push_telemetry;
 mod quorum_change;
 mod remove_raft_voter;
 mod replica_fetch;

@@ -16,10 +16,11 @@ use super::{
     add_raft_voter, alter_client_quotas, alter_configs, alter_partition_reassignments, api_versions, create_partitions,
     create_topics, delete_groups, delete_records, delete_topics, describe_client_quotas, describe_cluster,
     describe_configs, describe_groups, describe_log_dirs, describe_producers, describe_quorum,
-    describe_topic_partitions, elect_leaders, fetch, find_coordinator, heartbeat, incremental_alter_configs,
-    init_producer_id, join_group, leave_group, list_config_resources, list_groups, list_offsets,
-    list_partition_reassignments, metadata, offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch,
-    produce, remove_raft_voter, sync_group, unregister_broker, update_features,
+    describe_topic_partitions, elect_leaders, fetch, find_coordinator, get_telemetry_subscriptions, heartbeat,
+    incremental_alter_configs, init_producer_id, join_group, leave_group, list_config_resources, list_groups,
+    list_offsets, list_partition_reassignments, metadata, offset_commit, offset_delete, offset_fetch,
+    offset_for_leader_epoch, produce, push_telemetry, remove_raft_voter, sync_group, unregister_broker,
+    update_features,
 };
 use crate::Broker;
 
@@ -61,6 +62,8 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<describe_cluster::DescribeCluster>(0..=2),
     Api::new::<describe_producers::DescribeProducers>(0..=0),
     Api::new::<unregister_broker::UnregisterBroker>(0..=0),
+    Api::new::<get_telemetry_subscriptions::GetTelemetrySubscriptions>(0..=0),
+    Api::new::<push_telemetry::PushTelemetry>(0..=0),
     Api::new::<list_config_resources::ListConfigResources>(0..=1),
     Api::new::<describe_topic_partitions::DescribeTopicPartitions>(0..=0),
     Api::new::<add_raft_voter::AddRaftVoter>(0..=0),

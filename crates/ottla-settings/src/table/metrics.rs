@@ -5,6 +5,12 @@ use super::settings;
 use crate::spec::Setting;
 
 settings! {
+    /// The metrics of clients.
+    pub struct Metrics {
+        /// Largest amount of its own metrics that a client may push at a time (KIP-714), before and after decompression.
+        telemetry_max_bytes: usize = Setting::int("telemetry.max.bytes").default("1048576").at_least(1);
+    }
+
     names {
         /// Java classes that receive metrics.
         _ = Setting::list("metric.reporters").default("org.apache.kafka.common.metrics.JmxReporter").cluster_wide()
@@ -24,9 +30,5 @@ settings! {
 
         /// Amount of metrics: INFO, DEBUG or TRACE.
         _ = Setting::string("metrics.recording.level").default("INFO").without_effect(NO_SAMPLES);
-
-        /// Largest amount of its own metrics that a client may push at a time (KIP-714).
-        _ = Setting::int("telemetry.max.bytes").default("1048576").at_least(1)
-            .without_effect("clients' own metrics are not taken yet");
     }
 }

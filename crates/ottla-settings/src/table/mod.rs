@@ -17,7 +17,7 @@ pub(crate) mod groups;
 mod hints;
 mod internal;
 mod log_defaults;
-mod metrics;
+pub(crate) mod metrics;
 pub(crate) mod network;
 pub(crate) mod node;
 mod oauthbearer;
@@ -118,7 +118,7 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "TLS", fields: &[], names: tls::NAMES },
     Subject { title: "Quotas", fields: quotas::FIELDS, names: quotas::NAMES },
     Subject { title: "Remote storage", fields: &[], names: remote::NAMES },
-    Subject { title: "Metrics", fields: &[], names: metrics::NAMES },
+    Subject { title: "Metrics", fields: metrics::FIELDS, names: metrics::NAMES },
     Subject { title: "Settings of Kafka's own tests", fields: &[], names: internal::NAMES },
 ];
 

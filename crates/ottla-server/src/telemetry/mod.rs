@@ -1,0 +1,79 @@
+//! [`Telemetry`]: the metrics that clients push of themselves (KIP-714). Kafka hands them to a plug-in; here the last report of each client
+//! is kept in memory for `/metrics`.
+//!
+//! - `subscriptions.rs`: the metrics that the metadata asks of a client.
+//! - `instances.rs`: the clients, with the order of their requests and their reports.
+//! - `report.rs`: the series of one client; `otlp.rs`: their encoding.
+
+mod instances;
+mod otlp;
+mod report;
+#[cfg(test)]
+mod stories;
+mod subscriptions;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ottla_base::{Lane, Uuid};
+use ottla_net::{offload, timer};
+use ottla_protocol::ErrorCode;
+use ottla_records::{Compression, DecompressError, decompress};
+use parking_lot::Mutex;
+
+pub use report::{Report, Series};
+
+use self::instances::Instances;
+use self::subscriptions::Subscriptions;
+use crate::Broker;
+
+/// The clients that push their metrics to this broker.
+#[derive(Default)]
+pub struct Telemetry {
+    pub(crate) subscriptions: Subscriptions,
+    pub(crate) instances: Mutex<Instances>,
+    /// Pushes are decoded one at a time: one can take a hundred times its size, and the workers have more urgent jobs.
+    turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// The metrics of one PushTelemetry.
+pub(crate) struct Push {
+    pub(crate) instance_id: Uuid,
+    pub(crate) client_id: String,
+    pub(crate) compression: Compression,
+    pub(crate) metrics: Bytes,
+}
+
+impl Telemetry {
+    /// The last report of each client that is still there.
+    pub fn reports(&self) -> Vec<Arc<Report>> {
+        self.instances.lock().reports(timer::now())
+    }
+
+    /// The number of values that were pushed and found no room.
+    pub fn dropped_values(&self) -> u64 {
+        self.instances.lock().dropped_values()
+    }
+}
+
+impl Push {
+    /// Makes the metrics the client's report. Errors: TELEMETRY_TOO_LARGE, and INVALID_RECORD if they cannot be decoded.
+    pub(crate) async fn store(self, broker: &Broker) -> Result<(), ErrorCode> {
+        let (telemetry, bytes_max) = (broker.telemetry(), broker.settings().metrics.telemetry_max_bytes);
+        let turn = telemetry.turn.clone().lock_owned().await;
+        let earlier = telemetry.instances.lock().report_of(self.instance_id);
+        let decode = move || (self.decode(bytes_max, earlier.as_deref()), turn);
+        let (report, _turn) = offload(&**broker.workers(), Lane::Append, decode).await;
+        telemetry.instances.lock().store(report?);
+        Ok(())
+    }
+
+    fn decode(self, bytes_max: usize, earlier: Option<&Report>) -> Result<Report, ErrorCode> {
+        let bytes = decompress(self.compression, &self.metrics, bytes_max).map_err(|error| match error {
+            DecompressError::TooLarge { .. } => ErrorCode::TelemetryTooLarge,
+            DecompressError::Corrupt { .. } => ErrorCode::InvalidRecord,
+        })?;
+        let data = prost::Message::decode(&*bytes).map_err(|_| ErrorCode::InvalidRecord)?;
+        Ok(Report::new(self.instance_id, &self.client_id, &data, earlier))
+    }
+}

@@ -293,6 +293,7 @@ fn the_quorum_is_described_and_keeps_its_last_voter() {
         broker.register(BrokerId(2)).await;
         assert_eq!(add(Some(&own_id), 1).await, ErrorCode::DuplicateVoter);
         assert_eq!(add(None, 9).await, ErrorCode::RequestTimedOut, "nothing is heard from it");
+        assert_eq!([add(None, -1).await, remove(-1).await], [ErrorCode::InvalidRequest; 2]);
         assert_eq!(add(Some("another"), 9).await, ErrorCode::InconsistentClusterId);
     });
 }

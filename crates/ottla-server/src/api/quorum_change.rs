@@ -1,4 +1,4 @@
-//! The common part of AddRaftVoter and RemoveRaftVoter: checks the cluster's id and has the active controller change its quorum.
+//! The common part of AddRaftVoter and RemoveRaftVoter: checks the ids and has the active controller change its quorum.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,13 @@ pub(super) async fn change_quorum(
     if cluster_id.is_some_and(|named| Some(named.as_str()) != own_id.as_deref()) {
         return Err(Failure::new(ErrorCode::InconsistentClusterId, "The request is for another cluster."));
     }
-    if matches!(request, QuorumRequest::AddVoter { .. }) && broker.image().metadata_level() < 2 {
+    if let QuorumRequest::AddVoter { node_id, .. } | QuorumRequest::RemoveVoter { node_id, .. } = request
+        && node_id.0 < 0
+    {
+        return Err(Failure::new(ErrorCode::InvalidRequest, format!("{node_id} is no node id: ids are 0 or more")));
+    }
+    let adds_another = matches!(request, QuorumRequest::AddVoter { node_id, .. } if node_id != broker.broker_id());
+    if adds_another && broker.image().metadata_level() < 2 {
         return Err(Failure::new(ErrorCode::UnsupportedVersion, SINGLE_NODE));
     }
     match ask_quorum(&broker, request, timeout).await? {

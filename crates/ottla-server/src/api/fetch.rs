@@ -140,7 +140,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
     let mut fetch = PendingFetch::begin(broker, terms, rack.map(|rack| rack.to_string()), queries);
     let is_done = !fetch.has_cold_partitions() && (fetch.is_done() || wait_max.is_zero());
     if is_done && unsynced.is_empty() {
-        return Outcome::Done(scope.response(fetch));
+        return Outcome::Done(scope.response(fetch, isolation));
     }
     scope.copy_names();
     if fetch.has_cold_partitions() {
@@ -149,7 +149,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
         return Outcome::LaterAlone(Box::pin(async move {
             fetch.read_cold_partitions().await;
             read_synced_ends(&mut fetch, unsynced, true).await;
-            scope.response(fetch)
+            scope.response(fetch, isolation)
         }));
     }
     Outcome::later(async move {
@@ -157,7 +157,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
             scope.wait(&mut fetch, wait_max).await;
         }
         read_synced_ends(&mut fetch, unsynced, is_done).await;
-        scope.response(fetch)
+        scope.response(fetch, isolation)
     })
 }
 
@@ -196,13 +196,13 @@ impl Scope {
         }
     }
 
-    fn response(self, fetch: PendingFetch) -> FetchResponse {
+    fn response(self, fetch: PendingFetch, isolation: Isolation) -> FetchResponse {
         match self {
-            Scope::Request(topics) => response(topics, fetch.finish()),
+            Scope::Request(topics) => response(topics, fetch.finish(), isolation),
             Scope::Session(session) => {
                 let response = FetchResponse::default().with_session_id(session.session_id());
                 match session.finish(fetch) {
-                    Ok(news) => response.with_responses(by_topic(news)),
+                    Ok(news) => response.with_responses(by_topic(news, isolation)),
                     Err(error) => response.with_error_code(error.code()),
                 }
             }
@@ -211,10 +211,10 @@ impl Scope {
 }
 
 /// The partitions by topic, in their order. As in Kafka, a topic occurs again if there are others in between.
-fn by_topic(news: Vec<News>) -> Vec<FetchableTopicResponse> {
+fn by_topic(news: Vec<News>, isolation: Isolation) -> Vec<FetchableTopicResponse> {
     let mut topics: Vec<FetchableTopicResponse> = Vec::new();
     for ((name, topic_id), index, result) in news {
-        let data = partition_data(index, result);
+        let data = partition_data(index, result, isolation);
         match topics.last_mut().filter(|last| last.topic_id == topic_id && last.topic == name) {
             Some(last) => last.partitions.push(data),
             None => {
@@ -273,22 +273,36 @@ fn distinct_partitions(mut topics: Vec<FetchTopic>) -> Vec<FetchTopic> {
     topics
 }
 
-fn response(topics: RequestedPartitions, mut results: impl Iterator<Item = PartitionResult>) -> FetchResponse {
+fn response(
+    topics: RequestedPartitions,
+    mut results: impl Iterator<Item = PartitionResult>,
+    isolation: Isolation,
+) -> FetchResponse {
     let topics = topics.into_iter().map(|((topic, topic_id), partitions)| {
-        let data = partitions.into_iter().zip(&mut results).map(|(index, result)| partition_data(index, result));
+        let data =
+            partitions.into_iter().zip(&mut results).map(|(index, result)| partition_data(index, result, isolation));
         FetchableTopicResponse::default().with_topic(topic).with_topic_id(topic_id).with_partitions(data.collect())
     });
     FetchResponse::default().with_responses(topics.collect())
 }
 
-fn partition_data(index: i32, result: PartitionResult) -> PartitionData {
-    match result {
+fn partition_data(index: i32, result: PartitionResult, isolation: Isolation) -> PartitionData {
+    // As in Kafka, the list is null unless it was asked for, and empty for a partition that does not exist.
+    let lists_aborted = match &result {
+        Ok(_) => isolation == Isolation::ReadCommitted,
+        Err(Unread::Failed(Failure {
+            code: ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId, ..
+        })) => true,
+        Err(_) => false,
+    };
+    let data = match result {
         Ok(read) => read_data(PartitionData::default().with_partition_index(index), read),
         Err(Unread::Failed(failure)) => unread_data(index, failure.code),
         Err(Unread::Nearer(replica)) => {
             unread_data(index, ErrorCode::None).with_preferred_read_replica(BrokerId(replica.0))
         }
-    }
+    };
+    if lists_aborted { data } else { data.with_aborted_transactions(None) }
 }
 
 /// The data of a partition that was not read.

@@ -9,15 +9,16 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use ottla_base::{Instant, Offset, Wait};
+use ottla_base::{Instant, Offset, PartitionIndex, Wait};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::fetch_request::FetchPartition;
 use ottla_protocol::messages::{FetchRequest, TopicName, Uuid};
 use ottla_replica::ReadResult;
 
 use super::ended_waits::EndedWaits;
-use super::{PartitionTerms, Unread};
-use crate::wire;
+use super::{PartitionQuery, PartitionTerms, Unread};
+use crate::error::Failure;
+use crate::{Broker, wire};
 
 /// The epoch of the full request that begins a session.
 pub(super) const INITIAL_EPOCH: i32 = 0;
@@ -58,10 +59,12 @@ pub(super) struct Session {
 
 /// One partition of a session.
 #[derive(Debug)]
-pub(super) struct SessionPartition {
-    pub(super) topic: RequestedTopic,
-    pub(super) index: i32,
-    pub(super) terms: PartitionTerms,
+struct SessionPartition {
+    topic: RequestedTopic,
+    index: i32,
+    terms: PartitionTerms,
+    /// The name of the topic, once the partition was found.
+    found_in: Option<ottla_base::TopicName>,
     /// The high watermark and the log start offset in the last response with this partition; `None` after an error.
     told: Option<(Offset, Offset)>,
     wait: Option<Wait>,
@@ -159,7 +162,7 @@ impl Session {
         let (topic, _) = self.keys.get_key_value(topic).expect("the topic is there by now");
         self.bytes_max += terms.bytes_max;
         self.memory += PARTITION_BYTES;
-        self.insert(SessionPartition { topic: topic.clone(), index, terms, told: None, wait: None });
+        self.insert(SessionPartition { topic: topic.clone(), index, terms, found_in: None, told: None, wait: None });
     }
 
     /// Puts a partition after all others. It is due.
@@ -214,9 +217,21 @@ impl Session {
         }
     }
 
-    /// The partition with this key.
-    pub(super) fn partition(&self, key: u64) -> Option<&SessionPartition> {
-        self.partitions.get(&key)
+    /// The read of the partition with this key. As in Kafka, the id of a topic that was deleted during the session still stands for its
+    /// name, so the error tells whether there is a new topic of that name.
+    pub(super) fn query(&mut self, broker: &Broker, key: u64) -> Result<PartitionQuery, Failure> {
+        // The next request may have removed the partition.
+        let partition = self.partitions.get_mut(&key).ok_or(ErrorCode::InvalidFetchSessionEpoch)?;
+        let query = PartitionQuery::find(broker, &partition.topic, partition.index, partition.terms);
+        match (&query, &partition.found_in) {
+            (Ok(query), None) => partition.found_in = Some(query.partition.topic_partition().topic.clone()),
+            (Err(Failure { code: ErrorCode::UnknownTopicId, .. }), Some(name)) => {
+                broker.partition(name.as_str(), PartitionIndex(partition.index))?;
+                return Err(ErrorCode::InconsistentTopicId.into());
+            }
+            _ => {}
+        }
+        query
     }
 
     /// Called before the response is made, when no task waits any more.

@@ -53,13 +53,8 @@ impl SessionFetch {
     }
 
     fn queries_of(&self, broker: &Broker, keys: &[u64]) -> Vec<Result<PartitionQuery, Failure>> {
-        let session = self.session.lock();
-        let query = |key: &u64| {
-            // The next request may have removed the partition.
-            let partition = session.partition(*key).ok_or(ErrorCode::InvalidFetchSessionEpoch)?;
-            PartitionQuery::find(broker, &partition.topic, partition.index, partition.terms)
-        };
-        keys.iter().map(query).collect()
+        let mut session = self.session.lock();
+        keys.iter().map(|key| session.query(broker, *key)).collect()
     }
 
     /// Waits until `fetch` is done, up to `wait_max`. Reads each partition of the session in which something happens meanwhile.

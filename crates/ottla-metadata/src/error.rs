@@ -93,7 +93,7 @@ pub enum Error {
     #[error("Excessively large number of partitions per request.")]
     TooLarge,
     /// The broker is not registered.
-    #[error("broker {broker_id} is not registered")]
+    #[error("Broker ID {broker_id} is not currently registered")]
     UnknownBroker {
         /// The broker.
         broker_id: BrokerId,

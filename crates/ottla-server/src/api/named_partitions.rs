@@ -74,11 +74,15 @@ fn find(image: &Image, topic: &str, index: i32) -> Result<TopicId, Failure> {
     }
 }
 
-/// Values of partitions, as responses have them: with each topic once.
-pub(super) fn by_topic<T>(partitions: Vec<((String, i32), T)>) -> BTreeMap<String, Vec<(i32, T)>> {
-    let mut topics: BTreeMap<String, Vec<(i32, T)>> = BTreeMap::new();
+/// Values of partitions, as responses have them: with each topic once, in the order in which they first occur.
+pub(super) fn by_topic<T>(partitions: Vec<((String, i32), T)>) -> Vec<(String, Vec<(i32, T)>)> {
+    let (mut topics, mut places) = (Vec::new(), BTreeMap::new());
     for ((topic, index), value) in partitions {
-        topics.entry(topic).or_default().push((index, value));
+        let place = *places.entry(topic).or_insert_with_key(|topic| {
+            topics.push((topic.clone(), Vec::new()));
+            topics.len() - 1
+        });
+        topics[place].1.push((index, value));
     }
     topics
 }

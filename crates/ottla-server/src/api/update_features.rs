@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_metadata::{Image, UpdateFeatures as UpdateFeaturesDecision};
+use ottla_metadata::{Image, UpdateFeatures as UpdateFeaturesDecision, supported_features};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::update_features_request::FeatureUpdateKey;
 use ottla_protocol::messages::update_features_response::UpdatableFeatureResult;
@@ -61,6 +61,9 @@ fn levels(image: &Image, updates: &[FeatureUpdateKey]) -> Result<BTreeMap<String
         }
         if *upgrade_type != UPGRADE && *level > current {
             return refuse(ErrorCode::InvalidUpdateVersion, "Can't downgrade to a newer version.");
+        }
+        if *level == 0 && !supported_features().contains_key(feature.as_str()) {
+            return refuse(ErrorCode::InvalidUpdateVersion, &format!("Feature {feature} not found."));
         }
         if levels.insert(feature.to_string(), *level).is_some() {
             return refuse(ErrorCode::InvalidRequest, "The feature is named more than once.");

@@ -89,6 +89,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         failure = quorum.failed() => return Err(failure),
         joined = starting.join_cluster(&quorum, &logs, &room, &listening) => joined?,
     };
+    starting.live_settings.overridden().iter().for_each(|line| tracing::warn!("{line}"));
     let housekeeping = starting.start_housekeeping(&quorum, &logs, joined.broker_epoch);
     starting.start_cleaner(&logs, &joined.published);
     let (connections, addresses) = starting.serve(&quorum, &logs, room, &joined, listening, &admin);

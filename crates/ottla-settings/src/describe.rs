@@ -155,7 +155,7 @@ fn entry(setting: &'static Setting, value: &Value, synonyms: Vec<ConfigSynonym>,
 
 /// The broker settings that give the same topic setting its default as `name` does, strongest first; `name` alone if it
 /// gives none.
-fn family(name: &'static str) -> Vec<&'static str> {
+pub(crate) fn family(name: &'static str) -> Vec<&'static str> {
     let families = TOPIC.settings().map(|setting| names(setting.synonyms));
     families.into_iter().find(|family| family.contains(&name)).unwrap_or_else(|| vec![name])
 }

@@ -50,7 +50,7 @@ pub struct Layers {
     pub(crate) table: Table,
     pub(crate) dynamic_broker: Layer,
     pub(crate) dynamic_cluster: Layer,
-    statics: Layer,
+    pub(crate) statics: Layer,
 }
 
 impl Default for Layers {

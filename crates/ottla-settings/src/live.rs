@@ -6,6 +6,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 
 use crate::broker::BrokerSettings;
+use crate::describe::family;
 use crate::layers::Layers;
 
 /// The settings that are in effect now: this broker's dynamic ones, over those of all brokers, over those of the start. Clones share them.
@@ -51,6 +52,22 @@ impl LiveSettings {
     /// The layers that the settings of the node and of its topics come from.
     pub fn layers(&self) -> Arc<Layers> {
         self.current.load().layers.clone()
+    }
+
+    /// A sentence for each value of the node's own configuration that does not count, because the metadata has another.
+    pub fn overridden(&self) -> Vec<String> {
+        let layers = self.layers();
+        let dynamic = [("this broker", &layers.dynamic_broker), ("all brokers", &layers.dynamic_cluster)];
+        let sentences = self.static_layers.statics.iter().filter_map(|(name, own)| {
+            // Of the names of one setting, only the first can be altered.
+            let altered = family(layers.table.broker(name)?.name)[0];
+            let (whom, value) = dynamic.iter().find_map(|(whom, layer)| Some((whom, layer.get(altered)?)))?;
+            let differs = altered != name || !value.text.trim().eq_ignore_ascii_case(own.text.trim());
+            differs.then(|| {
+                format!("{}{name} does not count: the cluster's metadata has {altered} for {whom}", own.origin)
+            })
+        });
+        sentences.collect()
     }
 
     /// Puts `dynamic` into effect, and returns true if that is a change. For one caller at a time.
@@ -100,6 +117,19 @@ mod tests {
         assert_eq!(limit(Some("20"), Some("of a newer version")), 20);
         assert_eq!(limit(None, None), 10);
         assert!(!live.update(DynamicConfigs::default()));
+    }
+
+    #[test]
+    fn a_configured_value_that_does_not_count_is_named() {
+        let overridden = |setting| {
+            let live = started(setting);
+            let cluster = Arc::new([("log.retention.ms".to_owned(), "5000".to_owned())].into());
+            live.update(DynamicConfigs { cluster, ..DynamicConfigs::default() });
+            live.overridden().concat()
+        };
+        assert_eq!(overridden("log.retention.ms=5000") + &overridden("log.roll.ms=1"), "");
+        let expected = "--override: log.retention.hours does not count: the cluster's metadata has log.retention.ms for all brokers";
+        assert_eq!(overridden("log.retention.hours=1"), expected);
     }
 
     #[test]

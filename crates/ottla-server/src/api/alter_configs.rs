@@ -9,7 +9,7 @@ use ottla_protocol::messages::alter_configs_response::AlterConfigsResourceRespon
 use ottla_protocol::messages::{AlterConfigsRequest, AlterConfigsResponse};
 
 use super::handler::{Call, HandleFn, Handler, Outcome};
-use crate::configs::{Mode, ResourceRequest, SET, alter, code_and_message, operations};
+use crate::configs::{Mode, ResourceRequest, SET, alter, code_and_message};
 use crate::{Broker, wire};
 
 pub(super) struct AlterConfigs;
@@ -44,6 +44,6 @@ fn read(resource: AlterConfigsResource) -> ResourceRequest {
     ResourceRequest {
         type_code: resource.resource_type,
         name: resource.resource_name.to_string(),
-        operations: operations(configs),
+        configs: configs.collect(),
     }
 }

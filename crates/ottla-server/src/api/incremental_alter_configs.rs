@@ -9,7 +9,7 @@ use ottla_protocol::messages::incremental_alter_configs_response::AlterConfigsRe
 use ottla_protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 
 use super::handler::{Call, HandleFn, Handler, Outcome};
-use crate::configs::{Mode, ResourceRequest, alter, code_and_message, operations};
+use crate::configs::{Mode, ResourceRequest, alter, code_and_message};
 use crate::{Broker, wire};
 
 pub(super) struct IncrementalAlterConfigs;
@@ -48,6 +48,6 @@ fn read(resource: AlterConfigsResource) -> ResourceRequest {
     ResourceRequest {
         type_code: resource.resource_type,
         name: resource.resource_name.to_string(),
-        operations: operations(configs),
+        configs: configs.collect(),
     }
 }

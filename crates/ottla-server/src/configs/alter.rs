@@ -88,7 +88,7 @@ fn refuse_repeated(requests: &[ResourceRequest]) -> Vec<Option<Result<(), Failur
 
 /// Does this broker's part, and returns what is left for the controller.
 fn begin(broker: &Broker, request: &ResourceRequest, mode: Mode, validate_only: bool) -> Result<Option<Plan>, Failure> {
-    let operations = request.operations.clone()?;
+    let operations = request.operations()?;
     match request.target(broker.broker_id(), mode)? {
         Target::Loggers => alter_loggers(broker.loggers(), &operations, validate_only).map(|()| None),
         Target::Metadata(resource) => Plan::new(broker, resource, operations, mode).map(Some),

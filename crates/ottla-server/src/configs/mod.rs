@@ -17,7 +17,7 @@ use ottla_settings::DynamicConfigs;
 pub(crate) use alter::alter;
 pub use loggers::Loggers;
 pub(crate) use loggers::describe_loggers;
-pub(crate) use request::{Mode, ResourceRequest, SET, code_and_message, operations};
+pub(crate) use request::{Mode, ResourceRequest, SET, code_and_message};
 
 use crate::error::Failure;
 

@@ -37,7 +37,8 @@ pub(crate) enum Mode {
 pub(crate) struct ResourceRequest {
     pub(crate) type_code: i8,
     pub(crate) name: String,
-    pub(crate) operations: Result<Operations, Failure>,
+    /// The name, the operation's code and the value of each config.
+    pub(crate) configs: Vec<(StrBytes, i8, Option<StrBytes>)>,
 }
 
 /// The place of the settings that a request changes.
@@ -47,6 +48,25 @@ pub(super) enum Target {
 }
 
 impl ResourceRequest {
+    /// Reads the configs. Errors: INVALID_REQUEST.
+    pub(super) fn operations(&self) -> Result<Operations, Failure> {
+        let mut operations = Operations::new();
+        for (name, code, value) in self.configs.iter().cloned() {
+            let operation = match (code, value.map(|value| value.to_string())) {
+                (DELETE, _) => Operation::Delete,
+                (_, None) => return invalid(format!("Null value not supported for : {name}")),
+                (SET, Some(value)) => Operation::Set(value),
+                (APPEND, Some(value)) => Operation::Append(value),
+                (SUBTRACT, Some(value)) => Operation::Subtract(value),
+                _ => return invalid(format!("Unknown operation type {code}")),
+            };
+            if operations.insert(name.to_string(), operation).is_some() {
+                return invalid("Error due to duplicate config keys");
+            }
+        }
+        Ok(operations)
+    }
+
     /// The resource that is named. A broker alters only itself, because it alone can check the result against its static settings.
     pub(super) fn target(&self, own_id: BrokerId, mode: Mode) -> Result<Target, Failure> {
         let resource = match (ResourceType::of(self.type_code), self.name.as_str()) {
@@ -78,27 +98,6 @@ fn check_id(own_id: BrokerId, name: &str) -> Result<BrokerId, Failure> {
         Ok(_) => invalid(format!("Unexpected broker id, expected {own_id}, but received {name}")),
         Err(_) => invalid(format!("Node id must be an integer, but it is: {name}")),
     }
-}
-
-/// Reads the name, the operation's code and the value of each config. Errors: INVALID_REQUEST.
-pub(crate) fn operations(
-    configs: impl Iterator<Item = (StrBytes, i8, Option<StrBytes>)>,
-) -> Result<Operations, Failure> {
-    let mut operations = Operations::new();
-    for (name, code, value) in configs {
-        let operation = match (code, value.map(|value| value.to_string())) {
-            (DELETE, _) => Operation::Delete,
-            (_, None) => return invalid(format!("Null value not supported for : {name}")),
-            (SET, Some(value)) => Operation::Set(value),
-            (APPEND, Some(value)) => Operation::Append(value),
-            (SUBTRACT, Some(value)) => Operation::Subtract(value),
-            _ => return invalid(format!("Unknown operation type {code}")),
-        };
-        if operations.insert(name.to_string(), operation).is_some() {
-            return invalid("Error due to duplicate config keys");
-        }
-    }
-    Ok(operations)
 }
 
 /// The outcome for a resource as the response carries it.

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use ottla_protocol::Request;
+use ottla_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use ottla_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use ottla_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
@@ -13,8 +14,9 @@ use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::{
-    BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest, FetchRequest,
-    ListOffsetsRequest, MetadataRequest, OffsetForLeaderEpochRequest, ProduceRequest, StrBytes, TopicName,
+    AlterConfigsRequest, BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
+    DescribeConfigsRequest, FetchRequest, ListOffsetsRequest, MetadataRequest, OffsetForLeaderEpochRequest,
+    ProduceRequest, StrBytes, TopicName,
 };
 use testkit::{Reply, requests};
 
@@ -51,6 +53,7 @@ fn dense_frames() -> Vec<(&'static str, Bytes)> {
         |topics| CreatePartitionsRequest::default().with_timeout_ms(1).with_validate_only(true).with_topics(topics);
     let epochs = |topics| OffsetForLeaderEpochRequest::default().with_topics(topics);
     let describe = |resources| DescribeConfigsRequest::default().with_resources(resources);
+    let alter = |resources| AlterConfigsRequest::default().with_resources(resources);
 
     let produced = TopicProduceData::default().with_name(name());
     let fetched = FetchTopic::default().with_topic(name());
@@ -61,6 +64,7 @@ fn dense_frames() -> Vec<(&'static str, Bytes)> {
     let grown = CreatePartitionsTopic::default().with_name(name()).with_count(2);
     let dated = OffsetForLeaderTopic::default().with_topic(name());
     let described = DescribeConfigsResource::default().with_resource_type(2).with_resource_name(name().0);
+    let altered = AlterConfigsResource::default().with_resource_type(2).with_configs(vec![AlterableConfig::default()]);
     let assignment = CreatableReplicaAssignment::default();
     let growth = CreatePartitionsAssignment::default();
     let metadata = MetadataRequestTopic::default().with_name(Some(name()));
@@ -115,6 +119,7 @@ fn dense_frames() -> Vec<(&'static str, Bytes)> {
         frame("DescribeConfigs names", 3, {
             describe(vec![described.with_configuration_keys(Some(many(StrBytes::default(), 2)))])
         }),
+        frame("AlterConfigs resources", 1, alter(many(altered, 11))),
     ]
 }
 

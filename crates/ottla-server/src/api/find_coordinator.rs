@@ -1,10 +1,11 @@
 //! FindCoordinator (key 10): the broker that coordinates a group.
 //!
-//! Versions 0 to 5. 1 adds the type of key, 4 takes several keys at once (KIP-699). The first lookup creates `__consumer_offsets`. The
+//! Versions 0 to 6. 1 adds the type of key, 4 takes several keys at once (KIP-699). The first lookup creates `__consumer_offsets`. The
 //! response waits until the topic exists and, if this node is the coordinator, until the group's shard is loaded. So a client's first
 //! consumer is not delayed by the client's retry backoff.
 //!
-//! Transactions are not served: a transactional id is refused, as by InitProducerId. Share groups need version 6, which is not served.
+//! Transactions are not served: a transactional id is refused, as by InitProducerId. So are the keys of share groups, which
+//! are all that version 6 adds. kafka-python sends it unasked if its `api_version` is 3.9 or later and it takes the broker for as new.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,6 +29,8 @@ use crate::{Broker, wire};
 const GROUP: i8 = 0;
 /// Kafka's `CoordinatorType.TRANSACTION`.
 const TRANSACTION: i8 = 1;
+/// Kafka's `CoordinatorType.SHARE`.
+const SHARE: i8 = 2;
 
 /// The first version that has a list of keys, and of coordinators in the response.
 const MANY_KEYS_FROM: i16 = 4;
@@ -74,6 +77,7 @@ fn check_key_type(key_type: i8) -> Result<(), Failure> {
     match key_type {
         GROUP => Ok(()),
         TRANSACTION => Err(Failure::new(ErrorCode::TransactionalIdAuthorizationFailed, "transactions are not served")),
+        SHARE => Err(Failure::new(ErrorCode::InvalidRequest, "share groups are not served")),
         _ => Err(Failure::new(ErrorCode::InvalidRequest, format!("{key_type} is no type of a coordinator's key"))),
     }
 }

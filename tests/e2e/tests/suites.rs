@@ -27,7 +27,7 @@ fn assert_all_but_the_listed_pass(suite: ClientSuite, passing: usize) {
 
 #[test]
 fn kafka_python() {
-    assert_all_but_the_listed_pass(ClientSuite::KafkaPython, 47);
+    assert_all_but_the_listed_pass(ClientSuite::KafkaPython, 51);
 }
 
 // CI has no time for these, since each builds librdkafka first. A proof runs them all.
@@ -35,13 +35,13 @@ fn kafka_python() {
 #[test]
 #[ignore = "builds librdkafka: `cargo xtask prove suites` runs it"]
 fn rdkafka() {
-    assert_all_but_the_listed_pass(ClientSuite::Rdkafka, 47);
+    assert_all_but_the_listed_pass(ClientSuite::Rdkafka, 48);
 }
 
 #[test]
 #[ignore = "builds librdkafka: `cargo xtask prove suites` runs it"]
 fn rskafka() {
-    assert_all_but_the_listed_pass(ClientSuite::Rskafka, 56);
+    assert_all_but_the_listed_pass(ClientSuite::Rskafka, 58);
 }
 
 #[test]

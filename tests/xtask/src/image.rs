@@ -19,13 +19,16 @@ pub(crate) struct Options {
     /// The image's name
     #[arg(long, default_value = "ottla")]
     tag: String,
+    /// The kind of build
+    #[arg(long, value_enum, default_value = "release")]
+    profile: static_binary::Profile,
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let is_static =
         output(&mut command("file", &["--dereference", BUSYBOX])).is_none_or(|kind| kind.contains("static"));
     ensure!(Path::new(BUSYBOX).exists() && is_static, "there is no static {BUSYBOX}: apt-get install busybox-static");
-    let ottla = static_binary::build()?;
+    let ottla = static_binary::build(options.profile)?;
     let folder = workspace::target_dir().join("image");
     // An earlier run may have left files that are no part of the image any more.
     execute(&mut command("rm", &["-rf", &folder.to_string_lossy()]))?;

@@ -55,7 +55,7 @@ impl Engine {
         if let Some(file) = std::env::var_os("OTTLA_IMAGE") {
             return run(self.command("docker").arg("load").arg("--input").arg(file)).map(drop);
         }
-        let image = ["run", "--quiet", "--profile", "checked", "--package", "xtask", "--", "image", "--tag", name];
+        let image = ["run", "--quiet", "--package", "xtask", "--", "image", "--profile", "dev", "--tag", name];
         run(self.command(env!("CARGO")).args(image)).map(drop)
     }
 

@@ -223,7 +223,7 @@ impl Driver {
         loop {
             self.take_requests(context);
             let mut bytes_max = usize::MAX;
-            let sent = match self.outbox.poll_send(context, &mut *self.stream, &mut bytes_max) {
+            let sent = match self.outbox.poll_send(context, &mut *self.stream, &mut bytes_max, &|_| None) {
                 Poll::Ready(Err(e)) => return Poll::Ready(Err(ConnectionFailure::Io(e))),
                 sent => sent.is_ready(),
             };

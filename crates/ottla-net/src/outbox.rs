@@ -1,4 +1,5 @@
-//! [`Outbox`]: the frames that wait to be sent, gathered so that they leave in one vectored write.
+//! [`Outbox`]: the frames that wait to be sent, gathered so that they leave in one vectored write. Long record data goes from its
+//! file to the socket instead (decision 0004).
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -8,10 +9,13 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ottla_protocol::{Chunk, Encoded};
 
-use crate::transport::Stream;
+use crate::transport::{FilePosition, Stream};
 
 /// Chunks of up to this many bytes are copied together, which is cheaper than one more slice in the write.
 const COPY_MAX: usize = 1024;
+
+/// Shared chunks of at least this many bytes are sent from their file, which is worth two more system calls.
+const FROM_FILE_MIN: usize = 128 * 1024;
 
 /// The most slices in one write.
 const SLICES_MAX: usize = 64;
@@ -94,15 +98,16 @@ impl Outbox {
     }
 
     /// Writes until everything is sent, or `bytes_max` bytes, from which the sent ones are subtracted. `Pending` means that the stream
-    /// takes no more for now and will wake the task.
+    /// takes no more for now and will wake the task. `file_of` tells where the bytes of a shared chunk lie in a file.
     pub(crate) fn poll_send(
         &mut self,
         context: &mut Context<'_>,
         stream: &mut dyn Stream,
         bytes_max: &mut usize,
+        file_of: &dyn Fn(&[u8]) -> Option<FilePosition>,
     ) -> Poll<io::Result<()>> {
         while !self.is_empty() && *bytes_max > 0 {
-            let sent = ready!(self.poll_write(context, stream, *bytes_max))?;
+            let sent = ready!(self.poll_write(context, stream, *bytes_max, file_of))?;
             if sent == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
@@ -117,12 +122,28 @@ impl Outbox {
         context: &mut Context<'_>,
         stream: &mut dyn Stream,
         mut bytes_max: usize,
+        file_of: &dyn Fn(&[u8]) -> Option<FilePosition>,
     ) -> Poll<io::Result<usize>> {
-        if self.slices.is_empty() {
+        let Some(first) = self.slices.front() else {
             return Pin::new(stream).poll_write(context, &self.tail[..self.tail.len().min(bytes_max)]);
+        };
+        let file_to_send = |chunk: &Chunk, sent: usize| {
+            (chunk.is_shared && sent + chunk.bytes.len() >= FROM_FILE_MIN).then(|| file_of(&chunk.bytes))?
+        };
+        if let Some(from) = file_to_send(first, self.sent_of_first) {
+            match ready!(stream.poll_send_file(context, &from, first.bytes.len().min(bytes_max))) {
+                Err(error) if error.kind() == io::ErrorKind::Unsupported => {}
+                sent => return Poll::Ready(sent),
+            }
         }
+        let next_file = (1..self.slices.len().min(SLICES_MAX)).find(|at| file_to_send(&self.slices[*at], 0).is_some());
         let mut slices = [IoSlice::new(&[]); SLICES_MAX];
-        let unsent = self.slices.iter().map(|slice| &slice.bytes[..]).chain([&self.tail[..]]);
+        let unsent = self
+            .slices
+            .iter()
+            .map(|slice| &slice.bytes[..])
+            .chain([&self.tail[..]])
+            .take(next_file.unwrap_or(SLICES_MAX));
         let mut count = 0;
         for (slot, bytes) in slices.iter_mut().zip(unsent) {
             let len = bytes.len().min(bytes_max);

@@ -73,7 +73,7 @@ impl ReplySender {
             if self.loaded_bytes == 0 {
                 ready!(loaded)?;
             }
-            match self.outbox.poll_send(context, stream, &mut self.loaded_bytes) {
+            match self.outbox.poll_send(context, stream, &mut self.loaded_bytes, &|records| service.file_of(records)) {
                 Poll::Ready(sent) => sent?,
                 Poll::Pending => {
                     if self.outbox.has_shared_chunks() {

@@ -14,7 +14,7 @@ use ottla_protocol::Encoded;
 use parking_lot::Mutex;
 
 use crate::timer::{self, Instant};
-use crate::transport::BoxFuture;
+use crate::transport::{BoxFuture, FilePosition};
 use crate::{ClientName, MemoryPermit};
 
 /// Serves the requests of any number of connections.
@@ -30,6 +30,11 @@ pub trait Service: Send + Sync {
     /// there. The service has done so for the first [`PIECE_BYTES`](crate::PIECE_BYTES) of a reply when it returns the reply. Errors end
     /// the connection.
     fn load(&self, _records: &[Bytes]) -> Option<BoxFuture<io::Result<()>>> {
+        None
+    }
+
+    /// The place of `records` in a file, if they are a slice of its map.
+    fn file_of(&self, _records: &[u8]) -> Option<FilePosition> {
         None
     }
 }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use ottla_base::{BrokerId, Incarnation};
 use ottla_controller::{FeedRequest, Heartbeat, QuorumRequest};
 use ottla_metadata::Request;
-use ottla_net::transport::BoxFuture;
+use ottla_net::transport::{BoxFuture, FilePosition};
 use ottla_net::{ConnectionInfo, Frame, Limits, MemoryPermit, Reply, Service, ServiceOutcome, StrangerLimits};
 
 use crate::messages::{
@@ -303,6 +303,10 @@ impl Service for Beside {
 
     fn load(&self, records: &[Bytes]) -> Option<BoxFuture<io::Result<()>>> {
         self.clients.load(records)
+    }
+
+    fn file_of(&self, records: &[u8]) -> Option<FilePosition> {
+        self.clients.file_of(records)
     }
 }
 

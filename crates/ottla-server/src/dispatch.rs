@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ottla_net::transport::BoxFuture;
+use ottla_net::transport::{BoxFuture, FilePosition};
 use ottla_net::{ConnectionInfo, Frame, Service, ServiceOutcome};
 use ottla_protocol::{ApiKey, RequestHeader};
 
@@ -57,5 +57,9 @@ impl Service for Dispatcher {
 
     fn load(&self, records: &[Bytes]) -> Option<BoxFuture<io::Result<()>>> {
         self.broker.record_loader().load(records)
+    }
+
+    fn file_of(&self, records: &[u8]) -> Option<FilePosition> {
+        ottla_storage::disk::file_of(records).map(|(file, position)| FilePosition { file, position })
     }
 }

@@ -5,11 +5,11 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use e2e::config;
+use e2e::{MeasuredBroker, config};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use rdkafka::types::RDKafkaErrorCode;
-use testkit::{Broker, CpuTime, Kafka, KafkaTools, page_cache, proof, wait};
+use testkit::{CpuTime, page_cache, proof, wait};
 
 const VALUE: [u8; 100] = [b'v'; 100];
 /// CPU time limit for producing a million records.
@@ -33,60 +33,12 @@ fn record_count() -> usize {
     if proof::is_proving() { 1_000_000 } else { 200_000 }
 }
 
-/// A broker to measure.
-enum MeasuredBroker {
-    Ottla(Box<Broker>),
-    Kafka(Kafka),
-}
-
-impl MeasuredBroker {
-    fn all() -> Vec<MeasuredBroker> {
-        let broker = Broker::start_default().expect("the broker starts");
-        let mut all = vec![MeasuredBroker::Ottla(Box::new(broker))];
-        if proof::is_proving() {
-            let kafka = KafkaTools::get().and_then(|tools| Kafka::start(&tools));
-            all.push(MeasuredBroker::Kafka(kafka.expect("Kafka starts")));
-        }
-        all
-    }
-
-    fn name(&self) -> &'static str {
-        match self {
-            MeasuredBroker::Ottla(_) => "Ottla",
-            MeasuredBroker::Kafka(_) => "Kafka",
-        }
-    }
-
-    fn bootstrap(&self) -> String {
-        match self {
-            MeasuredBroker::Ottla(broker) => broker.bootstrap(),
-            MeasuredBroker::Kafka(kafka) => kafka.bootstrap(),
-        }
-    }
-
-    fn cpu_time(&self) -> CpuTime {
-        let pid = match self {
-            MeasuredBroker::Ottla(broker) => broker.pid(),
-            MeasuredBroker::Kafka(kafka) => kafka.pid(),
-        };
-        CpuTime::of(pid).expect("the broker runs")
-    }
-
-    fn report(&self, what: &str, number: u128) {
-        proof::report(&format!("{what} ({})", self.name()), number);
-    }
-
-    /// True if limits are asserted. They apply to Ottla only, and only in a proof, which has the machine to itself.
-    fn has_limits(&self) -> bool {
-        matches!(self, MeasuredBroker::Ottla(_)) && proof::is_proving()
-    }
-
-    /// The broker's CPU time for a million records, extrapolated from `work`, in which it handles [`record_count`] of them.
-    fn cpu_per_million(&self, work: impl FnOnce()) -> Duration {
-        let before = self.cpu_time();
-        work();
-        self.cpu_time().since(&before).mul_f64(1e6 / record_count() as f64)
-    }
+/// The broker's CPU time for a million records, extrapolated from `work`, in which it handles [`record_count`] of them.
+fn cpu_per_million(broker: &MeasuredBroker, work: impl FnOnce()) -> Duration {
+    let cpu_time = || CpuTime::of(broker.pid()).expect("the broker runs");
+    let before = cpu_time();
+    work();
+    cpu_time().since(&before).mul_f64(1e6 / record_count() as f64)
 }
 
 fn produce(bootstrap: &str, topic: &str) {
@@ -147,9 +99,9 @@ fn a_million_small_records_cost_little() {
         for (broker, (produced, consumed)) in brokers.iter().zip(&mut costs) {
             let topic = format!("cost-{}-{round}", std::process::id());
             reset_page_cache();
-            let to_produce = broker.cpu_per_million(|| produce(&broker.bootstrap(), &topic));
+            let to_produce = cpu_per_million(broker, || produce(&broker.bootstrap(), &topic));
             let read = || _ = consume(&broker.bootstrap(), &topic, &topic, record_count());
-            let to_consume = broker.cpu_per_million(read);
+            let to_consume = cpu_per_million(broker, read);
             println!(
                 "round {round}, {}: produced {to_produce:.1?}, consumed {to_consume:.1?} a million",
                 broker.name()

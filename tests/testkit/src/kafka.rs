@@ -1,6 +1,7 @@
 //! [`Kafka`]: an Apache Kafka broker as a process, for comparisons with Ottla.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
 use std::process::{Child, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
@@ -22,7 +23,7 @@ const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
 pub struct Kafka {
     child: Child,
     address: SocketAddr,
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 impl Kafka {
@@ -65,7 +66,7 @@ impl Kafka {
         server.arg("kafka.Kafka").arg(&settings).current_dir(folder.path());
         let child = server.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         let child = child.context("start Kafka")?;
-        Ok(Kafka { child, address: (Ipv4Addr::LOCALHOST, port).into(), _folder: folder })
+        Ok(Kafka { child, address: (Ipv4Addr::LOCALHOST, port).into(), folder })
     }
 
     /// The address for clients.
@@ -76,6 +77,11 @@ impl Kafka {
     /// The address for clients, in the form of `bootstrap.servers`.
     pub fn bootstrap(&self) -> String {
         self.address.to_string()
+    }
+
+    /// The log directory.
+    pub fn data_dir(&self) -> PathBuf {
+        self.folder.path().join("data")
     }
 
     /// The process id.

@@ -12,10 +12,12 @@ pub use sim::{LinkFault, SimNetwork, SimOptions, SimTransport};
 pub use tcp::TcpTransport;
 
 use std::fmt;
+use std::fs::File;
 use std::future::{Future, poll_fn};
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -59,6 +61,26 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + fmt::Debug {
 
     /// The other side's address.
     fn peer_address(&self) -> SocketAddr;
+
+    /// Writes up to `len` bytes of a file without copying them, and returns their number. Errors: `Unsupported` if the stream or the file
+    /// cannot do that, and those of a write.
+    fn poll_send_file(
+        &mut self,
+        _context: &mut Context<'_>,
+        _from: &FilePosition,
+        _len: usize,
+    ) -> Poll<io::Result<usize>> {
+        Poll::Ready(Err(io::ErrorKind::Unsupported.into()))
+    }
+}
+
+/// A place in an open file.
+#[derive(Debug)]
+pub struct FilePosition {
+    /// The file.
+    pub file: Arc<File>,
+    /// The distance from its beginning, in bytes.
+    pub position: u64,
 }
 
 /// Waits for `listener`'s next connection. Dropping the future loses no connection.

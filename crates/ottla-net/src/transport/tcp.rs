@@ -3,12 +3,14 @@
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
+use rustix::fs::sendfile;
+use rustix::io::Errno;
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 
-use super::{BoxFuture, Endpoint, Listener, Stream, Transport};
+use super::{BoxFuture, Endpoint, FilePosition, Listener, Stream, Transport};
 
 /// The number of connections that the kernel queues for a listener; it caps this at `net.core.somaxconn`.
 const BACKLOG: i32 = 1024;
@@ -117,6 +119,26 @@ impl Stream for TcpStream {
 
     fn peer_address(&self) -> SocketAddr {
         self.peer_address
+    }
+
+    fn poll_send_file(
+        &mut self,
+        context: &mut Context<'_>,
+        from: &FilePosition,
+        len: usize,
+    ) -> Poll<io::Result<usize>> {
+        let send = || match sendfile(&self.stream, &from.file, Some(&mut { from.position }), len) {
+            // Some file systems cannot hand their pages to a socket.
+            Err(Errno::INVAL) => Err(io::ErrorKind::Unsupported.into()),
+            sent => Ok(sent?),
+        };
+        loop {
+            ready!(self.stream.poll_write_ready(context))?;
+            match self.stream.try_io(Interest::WRITABLE, send) {
+                Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {}
+                sent => return Poll::Ready(sent),
+            }
+        }
     }
 }
 

@@ -18,7 +18,7 @@ use rustix::fs::{FallocateFlags, FlockOperation, Timespec, Timestamps, UTIME_NOW
 use rustix::io::Errno;
 
 pub(super) use map::Mirror;
-pub use map::{Map, is_in_memory, load};
+pub use map::{Map, file_of, is_in_memory, load};
 pub use process::{raise_open_files_limit, survive_file_length_limit};
 
 use super::{Cause, Disk, Entry, EntryKind, Error, File, FileSystem, Lock, LockError, Open, Result, Space};
@@ -52,7 +52,7 @@ impl Disk for OsDisk {
             Open::CreateIfMissing => options.write(true).create(true),
         };
         let file = call("open", path, || options.open(path))?;
-        Ok(Arc::new(OsFile { file, path: path.into() }))
+        Ok(Arc::new(OsFile { file: Arc::new(file), path: path.into() }))
     }
 
     fn create_dir(&self, path: &Path) -> Result<()> {
@@ -169,7 +169,7 @@ impl Lock for OsLock {}
 
 #[derive(Debug)]
 struct OsFile {
-    file: fs::File,
+    file: Arc<fs::File>,
     path: Box<Path>,
 }
 
@@ -245,7 +245,7 @@ impl File for OsFile {
         }
         // Every error means that the caller reads without a map: the process is out of maps (vm.max_map_count) or address space, or the
         // file system has no shared maps (ENODEV, EACCES or EINVAL), such as FUSE with direct I/O.
-        Ok(Map::new(&self.file, len).ok())
+        Ok(Map::of_file(&self.file, len).ok())
     }
 }
 

@@ -152,3 +152,17 @@ fn a_write_beyond_the_limit_of_file_lengths_finds_a_full_disk() {
     let refused = file.write_all_at(&[IoSlice::new(&[1; 100])], 4096);
     assert!(refused.expect_err("the file would be too long").is_no_space());
 }
+
+#[test]
+fn a_slice_of_a_map_tells_its_file_while_that_is_open() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = OsDisk.open(&folder.path().join("log"), Open::CreateNew).unwrap();
+    file.write_all_at(&[IoSlice::new(b"0123456789")], 0).unwrap();
+    let slice = file.map(1 << 20).unwrap().unwrap().slice(4..8);
+    load(&slice).unwrap();
+    assert_eq!(file_of(&slice).map(|(file, position)| (file.metadata().unwrap().len(), position)), Some((10, 4)));
+    assert!(file_of(&bytes::Bytes::copy_from_slice(&slice)).is_none());
+    drop(file);
+    assert!(file_of(&slice).is_none());
+    assert_eq!(slice, b"4567"[..]);
+}

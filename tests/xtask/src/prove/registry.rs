@@ -212,6 +212,24 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "fetch-cost",
+        shows: "A consumer that reads a log of one replica once, in slices of 4 MB, costs the node at most 0.6 of Apache Kafka's CPU time, \
+                and its resident memory does not follow what is read.",
+        method: Method::RealBinary { file: "fetch_cost" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "compaction-cost",
+        shows: "5 GB of records of 1 KiB over a million keys are compacted with less than 200 MB of memory and less CPU time than Apache \
+                Kafka takes. Ten million commits of a thousand groups leave no more in `__consumer_offsets` than five million.",
+        method: Method::RealBinary { file: "compaction_cost" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
         name: "cost",
         shows: "A million records of 100 bytes through librdkafka cost the node at most 100 ms of CPU to produce and 80 ms to consume, \
                 and a lone consumer has its first record within 500 ms.",

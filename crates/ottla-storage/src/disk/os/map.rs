@@ -1,14 +1,17 @@
 //! [`Map`]: a memory map of a file, for reading it without a copy.
 #![expect(clippy::disallowed_types, reason = "this is the seam")]
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::fs;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use memmap2::{MmapOptions, MmapRaw};
+use parking_lot::RwLock;
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::io::Errno;
 use rustix::mm::{Advice, madvise};
@@ -23,7 +26,18 @@ pub struct Map {
     bytes: Bytes,
 }
 
+/// The length and the file of each map, by its first address. Slices pass through the codec as plain bytes, so only their address tells
+/// where they come from. The table belongs to the process, as addresses do, and keeps no file open.
+static MAPS: RwLock<BTreeMap<usize, (usize, Weak<fs::File>)>> = RwLock::new(BTreeMap::new());
+
 struct Owner(MmapRaw);
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        // This comes before the addresses are given back.
+        MAPS.write().remove(&self.0.as_ptr().addr());
+    }
+}
 
 impl AsRef<[u8]> for Owner {
     #[expect(unsafe_code, reason = "this is the seam")]
@@ -36,7 +50,14 @@ impl AsRef<[u8]> for Owner {
 }
 
 impl Map {
-    pub(super) fn new(file: &fs::File, len: u64) -> io::Result<Map> {
+    /// Maps the first `len` bytes of `file`, which [`file_of`] finds for as long as somebody else keeps it open.
+    pub(super) fn of_file(file: &Arc<fs::File>, len: u64) -> io::Result<Map> {
+        let map = Map::new(file, len)?;
+        MAPS.write().insert(map.bytes.as_ptr().addr(), (map.bytes.len(), Arc::downgrade(file)));
+        Ok(map)
+    }
+
+    fn new(file: &fs::File, len: u64) -> io::Result<Map> {
         let len = usize::try_from(len).map_err(|_| io::Error::from(io::ErrorKind::OutOfMemory))?;
         let map = MmapOptions::new().len(len).no_reserve_swap().map_raw_read_only(file)?;
         Ok(Map { bytes: Bytes::from_owner(Owner(map)) })
@@ -63,6 +84,14 @@ impl Map {
     }
 }
 
+/// The file of whose map `bytes` are a slice, and their position in it; `None` for other bytes, and if the file is no longer open.
+pub fn file_of(bytes: &[u8]) -> Option<(Arc<fs::File>, u64)> {
+    let (maps, address) = (MAPS.read(), bytes.as_ptr().addr());
+    let (start, (len, file)) = maps.range(..=address).next_back()?;
+    let position = address - start;
+    (position < *len).then(|| Some((file.upgrade()?, position as u64)))?
+}
+
 /// True if all pages of `bytes` were in memory just now. Reads none of them.
 #[expect(unsafe_code, reason = "neither memmap2 nor rustix has mincore")]
 pub fn is_in_memory(bytes: &[u8]) -> bool {
@@ -83,11 +112,14 @@ pub fn is_in_memory(bytes: &[u8]) -> bool {
 pub fn load(bytes: &[u8]) -> io::Result<()> {
     let pages = whole_pages(bytes);
     let (start, len) = (std::ptr::without_provenance_mut(pages.start), pages.len());
-    // SAFETY: every page of the range has a byte of `bytes`, so it is mapped. Neither call changes a byte.
+    // SAFETY: every page of the range has a byte of `bytes`, so it is mapped. No call changes a byte: pages are dropped only from the
+    // shared map of a file, which shows them again when they are read.
     let advise = |advice| unsafe { madvise(start, len, advice) };
     // The disk begins to read everything at once. This is only a hint.
     let _ = advise(Advice::WillNeed);
     match advise(Advice::LinuxPopulateRead) {
+        // The pages stay in the page cache, and no longer count as resident memory of the process.
+        Ok(()) if file_of(bytes).is_some() => advise(Advice::LinuxDontNeed).or(Ok(())),
         Ok(()) => Ok(()),
         // Linux before 5.14 does not have this advice.
         Err(Errno::INVAL) => load_by_copying(bytes),

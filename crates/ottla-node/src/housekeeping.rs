@@ -227,12 +227,12 @@ impl Housekeeping {
     /// Writes the recovery points if any has changed, then tells the logs that theirs is on disk.
     fn write_recovery_points(&self) -> Result<(), ReplaceError> {
         let mut points = Vec::new();
-        let has_changed = self.logs.checkpoints().replace(Checkpoint::RecoveryPoint, || {
+        self.logs.checkpoints().replace(Checkpoint::RecoveryPoint, || {
             let partitions = self.partitions().into_iter();
             points = partitions.map(|partition| (partition.recovery_point(), partition)).collect();
             points.iter().map(|(point, partition)| (partition.topic_partition().clone(), point.offset)).collect()
         })?;
-        for (point, partition) in points.into_iter().filter(|_| has_changed) {
+        for (point, partition) in points {
             match partition.on_checkpointed(point) {
                 Ok(()) | Err(ottla_replica::Error::Deleted) => {}
                 Err(error) => {

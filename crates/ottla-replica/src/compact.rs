@@ -18,9 +18,9 @@ impl Partition {
         let log = &mut state.log;
         let rolled =
             log.roll_if_overdue(now).and_then(|rolled| Ok(rolled || (stays_small && log.roll_if_outgrown(now)?)));
-        let is_waiting = log.has_unsynced_closed_segment();
+        let needs_flush = matches!(rolled, Ok(true)) || log.has_unsynced_closed_segment();
         drop(state);
-        if is_waiting {
+        if needs_flush {
             self.request_flush();
         }
         rolled.map_err(|error| self.on_log_error(error))
@@ -46,7 +46,7 @@ impl Partition {
         }
         match step {
             CompactionStep::Work => match compaction.work() {
-                Err(error) if self.replica_epoch().is_ok() && compaction.is_current(&self.lock().log) => {
+                Err(error) if self.replica_epoch().is_ok() && !compaction.was_overtaken(&self.lock().log, &error) => {
                     Err(error.into())
                 }
                 _ => Ok(()),

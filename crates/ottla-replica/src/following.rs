@@ -81,21 +81,20 @@ impl Following {
 impl State {
     fn fetch_position(&self) -> Option<FetchPosition> {
         let Duty::Follow(following) = &self.duty else { return None };
-        let (offset, last_epoch) = self.end_of_whole_log();
+        let offset = self.log.fetch_offset();
         Some(FetchPosition {
             leader_epoch: following.leader_epoch,
             generation: self.log.generation(),
             offset,
-            last_epoch,
+            last_epoch: self.epoch_before(offset),
             durable_offset: durable_and_whole(&self.log),
             durable_log_start: None,
         })
     }
 
-    /// The end of the records that are all there, and the leader epoch of the last one.
-    pub(crate) fn end_of_whole_log(&self) -> (Offset, Option<LeaderEpoch>) {
-        let (start, end) = (self.log.log_start_offset(), self.log.whole_up_to());
-        (end, if start < end { self.log.epoch_at(end + -1) } else { None })
+    /// The leader epoch of the last record below `end`, if there is one.
+    pub(crate) fn epoch_before(&self, end: Offset) -> Option<LeaderEpoch> {
+        if self.log.log_start_offset() < end { self.log.epoch_at(end + -1) } else { None }
     }
 
     /// The follower's state, if its log still ends where it did when a request named `position`.
@@ -180,7 +179,7 @@ impl Partition {
     pub fn truncate_for(&self, position: &FetchPosition, divergence: Divergence, now: Timestamp) -> Result<(), Error> {
         self.cut(position, |log| {
             let own_end = log.end_offset_for_epoch(divergence.epoch).map_or(position.offset, |(_, end)| end);
-            log.truncate_to(own_end.min(divergence.end_offset), now).map(|_| ())
+            log.truncate_to(log.independent_end(own_end.min(divergence.end_offset)), now).map(|_| ())
         })
     }
 
@@ -210,7 +209,7 @@ impl Partition {
 
 /// The end of the durable records that a follower may report. Those behind a gap do not count.
 pub(crate) fn durable_and_whole(log: &Log) -> Offset {
-    log.durable_offset().min(log.whole_up_to())
+    log.durable_offset().min(log.fetch_offset())
 }
 
 /// Appends fetched batches. An empty log may have to begin earlier than it does: the leader's log start can lie within a batch, and batches

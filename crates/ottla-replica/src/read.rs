@@ -127,7 +127,7 @@ impl Partition {
         };
         let mut read = read_from(request.from)?;
         // Some clients ask for the same offset again and again if a response has batches and no records.
-        while read.end_offset < up_to && read.is_hollow() {
+        while read.end_offset < up_to && read.is_hollow {
             read = read_from(read.end_offset)?;
         }
         if request.isolation == Isolation::ReadCommitted && !read.bytes.is_empty() {

@@ -63,7 +63,8 @@ impl Partition {
     /// partition has no leader.
     pub fn report(&self) -> ReplicaReport {
         let state = self.lock();
-        let (end_offset, last_epoch) = state.end_of_whole_log();
+        let end_offset = state.log.whole_up_to();
+        let last_epoch = state.epoch_before(end_offset);
         ReplicaReport {
             topic_id: self.topic_id(),
             partition: self.topic_partition().partition,

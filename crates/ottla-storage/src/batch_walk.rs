@@ -131,6 +131,17 @@ impl BatchWalk {
     }
 }
 
+/// False if `range` of a file has nothing but batches without records.
+pub(crate) fn has_records(file: &Arc<dyn File>, range: Range<u64>) -> disk::Result<bool> {
+    let mut walk = BatchWalk::new(file.clone(), range.start, range.end, LOOKUP_CHUNK);
+    while let Some(found) = walk.next()? {
+        if !found.is_ok_and(|found| found.header.record_count == 0) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Reads `range` of a file into a new buffer.
 pub(crate) fn read_range(file: &dyn File, range: Range<u64>) -> disk::Result<Bytes> {
     let mut bytes = vec![0; usize::try_from(range.end - range.start).expect("a segment fits into memory")];

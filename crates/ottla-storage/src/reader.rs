@@ -19,9 +19,8 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use ottla_base::Offset;
-use ottla_records::{HEADER_LEN, Header};
 
-use crate::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
+use crate::batch_walk::{LOOKUP_CHUNK, LocatedBatch, has_records};
 use crate::disk::{File, Map};
 use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
@@ -32,7 +31,7 @@ mod checked;
 mod timestamps;
 mod window;
 
-use window::{MAPPED_BYTES_MIN, Window};
+use window::Window;
 
 pub(crate) use checked::Checks;
 pub use timestamps::TimestampOffset;
@@ -126,22 +125,14 @@ pub struct Read {
     pub base_offset: Offset,
     /// The offset at which the next read continues: `bytes` has all records from `base_offset` up to there.
     pub end_offset: Offset,
+    /// True if there are batches, and compaction has removed all their records.
+    pub is_hollow: bool,
 }
 
 impl Read {
-    /// True if the read has a few batches, and compaction has removed all their records.
-    pub fn is_hollow(&self) -> bool {
-        // Longer reads may lie in a map, which only the kernel may read.
-        (1..MAPPED_BYTES_MIN).contains(&self.bytes.len())
-            && self
-                .bytes
-                .chunks(HEADER_LEN)
-                .all(|bytes| Header::read(bytes).is_ok_and(|header| header.record_count == 0))
-    }
-
     /// The result of a read from `from` on that finds nothing yet.
     fn nothing(from: Offset) -> Read {
-        Read { bytes: Bytes::new(), base_offset: from, end_offset: from }
+        Read { bytes: Bytes::new(), base_offset: from, end_offset: from, is_hollow: false }
     }
 }
 
@@ -314,7 +305,8 @@ impl LogReader {
             Extent::Batches { first, end, bytes: Some(bytes) } => (first, (bytes, end)),
             Extent::Batches { first, end, bytes: None } => (first, window.read(&first, end)?),
         };
-        Ok(Some(Read { bytes, base_offset: first.header.base_offset, end_offset: end.offset }))
+        let is_hollow = first.header.record_count == 0 && !has_records(&file, first.position..end.position)?;
+        Ok(Some(Read { bytes, base_offset: first.header.base_offset, end_offset: end.offset, is_hollow }))
     }
 
     /// Finds the batches of `segment` that `request` asks for, by the index and a few headers.

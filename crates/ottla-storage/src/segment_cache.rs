@@ -28,16 +28,20 @@ impl SegmentCache {
         SegmentCache { open_max: open_max.max(1), open: Mutex::default() }
     }
 
-    /// Opens a file for reading and writing. If the process has run out of file descriptors, closes half of the open segments and tries
-    /// again.
+    /// Opens a file for reading and writing, by [`SegmentCache::with_descriptor`].
     pub(crate) fn open(&self, disk: &dyn Disk, path: &Path) -> disk::Result<Arc<dyn File>> {
-        match disk.open(path, Open::Write) {
+        self.with_descriptor(|| disk.open(path, Open::Write))
+    }
+
+    /// Runs `operation`. If the process has run out of file descriptors, closes half of the open segments and tries again.
+    pub(crate) fn with_descriptor<T>(&self, operation: impl Fn() -> disk::Result<T>) -> disk::Result<T> {
+        match operation() {
             Err(error) if error.is_out_of_descriptors() => {
                 let len = self.open.lock().len() / 2;
                 self.shrink_to(len);
-                disk.open(path, Open::Write)
+                operation()
             }
-            opened => opened,
+            result => result,
         }
     }
 

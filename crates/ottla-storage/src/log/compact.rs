@@ -45,6 +45,12 @@ impl Log {
         self.durable_offset() < self.active.base_offset()
     }
 
+    /// The end of the part of the log that a follower may keep if it cuts off the records from `offset` on. That is nothing if these have
+    /// replaced older ones in a compaction, as an unclean election can bring about: the leader may still have the older ones.
+    pub fn independent_end(&self, offset: Offset) -> Offset {
+        if offset < self.compacted.first_dirty { offset.min(self.segments()[0].base_offset()) } else { offset }
+    }
+
     /// Returns the compaction that is due, if there is one. The owner runs one at a time. Errors: `CorruptBatch`, `Disk`.
     pub fn plan_compaction(
         &mut self,
@@ -52,12 +58,10 @@ impl Log {
         options: CompactionOptions,
     ) -> Result<Option<Compaction>> {
         let Some(config) = self.config.compaction else { return Ok(None) };
-        let segments = self.cleanable_segments(high_watermark, &config, options.now)?;
+        let mut segments = self.cleanable_segments(high_watermark, &config, options.now)?;
+        segments.truncate(self.due_segment_count(&segments, &config, &options)?);
         let first_dirty = self.compacted.first_dirty.max(self.log_start_offset());
         let Some(end) = segments.last().map(|last| last.published().end_offset) else { return Ok(None) };
-        if !self.is_compaction_due(&segments, &config, &options)? {
-            return Ok(None);
-        }
         // The producers count as they were at the end of these segments, because their later batches may still be lost.
         let at_end =
             snapshot_file::read(self.disk(), &self.directory, end)?.map(|then| then.of_those_in(&self.producers));
@@ -88,26 +92,33 @@ impl Log {
         Ok(cleanable)
     }
 
-    fn is_compaction_due(
+    /// The number of `cleanable` segments to compact now.
+    fn due_segment_count(
         &self,
         cleanable: &[Arc<Segment>],
         config: &CompactionConfig,
         options: &CompactionOptions,
-    ) -> Result<bool> {
+    ) -> Result<usize> {
         let Progress { first_dirty, delete_horizon } = self.compacted;
-        if cleanable.last().is_some_and(|last| last.published().end_offset < first_dirty) {
-            // The high watermark is not known yet after a start.
-            return Ok(false);
+        if cleanable.last().is_none_or(|last| last.published().end_offset < first_dirty) {
+            // The high watermark may not be known yet after a start.
+            return Ok(0);
         }
-        if options.removes_tombstones && delete_horizon.is_some_and(|horizon| horizon <= options.now) {
-            return Ok(true);
+        let (clean, dirty) =
+            cleanable.split_at(cleanable.partition_point(|segment| segment.published().end_offset <= first_dirty));
+        if let Some(first) = dirty.first() {
+            let bytes =
+                |segments: &[Arc<Segment>]| segments.iter().map(|s| u128::from(s.published().size)).sum::<u128>();
+            let ran_out_of_memory = first.base_offset() < first_dirty;
+            let is_dirty_enough = bytes(dirty) * 1_000_000 > bytes(cleanable) * u128::from(config.dirty_ppm_min);
+            if ran_out_of_memory || is_dirty_enough || self.is_overdue(first, config, options.now)? {
+                return Ok(cleanable.len());
+            }
         }
-        let dirty = &cleanable[cleanable.partition_point(|segment| segment.published().end_offset <= first_dirty)..];
-        let Some(first) = dirty.first() else { return Ok(false) };
-        let bytes = |segments: &[Arc<Segment>]| segments.iter().map(|s| u128::from(s.published().size)).sum::<u128>();
-        let ran_out_of_memory = first.base_offset() < first_dirty;
-        let is_dirty_enough = bytes(dirty) * 1_000_000 > bytes(cleanable) * u128::from(config.dirty_ppm_min);
-        Ok(ran_out_of_memory || is_dirty_enough || self.is_overdue(first, config, options.now)?)
+        // Dirty segments stay out: their tombstones would get horizons, each of which has the log rewritten once more.
+        let has_expired_tombstones =
+            options.removes_tombstones && delete_horizon.is_some_and(|horizon| horizon <= options.now);
+        Ok(if has_expired_tombstones { clean.len() } else { 0 })
     }
 
     fn is_overdue(&self, segment: &Arc<Segment>, config: &CompactionConfig, now: Timestamp) -> Result<bool> {

@@ -45,11 +45,18 @@ impl Log {
         self.first_gap.map_or(end, |gap| gap.min(end))
     }
 
-    /// Removes the records behind the first gap and makes a log with rot writable again, durably, so that a follower can fetch the missing
-    /// records. Does nothing if the log is whole. Errors: those of [`Log::truncate_to`].
+    /// The offset from which on a follower needs its leader's records. A compacted log that is not whole needs all: it may have values
+    /// whose tombstones were in the lost part, and which the leader has removed since.
+    pub fn fetch_offset(&self) -> Offset {
+        let begins_anew = self.config.compaction.is_some() && (self.first_gap.is_some() || self.rot.is_some());
+        if begins_anew { self.segments()[0].base_offset() } else { self.whole_up_to() }
+    }
+
+    /// Removes the records from [`Log::fetch_offset`] on and makes a log with rot writable again, durably, so that a follower can
+    /// fetch them. Does nothing if the log is whole. Errors: those of [`Log::truncate_to`].
     pub fn truncate_to_whole(&mut self, now: Timestamp) -> Result<()> {
         if self.first_gap.is_some() || self.rot.is_some() {
-            self.truncate_to(self.whole_up_to(), now)?;
+            self.truncate_to(self.fetch_offset(), now)?;
         }
         Ok(())
     }

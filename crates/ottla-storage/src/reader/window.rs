@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 use crate::segment::BatchEnd;
 
 /// Fewer bytes than this are copied out of the file: that is cheaper than a slice of its map, and whoever gets them may read them.
-pub(super) const MAPPED_BYTES_MIN: usize = 4 * 1024;
+const MAPPED_BYTES_MIN: usize = 4 * 1024;
 
 /// The most bytes that are copied for a reader that asked for a map, but for a first batch that is larger.
 const COPIED_BYTES_MAX: usize = 1024 * 1024;

@@ -36,7 +36,7 @@ use self::scan::{Chunk, decode, unreadable};
 use self::staged::StagedSegment;
 pub use self::swap::SwapError;
 pub(crate) use self::swap::recover;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::segment::Segment;
 use crate::{Log, LogConfig, LogEnvironment, LogReader};
 
@@ -147,9 +147,9 @@ impl Compaction {
         self.report
     }
 
-    /// False if records that the compaction needs were deleted from `log` or truncated. Its errors then mean nothing.
-    pub fn is_current(&self, log: &Log) -> bool {
-        log.may_compact(&self.newest) && log.log_start_offset() <= self.copy_from
+    /// True if `error`, of [`Compaction::work`], only says that records were deleted from `log` or truncated meanwhile.
+    pub fn was_overtaken(&self, log: &Log, error: &Error) -> bool {
+        matches!(error, Error::OffsetOutOfRange { .. }) || !log.may_compact(&self.newest)
     }
 
     /// Works through [`CompactionOptions::step_bytes`] of the log. Blocks; needs no lock.
@@ -175,7 +175,8 @@ impl Compaction {
             return Ok(());
         }
         let disk = &*self.environment.disk;
-        let swapped = swap::swap(disk, &self.directory, staged, || lock().swap_in(staged.segment().clone()));
+        let swapped =
+            swap::swap(&self.environment, &self.directory, staged, || lock().swap_in(staged.segment().clone()));
         if let Err(error) = swapped {
             self.phase = Phase::Done;
             return Err(error);
@@ -194,13 +195,12 @@ impl Compaction {
     /// Ends the compaction, and removes the files of a segment that was not swapped in. Blocks.
     pub fn abandon(&mut self) {
         self.phase = Phase::Done;
-        if let Some(staged) = self.staged.take() {
-            staged.discard();
-        }
+        self.staged.take().inspect(StagedSegment::discard);
     }
 
     fn map_keys(&mut self) -> Result<()> {
-        let (from, end) = (self.keys.end_offset(), self.newest.published().end_offset);
+        let (from, end) =
+            (self.keys.end_offset().max(self.reader.log_start_offset()), self.newest.published().end_offset);
         let chunk = Chunk::read(&self.reader, from..end, self.step_bytes)?;
         self.report.io_bytes += chunk.bytes;
         let first_left_out = self.add_keys(&chunk)?;
@@ -231,8 +231,23 @@ impl Compaction {
         Ok(None)
     }
 
+    /// Goes on at the log start if that has passed the records to copy. A log that loses records all the time would otherwise never be
+    /// compacted.
+    fn pass_over_deleted(&mut self) {
+        let start = self.reader.log_start_offset();
+        if start > self.copy_from {
+            self.copy_from = start;
+            self.sources.retain(|segment| segment.published().end_offset > start);
+            self.staged.take().inspect(StagedSegment::discard);
+        }
+    }
+
     fn copy(&mut self) -> Result<()> {
-        let source = self.sources[0].clone();
+        self.pass_over_deleted();
+        let Some(source) = self.sources.front().cloned() else {
+            self.abandon();
+            return Ok(());
+        };
         let end = source.published().end_offset;
         // The files of replaced segments are closed here and not in the swap, because freeing their space takes time.
         let unfinished = self.staged.take().filter(|staged| !staged.is_sealed());

@@ -27,6 +27,9 @@ impl Chunk {
     /// Reads the first batches of `offsets`, which end with a segment. Errors: those of [`LogReader::read`].
     pub(super) fn read(reader: &LogReader, offsets: Range<Offset>, bytes_max: usize) -> Result<Chunk> {
         let Range { start: from, end: up_to } = offsets;
+        if from > up_to {
+            return Err(Error::OffsetOutOfRange { offset: from, available: up_to..up_to });
+        }
         let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
         let bytes = reader.read(request)?.bytes;
         let batches: Vec<Batch> = batches(bytes.clone()).collect::<Result<_, _>>()?;

@@ -16,7 +16,7 @@ use ottla_base::Offset;
 use super::staged::StagedSegment;
 use crate::disk::{self, Disk, Open, remove_if_there};
 use crate::file_names::{self, DELETED, OF_SEGMENT, SNAPSHOT, STAGED, offset_of};
-use crate::snapshot_file;
+use crate::{LogEnvironment, snapshot_file};
 
 const SWAP: &str = ".swap";
 
@@ -33,19 +33,20 @@ pub enum SwapError {
 
 /// Swaps `staged` in. `publish` shows it to readers.
 pub(super) fn swap(
-    disk: &dyn Disk,
+    environment: &LogEnvironment,
     directory: &Path,
     staged: &StagedSegment,
     publish: impl FnOnce(),
 ) -> Result<(), SwapError> {
-    let segment = staged.segment();
+    let (disk, cache, segment) = (&*environment.disk, &environment.segment_cache, staged.segment());
     let swap = Swap { disk, directory, offsets: segment.base_offset()..segment.published().end_offset };
     swap.decide().inspect_err(|_| staged.discard()).map_err(SwapError::Harmless)?;
-    disk.sync_dir(directory).map_err(SwapError::Unfinished)?;
+    cache.with_descriptor(|| disk.sync_dir(directory)).map_err(SwapError::Unfinished)?;
     publish();
     // A read under way must not open a new file for an old segment. It finds none, and begins again.
     staged.replaced().iter().for_each(|old| old.rename(DELETED, || ()));
-    segment.rename("", || swap.rename_staged()).and_then(|()| swap.finish()).map_err(SwapError::Unfinished)
+    segment.rename("", || swap.rename_staged()).map_err(SwapError::Unfinished)?;
+    cache.with_descriptor(|| swap.finish()).map_err(SwapError::Unfinished)
 }
 
 /// Finishes a swap in `directory` that a crash has interrupted, and removes the files of a compaction that had not come so far.
@@ -104,7 +105,7 @@ impl Swap<'_> {
             }
         }
         self.disk.sync_dir(self.directory)?;
-        self.disk.remove_file(&self.path())?;
+        remove_if_there(self.disk, &self.path())?;
         self.disk.sync_dir(self.directory)
     }
 }

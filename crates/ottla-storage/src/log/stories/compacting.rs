@@ -5,7 +5,10 @@ use ottla_records::{Batch, BatchBuilder, batches};
 use parking_lot::Mutex;
 
 use super::fixture::*;
-use crate::{Compaction, CompactionConfig, CompactionOptions, CompactionStep, Error, Log, LogConfig};
+use crate::disk::Disk;
+use crate::{
+    Access, Compaction, CompactionConfig, CompactionOptions, CompactionStep, Error, Log, LogConfig, ReadRequest,
+};
 
 pub(super) const EAGER: CompactionConfig =
     CompactionConfig { dirty_ppm_min: 0, lag_ms_min: 0, lag_ms_max: u64::MAX, delete_retention_ms: 1000 };
@@ -89,6 +92,13 @@ impl Table {
         let texts =
             records.map(|r| text(&r.key.unwrap()) + &r.value.map_or(String::new(), |v| format!("={}", text(&v))));
         texts.collect::<Vec<_>>().join(" ")
+    }
+
+    /// Plans a compaction, and runs it after `meanwhile`.
+    fn compact_after(&self, meanwhile: impl FnOnce(&mut Log)) {
+        let mut compaction = self.log.lock().plan_compaction(Offset::MAX, options(NOW)).unwrap().unwrap();
+        meanwhile(&mut self.log.lock());
+        while advance(&mut compaction, &self.log).unwrap() {}
     }
 
     fn compacted(&self, ms: i64) -> String {
@@ -212,6 +222,51 @@ fn damage_or_a_full_disk_ends_a_compaction_and_changes_nothing() {
     disk.set_capacity(Some(0));
     assert!(compact(&table.log, options(NOW)).unwrap_err().is_no_space());
     assert_eq!((table.fixture.names(), table.records()), (names, "a=1 b=1 c=1".to_owned()));
+}
+
+#[test]
+fn a_compaction_goes_on_behind_deleted_records_and_ends_after_a_truncation() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1 a=2");
+    table.compact_after(|log| assert!(log.truncate_to(Offset::ZERO, NOW).unwrap()));
+    table.segment(0, "a=1");
+    table.segment(0, "b=1 c=1 c=2");
+    table.compact_after(|log| {
+        log.advance_log_start_offset(Offset(2), Offset::MAX).unwrap();
+        log.delete_below_log_start(Offset::MAX).rename().unwrap();
+    });
+    assert_eq!(table.records(), "c=2");
+}
+
+#[test]
+fn a_follower_keeps_no_records_that_depend_on_a_part_that_it_loses() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1 b=1 b=2");
+    table.compacted(0);
+    assert_eq!([2, 3].map(|offset| table.log.lock().independent_end(Offset(offset)).0), [0, 3]);
+    table.segment(0, "a");
+    table.segment(0, "c=1");
+    table.fixture.disk.remove_file(&table.fixture.path("00000000000000000003.log")).unwrap();
+    let (mut log, _) = table.fixture.recover(5);
+    assert_eq!((log.whole_up_to(), log.fetch_offset()), (Offset(3), Offset::ZERO));
+    log.truncate_to_whole(NOW).unwrap();
+    assert_eq!(log.log_end_offset(), Offset::ZERO);
+}
+
+#[test]
+fn a_read_tells_if_it_has_headers_alone() {
+    let table = Table::with(EAGER);
+    for producer in 0..100 {
+        table.log.lock().append(&sequenced(producer, 0, 0, &["without a key"]), LeaderEpoch(0), NOW).unwrap();
+    }
+    table.segment(0, "a=1");
+    assert_eq!(table.compacted(0), "a=1");
+    let is_hollow = |end| {
+        let (from, up_to, access) = (Offset::ZERO, Offset(end), Access::Copy);
+        let request = ReadRequest { from, up_to, bytes_max: 1 << 20, at_least_one_batch: true, access };
+        table.log.lock().reader().read(request).unwrap().is_hollow
+    };
+    assert_eq!([0, 100, 101].map(is_hollow), [false, true, false]);
 }
 
 #[test]

@@ -19,6 +19,11 @@ const BACKLOG: i32 = 1024;
 /// MB for each client that does not read, which count as memory of the node's container.
 const UNSENT_BYTES_MAX: u32 = 512 * 1024;
 
+/// The same for a client that has taken [`EAGER_AFTER_BYTES`] from files. Such bytes are pages of the page cache and no copies, and to send
+/// them in small portions takes twice the CPU time.
+const UNSENT_BYTES_MAX_OF_EAGER: u32 = 4 * 1024 * 1024;
+const EAGER_AFTER_BYTES: usize = 32 * 1024 * 1024;
+
 /// TCP with Nagle's algorithm off on both sides. Nagle's algorithm costs 44 ms on a 16 KB batch.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TcpTransport;
@@ -100,6 +105,7 @@ struct TcpStream {
     stream: tokio::net::TcpStream,
     local_address: SocketAddr,
     peer_address: SocketAddr,
+    bytes_from_files: usize,
 }
 
 impl TcpStream {
@@ -108,7 +114,15 @@ impl TcpStream {
     fn boxed(stream: tokio::net::TcpStream, peer_address: SocketAddr) -> io::Result<Box<dyn Stream>> {
         stream.set_nodelay(true)?;
         let local_address = stream.local_addr()?;
-        Ok(Box::new(TcpStream { stream, local_address, peer_address }))
+        Ok(Box::new(TcpStream { stream, local_address, peer_address, bytes_from_files: 0 }))
+    }
+
+    fn on_sent_from_file(&mut self, bytes: usize) {
+        let was_eager = self.bytes_from_files >= EAGER_AFTER_BYTES;
+        self.bytes_from_files = self.bytes_from_files.saturating_add(bytes);
+        if !was_eager && self.bytes_from_files >= EAGER_AFTER_BYTES {
+            let _ = SockRef::from(&self.stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX_OF_EAGER);
+        }
     }
 }
 
@@ -136,7 +150,7 @@ impl Stream for TcpStream {
             ready!(self.stream.poll_write_ready(context))?;
             match self.stream.try_io(Interest::WRITABLE, send) {
                 Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {}
-                sent => return Poll::Ready(sent),
+                sent => return Poll::Ready(sent.inspect(|bytes| self.on_sent_from_file(*bytes))),
             }
         }
     }

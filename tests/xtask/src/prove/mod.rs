@@ -111,9 +111,9 @@ fn round(proof: &Proof, first: u64, hardware: &str) -> anyhow::Result<Total> {
     Ok(Total { hardware: BTreeSet::from([hardware.to_owned()]), counts })
 }
 
-/// Parses a line of the form `proved: NAME NUMBER`.
+/// Parses a line of the form `proved: NAME NUMBER`. Where tests run one after the other, the name of the test may come first.
 fn counted(line: &str) -> Option<(&str, u64)> {
-    let (name, number) = line.trim().strip_prefix("proved: ")?.rsplit_once(' ')?;
+    let (name, number) = line.trim().split_once("proved: ")?.1.rsplit_once(' ')?;
     Some((name, number.parse().ok()?))
 }
 
@@ -131,7 +131,7 @@ mod tests {
     #[test]
     fn only_lines_with_a_number_are_counted() {
         assert_eq!(counted("proved: images 20011"), Some(("images", 20011)));
-        assert_eq!(counted("proved: acked records 5"), Some(("acked records", 5)));
+        assert_eq!(counted("test kills ... proved: acked records 5"), Some(("acked records", 5)));
         assert_eq!(counted("proved: images many"), None);
         assert_eq!(counted("test crash_images ... ok"), None);
     }

@@ -80,6 +80,37 @@ fn settings_are_altered_and_described() {
 }
 
 #[test]
+fn quotas_are_altered_and_described() {
+    let broker = Broker::start_default().expect("a broker");
+    let tools = Tools::of(&broker);
+    let configs = |line: &str| tools.output("kafka-configs.sh", line);
+    let both = "--entity-type clients --entity-default --entity-type users --entity-name u";
+    let altered = configs(&format!("--alter {both} --add-config consumer_byte_rate=5,producer_byte_rate=20000000"));
+    assert_eq!(altered, "Completed updating default config for clients in the cluster.\n");
+    assert_eq!(
+        configs("--alter --client c --add-config request_percentage=1.5"),
+        "Completed updating config for client c.\n"
+    );
+    assert_eq!(
+        configs("--describe --user u --client-defaults"),
+        "Quota configs for user-principal 'u', the default client-id are consumer_byte_rate=5.0, producer_byte_rate=2.0E7\n"
+    );
+    assert_eq!(
+        configs("--describe --entity-type clients"),
+        "Quota configs for client-id 'c' are request_percentage=1.5\n"
+    );
+    configs("--alter --client c --delete-config request_percentage");
+    for (line, expected) in [
+        ("--alter --client c --delete-config request_percentage", "Invalid config(s): request_percentage"),
+        ("--alter --entity-type clients --add-config request_percentage=1", "must be specified"),
+        ("--describe --entity-type users --entity-type topics", "may be specified together"),
+    ] {
+        let (code, _, errors) = tools.run("kafka-configs.sh", line, "");
+        assert!(code == Some(1) && errors.contains(expected), "{errors}");
+    }
+}
+
+#[test]
 fn records_are_deleted_and_log_directories_shown() {
     let broker = Broker::start_default().expect("a broker");
     let tools = Tools::of(&broker);
@@ -168,7 +199,7 @@ fn health_checks_and_scripts_get_their_answers() {
     let tools = Tools::of(&broker);
     let versions = tools.output("kafka-broker-api-versions.sh", "");
     assert!(versions.starts_with(&format!("{} (id: 1 rack: null", broker.bootstrap())), "{versions}");
-    assert!(versions.contains("\tApiVersions(18): 0 to 4 [usable: 4],\n"), "{versions}");
+    assert!(versions.contains("\tApiVersions(18): 0 to 5 [usable: 5],\n"), "{versions}");
     assert!(tools.output("kafka-cluster.sh", "cluster-id").starts_with("Cluster ID: "));
     tools.output("kafka-topics.sh", "--create --topic t --partitions 2 --config retention.ms=5");
     assert_eq!(tools.output("kafka-get-offsets.sh", "--topic t"), "t:0:0\nt:1:0\n");

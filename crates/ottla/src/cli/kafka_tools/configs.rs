@@ -1,18 +1,22 @@
 //! `kafka-configs.sh`.
 
 mod changes;
+mod quotas;
 mod settings;
+
+use std::ffi::OsString;
 
 use anyhow::{bail, ensure};
 
 use self::changes::Changes;
+use self::quotas::{Selection, Shortcuts};
 use self::settings::Kind;
 use super::refused::Refused;
 use super::server::Server;
 use crate::cli::output::write_to_stdout;
 use crate::cli::refusal::Refusal;
 
-/// Describe and alter the settings of topics, brokers and groups.
+/// Describe and alter the settings of topics, brokers and groups, and the quotas of clients.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-configs", version, infer_long_args = true)]
 pub(super) struct Configs {
@@ -34,17 +38,17 @@ pub(super) struct Configs {
     #[command(flatten)]
     changes: Changes,
 
-    /// topics, brokers, broker-loggers, groups or client-metrics
+    /// topics, brokers, broker-loggers, groups, client-metrics; for quotas ips, or users, clients or both
     #[arg(long, value_name = "TYPE", group = "entity")]
-    entity_type: Option<String>,
+    entity_type: Vec<String>,
 
     /// A name, or a broker's id; --describe shows all if it is not given
     #[arg(long, value_name = "NAME", requires = "entity_type")]
-    entity_name: Option<String>,
+    entity_name: Vec<String>,
 
-    /// The settings that all brokers share
-    #[arg(long, requires = "entity_type", conflicts_with = "entity_name")]
-    entity_default: bool,
+    /// The settings that all brokers share, or a default quota
+    #[arg(long, requires = "entity_type", action = clap::ArgAction::Count)]
+    entity_default: u8,
 
     /// A topic's name
     #[arg(long, group = "entity")]
@@ -69,15 +73,30 @@ pub(super) struct Configs {
     /// The name of a subscription to clients' metrics
     #[arg(long, group = "entity")]
     client_metrics: Option<String>,
+
+    #[command(flatten)]
+    quotas: Shortcuts,
 }
 
-pub(super) fn run(configs: &Configs) -> anyhow::Result<()> {
-    let (kind, name) = configs.chosen()?;
+/// The subject of a call.
+enum Subject<'a> {
+    Settings(Kind, Option<&'a str>),
+    Quotas(Selection),
+}
+
+/// Runs the tool. `line` is its command line, in which the order of some options matters.
+pub(super) fn run(configs: &Configs, line: &[OsString]) -> anyhow::Result<()> {
+    let subject = match Selection::of(configs, line)? {
+        Some(selection) => Subject::Quotas(selection),
+        None => configs.chosen().map(|(kind, name)| Subject::Settings(kind, name))?,
+    };
     let operations = configs.changes.operations()?;
     let output = configs.server.run(async |session| {
-        let output = match configs.alter {
-            true => kind.alter(session, name, &operations).await,
-            false => kind.describe(session, name, configs.all).await,
+        let output = match (&subject, configs.alter) {
+            (Subject::Settings(kind, name), true) => kind.alter(session, *name, &operations).await,
+            (Subject::Settings(kind, name), false) => kind.describe(session, *name, configs.all).await,
+            (Subject::Quotas(selection), true) => selection.alter(session, &operations).await,
+            (Subject::Quotas(selection), false) => selection.describe(session).await,
         };
         output.map_err(|error| {
             error.downcast::<Refusal>().map_or_else(|other| other, |refusal| Refused::of(&refusal).into())
@@ -96,19 +115,15 @@ impl Configs {
             ("groups", self.group.as_deref()),
             ("client-metrics", self.client_metrics.as_deref()),
         ];
+        let (entity_name, is_default) = (self.entity_name.first().map(String::as_str), self.entity_default > 0);
         // An unset variable in a script must not turn a change of one broker into one of all.
-        ensure!(
-            ![self.entity_name.as_deref(), self.broker.as_deref()].contains(&Some("")),
-            "An entity's name cannot be empty"
-        );
-        let (entity_type, name) = match (named.into_iter().find(|(_, name)| name.is_some()), &self.entity_type) {
-            (Some(_), _) if self.entity_default || self.entity_name.is_some() => {
+        ensure!(![entity_name, self.broker.as_deref()].contains(&Some("")), "An entity's name cannot be empty");
+        let (entity_type, name) = match (named.into_iter().find(|(_, name)| name.is_some()), self.entity_type.first()) {
+            (Some(_), _) if is_default || entity_name.is_some() => {
                 bail!("--entity-{{type,name,default}} should not be used in conjunction with specific entity flags")
             }
             (Some(named), _) => named,
-            (None, Some(entity_type)) => {
-                (entity_type.as_str(), self.entity_name.as_deref().or(self.entity_default.then_some("")))
-            }
+            (None, Some(entity_type)) => (entity_type.as_str(), entity_name.or(is_default.then_some(""))),
             (None, None) => bail!("At least one entity type must be specified"),
         };
         let kind = Kind::of(entity_type)?;

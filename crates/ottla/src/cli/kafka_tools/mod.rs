@@ -49,7 +49,7 @@ type Run = fn(&[OsString]) -> anyhow::Result<()>;
 const TOOLS: &[(&str, Run)] = &[
     ("kafka-broker-api-versions", |line| broker_api_versions::run(&parse(line))),
     ("kafka-cluster", |line| cluster::run(&parse(line))),
-    ("kafka-configs", |line| configs::run(&parse(line))),
+    ("kafka-configs", |line| configs::run(&parse(line), line)),
     ("kafka-console-consumer", |line| console_consumer::run(&parse(line))),
     ("kafka-console-producer", |line| console_producer::run(&parse(line))),
     ("kafka-consumer-groups", |line| consumer_groups::run(&parse(line))),

@@ -278,6 +278,8 @@ apis! {
     DescribeClientQuotas = 48, DescribeClientQuotasRequest => DescribeClientQuotasResponse;
     /// Sets and removes quotas of clients (KIP-546).
     AlterClientQuotas = 49, AlterClientQuotasRequest => AlterClientQuotasResponse;
+    /// Lists the users that have SCRAM credentials (KIP-554).
+    DescribeUserScramCredentials = 50, DescribeUserScramCredentialsRequest => DescribeUserScramCredentialsResponse;
     /// Returns the voters of the metadata quorum and their progress (KIP-595).
     DescribeQuorum = 55, DescribeQuorumRequest => DescribeQuorumResponse, without_throttle_time;
     /// Raises the levels of features (KIP-584).

@@ -21,7 +21,6 @@ const NOT_SERVED: &[(i16, &str)] = &[
     (43, "ElectLeaders"),
     (45, "AlterPartitionReassignments"),
     (46, "ListPartitionReassignments"),
-    (50, "DescribeUserScramCredentials"),
     (51, "AlterUserScramCredentials"),
     (65, "DescribeTransactions"),
     (66, "ListTransactions"),

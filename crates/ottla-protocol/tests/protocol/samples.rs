@@ -86,6 +86,7 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::OffsetDelete => (encoded(version, offset_delete()), 2),
         ApiKey::DescribeClientQuotas => (encoded(version, describe_client_quotas()), 1),
         ApiKey::AlterClientQuotas => (encoded(version, alter_client_quotas()), 3),
+        ApiKey::DescribeUserScramCredentials => (encoded(version, DescribeUserScramCredentialsRequest::default()), 1),
         ApiKey::DescribeQuorum => (encoded(version, describe_quorum()), 2),
         ApiKey::UpdateFeatures => (encoded(version, update_features()), 1),
         ApiKey::DescribeCluster => (encoded(version, DescribeClusterRequest::default()), 0),

@@ -16,11 +16,11 @@ use super::{
     add_raft_voter, alter_client_quotas, alter_configs, alter_partition_reassignments, api_versions, create_partitions,
     create_topics, delete_groups, delete_records, delete_topics, describe_client_quotas, describe_cluster,
     describe_configs, describe_groups, describe_log_dirs, describe_producers, describe_quorum,
-    describe_topic_partitions, elect_leaders, fetch, find_coordinator, get_telemetry_subscriptions, heartbeat,
-    incremental_alter_configs, init_producer_id, join_group, leave_group, list_config_resources, list_groups,
-    list_offsets, list_partition_reassignments, metadata, offset_commit, offset_delete, offset_fetch,
-    offset_for_leader_epoch, produce, push_telemetry, remove_raft_voter, sync_group, unregister_broker,
-    update_features,
+    describe_topic_partitions, describe_user_scram_credentials, elect_leaders, fetch, find_coordinator,
+    get_telemetry_subscriptions, heartbeat, incremental_alter_configs, init_producer_id, join_group, leave_group,
+    list_config_resources, list_groups, list_offsets, list_partition_reassignments, metadata, offset_commit,
+    offset_delete, offset_fetch, offset_for_leader_epoch, produce, push_telemetry, remove_raft_voter, sync_group,
+    unregister_broker, update_features,
 };
 use crate::Broker;
 
@@ -57,6 +57,7 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<offset_delete::OffsetDelete>(0..=0),
     Api::new::<describe_client_quotas::DescribeClientQuotas>(0..=1),
     Api::new::<alter_client_quotas::AlterClientQuotas>(0..=1),
+    Api::new::<describe_user_scram_credentials::DescribeUserScramCredentials>(0..=0),
     Api::new::<describe_quorum::DescribeQuorum>(0..=2),
     Api::new::<update_features::UpdateFeatures>(0..=2),
     Api::new::<describe_cluster::DescribeCluster>(0..=2),

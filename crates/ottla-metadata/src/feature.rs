@@ -16,8 +16,8 @@ pub struct LevelRange {
 /// The supported levels of each feature, by its name.
 pub type LevelRanges = BTreeMap<String, LevelRange>;
 
-/// The feature that has the newest level of the version that founded a single node: see [`Image::record_level`](crate::Image::record_level).
-/// It ends with level 1 of the metadata, and clients do not see it.
+/// The feature that has the newest level of the version that founded a single node: see
+/// [`Image::record_level`](crate::Image::record_level). It ends with level 1 of the metadata, and clients do not see it.
 pub const FOUNDING_FEATURE: &str = "ottla.founding.version";
 
 /// The feature whose level determines the known metadata records.

@@ -1,13 +1,37 @@
 //! Turns a topic's settings into the configuration of its partitions.
 
+use std::sync::Arc;
+
+use ottla_base::PartitionIndex;
 use ottla_records::{Compression, Origin, Rules, TimestampType};
-use ottla_replica::PartitionConfig;
+use ottla_replica::{PartitionConfig, PartitionSet, Throttled};
 use ottla_settings::{BrokerSettings, CompressionType, TopicSettings};
 use ottla_storage::{CompactionConfig, LogConfig};
 
 /// The configuration of `topic`'s partitions on a node with the settings `broker`.
 pub(crate) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -> PartitionConfig {
-    PartitionConfig { rules: rules(topic, broker), log: log_config(topic, broker), write_caching: topic.write_caching }
+    PartitionConfig {
+        rules: rules(topic, broker),
+        log: log_config(topic, broker),
+        write_caching: topic.write_caching,
+        throttled: Throttled {
+            as_leader: partitions_on(broker.node.node_id, &topic.leader_replication_throttled_replicas),
+            as_follower: partitions_on(broker.node.node_id, &topic.follower_replication_throttled_replicas),
+        },
+    }
+}
+
+/// The partitions that a list of `partition:broker` names for one broker.
+fn partitions_on(node_id: i32, replicas: &[String]) -> PartitionSet {
+    let own = |replica: &String| {
+        let (partition, _) = replica.split_once(':').filter(|(_, broker)| broker.parse() == Ok(node_id))?;
+        partition.parse().ok().map(PartitionIndex)
+    };
+    match replicas {
+        [] => PartitionSet::None,
+        [all] if all == "*" => PartitionSet::All,
+        _ => PartitionSet::Some(Arc::new(replicas.iter().filter_map(own).collect())),
+    }
 }
 
 fn rules(topic: &TopicSettings, broker: &BrokerSettings) -> Rules {

@@ -84,6 +84,7 @@ impl Publisher {
     pub(crate) fn apply(&self, image: Arc<Image>, try_again: bool) {
         let before = self.published.borrow().clone();
         let are_settings_new = self.opening.settings.update(dynamic_configs(&image, self.broker_id()));
+        self.set_throttles();
         let changes = image.changed_topics(&before);
         // After `ottla quorum recover`, the metadata may lack topics that were created last. Their files stay: the next start sets them
         // aside.
@@ -255,6 +256,14 @@ impl Publisher {
             self.take_role(&replica, image, &assigned);
         }
         missing
+    }
+
+    /// Gives the throttles of replication the rates that are in effect.
+    fn set_throttles(&self) {
+        let (settings, throttles) = (self.opening.settings.get(), self.opening.replicas.throttles());
+        let now = self.roles.clock.now();
+        throttles.leader.set_rate(settings.replication.leader_replication_throttled_rate, now);
+        throttles.follower.set_rate(settings.replication.follower_replication_throttled_rate, now);
     }
 
     /// Gives all open replicas their settings again, whose defaults are the broker's.

@@ -306,6 +306,7 @@ impl Starting<'_> {
             broker_id: self.broker_id(),
             broker_epoch,
             images,
+            throttles: self.replicas.throttles().clone(),
             has_several_disks: self.directories.data().len() > 1,
             lost_leaders: self.lost_leaders.clone(),
             transport: transport.clone(),

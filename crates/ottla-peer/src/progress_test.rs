@@ -56,7 +56,12 @@ fn open_partition(workers: Arc<HandWorkers>, clock: Arc<SimClock>) -> Arc<Partit
     };
     let environment = LogEnvironment::new(disk, Arc::new(SeededEntropy::new(1)), 16);
     let (log, _) = Log::open(&environment, &folder, opening).expect("the disk is sound");
-    let config = PartitionConfig { rules: Rules::default(), log: LogConfig::default(), write_caching: false };
+    let config = PartitionConfig {
+        rules: Rules::default(),
+        log: LogConfig::default(),
+        write_caching: false,
+        throttled: Default::default(),
+    };
     let name = TopicPartition::new(TopicName::new("t").expect("valid"), PartitionIndex(0));
     Partition::new(name, TOPIC_ID, log, config, Offset::ZERO, Durability::new(flusher, health))
 }

@@ -3,6 +3,8 @@
 use ottla_records::Rules;
 use ottla_storage::LogConfig;
 
+use crate::Throttled;
+
 /// The settings of a partition, which the caller derives from the settings of its topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionConfig {
@@ -13,4 +15,6 @@ pub struct PartitionConfig {
     /// `write.caching`: true if `acks=all` should wait for the page cache only. This is what the settings ask for; the metadata decides
     /// what is in force ([`crate::AckLevel`]).
     pub write_caching: bool,
+    /// The partitions of the topic whose replication this node throttles.
+    pub throttled: Throttled,
 }

@@ -169,6 +169,11 @@ impl Leader {
         is_alone && self.assignment.ack_level == AckLevel::Durable && self.check_in_sync_replicas().is_ok()
     }
 
+    /// True if the high watermark waits for the replica on `broker_id`.
+    pub(crate) fn waits_for(&self, broker_id: BrokerId) -> bool {
+        self.followers.iter().any(|it| it.replica().broker_id == broker_id && it.holds_high_watermark())
+    }
+
     /// The offset up to which the high watermark may move. `None` while the ISR is below the effective minimum (KIP-966), and until each
     /// member has fetched in this epoch.
     pub(crate) fn replicated(&self, local: Progress) -> Option<Offset> {

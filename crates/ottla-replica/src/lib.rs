@@ -8,6 +8,7 @@
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
 //! - `leading.rs`: serving followers. `leader.rs`, `follower.rs`: the decisions on high watermark and ISR, without I/O.
 //! - `following.rs`: following another node's leader. `hindrance.rs`: a replica with a full disk or a damaged log.
+//! - `throttle.rs`: the rate at which replicas catch up.
 //! - `replicas.rs`: [`Replicas`], the partitions that this node has. `traffic.rs`: counts of the bytes and records appended and read.
 //!
 //! **Architecture invariant:** this crate does not know sockets, wire messages or groups, and never calls the crates above it. A
@@ -31,6 +32,7 @@ mod replicas;
 mod role;
 #[cfg(test)]
 mod stories;
+mod throttle;
 mod traffic;
 mod unsynced;
 
@@ -44,4 +46,5 @@ pub use lookup::{FoundOffset, OffsetLookup};
 pub use partition::{AppendResult, Durability, Partition, ProduceOptions, RequiredAcks};
 pub use read::{Isolation, ReadRequest, ReadResult};
 pub use replicas::Replicas;
+pub use throttle::{Allowance, PartitionSet, Throttle, Throttled, Throttles};
 pub use traffic::Traffic;

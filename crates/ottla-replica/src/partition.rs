@@ -123,6 +123,8 @@ pub struct Partition {
     pub(crate) has_reported_damage: AtomicBool,
     /// True if an append has found no room since the last [`Partition::take_hindrance`].
     pub(crate) lacked_room: AtomicBool,
+    /// True if the metadata has this replica in the ISR.
+    pub(crate) is_in_sync: AtomicBool,
     state: Mutex<State>,
     /// Held while the partition's files are moved or deleted without the lock of `state`. If both are needed, this one is taken first.
     folder: Mutex<()>,
@@ -192,6 +194,7 @@ impl Partition {
             unsynced: Unsynced::default(),
             has_reported_damage: AtomicBool::new(false),
             lacked_room: AtomicBool::new(false),
+            is_in_sync: AtomicBool::new(false),
             state: Mutex::new(State {
                 log,
                 duty: Duty::None,

@@ -58,7 +58,12 @@ fn fixture_on(disk: Arc<SimDisk>, ack_level: AckLevel) -> Fixture {
 }
 
 fn durable_acks() -> PartitionConfig {
-    PartitionConfig { rules: Rules::default(), log: LogConfig::default(), write_caching: false }
+    PartitionConfig {
+        rules: Rules::default(),
+        log: LogConfig::default(),
+        write_caching: false,
+        throttled: Default::default(),
+    }
 }
 
 /// Settings with which every batch starts a new segment, and retention deletes all closed segments.

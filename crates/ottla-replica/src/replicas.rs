@@ -8,7 +8,7 @@ use std::time::Duration;
 use ottla_base::{Instant, PartitionIndex, TopicName, TopicPartition};
 use parking_lot::{Mutex, RwLock};
 
-use crate::{Partition, Traffic};
+use crate::{Partition, Throttles, Traffic};
 
 /// The partitions that this node has. A lookup copies no name, and holds the lock only while it searches.
 #[derive(Debug, Default)]
@@ -18,6 +18,7 @@ pub struct Replicas {
     removed_traffic: Mutex<Traffic>,
     /// The time of the last Fetch of any follower, in milliseconds since the clock's start, plus one. Zero if there was none.
     fetched_at: AtomicU64,
+    throttles: Arc<Throttles>,
 }
 
 impl Replicas {
@@ -71,6 +72,11 @@ impl Replicas {
     pub fn last_follower_fetch(&self) -> Option<Instant> {
         let millis = self.fetched_at.load(Ordering::Relaxed).checked_sub(1)?;
         Some(Instant(Duration::from_millis(millis)))
+    }
+
+    /// The throttles that all partitions share.
+    pub fn throttles(&self) -> &Arc<Throttles> {
+        &self.throttles
     }
 
     /// All partitions, by name and number.

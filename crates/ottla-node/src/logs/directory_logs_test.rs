@@ -52,7 +52,12 @@ fn claim(logs: &DirectoryLogs, topic_id: TopicId) -> RecoveredLog {
 
 /// An open partition of `logs`.
 fn replica(logs: &DirectoryLogs, name: TopicPartition, log: Log) -> Arc<Partition> {
-    let config = PartitionConfig { rules: Rules::default(), log: LogConfig::default(), write_caching: false };
+    let config = PartitionConfig {
+        rules: Rules::default(),
+        log: LogConfig::default(),
+        write_caching: false,
+        throttled: Default::default(),
+    };
     Partition::new(name, NEW, log, config, Offset(0), logs.durability())
 }
 

@@ -100,7 +100,8 @@ impl Fetcher {
     async fn converse(self: &Arc<Fetcher>, client: &Client, failures: &mut u32) -> String {
         let mut calls = FuturesOrdered::new();
         loop {
-            let next = self.schedule.lock().next(timer::now());
+            let allowance = self.follower.throttles.follower.allowance(self.follower.clock.now());
+            let next = self.schedule.lock().next(allowance, |it| it.is_throttled_as_follower(), timer::now());
             let look_again_at = match next {
                 Next::Request(round) => {
                     calls.push_back(self.call(client, round));
@@ -134,12 +135,12 @@ impl Fetcher {
         client: &'a Client,
         round: Round<Arc<Partition>>,
     ) -> impl Future<Output = Result<(u64, FetchResponse), CallError>> + use<'a> {
-        let Round { number, session, partitions, wait } = round;
+        let Round { number, session, partitions, ration, wait } = round;
         let positions = partitions.iter().map(|(key, partition, position)| (*key, with_durable(partition, *position)));
         let Follower { broker_id, broker_epoch, images, .. } = &*self.follower;
         let generation = images.borrow().generation.clone();
         let secret = generation.as_ref().map(|generation| &generation.secret);
-        let request = request((*broker_id, *broker_epoch), secret, positions, wait);
+        let request = request((*broker_id, *broker_epoch), secret, positions, ration, wait);
         let request = request.with_session_id(session.id).with_session_epoch(session.epoch);
         async move { Ok((number, client.call(VERSION, &request, RESPONSE_MAX).await?)) }
     }
@@ -147,6 +148,7 @@ impl Fetcher {
     fn on_response(self: &Arc<Fetcher>, number: u64, response: FetchResponse) {
         let (session_id, answers) = (response.session_id, answers(response));
         let consequences = self.schedule.lock().on_response(number, session_id, answers, timer::now());
+        self.follower.throttles.follower.charge(consequences.throttled_bytes);
         for (partition, error, failures) in consequences.refused {
             let (name, leader) = (partition.topic_partition(), self.leader.broker_id);
             report(failures, format_args!("cannot fetch {name} from broker {leader}: {error}"));

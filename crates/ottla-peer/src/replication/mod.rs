@@ -14,6 +14,7 @@
 //! Late and repeated responses are harmless: a [`Partition`] ignores what is not for the position at which its log ends.
 
 mod fetcher;
+mod lag;
 mod schedule;
 #[cfg(test)]
 mod simulation_test;
@@ -27,7 +28,7 @@ use ottla_base::{BrokerEpoch, BrokerId, Clock, Workers};
 use ottla_metadata::Image;
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{TaskScope, timer};
-use ottla_replica::Partition;
+use ottla_replica::{Partition, Throttles};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -46,6 +47,8 @@ pub struct Follower {
     pub images: watch::Receiver<Arc<Image>>,
     /// Gets the leaders whose connection has broken, each with the time, until they answer again.
     pub lost_leaders: watch::Sender<BTreeMap<BrokerId, timer::Instant>>,
+    /// The node's throttles, of which all fetchers share that of the follower.
+    pub throttles: Arc<Throttles>,
     /// The way to the leaders.
     pub transport: Arc<dyn Transport>,
     /// The scope of all tasks.

@@ -6,6 +6,9 @@
 //!
 //! The leader keeps the partitions without news in a fetch session (KIP-227), and requests name only the others. Every second or so a
 //! full request begins a new session: it tells the leader that the follower is still there, and repeats what a lost report did not tell.
+//!
+//! Throttled partitions catch up one at a time, the one that lacks the fewest records first. Once it is in sync, its new records take no
+//! more of the rate, and the replica that it replaces is deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,8 +16,9 @@ use std::time::Duration;
 use ottla_base::{Offset, PartitionIndex, TopicId};
 use ottla_net::timer::Instant;
 use ottla_protocol::ErrorCode;
-use ottla_replica::FetchPosition;
+use ottla_replica::{Allowance, FetchPosition};
 
+use super::lag::Lag;
 use super::wire::Answer;
 
 /// A partition, by its topic's id and its number.
@@ -61,6 +65,8 @@ pub(super) struct Schedule<P> {
     held_bytes: usize,
     /// The time until which the next request waits for these jobs.
     gathering_until: Option<Instant>,
+    /// The throttled partition that was requested last.
+    rationed: Option<Key>,
 }
 
 /// The id of a fetch session, and the epoch of a request in it. Both are zero in a full request.
@@ -82,6 +88,7 @@ struct Turn<P> {
     served_by: u64,
     /// The leader's high watermark and log start that were taken over last.
     taken_over: Option<(Offset, Offset)>,
+    lag: Lag,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,8 +119,16 @@ pub(super) struct Round<P> {
     pub(super) number: u64,
     pub(super) session: Session,
     pub(super) partitions: Vec<(Key, P, FetchPosition)>,
+    pub(super) ration: Option<Ration>,
     /// The time that the leader may wait for records.
     pub(super) wait: Duration,
+}
+
+/// The throttled partition of a request, and the bytes that it may get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Ration {
+    pub(super) key: Key,
+    pub(super) bytes: usize,
 }
 
 /// An answer to apply to a partition.
@@ -135,6 +150,8 @@ pub(super) struct Consequences<P> {
     pub(super) work: Vec<Work<P>>,
     /// The partitions that got no answer, each with the cause and the number of errors since its last success.
     pub(super) refused: Vec<(P, ErrorCode, u32)>,
+    /// The size of the records that count towards the throttle.
+    pub(super) throttled_bytes: usize,
 }
 
 /// The result of a [`Work`].
@@ -161,6 +178,7 @@ impl<P> Default for Schedule<P> {
             jobs: 0,
             held_bytes: 0,
             gathering_until: None,
+            rationed: None,
         }
     }
 }
@@ -172,7 +190,8 @@ impl<P: Clone> Schedule<P> {
             return;
         }
         let (step, failures, served_by, taken_over) = (Step::Ready, 0, 0, None);
-        self.turns.insert(key, Turn { partition, position, step, failures, served_by, taken_over });
+        self.turns
+            .insert(key, Turn { partition, position, step, failures, served_by, taken_over, lag: Lag::default() });
         self.unrequested.insert(key);
     }
 
@@ -186,8 +205,8 @@ impl<P: Clone> Schedule<P> {
         self.turns.len()
     }
 
-    /// Decides on the next request.
-    pub(super) fn next(&mut self, now: Instant) -> Next<P> {
+    /// Decides on the next request. `allowance` is for the partitions that are behind and for which `is_throttled` is true.
+    pub(super) fn next(&mut self, allowance: Allowance, is_throttled: impl Fn(&P) -> bool, now: Instant) -> Next<P> {
         let wait = match self.flight {
             (0, _) => WAIT_MAX,
             (1, _) => Duration::ZERO,
@@ -207,15 +226,38 @@ impl<P: Clone> Schedule<P> {
             let age = SESSION_AGE_PER_PARTITION * self.turns.len() as u32;
             self.renew_at = Some(now + age.clamp(SESSION_AGE_MIN, SESSION_AGE_MAX));
         }
-        let ready: Vec<_> = self.unrequested.iter().copied().filter(|key| self.turns[key].is_ready(now)).collect();
+        let is_free = |turn: &Turn<P>| {
+            allowance == Allowance::Unlimited || !is_throttled(&turn.partition) || turn.lag.has_caught_up(now)
+        };
+        let ready = self.unrequested.iter().copied().filter(|key| self.turns[key].is_ready(now));
+        let (mut ready, held): (Vec<_>, Vec<_>) = ready.partition(|key| is_free(&self.turns[key]));
+        if let Some(ration) = self.ration(&held, allowance) {
+            ready.push(ration.key);
+            // If the partition has no records, the next one should not have to wait.
+            return Next::Request(self.request(ready, Some(ration), Duration::ZERO));
+        }
         // The partitions in the session need a request to be answered by.
         if ready.is_empty() && !(is_first && self.session.id != 0) {
-            return Next::Wait(self.unrequested.iter().filter_map(|key| self.turns[key].paused_until()).min());
+            let paused = self.unrequested.iter().filter_map(|key| self.turns[key].paused_until());
+            let throttled = match allowance {
+                Allowance::Pause(pause) if !held.is_empty() => Some(now + pause),
+                _ => None,
+            };
+            return Next::Wait(paused.filter(|until| now < *until).chain(throttled).min());
         }
-        Next::Request(self.request(ready, wait))
+        Next::Request(self.request(ready, None, wait))
     }
 
-    fn request(&mut self, mut ready: Vec<Key>, wait: Duration) -> Round<P> {
+    /// Gives the allowance to one of the `held` partitions, unless the last one still waits for its records.
+    fn ration(&mut self, held: &[Key], allowance: Allowance) -> Option<Ration> {
+        let is_requested = |key: &Key| self.turns.get(key).is_some_and(|turn| matches!(turn.step, Step::Requested(_)));
+        self.rationed = self.rationed.filter(is_requested);
+        let (None, Allowance::Bytes(bytes)) = (self.rationed, allowance) else { return None };
+        self.rationed = held.iter().copied().min_by_key(|key| self.turns[key].lag.records());
+        self.rationed.map(|key| Ration { key, bytes })
+    }
+
+    fn request(&mut self, mut ready: Vec<Key>, ration: Option<Ration>, wait: Duration) -> Round<P> {
         ready.sort_by_cached_key(|key| self.turns[key].served_by);
         self.requests += 1;
         self.flight = (self.flight.0 + 1, self.flight.1 + 1);
@@ -227,7 +269,7 @@ impl<P: Clone> Schedule<P> {
             turn.step = Step::Requested(number);
             (key, turn.partition.clone(), turn.position)
         });
-        Round { number, session, partitions: partitions.collect(), wait }
+        Round { number, session, partitions: partitions.collect(), ration, wait }
     }
 
     /// Takes the response to the request with this number. `session_id` is zero if the leader keeps no session.
@@ -243,6 +285,7 @@ impl<P: Clone> Schedule<P> {
         if self.flight.1 == 0 {
             self.flight = (0, 0);
         }
+        let throttled_bytes = self.rationed.and_then(|key| answers.get(&key)).map_or(0, Answer::bytes);
         let (mut work, mut refused) = (Vec::new(), Vec::new());
         // If a later request has named a partition, the answer may be for another position.
         let is_awaited = |turn: &&mut Turn<P>| matches!(turn.step, Step::Requested(named_by) if named_by <= number);
@@ -274,7 +317,7 @@ impl<P: Clone> Schedule<P> {
                 }
             }
         }
-        Consequences { work, refused }
+        Consequences { work, refused, throttled_bytes }
     }
 
     /// Takes the result of a job.
@@ -287,7 +330,7 @@ impl<P: Clone> Schedule<P> {
             Some(position) if position.leader_epoch == turn.position.leader_epoch => {
                 turn.position = position;
                 if applied.is_ok {
-                    turn.succeed()
+                    turn.succeed(now)
                 } else {
                     turn.fail(now)
                 }
@@ -325,7 +368,10 @@ impl<P> Turn<P> {
         }
     }
 
-    fn succeed(&mut self) {
+    fn succeed(&mut self, now: Instant) {
+        if let Some((high_watermark, _)) = self.taken_over {
+            self.lag.on_answer(self.position.offset, high_watermark, now);
+        }
         self.failures = 0;
         self.step = Step::Ready;
     }
@@ -338,239 +384,5 @@ impl<P> Turn<P> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use bytes::Bytes;
-    use ottla_base::{LeaderEpoch, Uuid};
-    use ottla_net::timer;
-    use ottla_replica::{Divergence, Fetched};
-
-    const EPOCH: LeaderEpoch = LeaderEpoch(3);
-
-    fn key(index: i32) -> Key {
-        (TopicId(Uuid([1; 16])), PartitionIndex(index))
-    }
-
-    fn position(offset: i64) -> FetchPosition {
-        let offset = Offset(offset);
-        FetchPosition {
-            leader_epoch: EPOCH,
-            generation: 1,
-            offset,
-            last_epoch: None,
-            durable_offset: offset,
-            durable_log_start: None,
-        }
-    }
-
-    fn fetched(records: &'static [u8], high_watermark: i64) -> Answer {
-        let (records, high_watermark) = (Bytes::from_static(records), Offset(high_watermark));
-        Answer::Fetched(Fetched { records, high_watermark, log_start_offset: Offset::ZERO })
-    }
-
-    /// The partitions 0, 1 and 2 of a leader, each of which stands for itself.
-    struct Story {
-        schedule: Schedule<i32>,
-        /// The id in the leader's responses.
-        session_id: i32,
-        now: Instant,
-    }
-
-    impl Story {
-        fn new() -> Story {
-            let mut schedule = Schedule::default();
-            (0..3).for_each(|index| schedule.follow(key(index), index, position(0)));
-            Story { schedule, session_id: 0, now: timer::now() }
-        }
-
-        fn pass(&mut self, millis: u64) {
-            self.now += Duration::from_millis(millis);
-        }
-
-        /// The next request: its number, its partitions, and the wait in milliseconds.
-        fn request(&mut self) -> Option<(u64, Vec<i32>, u128)> {
-            match self.schedule.next(self.now) {
-                Next::Request(Round { number, partitions, wait, .. }) => Some((
-                    number,
-                    partitions.into_iter().map(|(_, partition, _)| partition).collect(),
-                    wait.as_millis(),
-                )),
-                Next::Wait(_) => None,
-            }
-        }
-
-        /// Takes a response for `partitions`, of which each gets a copy of `answer`. Returns those that have work, and those refused.
-        fn respond(&mut self, number: u64, partitions: &[i32], answer: &Answer) -> (Vec<i32>, Vec<i32>) {
-            let answers = partitions.iter().map(|index| (key(*index), answer.clone())).collect();
-            let Consequences { work, refused } = self.schedule.on_response(number, self.session_id, answers, self.now);
-            let work = work.into_iter().map(|work| work.partition);
-            (work.collect(), refused.into_iter().map(|(partition, ..)| partition).collect())
-        }
-
-        /// Ends the job for a partition after the request with this number.
-        fn apply(&mut self, number: u64, partition: i32, bytes: usize, next: Result<FetchPosition, FetchPosition>) {
-            let (is_ok, position) = (next.is_ok(), Some(next.unwrap_or_else(|position| position)));
-            self.schedule.on_applied(Applied { key: key(partition), number, bytes, is_ok, position }, self.now);
-        }
-    }
-
-    #[test]
-    fn an_answer_is_work_unless_it_says_nothing_new() {
-        let diverging = Answer::Diverging(Divergence { epoch: LeaderEpoch(1), end_offset: Offset(5) });
-        let table = [
-            (fetched(b"", 7), "ready"),
-            (fetched(b"", 8), "work"),
-            (fetched(b"records", 7), "work"),
-            (diverging, "work"),
-            (Answer::OutOfRange { log_start_offset: Offset(9) }, "work"),
-            (Answer::Refused(ErrorCode::NotLeaderOrFollower), "refused"),
-        ];
-        for (answer, expected) in table {
-            let mut story = Story::new();
-            story.request().expect("all are new");
-            assert_eq!(
-                story.respond(1, &[0, 1, 2], &fetched(b"", 7)).0,
-                [0, 1, 2],
-                "the first answer says that the logs agree"
-            );
-            (0..3).for_each(|partition| story.apply(1, partition, 0, Ok(position(7))));
-
-            assert_eq!(story.request(), Some((2, vec![0, 1, 2], 500)));
-            let (work, refused) = story.respond(2, &[0, 1, 2], &answer);
-            let found = match (work.len(), refused.len()) {
-                (0, 0) => "ready",
-                (3, 0) => "work",
-                (0, 3) => "refused",
-                _ => "mixed",
-            };
-            assert_eq!(found, expected, "{answer:?}");
-            assert_eq!(story.request().is_some(), expected == "ready", "{answer:?}");
-        }
-    }
-
-    #[test]
-    fn a_partition_that_becomes_ready_ends_the_wait_of_the_others_once() {
-        let mut story = Story::new();
-        assert_eq!(story.request(), Some((1, vec![0, 1, 2], 500)));
-        assert_eq!(story.request(), None);
-        story.schedule.follow(key(3), 3, position(0));
-        assert_eq!(story.request(), Some((2, vec![3], 0)));
-        story.schedule.follow(key(4), 4, position(0));
-        assert_eq!(story.request(), None, "two requests are under way");
-        story.schedule.unfollow(key(0));
-        story.respond(1, &[0, 1, 2], &Answer::Refused(ErrorCode::UnknownLeaderEpoch));
-        assert_eq!(story.request(), None, "the second one is about to be answered");
-        story.respond(2, &[3], &fetched(b"", 0));
-        story.apply(2, 3, 0, Ok(position(0)));
-        story.pass(20);
-        assert_eq!(story.request(), Some((3, vec![1, 2, 3, 4], 500)));
-    }
-
-    #[test]
-    fn the_next_request_waits_a_moment_for_appends_and_not_for_a_slow_disk() {
-        let mut story = Story::new();
-        story.request();
-        story.respond(1, &[0, 1, 2], &fetched(b"records", 1));
-        story.apply(1, 0, 7, Ok(position(1)));
-        story.apply(1, 1, 7, Ok(position(1)));
-        assert_eq!(story.schedule.next(story.now), Next::Wait(Some(story.now + GATHERING_MAX)));
-        story.pass(10);
-        assert_eq!(story.request(), Some((2, vec![0, 1], 500)));
-        story.apply(1, 2, 7, Ok(position(1)));
-        assert_eq!(story.request(), Some((3, vec![2], 0)));
-    }
-
-    #[test]
-    fn partitions_without_records_come_before_those_that_had_some() {
-        let mut story = Story::new();
-        story.request();
-        let answers = [(key(0), fetched(b"records", 1)), (key(1), fetched(b"", 1)), (key(2), fetched(b"", 1))].into();
-        story.schedule.on_response(1, 0, answers, story.now);
-        for (partition, bytes) in [(0, 7), (1, 0), (2, 0)] {
-            story.apply(1, partition, bytes, Ok(position(1)));
-        }
-        assert_eq!(story.request(), Some((2, vec![1, 2, 0], 500)));
-    }
-
-    #[test]
-    fn pauses_grow_to_a_second_and_end_with_a_success() {
-        assert_eq!([1, 2, 3, 6, 7, 99].map(|failures| pause(failures).as_millis()), [20, 40, 80, 640, 1000, 1000]);
-        let mut story = Story::new();
-        story.request();
-        story.respond(1, &[0, 1, 2], &fetched(b"records", 1));
-        story.apply(1, 0, 7, Err(position(0)));
-        story.apply(1, 1, 7, Err(position(0)));
-        story.schedule.unfollow(key(1));
-        story.apply(1, 2, 7, Ok(position(1)));
-        assert_eq!(story.request(), Some((2, vec![2], 500)));
-        assert_eq!(story.schedule.next(story.now), Next::Wait(Some(story.now + Duration::from_millis(20))));
-        story.pass(20);
-        assert_eq!(story.request(), Some((3, vec![0], 0)));
-        story.respond(2, &[2], &fetched(b"", 1));
-        story.respond(3, &[0], &Answer::Refused(ErrorCode::NotLeaderOrFollower));
-        story.pass(39);
-        assert_eq!(story.request(), Some((4, vec![2], 500)));
-        story.pass(1);
-        assert_eq!(story.request(), Some((5, vec![0], 0)));
-    }
-
-    #[test]
-    fn late_answers_and_results_change_nothing() {
-        let mut story = Story::new();
-        story.request();
-        story.schedule.on_connection_lost();
-        story.session_id = 1;
-        assert_eq!(story.request(), Some((2, vec![0, 1, 2], 500)), "all are requested again");
-        assert_eq!(story.respond(2, &[0], &fetched(b"records", 1)).0, [0]);
-        let newer = FetchPosition { leader_epoch: LeaderEpoch(4), ..position(0) };
-        story.schedule.follow(key(0), 0, newer);
-        story.apply(2, 0, 7, Ok(position(1)));
-        assert_eq!(story.request(), Some((3, vec![0], 500)));
-        assert_eq!((story.schedule.jobs, story.schedule.held_bytes), (0, 0));
-    }
-
-    #[test]
-    fn requests_of_a_session_name_only_what_has_changed_until_it_is_renewed() {
-        let mut story = Story { session_id: 1, ..Story::new() };
-        story.request();
-        story.respond(1, &[0], &fetched(b"records", 1));
-        story.apply(1, 0, 7, Ok(position(1)));
-        assert_eq!(story.request(), Some((2, vec![0], 500)));
-        assert_eq!(story.respond(2, &[1], &fetched(b"records", 1)).0, [1], "the first request has named it");
-        story.pass(10);
-        assert_eq!(story.request(), Some((3, vec![], 500)), "the others do not wait for a slow disk");
-        story.schedule.follow(key(2), 2, FetchPosition { leader_epoch: LeaderEpoch(4), ..position(5) });
-        assert_eq!(story.request(), Some((4, vec![2], 0)));
-        assert!(story.respond(3, &[2], &fetched(b"records", 1)).0.is_empty(), "these are for the position before");
-        story.respond(4, &[], &fetched(b"", 1));
-        story.apply(2, 1, 7, Ok(position(1)));
-        story.pass(390);
-        assert_eq!(story.request(), Some((5, vec![2, 0, 1], 500)));
-    }
-
-    #[test]
-    fn a_partition_with_another_role_is_left_alone() {
-        let mut story = Story::new();
-        story.request();
-        story.respond(1, &[0, 1, 2], &fetched(b"", 1));
-        let is_ok = true;
-        let newer = FetchPosition { leader_epoch: LeaderEpoch(4), ..position(1) };
-        for (partition, position) in [(0, None), (1, Some(newer)), (2, Some(position(1)))] {
-            story.schedule.on_applied(Applied { key: key(partition), number: 1, bytes: 0, is_ok, position }, story.now);
-        }
-        assert_eq!(story.request(), Some((2, vec![2], 500)));
-    }
-
-    #[test]
-    fn no_request_is_sent_while_workers_hold_many_records() {
-        let mut story = Story::new();
-        story.request();
-        (1..3).for_each(|index| story.schedule.unfollow(key(index)));
-        story.respond(1, &[0], &fetched(&[0; HELD_BYTES_MAX], 1));
-        story.schedule.follow(key(3), 3, position(0));
-        story.pass(60_000);
-        assert_eq!(story.request(), None);
-        story.apply(1, 0, HELD_BYTES_MAX, Ok(position(1)));
-        assert_eq!(story.request(), Some((2, vec![3, 0], 500)));
-    }
-}
+#[path = "schedule_test.rs"]
+mod tests;

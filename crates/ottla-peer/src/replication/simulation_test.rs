@@ -228,7 +228,7 @@ struct World {
 fn config() -> PartitionConfig {
     let log =
         LogConfig { segment_bytes: 700, index_interval_bytes: 100, retention_ms: Some(2_000), ..LogConfig::default() };
-    PartitionConfig { rules: Rules::default(), log, write_caching: false }
+    PartitionConfig { rules: Rules::default(), log, write_caching: false, throttled: Default::default() }
 }
 
 /// An empty partition on a disk of its own.
@@ -275,6 +275,7 @@ impl World {
                 broker_id,
                 broker_epoch,
                 images: watch::Sender::new(Arc::new(Image::empty())).subscribe(),
+                throttles: Arc::default(),
                 has_several_disks: broker_id.0 == 0,
                 lost_leaders: watch::Sender::default(),
                 transport,

@@ -11,13 +11,15 @@ use ottla_protocol::messages::{self, FetchRequest, FetchResponse};
 use ottla_protocol::{ErrorCode, FollowerLog, prove_follower};
 use ottla_replica::{Divergence, FetchPosition, Fetched};
 
-use super::schedule::Key;
+use super::schedule::{Key, Ration};
 
 /// The version of all requests. Every node serves it. From version 15 on, a field of its own has the follower's id and epoch (KIP-903).
 pub(super) const VERSION: i16 = 17;
 
 /// `replica.fetch.max.bytes`: the most bytes of a partition, apart from a first batch that is larger.
 const PARTITION_BYTES_MAX: i32 = 1 << 20;
+/// The same for the one throttled partition of a request.
+const RATION_BYTES_MAX: usize = 4 << 20;
 /// `replica.fetch.response.max.bytes`: the most bytes of a response, apart from a first batch that is larger.
 const RESPONSE_BYTES_MAX: i32 = 10 << 20;
 
@@ -58,21 +60,24 @@ impl Answer {
 }
 
 /// The Fetch of a follower for `positions`, whose response may wait up to `wait` for records. No leader answers it without the `secret` of
-/// the cluster.
+/// the cluster. The partition of `ration` gets no more than that.
 pub(super) fn request(
     (broker_id, broker_epoch): (BrokerId, BrokerEpoch),
     secret: Option<&ClusterSecret>,
     positions: impl IntoIterator<Item = (Key, FetchPosition)>,
+    ration: Option<Ration>,
     wait: Duration,
 ) -> FetchRequest {
     let mut topics: Vec<FetchTopic> = Vec::new();
     for ((topic_id, index), position) in positions {
+        let ration = ration.filter(|ration| ration.key == (topic_id, index));
+        let bytes_max = ration.map_or(PARTITION_BYTES_MAX, |ration| ration.bytes.min(RATION_BYTES_MAX) as i32);
         let topic_id = messages::Uuid::from_bytes(topic_id.0.0);
         // The order of the partitions is that in which the leader reads them, so a topic can occur again.
         if topics.last().is_none_or(|last| last.topic_id != topic_id) {
             topics.push(FetchTopic::default().with_topic_id(topic_id));
         }
-        topics.last_mut().expect("just pushed").partitions.push(fetch_partition(index, &position));
+        topics.last_mut().expect("just pushed").partitions.push(fetch_partition(index, &position, bytes_max));
     }
     let replica = ReplicaState::default().with_replica_id(broker_id.0.into()).with_replica_epoch(broker_epoch.0);
     let replica = match secret {
@@ -87,7 +92,7 @@ pub(super) fn request(
         .with_topics(topics)
 }
 
-fn fetch_partition(index: PartitionIndex, position: &FetchPosition) -> FetchPartition {
+fn fetch_partition(index: PartitionIndex, position: &FetchPosition, bytes_max: i32) -> FetchPartition {
     let FetchPosition { generation, durable_offset, .. } = *position;
     let partition = FetchPartition::default()
         .with_partition(index.0)
@@ -95,7 +100,7 @@ fn fetch_partition(index: PartitionIndex, position: &FetchPosition) -> FetchPart
         .with_fetch_offset(position.offset.0)
         .with_log_start_offset(position.durable_log_start.map_or(-1, |offset| offset.0))
         .with_last_fetched_epoch(position.last_epoch.unwrap_or(LeaderEpoch::NONE).0)
-        .with_partition_max_bytes(PARTITION_BYTES_MAX);
+        .with_partition_max_bytes(bytes_max);
     FollowerLog { generation, durable_offset }.add_to(partition)
 }
 
@@ -147,8 +152,10 @@ mod tests {
             ((other, PartitionIndex(0)), empty),
             ((one, PartitionIndex(1)), empty),
         ];
+        let ration = Some(Ration { key: positions[1].0, bytes: 900 });
         let secret = ClusterSecret([3; 32]);
-        let request = request((BrokerId(6), BrokerEpoch(77)), Some(&secret), positions, Duration::from_millis(500));
+        let request =
+            request((BrokerId(6), BrokerEpoch(77)), Some(&secret), positions, ration, Duration::from_millis(500));
         let header = RequestHeader { api_key: ApiKey::Fetch, api_version: VERSION, correlation_id: 1, client_id: None };
         let mut frame = request.encode(&header).expect("it can be encoded").into_bytes();
         RequestHeader::decode(&mut frame).expect("whole");
@@ -160,7 +167,7 @@ mod tests {
         let partitions = decoded.topics.iter().map(|topic| topic.partitions.len());
         assert_eq!(partitions.collect::<Vec<_>>(), [2, 1, 1], "the order stays");
         let found = &decoded.topics[0].partitions[1];
-        assert_eq!((found.partition, found.fetch_offset), (5, 7));
+        assert_eq!((found.partition, found.fetch_offset, found.partition_max_bytes), (5, 7, 900));
         assert_eq!((found.current_leader_epoch, found.last_fetched_epoch), (4, 3));
         assert_eq!(FollowerLog::of(found), Some(FollowerLog { generation: 9, durable_offset: Offset(2) }));
         assert_eq!(decoded.topics[0].partitions[0].last_fetched_epoch, -1);

@@ -9,10 +9,12 @@
 //! another partition is ready, and expects both responses at once.
 //!
 //! A response has the partitions that its request names, and those of the connection's [`FollowerSession`] in which something has happened.
+//! Partitions that the throttle holds back are left out, and a later response of the session has them.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Lane, Offset, PartitionIndex};
 use ottla_net::{ConnectionInfo, offload, timer};
@@ -20,7 +22,7 @@ use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, Replic
 use ottla_protocol::messages::fetch_response::{EpochEndOffset, FetchableTopicResponse, PartitionData};
 use ottla_protocol::messages::{FetchRequest, FetchResponse, Uuid};
 use ottla_protocol::{ErrorCode, FollowerLog, is_proven_follower};
-use ottla_replica::{Error, FetchPosition, FollowerFetch, ReplicaRead};
+use ottla_replica::{Allowance, Error, FetchPosition, FollowerFetch, ReplicaRead};
 use parking_lot::Mutex;
 
 use super::fetch::unread_data;
@@ -38,8 +40,10 @@ struct ReplicaFetch {
     session: Arc<Mutex<FollowerSession>>,
     /// The id in the response: 0 if the follower wants no session.
     session_id: i32,
-    /// The response has at most this many bytes of records, unless its first batch alone is larger.
+    /// The response has at most this many bytes of records, apart from its first batch and that of a throttled partition.
     bytes_max: usize,
+    /// The time for which a response without news may wait.
+    wait_max: Duration,
     /// The partitions with records, a divergence or an error, each with its topic. The follower is to get them at once.
     news: Vec<(Uuid, PartitionData)>,
     /// The other partitions that were read, by topic and number.
@@ -61,12 +65,13 @@ pub(super) fn handle(
         Err(error) => return Outcome::Done(FetchResponse::default().with_error_code(error.code())),
     };
     let queries = fetch.queries(&request);
+    let queries = fetch.throttle(queries);
     if !queries.iter().all(|query| query.partition.log().is_fresh(query.fetch.position.offset)) {
         // The next request waits for this one, so that the responses in memory are few.
         return Outcome::LaterAlone(Box::pin(fetch.respond_on_worker(queries)));
     }
     fetch.read(queries);
-    let wait_max = wire::millis(request.max_wait_ms);
+    let wait_max = fetch.wait_max;
     if wait_max.is_zero() || !fetch.news.is_empty() {
         return Outcome::Done(fetch.response());
     }
@@ -74,6 +79,7 @@ pub(super) fn handle(
         let ended = poll_fn(|context| fetch.session.lock().poll_ended(number, context));
         // What was appended a moment ago is in memory, and producers wait for it to be copied.
         let ended = timer::timeout(wait_max, ended).await.unwrap_or_default();
+        let ended = fetch.throttle(ended);
         fetch.read(ended);
         fetch.response()
     })
@@ -101,6 +107,7 @@ impl ReplicaFetch {
             session,
             session_id: if request.session_epoch < 0 { 0 } else { SESSION_ID },
             bytes_max: usize::try_from(request.max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes),
+            wait_max: wire::millis(request.max_wait_ms),
             news: Vec::new(),
             quiet: BTreeMap::new(),
         }
@@ -122,7 +129,28 @@ impl ReplicaFetch {
                 }
             }
         }
-        session.take_ended().into_iter().chain(named).collect()
+        session.take_due().into_iter().chain(named).collect()
+    }
+
+    /// Leaves the reads that the leader's throttle does not allow now to the next request, and returns the others. Of the throttled
+    /// partitions, the one that lacks the fewest records is read, so that they get in sync one after the other.
+    fn throttle(&mut self, mut queries: Vec<FollowerQuery>) -> Vec<FollowerQuery> {
+        let is_throttled = |query: &mut FollowerQuery| query.partition.is_throttled_as_leader(&query.fetch);
+        let (ration, pause) = match self.broker.replicas().throttles().leader.allowance(self.broker.clock().now()) {
+            Allowance::Unlimited => return queries,
+            Allowance::Bytes(bytes) => (Some(bytes), Duration::ZERO),
+            Allowance::Pause(pause) => (None, pause),
+        };
+        let mut held: Vec<_> = queries.extract_if(.., is_throttled).collect();
+        let lag = |query: &FollowerQuery| query.partition.log().log_end_offset() - query.fetch.position.offset;
+        let Some(next) = (0..held.len()).min_by_key(|at| lag(&held[*at])) else { return queries };
+        if ration.is_some() {
+            queries.push(FollowerQuery { ration, ..held.swap_remove(next) });
+        }
+        self.wait_max = self.wait_max.min(pause);
+        let mut session = self.session.lock();
+        held.into_iter().for_each(|query| session.hold(query));
+        queries
     }
 
     async fn respond_on_worker(mut self, queries: Vec<FollowerQuery>) -> FetchResponse {
@@ -139,11 +167,14 @@ impl ReplicaFetch {
     fn read(&mut self, queries: Vec<FollowerQuery>) {
         let now = self.broker.clock().now();
         let mut bytes = 0;
-        for query in queries {
-            let FollowerQuery { partition, fetch } = &query;
+        for mut query in queries {
+            let ration = query.ration.take();
+            let FollowerQuery { partition, fetch, .. } = &query;
             let (topic_id, index) = (wire::topic_id(partition.topic_id()), partition.topic_partition().partition.0);
-            let bytes_max = fetch.bytes_max.min(self.bytes_max.saturating_sub(bytes));
-            let fetch = FollowerFetch { bytes_max, at_least_one_batch: bytes == 0, ..*fetch };
+            let bytes_max = fetch.bytes_max.min(self.bytes_max.saturating_sub(bytes)).min(ration.unwrap_or(usize::MAX));
+            // A throttled partition comes last, and its ration is often smaller than a batch.
+            let at_least_one_batch = bytes == 0 || (ration.is_some() && bytes_max > 0);
+            let fetch = FollowerFetch { bytes_max, at_least_one_batch, ..*fetch };
             // The wait begins before the read, so that it does not miss the end of a leadership.
             let wait = partition.wait_for_log_end(fetch.position.offset + 1);
             match (partition.read_as_replica(&fetch, now), wait) {
@@ -153,7 +184,11 @@ impl ReplicaFetch {
                 }
                 (read, wait) => {
                     let data = partition_data(index, read.and_then(|read| wait.map(|_| read)));
-                    bytes += data.records.as_ref().map_or(0, |records| records.len());
+                    let read_bytes = data.records.as_ref().map_or(0, |records| records.len());
+                    if ration.is_some() {
+                        self.broker.replicas().throttles().leader.charge(read_bytes);
+                    }
+                    bytes += read_bytes;
                     self.quiet.remove(&(topic_id, index));
                     self.news.push((topic_id, data));
                 }
@@ -162,7 +197,7 @@ impl ReplicaFetch {
     }
 
     fn response(self) -> FetchResponse {
-        let quiet = self.quiet.into_iter().map(|((topic_id, index), FollowerQuery { partition, fetch })| {
+        let quiet = self.quiet.into_iter().map(|((topic_id, index), FollowerQuery { partition, fetch, .. })| {
             let offsets = partition.offsets_for_follower(fetch.position.leader_epoch);
             (topic_id, partition_data(index, offsets.map(ReplicaRead::Fetched)))
         });
@@ -221,7 +256,7 @@ fn find_query(
     };
     let bytes_max = usize::try_from(partition.partition_max_bytes).unwrap_or(0);
     let fetch = FollowerFetch { broker_id, broker_epoch, position, bytes_max, at_least_one_batch: false };
-    Ok(FollowerQuery { partition: led, fetch })
+    Ok(FollowerQuery { partition: led, fetch, ration: None })
 }
 
 fn partition_data(index: i32, read: Result<ReplicaRead, Error>) -> PartitionData {

@@ -11,7 +11,7 @@ use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_protocol::messages::{FetchRequest, FetchResponse};
 use ottla_protocol::{ErrorCode, FollowerLog, Response, prove_follower};
 use ottla_records::{BatchBuilder, Compression};
-use ottla_replica::{AckLevel, AssignedReplica, Assignment, ProduceOptions, RequiredAcks};
+use ottla_replica::{AckLevel, AssignedReplica, Assignment, PartitionSet, ProduceOptions, RequiredAcks};
 
 use crate::testing::{LedPartition, TestBroker, connection_to, run};
 use crate::wire;
@@ -197,6 +197,34 @@ fn a_follower_that_has_everything_waits_for_the_log_end_of_any_partition() {
         story.write(1);
         let fetched = timer::timeout(Duration::ZERO, fetched).await.expect("there is a record, durable or not");
         assert_eq!((have_records(&fetched), fetched[0].partition_index), (vec![true, false], 1));
+    });
+}
+
+#[test]
+fn the_throttle_holds_back_only_replicas_that_are_not_in_sync() {
+    run(async {
+        let (story, connection) = (Story::begin().await, connection_to("127.0.0.1:9092"));
+        let told = async |epoch, partitions| {
+            let fetched = data(story.fetch_in_session(&connection, epoch, partitions).await);
+            fetched.iter().map(|data| data.partition_index).zip(have_records(&fetched)).collect::<Vec<_>>()
+        };
+        let mut behind = assignment(story.follower_epoch);
+        behind.replicas[1].is_in_sync = false;
+        story.partitions[1].partition.apply_role(&behind, Instant::default());
+        for (index, led) in story.partitions.iter().enumerate() {
+            let mut config = (*led.partition.config()).clone();
+            config.throttled.as_leader = PartitionSet::All;
+            led.partition.reconfigure(config);
+            story.write(index);
+        }
+        let throttle = &story.broker.replicas().throttles().leader;
+        throttle.set_rate(0, Instant::default());
+        assert_eq!(told(0, vec![at(0, 0), at(1, 0)]).await, [(0, true)]);
+        let asked_at = timer::now();
+        assert_eq!(told(1, vec![]).await, []);
+        assert_eq!(timer::now() - asked_at, Duration::from_millis(100), "the follower neither spins nor waits long");
+        throttle.set_rate(u64::MAX, Instant::default());
+        assert_eq!(told(2, vec![]).await, [(1, true)]);
     });
 }
 

@@ -21,6 +21,14 @@ use super::session::INITIAL_EPOCH;
 pub(crate) struct FollowerQuery {
     pub(crate) partition: Arc<Partition>,
     pub(crate) fetch: FollowerFetch,
+    /// The bytes that the leader's throttle allows for this read, if it applies.
+    pub(crate) ration: Option<usize>,
+}
+
+impl FollowerQuery {
+    fn key(&self) -> (TopicId, PartitionIndex) {
+        (self.partition.topic_id(), self.partition.topic_partition().partition)
+    }
 }
 
 /// The standing partitions of one connection.
@@ -35,6 +43,8 @@ pub(crate) struct FollowerSession {
     /// Each with its wait for the next record, unless that has ended at once.
     standing: Vec<Option<(FollowerQuery, Option<Wait>)>>,
     ended: Arc<EndedWaits>,
+    /// The partitions whose records wait for the throttle.
+    held: BTreeMap<(TopicId, PartitionIndex), FollowerQuery>,
 }
 
 impl FollowerSession {
@@ -54,6 +64,7 @@ impl FollowerSession {
 
     /// Ends the standing of a partition, because the follower has named it anew.
     pub(crate) fn remove(&mut self, topic_id: TopicId, index: PartitionIndex) {
+        self.held.remove(&(topic_id, index));
         if let Some(slot) = self.slots.get(&(topic_id, index)) {
             self.standing[*slot] = None;
         }
@@ -61,20 +72,26 @@ impl FollowerSession {
 
     /// Has the partition of `query` stand until `wait` ends.
     pub(crate) fn insert(&mut self, query: FollowerQuery, wait: Wait) {
-        let key = (query.partition.topic_id(), query.partition.topic_partition().partition);
-        let slot = *self.slots.entry(key).or_insert(self.standing.len());
+        let slot = *self.slots.entry(query.key()).or_insert(self.standing.len());
         if slot == self.standing.len() {
             self.standing.push(None);
         }
         self.standing[slot] = Some((query, self.ended.begin(slot as u64, wait)));
     }
 
-    /// Takes the partitions whose waits have ended.
-    pub(crate) fn take_ended(&mut self) -> Vec<FollowerQuery> {
-        self.take(self.ended.take())
+    /// Keeps `query` for the next request.
+    pub(crate) fn hold(&mut self, query: FollowerQuery) {
+        self.held.insert(query.key(), query);
     }
 
-    /// Like [`FollowerSession::take_ended`], once there are any. Returns none if `request` is not the connection's newest any more.
+    /// Takes the partitions whose waits have ended, and those that were held.
+    pub(crate) fn take_due(&mut self) -> Vec<FollowerQuery> {
+        let mut due = self.take(self.ended.take());
+        due.extend(std::mem::take(&mut self.held).into_values());
+        due
+    }
+
+    /// Takes the partitions whose waits have ended, once there are any. Returns none if `request` is not the connection's newest any more.
     pub(crate) fn poll_ended(&mut self, request: u64, context: &Context<'_>) -> Poll<Vec<FollowerQuery>> {
         if request != self.requests {
             return Poll::Ready(Vec::new());

@@ -58,7 +58,12 @@ impl LedPartition {
         };
         let environment = LogEnvironment::new(disk.clone(), Arc::new(SeededEntropy::new(1)), 16);
         let (log, _) = Log::open(&environment, &folder, opening).expect("an empty folder");
-        let config = PartitionConfig { rules: Rules::default(), log: LogConfig::default(), write_caching: false };
+        let config = PartitionConfig {
+            rules: Rules::default(),
+            log: LogConfig::default(),
+            write_caching: false,
+            throttled: Default::default(),
+        };
         let name = TopicPartition::new(TopicName::new(topic).expect("a valid name"), index);
         let partition = Partition::new(name, topic_id, log, config, Offset::ZERO, Durability::new(flusher, health));
         let led = LedPartition { partition, disk, syncs };

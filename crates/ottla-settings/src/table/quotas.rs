@@ -1,6 +1,6 @@
 //! Quotas of clients and replicas.
 
-use super::reasons::{NO_JVM, NO_THROTTLE};
+use super::reasons::{NO_JVM, NO_WINDOWS};
 use super::settings;
 use crate::spec::Setting;
 
@@ -26,29 +26,21 @@ settings! {
         _ = Setting::class("client.quota.callback.class").without_effect(NO_JVM);
 
         /// Number of windows of time over which the bytes of throttled replicas are counted.
-        _ = Setting::int("replication.quota.window.num").default("11").at_least(1).without_effect(NO_THROTTLE);
+        _ = Setting::int("replication.quota.window.num").default("11").at_least(1).without_effect(NO_WINDOWS);
 
         /// Length of each window of `replication.quota.window.num`.
-        _ = Setting::int("replication.quota.window.size.seconds").default("1").at_least(1).without_effect(NO_THROTTLE);
+        _ = Setting::int("replication.quota.window.size.seconds").default("1").at_least(1).without_effect(NO_WINDOWS);
 
         /// Number of windows of time over which the bytes of replicas that move to another directory are counted.
         _ = Setting::int("alter.log.dirs.replication.quota.window.num").default("11").at_least(1)
-            .without_effect(NO_THROTTLE);
+            .without_effect(NO_WINDOWS);
 
         /// Length of each window of `alter.log.dirs.replication.quota.window.num`.
         _ = Setting::int("alter.log.dirs.replication.quota.window.size.seconds").default("1").at_least(1)
-            .without_effect(NO_THROTTLE);
-
-        /// Bytes per second that throttled replicas of a leader are sent. Kafka takes it only while a broker runs.
-        _ = Setting::long("leader.replication.throttled.rate").default("9223372036854775807").at_least(0).per_broker()
-            .hidden().without_effect(NO_THROTTLE);
-
-        /// Bytes per second that throttled followers receive. Kafka takes it only while a broker runs.
-        _ = Setting::long("follower.replication.throttled.rate").default("9223372036854775807").at_least(0)
-            .per_broker().hidden().without_effect(NO_THROTTLE);
+            .without_effect(NO_WINDOWS);
 
         /// Bytes per second that move between directories. Kafka takes it only while a broker runs.
         _ = Setting::long("replica.alter.log.dirs.io.max.bytes.per.second").default("9223372036854775807").at_least(0)
-            .per_broker().hidden().without_effect(NO_THROTTLE);
+            .per_broker().hidden().without_effect("replicas are not moved between directories yet");
     }
 }

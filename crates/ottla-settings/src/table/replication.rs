@@ -30,6 +30,14 @@ settings! {
         /// Lets consumers read from the replica in their rack, if it is
         /// `org.apache.kafka.common.replica.RackAwareReplicaSelector`; other classes have no effect.
         replica_selector_class: Option<String> = Setting::string("replica.selector.class");
+
+        /// Bytes per second that the broker's throttled leaders together send to replicas that are not in sync.
+        leader_replication_throttled_rate: u64 = Setting::long("leader.replication.throttled.rate")
+            .default("9223372036854775807").at_least(0).per_broker().hidden();
+
+        /// Bytes per second that the broker's throttled followers together receive while they are not in sync.
+        follower_replication_throttled_rate: u64 = Setting::long("follower.replication.throttled.rate")
+            .default("9223372036854775807").at_least(0).per_broker().hidden();
     }
 
     names {

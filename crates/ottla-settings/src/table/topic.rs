@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::reasons::{FLUSHED_BY_ITSELF, GROWS, INTERNAL, NO_THROTTLE, NOT_REMOTE, OWN_LEVEL};
+use super::reasons::{FLUSHED_BY_ITSELF, GROWS, INTERNAL, NOT_REMOTE, OWN_LEVEL};
 use super::settings;
 use crate::spec::{Setting, hours, minutes, same};
 use crate::typed::{CleanupPolicy, CompressionType, TimestampType};
@@ -68,6 +68,14 @@ settings! {
         segment_ms: Duration = Setting::long("segment.ms").at_least(1)
             .of_topic(&[same("log.roll.ms"), hours("log.roll.hours")]);
 
+        /// Replicas, as partition:broker, that send at `leader.replication.throttled.rate` while they lead; `*` is all.
+        leader_replication_throttled_replicas: Vec<String> = Setting::list("leader.replication.throttled.replicas")
+            .default("").throttled_replicas().of_topic(&[]);
+
+        /// Replicas, as partition:broker, that catch up at `follower.replication.throttled.rate`; `*` is all.
+        follower_replication_throttled_replicas: Vec<String> = Setting::list("follower.replication.throttled.replicas")
+            .default("").throttled_replicas().of_topic(&[]);
+
         /// Answers acks=all once the records are in the page cache, as Kafka does, and not only once they are on disk.
         write_caching: bool = Setting::boolean("write.caching").of_topic(&[same("log.write.caching")]).ours();
 
@@ -122,14 +130,6 @@ settings! {
         /// Lets a replica that is not in sync lead if no other can, which loses acknowledged records.
         _ = Setting::boolean("unclean.leader.election.enable")
             .of_topic(&[same("unclean.leader.election.enable")]);
-
-        /// Partitions, as partition:broker, whose replicas' reads of the leader are throttled; `*` is all.
-        _ = Setting::list("leader.replication.throttled.replicas").default("").throttled_replicas().of_topic(&[])
-            .without_effect(NO_THROTTLE);
-
-        /// Partitions, as partition:broker, whose replicas are throttled when they follow; `*` is all.
-        _ = Setting::list("follower.replication.throttled.replicas").default("").throttled_replicas().of_topic(&[])
-            .without_effect(NO_THROTTLE);
 
         /// Bytes of the log that are kept on the broker's own disk if older segments are kept remotely.
         _ = Setting::long("local.retention.bytes").at_least(-2).of_topic(&[same("log.local.retention.bytes")])

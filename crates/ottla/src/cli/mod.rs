@@ -20,6 +20,7 @@ mod log_dirs;
 // These tools have their own folder because their command lines are Kafka's. They are built on the commands here.
 mod kafka_tools;
 mod log_dump;
+mod moves;
 mod name_value;
 mod offsets;
 mod output;
@@ -75,9 +76,9 @@ enum Subcommands {
     Group(group::Group),
     /// Move partitions between brokers, and elect their leaders
     Partition(partition::Partition),
-    /// Describe the cluster and its health, or upgrade its metadata
+    /// Describe the cluster and its health, rebalance it, or upgrade its metadata
     Cluster(cluster::Cluster),
-    /// Forget a broker that is gone
+    /// Empty a broker, or remove it from the cluster
     Broker(broker::Broker),
     /// Describe the controllers, and change who has a vote
     Quorum(quorum::Quorum),
@@ -152,6 +153,8 @@ mod tests {
             "ottla partition reassign t --partition -1 --to 1",
             "ottla quorum remove -1",
             "ottla broker unregister -1",
+            "ottla broker drain -1",
+            "ottla cluster rebalance --throttle -1",
             "ottla health --timeout -1",
         ] {
             let refusal = Command::try_parse_from(line.split(' ')).unwrap_err().to_string();

@@ -104,7 +104,7 @@ async fn describe_all(session: &Session) -> anyhow::Result<Description> {
 }
 
 /// Asks any broker for all brokers, with the fenced ones if it can.
-async fn describe_cluster(session: &Session) -> anyhow::Result<DescribeClusterResponse> {
+pub(in crate::cli) async fn describe_cluster(session: &Session) -> anyhow::Result<DescribeClusterResponse> {
     let broker = session.cluster.any().await?;
     let version = broker.version(ApiKey::DescribeCluster, VERSIONS)?;
     let request = DescribeClusterRequest::default().with_include_fenced_brokers(version >= FENCED_FROM);

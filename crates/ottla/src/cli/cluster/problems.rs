@@ -137,11 +137,16 @@ fn silent_controllers(quorum: &quorum::Description) -> Vec<String> {
 
 /// The number of partitions, with the names of the first.
 fn named(partitions: &[Name]) -> String {
-    let mut names: Vec<String> = partitions.iter().take(NAMED_MAX).map(Name::to_string).collect();
-    if partitions.len() > NAMED_MAX {
+    format!("{} ({})", counted(partitions.len(), "partition", "partitions"), first_few(partitions))
+}
+
+/// The beginning of a list that may be long.
+pub(super) fn first_few(all: &[impl ToString]) -> String {
+    let mut names: Vec<String> = all.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+    if all.len() > NAMED_MAX {
         names.push("…".to_owned());
     }
-    format!("{} ({})", counted(partitions.len(), "partition", "partitions"), names.join(", "))
+    names.join(", ")
 }
 
 /// A broker that is there.

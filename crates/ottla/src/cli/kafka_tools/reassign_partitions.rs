@@ -1,6 +1,6 @@
 //! `kafka-reassign-partitions.sh`: moves partitions to other brokers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
@@ -10,6 +10,7 @@ use ottla_net::Topics;
 use super::partitions_file::{ListedPartition, PartitionsFile};
 use super::server::Server;
 use crate::cli::connect::Session;
+use crate::cli::moves::{Survey, throttle};
 use crate::cli::output::write_to_stdout;
 use crate::cli::partition::{Name, NewReplicas, Outcomes, Reassignment, reassign, reassignments};
 use crate::cli::table::list;
@@ -32,12 +33,12 @@ pub(super) struct ReassignPartitions {
     #[arg(long)]
     additional: bool,
 
-    /// Without effect: nothing is throttled
-    #[arg(long, hide = true)]
+    /// Do not remove the throttle after --verify or --cancel
+    #[arg(long)]
     preserve_throttles: bool,
 
-    /// Not served: the bytes in a second that moves may take
-    #[arg(long, hide = true, allow_negative_numbers = true)]
+    /// The bytes a second that each broker may send, and receive, for the moves; --verify removes the throttle
+    #[arg(long, value_name = "BYTES", allow_negative_numbers = true)]
     throttle: Option<i64>,
 }
 
@@ -73,7 +74,6 @@ pub(super) fn run(tool: &ReassignPartitions) -> anyhow::Result<()> {
         !tool.action.generate,
         "--generate is not served yet: `ottla partition reassign TOPIC --to BROKERS` spreads a topic"
     );
-    ensure!(tool.throttle.is_none_or(|rate| rate < 0), "--throttle is not served yet: leave it out");
     let wanted = match &tool.reassignment_json_file {
         Some(path) => PartitionsFile::read(path)?.partitions,
         None => Vec::new(),
@@ -83,13 +83,14 @@ pub(super) fn run(tool: &ReassignPartitions) -> anyhow::Result<()> {
         let moving = session.retrying(async || reassignments(session).await).await?;
         match &tool.action {
             Action { list: true, .. } => Ok(listed(&moving)),
-            Action { verify: true, .. } => Ok(verified(&wanted, &moving, &current(session).await?)),
-            Action { cancel: true, .. } => cancel(session, &wanted, &moving).await,
+            Action { verify: true, .. } => { let status = verified(&wanted, &moving, &current(session).await?);
+Ok(format!("{status}\n{}", clear_throttles(session, tool, &wanted).await?)) }
+            Action { cancel: true, .. } => Ok(cancel(session, &wanted, &moving).await? + &clear_throttles(session, tool, &wanted).await?),
             _ if !moving.is_empty() && !tool.additional => bail!(
                 "Cannot execute because there is an existing partition assignment.  Use --additional to override this and create a new \
                  partition assignment in addition to the existing one."
             ),
-            _ => execute(session, wanted).await,
+            _ => execute(session, wanted, tool.throttle.and_then(|rate| rate.try_into().ok())).await,
         }
     })?;
     write_to_stdout(output.as_bytes())
@@ -107,7 +108,7 @@ async fn current(session: &Session) -> anyhow::Result<Current> {
     Ok(partitions.collect())
 }
 
-async fn execute(session: &Session, wanted: Vec<ListedPartition>) -> anyhow::Result<String> {
+async fn execute(session: &Session, wanted: Vec<ListedPartition>, rate: Option<u64>) -> anyhow::Result<String> {
     let current = current(session).await?;
     let before = wanted.iter().map(|partition| {
         let name = name_of(partition);
@@ -117,13 +118,48 @@ async fn execute(session: &Session, wanted: Vec<ListedPartition>) -> anyhow::Res
     });
     let partitions: Vec<_> = before.collect::<anyhow::Result<_>>()?;
     let before = serde_json::to_string(&PartitionsFile { version: PartitionsFile::version(), partitions })?;
+    let throttled = match rate {
+        Some(rate) => set_throttles(session, &wanted, rate).await?,
+        None => String::new(),
+    };
     let moves = wanted.into_iter().map(|partition| (name_of(&partition), Some(partition.replicas))).collect();
     let names = change(session, moves).await?;
     let plural = if names.contains(',') { "s" } else { "" };
     Ok(format!(
         "Current partition replica assignment\n\n{before}\n\nSave this to use as the --reassignment-json-file option during rollback\n\
-         Successfully started partition reassignment{plural} for {names}\n"
+         {throttled}Successfully started partition reassignment{plural} for {names}\n"
     ))
+}
+
+async fn set_throttles(session: &Session, wanted: &[ListedPartition], rate: u64) -> anyhow::Result<String> {
+    let survey = Survey::take(session).await?;
+    let moves = wanted.iter().map(|partition| survey.move_of(&name_of(partition), partition.replicas.clone()));
+    throttle::set(session, &survey, &moves.collect::<anyhow::Result<Vec<_>>>()?, rate).await?;
+    Ok(format!(
+        "Warning: You must run --verify periodically, until the reassignment completes, to ensure the throttle is removed.\n\
+         The inter-broker throttle limit was set to {rate} B/s\n"
+    ))
+}
+
+/// Removes the throttles of all brokers and of the `wanted` topics, once no partition moves any more.
+async fn clear_throttles(
+    session: &Session,
+    tool: &ReassignPartitions,
+    wanted: &[ListedPartition],
+) -> anyhow::Result<String> {
+    let survey = Survey::take(session).await?;
+    if tool.preserve_throttles || survey.moves_under_way().next().is_some() {
+        return Ok(String::new());
+    }
+    let brokers = Vec::from_iter(survey.running());
+    let topics = Vec::from_iter(wanted.iter().map(|partition| &*partition.topic).collect::<BTreeSet<_>>());
+    throttle::set_rates(session, &survey, None).await?;
+    throttle::remove_lists(session, &topics).await?;
+    let line = |kind: &str, names: String| {
+        let plural = if names.contains(',') { "s" } else { "" };
+        format!("Clearing {kind}-level throttles on {kind}{plural} {names}\n")
+    };
+    Ok(line("broker", list(&brokers)) + &line("topic", topics.join(",")))
 }
 
 async fn cancel(session: &Session, wanted: &[ListedPartition], moving: &[Reassignment]) -> anyhow::Result<String> {

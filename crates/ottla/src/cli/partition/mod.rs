@@ -10,7 +10,7 @@ use serde::Serialize;
 
 pub(super) use self::elect_leader::{Election, elect};
 pub(super) use self::reassign::{NewReplicas, reassign};
-pub(super) use self::reassignments::{Reassignment, reassignments};
+pub(super) use self::reassignments::{Reassignment, reassignments, reassignments_at};
 use super::output::{Output, counted};
 use super::refusal::Refusal;
 

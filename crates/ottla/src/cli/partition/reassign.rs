@@ -8,6 +8,7 @@ use ottla_protocol::messages::{AlterPartitionReassignmentsRequest, BrokerId};
 
 use super::{Name, Outcomes, show};
 use crate::cli::connect::{Connect, Session};
+use crate::cli::moves::{self, Survey, throttle};
 use crate::cli::output::Output;
 use crate::cli::refusal::Refusal;
 use crate::cli::topic::{self, no_partition, topic_name};
@@ -23,21 +24,28 @@ const VERSIONS: RangeInclusive<i16> = 0..=1;
 The first broker is the preferred leader. Without --partition all partitions of the topic get the same brokers, each with the next one as
 its preferred leader.
 
+With --throttle the command follows the moves to their end, and removes the throttle. If it is interrupted, they go on: run it again.
+
 Examples:
     ottla partition reassign orders --to 1,2,3
-    ottla partition reassign orders --partition 4 --to 3,1
+    ottla partition reassign orders --partition 4 --to 3,1 --throttle 50M
     ottla partition reassign orders --cancel")]
 pub(super) struct Reassign {
-    /// The topic's name
-    topic: String,
+    /// The topic's name; --cancel without one is for all topics
+    #[arg(required_unless_present = "cancel")]
+    topic: Option<String>,
 
     /// A partition, or several with commas; all if not given
-    #[arg(short, long, value_name = "NUMBER", value_delimiter = ',', allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(0..))]
+    #[arg(short, long, value_name = "NUMBER", value_delimiter = ',', requires = "topic", allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Vec<i32>,
 
     /// The brokers that get the replicas, the preferred leader first
     #[arg(long, value_name = "BROKERS", value_delimiter = ',', required_unless_present = "cancel")]
     to: Vec<i32>,
+
+    /// The bytes a second that each broker may send, and receive, for the copies: 50M, 1GiB [default: no limit]
+    #[arg(long, value_name = "RATE", conflicts_with = "cancel", allow_negative_numbers = true, value_parser = throttle::rate)]
+    throttle: Option<u64>,
 
     /// Go back to the replicas from before the move that is under way
     #[arg(long, conflicts_with = "to")]
@@ -53,32 +61,57 @@ pub(super) struct Reassign {
 /// The new replicas of a partition, the preferred leader first; `None` cancels the move that is under way.
 pub(in crate::cli) type NewReplicas = Option<Vec<i32>>;
 
-pub(super) fn run(reassign: &Reassign) -> anyhow::Result<()> {
-    reassign.connect.run(async |session| {
-        let existing = topic::partitions(session, &reassign.topic).await?;
-        if let Some(missing) = reassign.partition.iter().find(|partition| !existing.contains(partition)) {
-            anyhow::bail!(no_partition(&reassign.topic, *missing, existing.len()));
+pub(super) fn run(command: &Reassign) -> anyhow::Result<()> {
+    command.connect.run(async |session| {
+        let wanted = wanted(session, command).await?;
+        if command.throttle.is_some() {
+            return show(&move_throttled(session, wanted, command.throttle).await?, "moved", command.output);
         }
-        let moves: Vec<(Name, NewReplicas)> = match (&*reassign.partition, reassign.cancel) {
-            // A topic without a move is no mistake here, as most of its partitions may have arrived.
-            ([], true) => {
-                let moving = super::reassignments(session).await?.into_iter().map(|moving| moving.name);
-                moving.filter(|name| name.topic == reassign.topic).map(|name| (name, None)).collect()
-            }
-            ([], false) => {
-                let rotated = existing
-                    .iter()
-                    .map(|index| (Name::new(&reassign.topic, *index), Some(rotated(&reassign.to, *index))));
-                rotated.collect()
-            }
-            (chosen, cancel) => {
-                let replicas = (!cancel).then(|| reassign.to.clone());
-                chosen.iter().map(|index| (Name::new(&reassign.topic, *index), replicas.clone())).collect()
-            }
-        };
-        let outcomes = self::reassign(session, moves).await?;
-        show(&outcomes, if reassign.cancel { "cancelled the move of" } else { "moving" }, reassign.output)
+        let outcomes = reassign(session, wanted).await?;
+        if command.cancel {
+            throttle::remove_unneeded(session, &[]).await?;
+        }
+        show(&outcomes, if command.cancel { "cancelled the move of" } else { "moving" }, command.output)
     })
+}
+
+/// The changes that the command asks for. Errors: the topic or a partition does not exist.
+async fn wanted(session: &Session, command: &Reassign) -> anyhow::Result<Vec<(Name, NewReplicas)>> {
+    let cancel_all = async || {
+        let moving =
+            session.retrying(async || super::reassignments(session).await).await?.into_iter().map(|it| it.name);
+        let is_meant = |name: &Name| command.topic.as_ref().is_none_or(|topic| name.topic == *topic);
+        Ok(moving.filter(is_meant).map(|name| (name, None)).collect())
+    };
+    let Some(topic) = &command.topic else { return cancel_all().await };
+    let existing = topic::partitions(session, topic).await?;
+    if let Some(missing) = command.partition.iter().find(|partition| !existing.contains(partition)) {
+        anyhow::bail!(no_partition(topic, *missing, existing.len()));
+    }
+    match (&*command.partition, command.cancel) {
+        // A topic without a move is no mistake here, as most of its partitions may have arrived.
+        ([], true) => cancel_all().await,
+        ([], false) => {
+            Ok(existing.iter().map(|index| (Name::new(topic, *index), Some(rotated(&command.to, *index)))).collect())
+        }
+        (chosen, cancel) => {
+            let replicas = (!cancel).then(|| command.to.clone());
+            Ok(chosen.iter().map(|index| (Name::new(topic, *index), replicas.clone())).collect())
+        }
+    }
+}
+
+async fn move_throttled(
+    session: &Session,
+    wanted: Vec<(Name, NewReplicas)>,
+    rate: Option<u64>,
+) -> anyhow::Result<Outcomes> {
+    let survey = Survey::take(session).await?;
+    let moves = wanted.into_iter().filter_map(|(name, to)| Some(survey.move_of(&name, to?)));
+    let moves: Vec<_> = moves.collect::<anyhow::Result<_>>()?;
+    let outcomes = moves::begin(session, &survey, &moves, rate).await?;
+    moves::finish(session, &moves, &outcomes, rate).await?;
+    Ok(outcomes)
 }
 
 /// The brokers, beginning with another one for each partition, so that each leads its share.

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use ottla_net::BrokerClient;
 use ottla_protocol::messages::{BrokerId, ListPartitionReassignmentsRequest};
 use serde::Serialize;
 
@@ -54,8 +55,16 @@ pub(super) fn run(command: &Reassignments) -> anyhow::Result<()> {
 
 /// The partitions that are moving.
 pub(in crate::cli) async fn reassignments(session: &Session) -> anyhow::Result<Vec<Reassignment>> {
+    reassignments_at(session, &session.cluster.controller().await?).await
+}
+
+/// The partitions that are moving, as far as `broker` knows.
+pub(in crate::cli) async fn reassignments_at(
+    session: &Session,
+    broker: &BrokerClient,
+) -> anyhow::Result<Vec<Reassignment>> {
     let request = ListPartitionReassignmentsRequest::default().with_timeout_ms(session.timeout_ms()).with_topics(None);
-    let response = session.cluster.controller().await?.call(VERSIONS, &request).await?;
+    let response = broker.call(VERSIONS, &request).await?;
     Refusal::check(response.error_code, response.error_message.as_ref())?;
     let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect();
     let moving = response.topics.iter().flat_map(|topic| {

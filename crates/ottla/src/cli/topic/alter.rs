@@ -12,6 +12,7 @@ use super::{find, topic_name};
 use crate::cli::config::Resource;
 use crate::cli::config::alter::{ALLOWED, Altered, Changes};
 use crate::cli::connect::{Connect, Session};
+use crate::cli::moves::{Goal, Moving, Survey};
 use crate::cli::output::{Output, counted};
 use crate::cli::refusal::Refusal;
 
@@ -21,7 +22,8 @@ const VERSIONS: RangeInclusive<i16> = 0..=3;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
     ottla topic alter orders --set retention.ms=86400000 --delete retention.bytes
-    ottla topic alter orders --partitions 12")]
+    ottla topic alter orders --partitions 12
+    ottla topic alter orders --replication-factor 3 --throttle 50M")]
 pub(super) struct Alter {
     /// The topic's name
     topic: String,
@@ -33,9 +35,12 @@ pub(super) struct Alter {
     #[command(flatten)]
     changes: Changes,
 
-    /// Only check that the changes are allowed
-    #[arg(long)]
-    dry_run: bool,
+    /// How many replicas each partition is to have; shows what would be copied, asks, and follows it to the end
+    #[arg(short, long, value_name = "NUMBER", conflicts_with_all = ["partitions", "Changes"], allow_negative_numbers = true, value_parser = clap::value_parser!(u16).range(1..))]
+    replication_factor: Option<u16>,
+
+    #[command(flatten)]
+    moving: Moving,
 
     #[command(flatten)]
     connect: Connect,
@@ -55,10 +60,18 @@ struct Report<'a> {
 }
 
 pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
-    let (topic, dry_run) = (alter.topic.as_str(), alter.dry_run);
+    let (topic, dry_run) = (alter.topic.as_str(), alter.moving.dry_run);
+    if let Some(factor) = alter.replication_factor {
+        return alter.connect.run(async |session| {
+            find(session, topic).await?;
+            let goal = Goal::Replicate { topic: topic.to_owned(), factor: factor.into() };
+            alter.moving.reach(session, &Survey::take(session).await?, &goal, None, alter.output).await
+        });
+    }
+    ensure!(alter.moving.throttle.is_none(), "--throttle is for --replication-factor");
     ensure!(
         alter.partitions.is_some() || !alter.changes.is_empty(),
-        "say what to change: --partitions, --set, --delete, --append or --subtract"
+        "say what to change: --partitions, --replication-factor, --set, --delete, --append or --subtract"
     );
     alter.connect.run(async |session| {
         let previous_partitions = i32::try_from(find(session, topic).await?.partitions.len())?;

@@ -31,7 +31,7 @@ enum Action {
     List(list::List),
     /// Show partitions, leaders, offsets and settings of topics
     Describe(describe::Describe),
-    /// Change the settings of a topic, or add partitions
+    /// Change the settings of a topic, add partitions, or change the number of replicas
     Alter(alter::Alter),
     /// Delete topics, with all their records
     Delete(delete::Delete),

@@ -11,7 +11,7 @@ use testkit::{Cluster, requests};
 use crate::Load;
 use crate::stored_replicas::stored_replica;
 
-/// The topic under load.
+/// The topic under load. Every broker has a replica.
 pub const TOPIC: &str = "history";
 
 /// The number of its partitions. With three brokers, each leads one or two.
@@ -25,7 +25,7 @@ pub const PARTITIONS: u32 = 4;
 /// If any of that does not hold. The recording is kept in a file whose name begins with `name`.
 pub fn under_load(cluster: &mut Cluster, name: &str, faults: impl FnOnce(&mut Cluster, &Load)) {
     let mut client = cluster.node(1).client().expect("the first broker listens");
-    let (partitions, replicas) = (PARTITIONS as i32, 3);
+    let (partitions, replicas) = (PARTITIONS as i32, cluster.broker_ids().count() as i16);
     requests::make_replicated_topic(&mut client, TOPIC, partitions, replicas, &[("min.insync.replicas", "2")]);
     cluster.wait_until_in_sync(TOPIC);
     let load = Load::new(cluster.bootstrap(), TOPIC.into(), PARTITIONS).with_java_and_groups();

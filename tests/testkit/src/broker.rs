@@ -347,7 +347,7 @@ pub(crate) fn target_dir() -> PathBuf {
 /// Finds a port that nobody listens on. Another process may take it before the broker does; the broker then fails to start, and so does the
 /// test.
 #[expect(clippy::disallowed_types, reason = "asks the kernel for a port; no simulation runs it")]
-pub(crate) fn free_port() -> Result<u16> {
+pub fn free_port() -> Result<u16> {
     let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("find a free port")?;
     Ok(listener.local_addr()?.port())
 }

@@ -14,6 +14,7 @@ use crate::broker::target_dir;
 const VERSION: &str = "4.3.1";
 /// Artifacts of `org.apache.kafka`; Maven adds their dependencies.
 const ARTIFACTS: [&str; 2] = ["kafka-tools", "kafka_2.13"];
+const APPLICATIONS: [&str; 3] = ["connect-file", "connect-mirror", "kafka-streams"];
 /// Longer than any tool takes that talks to a broker.
 const LIMIT_SECONDS: &str = "60";
 const DUMP_LOG: &str = "org.apache.kafka.tools.DumpLogSegments";
@@ -27,14 +28,27 @@ pub struct KafkaTools {
 impl KafkaTools {
     /// Returns the tools, after downloading them if necessary.
     pub fn get() -> Result<Self> {
-        let folder = target_dir().join("kafka").join(VERSION);
+        Self::download(VERSION, &ARTIFACTS.map(of_kafka).concat())
+    }
+
+    /// The tools with MirrorMaker, Connect's file connectors and Streams. Unlike the tools alone, they write their log to standard error.
+    pub fn with_applications() -> Result<Self> {
+        let kafkas: String = ARTIFACTS.into_iter().chain(APPLICATIONS).map(of_kafka).collect();
+        Self::download(
+            &format!("{VERSION}-applications"),
+            &(kafkas + &dependency("org.slf4j", "slf4j-simple", "1.7.36")),
+        )
+    }
+
+    fn download(name: &str, dependencies: &str) -> Result<Self> {
+        let folder = target_dir().join("kafka").join(name);
         let tools = Self { libs: folder.join("libs") };
         make_folder(&folder)?;
         let lock = make_file(&folder.join("lock"))?;
         flock(&lock, FlockOperation::LockExclusive).context("wait for another test that gets the tools")?;
         let complete = folder.join("complete");
         if !complete.exists() {
-            fetch(&folder, &tools.libs)?;
+            fetch(&folder, &tools.libs, dependencies)?;
             make_file(&complete)?;
         }
         Ok(tools)
@@ -75,7 +89,7 @@ impl KafkaTools {
         run(&mut command)
     }
 
-    fn java(&self) -> Command {
+    pub(crate) fn java(&self) -> Command {
         // A tool runs for about a second, so it gets a cheap collector and a quick compiler.
         self.jvm(&["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx256m"])
     }
@@ -89,14 +103,18 @@ impl KafkaTools {
     }
 }
 
-fn fetch(folder: &Path, libs: &Path) -> Result<()> {
+fn of_kafka(artifact: &str) -> String {
+    dependency("org.apache.kafka", artifact, VERSION)
+}
+
+fn dependency(group: &str, artifact: &str, version: &str) -> String {
+    format!(
+        "<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId><version>{version}</version></dependency>"
+    )
+}
+
+fn fetch(folder: &Path, libs: &Path, dependencies: &str) -> Result<()> {
     let pom = folder.join("pom.xml");
-    let dependency = |artifact| {
-        format!(
-            "<dependency><groupId>org.apache.kafka</groupId><artifactId>{artifact}</artifactId>\
-             <version>{VERSION}</version></dependency>"
-        )
-    };
     write_file(
         &pom,
         &format!(
@@ -106,10 +124,9 @@ fn fetch(folder: &Path, libs: &Path) -> Result<()> {
   <artifactId>kafka-here</artifactId>
   <version>1</version>
   <packaging>pom</packaging>
-  <dependencies>{}</dependencies>
+  <dependencies>{dependencies}</dependencies>
 </project>
-"#,
-            ARTIFACTS.map(dependency).concat()
+"#
         ),
     )?;
     let mut command = Command::new("mvn");
@@ -135,7 +152,7 @@ fn make_folder(path: &Path) -> Result<()> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "a cache of the tests' own, outside of any simulation")]
-fn make_file(path: &Path) -> Result<File> {
+pub(crate) fn make_file(path: &Path) -> Result<File> {
     File::create(path).with_context(|| format!("make {}", path.display()))
 }
 

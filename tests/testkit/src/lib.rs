@@ -5,6 +5,7 @@
 //! - [`Client`]: Kafka's protocol over a plain socket, request by request or byte by byte. [`requests`] builds the common requests.
 //! - [`Page`]: the response of an admin page.
 //! - [`OttlaCli`]: the binary's command line. [`Kcat`], [`KafkaTools`]: other command-line clients. [`Kafka`]: Apache Kafka's broker.
+//! - [`KafkaApplication`]: MirrorMaker, Connect, or a program on Kafka Streams.
 //! - [`ClientProgram`]: the programs under `tests/clients`, on client libraries in their own languages.
 //! - [`ClientSuite`]: the tests that client libraries ship in their packages.
 //! - [`Tmpfs`]: a small file system that can be filled. [`ProcessFigures`], [`CpuTime`]: the kernel's figures of a process.
@@ -22,6 +23,7 @@ mod cpu_time;
 mod home;
 mod http;
 mod kafka;
+mod kafka_application;
 mod kafka_tools;
 mod kcat;
 pub mod network;
@@ -33,7 +35,7 @@ pub mod requests;
 mod tmpfs;
 pub mod wait;
 
-pub use broker::{Broker, Launcher, binary};
+pub use broker::{Broker, Launcher, binary, free_port};
 pub use client::{Client, Reply};
 pub use client_program::ClientProgram;
 pub use client_suite::{ClientSuite, Outcomes};
@@ -41,6 +43,7 @@ pub use cluster::{Cluster, ClusterPlan, PartitionState};
 pub use cpu_time::CpuTime;
 pub use http::Page;
 pub use kafka::Kafka;
+pub use kafka_application::KafkaApplication;
 pub use kafka_tools::KafkaTools;
 pub use kcat::Kcat;
 pub use ottla_cli::{CommandOutput, OttlaCli, RunningCommand};

@@ -165,6 +165,25 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "moving-partitions",
+        shows: "While a broker with 300 partitions is drained and filled again, under idempotent producers and committing groups and \
+                with nodes killed, no record is lost, doubled or moved. The throttles of a leader and of a follower are within 10 % of \
+                their rate; a case is all of that.",
+        method: Method::RealBinaryAlone { file: "moving", module: "partitions::" },
+        counted: "cases",
+        goal: 4,
+        round: 1,
+    },
+    Proof {
+        name: "moving-in",
+        shows: "MirrorMaker 2, Kafka Connect with a file sink and a file source, and a word count on Kafka Streams run against three \
+                nodes for five minutes without an error in their logs, and the count equals a recount.",
+        method: Method::RealBinaryAlone { file: "moving", module: "applications::" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
         name: "cluster-times",
         shows: "A lone record that all three replicas have on disk takes at most 3 times (p99: 5 times) what three syncs at once take. After \
                 `kill -9` of a leader, a librdkafka producer with default settings has its next record acknowledged within 0.5 s (p99: 1.5 s), \

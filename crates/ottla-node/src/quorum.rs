@@ -36,6 +36,9 @@ const LEVEL_OF_SEVERAL: i16 = 2;
 /// Pause after a request was refused because the active controller's disk is full, or that controller stops.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The pause before a request with an unknown outcome is repeated. A controller that is stopping gives that answer at once, and every time.
+const REPEAT_PAUSE: Duration = Duration::from_millis(50);
+
 /// This node's part in the quorum. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Quorum {
@@ -309,6 +312,7 @@ impl Quorum {
             match self.submissions.submit(request.clone()).await {
                 Err(Error::NotActive { .. } | Error::TimedOut { .. }) if !self.is_sole_voter() => {
                     tracing::info!("this node waits until a majority of the controllers has elected an active one");
+                    timer::sleep(REPEAT_PAUSE).await;
                 }
                 // If it is this node that stops, nobody waits for the outcome.
                 Err(error @ (Error::DiskFull | Error::Stopped)) if !self.is_sole_voter() => {

@@ -37,6 +37,9 @@ const SYNC_CHECK_AT_REST_MAX: Duration = Duration::from_secs(5);
 /// The time that a sync gets to come back after the whole process was paused.
 const SYNC_GRACE: Duration = Duration::from_secs(5);
 
+/// The longest interval of retention while the disk is full. Producers wait, and an operator may just have shortened `retention.ms`.
+const RETENTION_ON_FULL_DISK: Duration = Duration::from_secs(5);
+
 /// The least time between two checkpoints of log starts. One then serves all that have moved meanwhile.
 const LOG_START_PAUSE: Duration = Duration::from_millis(50);
 
@@ -73,7 +76,7 @@ impl Intervals {
 struct Round {
     housekeeping: Arc<Housekeeping>,
     high_watermarks_at: Instant,
-    retention_at: Instant,
+    retained_at: Instant,
     flush_at: Instant,
     /// Progress of the partitions at the last tick after which every checkpoint was up to date; `None` if a checkpoint has yet to be
     /// written.
@@ -92,11 +95,10 @@ impl Housekeeping {
         let stopping = scope.stopping();
         let work = async move {
             let now = housekeeping.clock.now();
-            let Intervals { recovery_point_checkpoint, high_watermark_checkpoint, retention_check, .. } =
-                housekeeping.intervals;
+            let Intervals { recovery_point_checkpoint, high_watermark_checkpoint, .. } = housekeeping.intervals;
             let mut round = Round {
                 high_watermarks_at: now + high_watermark_checkpoint,
-                retention_at: now + retention_check,
+                retained_at: now,
                 flush_at: now + FLUSH_INTERVAL,
                 checkpointed: None,
                 housekeeping,
@@ -264,10 +266,17 @@ impl Housekeeping {
 }
 
 impl Round {
+    /// The time at which retention is applied next.
+    fn retention_at(&self) -> Instant {
+        let Housekeeping { logs, intervals, .. } = &*self.housekeeping;
+        let interval_max = if logs.is_full() { RETENTION_ON_FULL_DISK } else { Duration::MAX };
+        self.retained_at + intervals.retention_check.min(interval_max)
+    }
+
     /// Returns true if a tick would change nothing, so that a node at rest need not wake a worker.
     fn has_nothing_to_do(&self) -> bool {
         let now = self.housekeeping.clock.now();
-        now < self.retention_at.min(self.flush_at)
+        now < self.retention_at().min(self.flush_at)
             && self.housekeeping.logs.removals().is_empty()
             && self.checkpointed.as_ref().is_some_and(|checkpointed| *checkpointed == self.housekeeping.progress())
     }
@@ -278,8 +287,8 @@ impl Round {
         let progress = self.housekeeping.progress();
         self.housekeeping.logs.removals().run_due(self.housekeeping.logs.directory(), now);
         self.housekeeping.logs.restore_ballast();
-        if now >= self.retention_at {
-            self.retention_at = now + self.housekeeping.intervals.retention_check;
+        if now >= self.retention_at() {
+            self.retained_at = now;
             self.housekeeping.retain(self.housekeeping.partitions(), now);
         }
         if now >= self.flush_at {

@@ -69,7 +69,8 @@ impl Opening {
             );
         }
         let high_watermark = logs.checkpoints().get(Checkpoint::HighWatermark, name);
-        let replica = Partition::new(name.clone(), topic_id, log, config.clone(), high_watermark, logs.durability());
+        let replica =
+            Partition::new(name.clone(), topic_id, log, config.clone(), high_watermark, logs.durability(name));
         self.replicas.insert(replica.clone());
         Ok((replica, recovered.created))
     }

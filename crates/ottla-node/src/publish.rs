@@ -99,6 +99,7 @@ impl Publisher {
             missing.extend(self.change_topic(&image, older, topic));
         }
         if are_settings_new {
+            self.opening.logs.keep_free(self.opening.settings.get().storage.log_dir_min_free_bytes);
             self.reconfigure_all(&image);
         }
         if surroundings_differ(&before, &image) {

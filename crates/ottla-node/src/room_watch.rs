@@ -1,14 +1,13 @@
 //! [`RoomWatch`]: watches the disks of the log directories while they are full, tells the operator, and notices when there is room again.
 //!
-//! A refused write, or a measurement that finds no free space, begins the watch over one directory. It looks at the space every second
+//! A refused write, or a measurement that finds too little space, begins the watch over one directory. It looks at the space every second
 //! until the disk is no longer full, and then has the partitions opened that waited for it. While no disk is full, nothing runs here.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use ottla_base::{Clock, Lane, Timestamp, TopicName, Workers};
+use ottla_base::{Clock, Lane, Timestamp, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::Replicas;
 use ottla_storage::{DiskRoom, FullDisk};
@@ -84,7 +83,7 @@ impl RoomWatch {
         loop {
             full.notified().await;
             let mut is_told = false;
-            while let DiskRoom { full: Some(full), space } = self.measure_one(&logs).await {
+            while let DiskRoom { full: Some(full), space, .. } = self.measure_one(&logs).await {
                 let now = self.clock.wall();
                 let is_due = warned_at.is_none_or(|at| now.0.abs_diff(at.0) >= WARNING_INTERVAL_MS);
                 // Later warnings are for those whose writes are still refused.
@@ -106,26 +105,16 @@ impl RoomWatch {
     }
 
     fn warn(&self, logs: &DirectoryLogs, full: &FullDisk, free: u64) {
-        let sizes = self.topic_sizes(logs);
+        let sizes = logs.topic_sizes(&self.replicas);
         let shown = sizes.iter().filter(|(bytes, _)| *bytes > 0).take(TOPICS_SHOWN);
         let largest: Vec<_> = shown.map(|(bytes, topic)| format!("{topic} {}", mebibytes(*bytes))).collect();
         let topics = mebibytes(sizes.iter().map(|(bytes, _)| bytes).sum());
         let cause = full.cause.as_ref().map(tracing::field::display);
         tracing::warn!(
-            directory = %logs.directory().path().display(), free = mebibytes(free), topics, largest = (!largest.is_empty()).then(|| largest.join(", ")), error = cause,
+            directory = %logs.directory().path().display(), free = mebibytes(free),
+            min_free = mebibytes(logs.directory().health().room().kept_free()), topics, largest = (!largest.is_empty()).then(|| largest.join(", ")), error = cause,
             "the disk is full: writes are refused until there is room"
         );
-    }
-
-    /// The bytes of each topic in the directory, the largest first.
-    fn topic_sizes(&self, logs: &DirectoryLogs) -> Vec<(u64, TopicName)> {
-        let mut sizes: BTreeMap<TopicName, u64> = BTreeMap::new();
-        for partition in logs.partitions(&self.replicas) {
-            *sizes.entry(partition.topic_partition().topic.clone()).or_default() += partition.log().size_in_bytes();
-        }
-        let mut sizes: Vec<_> = sizes.into_iter().map(|(topic, bytes)| (bytes, topic)).collect();
-        sizes.sort_unstable_by(|a, b| b.cmp(a));
-        sizes
     }
 }
 

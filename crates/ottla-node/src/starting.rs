@@ -440,7 +440,7 @@ impl Starting<'_> {
             replicas: self.replicas.clone(),
             coordinators: self.coordinators.clone(),
             unserved: joined.unserved.clone(),
-            directories: logs.all().iter().map(|logs| Directory::of(logs)).collect(),
+            directories: logs.all().iter().map(Directory::of).collect(),
             room,
             cleaner: self.cleaner_figures.clone(),
             acceptor,

@@ -145,11 +145,13 @@ impl Partition {
         fetched: Fetched,
         now: Timestamp,
     ) -> Result<(), Error> {
+        let room = self.check_room(fetched.records.len(), now);
+        let records = if room.is_ok() { fetched.records } else { Bytes::new() };
         let _folder = self.lock_folder()?;
         let mut state = self.lock();
         let Some((log, following)) = state.following_from(position) else { return Ok(()) };
         following.is_aligned = true;
-        let appended = log.truncate_to_whole(now).and_then(|()| append(log, fetched.records, now));
+        let appended = log.truncate_to_whole(now).and_then(|()| append(log, records, now));
         self.bound_high_watermark(&mut state);
         state.learn_high_watermark(fetched.high_watermark);
         let State { log, high_watermark, .. } = &mut *state;
@@ -160,7 +162,7 @@ impl Partition {
             appended => appended.and(log.advance_log_start_offset(log_start_offset, *high_watermark)),
         };
         self.publish_and_flush(state);
-        followed.map(|_| ()).map_err(|error| self.on_append_error(error, now))
+        followed.map_err(|error| self.on_append_error(error, now)).and(room)
     }
 
     /// Takes the high watermark from the leader's answer to a report of progress in `leader_epoch`.

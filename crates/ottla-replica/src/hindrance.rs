@@ -6,7 +6,7 @@
 
 use std::sync::atomic::Ordering;
 
-use ottla_base::{LeaderEpoch, Offset};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_metadata::Hindrance;
 use ottla_storage::{Access, ReadRequest};
 
@@ -19,6 +19,14 @@ impl Partition {
         let lacked_room = self.lacked_room.swap(false, Ordering::Relaxed);
         let damaged = self.log().damaged_from().map(|_| Hindrance::Damaged);
         damaged.or(lacked_room.then_some(Hindrance::Unwritable))
+    }
+
+    /// Checks that `log.dir.min.free.bytes` leaves room for `bytes` of records. Errors: that of a full disk.
+    pub(crate) fn check_room(&self, bytes: usize, now: Timestamp) -> Result<(), Error> {
+        self.durability.room_guard.as_ref().map_or(Ok(()), |guard| guard.admit(bytes, now)).map_err(|error| {
+            self.lacked_room.store(true, Ordering::Relaxed);
+            Error::Log(error.into())
+        })
     }
 
     /// Gives up damaged records and all later ones, so that they are fetched anew. In `leader_epoch`, another replica must lead, and this

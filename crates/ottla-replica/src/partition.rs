@@ -21,7 +21,7 @@ use ottla_base::{LeaderEpoch, Offset, OffsetWatch, PartitionEpoch, Timestamp, To
 use ottla_records::{Origin, Rules, Validated, ValidationError, validate};
 use ottla_storage::{
     DirectoryFailure, DirectoryHealth, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, Log, LogDirectory,
-    LogReader,
+    LogReader, RoomGuard,
 };
 use parking_lot::{Mutex, MutexGuard};
 
@@ -94,12 +94,14 @@ pub struct Durability {
     pub health: DirectoryHealth,
     /// Wakes the writer of the directory's checkpoint of log starts.
     pub log_starts: Waker,
+    /// The guard of the disk's last room; `None` if the partition may use it.
+    pub room_guard: Option<Arc<RoomGuard>>,
 }
 
 impl Durability {
-    /// The parts of a directory that need not hear at once of a new log start.
+    /// The parts of a directory that keeps no room free, and need not hear at once of a new log start.
     pub fn new(flusher: Flusher, health: DirectoryHealth) -> Durability {
-        Durability { flusher, health, log_starts: Waker::noop().clone() }
+        Durability { flusher, health, log_starts: Waker::noop().clone(), room_guard: None }
     }
 }
 
@@ -107,7 +109,7 @@ impl Durability {
 pub struct Partition {
     topic_partition: TopicPartition,
     topic_id: TopicId,
-    durability: Durability,
+    pub(crate) durability: Durability,
     flush_key: FlushKey,
     reader: LogReader,
     config: ArcSwap<PartitionConfig>,
@@ -314,6 +316,8 @@ impl Partition {
         if header.attributes.is_transactional() {
             return Err(Error::NoTransaction { producer_id: header.producer_id });
         }
+        self.leader_epoch()?;
+        self.check_room(validated.batch.size_in_bytes(), now)?;
         self.append_validated(&validated, acks, None, may_block, now)
     }
 

@@ -15,12 +15,15 @@ use crate::error::Failure;
 /// The longest time that a request waits for the disks' space.
 const MEASUREMENT_MAX: Duration = Duration::from_secs(1);
 
-/// Checks that a log directory has room for new partitions. Errors: KAFKA_STORAGE_ERROR if the disks of all of them are full.
-pub(crate) async fn check_room(broker: &Broker) -> Result<(), Failure> {
+/// Checks that a log directory has room for new partitions. Those that `are_internal` may use the room that is kept free.
+///
+/// Errors: KAFKA_STORAGE_ERROR if the disks of all of them are full.
+pub(crate) async fn check_room(broker: &Broker, are_internal: bool) -> Result<(), Failure> {
     measure_room(broker).await;
     let healths = broker.log_directories().iter().map(|directory| directory.health());
     let mut rooms = healths.filter(|health| health.failure().is_none()).map(DirectoryHealth::room).peekable();
-    if rooms.peek().is_some() && rooms.all(|room| room.full.is_some()) {
+    if rooms.peek().is_some() && rooms.all(|room| if are_internal { room.is_exhausted() } else { room.full.is_some() })
+    {
         return Err(Failure::new(
             ErrorCode::KafkaStorageError,
             "The broker's disk is full: delete topics to make room",

@@ -8,6 +8,7 @@ use ottla_net::timer;
 use crate::Broker;
 use crate::decide::decide;
 use crate::error::Failure;
+use crate::internal_topics::is_internal;
 use crate::room::check_room;
 
 /// The longest time that new topics wait for brokers that have not joined the cluster yet.
@@ -22,7 +23,7 @@ pub(crate) async fn create_topics(
     request: CreateTopics,
     timeout: Duration,
 ) -> Result<Vec<Result<CreatedTopic, Error>>, Failure> {
-    check_room(broker).await?;
+    check_room(broker, request.topics.iter().all(|topic| is_internal(topic.name.as_str()))).await?;
     let began_at = timer::now();
     if !request.validate_only && request.awaits_brokers(&broker.image()) {
         let awaited = request.clone();

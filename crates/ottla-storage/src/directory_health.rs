@@ -103,6 +103,11 @@ impl DirectoryHealth {
         Ok(self.room())
     }
 
+    /// Sets `log.dir.min.free.bytes` for the measurements from now on.
+    pub(crate) fn keep_free(&self, bytes: Option<u64>) {
+        self.state.lock().room.min_free_bytes = bytes;
+    }
+
     /// The room on the disk, as it was last known.
     pub fn room(&self) -> DiskRoom {
         self.state.lock().room.clone()

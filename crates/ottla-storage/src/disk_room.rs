@@ -2,6 +2,8 @@
 //!
 //! A disk is full from a write that it refuses, or from less than [`FREE_MIN`] of free space, until there is room again. A refused write
 //! alone does not tell when that is: a smaller one may still succeed, and a quota may be used up while the disk has space.
+//!
+//! A disk is also full while it is *low*: while it has less free space than `log.dir.min.free.bytes`.
 
 use std::time::Duration;
 
@@ -16,6 +18,9 @@ const FREE_MIN: u64 = 1 << 20;
 /// The time without a refused write after which a disk with free space no longer counts as full.
 const QUIET_MIN: Duration = Duration::from_secs(60);
 
+/// Without `log.dir.min.free.bytes`, a hundredth of the disk is kept free, but no more than this.
+const KEPT_BY_DEFAULT_MAX: u64 = 32 << 20;
+
 /// The room on one disk, as far as it is known.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiskRoom {
@@ -23,6 +28,9 @@ pub struct DiskRoom {
     pub space: Option<Space>,
     /// The state of a disk that is full.
     pub full: Option<FullDisk>,
+    /// `log.dir.min.free.bytes`, if it is set.
+    pub(crate) min_free_bytes: Option<u64>,
+    is_low: bool,
 }
 
 /// The state of a disk that is full.
@@ -37,6 +45,21 @@ pub struct FullDisk {
 }
 
 impl DiskRoom {
+    /// The free space, in bytes, that records must leave.
+    pub fn kept_free(&self) -> u64 {
+        self.min_free_bytes.unwrap_or(self.space.map_or(0, |space| KEPT_BY_DEFAULT_MAX.min(space.total / 100)))
+    }
+
+    /// True if the last measurement has found less than [`DiskRoom::kept_free`].
+    pub(crate) fn is_low(&self) -> bool {
+        self.is_low
+    }
+
+    /// True if the disk is full even for the node's own topics, which may use the space that is kept free.
+    pub fn is_exhausted(&self) -> bool {
+        self.full.is_some() && !(self.is_low && self.space.is_some_and(|space| space.free >= FREE_MIN))
+    }
+
     /// Notes that a write found no room. Returns true if the disk did not count as full before.
     pub(crate) fn on_refused(&mut self, cause: &disk::Error, now: Timestamp) -> bool {
         match &mut self.full {
@@ -58,17 +81,22 @@ impl DiskRoom {
     pub(crate) fn on_measured(&mut self, space: Space, now: Timestamp) -> bool {
         self.space = Some(space);
         let free = space.free;
+        let was_low = self.is_low;
+        self.is_low = free < self.kept_free();
         match &mut self.full {
             Some(full) => {
                 full.free_min = full.free_min.min(free);
                 let has_more = free - full.free_min >= FREE_MIN;
+                let was_only_low = was_low && full.free_min >= FREE_MIN;
                 let is_quiet = now.0.abs_diff(full.refused_at.0) >= QUIET_MIN.as_millis() as u64;
-                if has_more || (free >= FREE_MIN && is_quiet) {
+                if self.is_low {
+                    full.refused_at = now;
+                } else if has_more || was_only_low || (free >= FREE_MIN && is_quiet) {
                     self.full = None;
                 }
                 false
             }
-            None if free < FREE_MIN => {
+            None if free < FREE_MIN || self.is_low => {
                 self.full = Some(FullDisk { cause: None, refused_at: now, free_min: free });
                 true
             }
@@ -99,6 +127,12 @@ mod tests {
         *now += 1000;
         room.on_measured(space(free), Timestamp(*now));
         room.full.is_some()
+    }
+
+    #[test]
+    fn a_small_disk_keeps_little_free_by_default() {
+        let kept_of = |total| DiskRoom { space: Some(Space { free: 0, total }), ..DiskRoom::default() }.kept_free();
+        assert_eq!([0, 100 * MIB, u64::MAX].map(kept_of), [0, MIB, 32 * MIB]);
     }
 
     #[test]

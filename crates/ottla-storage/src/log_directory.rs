@@ -24,6 +24,7 @@ use crate::disk::{self, Disk, FileSystem, Lock, LockError, TEMPORARY_SUFFIX, ato
 use crate::locked_directory::LockedDirectory;
 use crate::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties, MetaProperties};
 use crate::partition_folder::PartitionFolder;
+use crate::room_guard::RoomGuard;
 
 /// The file that counts the starts on the directory. Kafka's log directories do not have it, which tells them apart from Ottla's.
 pub(crate) const START_COUNTER_FILE: &str = ".start_counter";
@@ -192,6 +193,7 @@ pub struct LogDirectory {
     flusher_file_system: Arc<dyn FileSystem>,
     health: DirectoryHealth,
     ballast: Arc<Ballast>,
+    room_guard: Arc<RoomGuard>,
     node_id: BrokerId,
     directory_id: DirectoryId,
     /// `None` in a new directory until the node's cluster is known.
@@ -245,12 +247,14 @@ impl LogDirectory {
             write_meta_properties(&*disk, &ballast, &path, &properties)?;
         }
         let clean_shutdown = take_clean_shutdown(&*disk, &path)?;
+        let health = DirectoryHealth::default();
         Ok(LogDirectory {
+            room_guard: Arc::new(RoomGuard::new(&path, file_system.clone(), health.clone())),
             path,
             disk,
             file_system,
             flusher_file_system,
-            health: DirectoryHealth::default(),
+            health,
             ballast,
             node_id,
             directory_id,
@@ -296,6 +300,11 @@ impl LogDirectory {
     /// The disk space that is kept in reserve for a full disk.
     pub fn ballast(&self) -> &Arc<Ballast> {
         &self.ballast
+    }
+
+    /// The guard that refuses records before the disk is really full.
+    pub fn room_guard(&self) -> &Arc<RoomGuard> {
+        &self.room_guard
     }
 
     /// The directory's id. In a new directory it is durable once the cluster is known: after [`LogDirectory::open`] if that was given the

@@ -125,6 +125,30 @@ fn a_full_disk_refuses_writes_until_there_is_room_and_loses_nothing() {
 }
 
 #[test]
+fn records_are_refused_early_while_groups_and_deletion_go_on() {
+    let disk = Tmpfs::mount(DISK_MEBIBYTES).expect("root mounts a tmpfs");
+    let launcher = Launcher::default().data_dir(&disk.path().join("data")).setting("log.dir.min.free.bytes", 32 << 20);
+    let broker = launcher.admin().expect("a free port").start().expect("the broker starts");
+    let (cli, mut client) = (OttlaCli::new(broker.bootstrap()), broker.client().expect("the broker listens"));
+    cli.run(&["produce", "small"], b"a\n").expect("there is room");
+    requests::make_topic(&mut client, "large", 1, &[("retention.ms", "-1")]);
+    let written = fill(&mut client, "large", 0).expect("nothing makes room").len() * BATCH_BYTES;
+    assert!((20 << 20..32 << 20).contains(&written), "{written} bytes");
+
+    let consume = || cli.run(&["consume", "small", "--group", "g", "--exit"], b"").expect("a group works");
+    assert_eq!([consume(), consume()], ["a\n", ""], "its offset was committed");
+    let described = cli.run_to_end(&["cluster", "describe"], b"").expect("it ends").stdout;
+    assert!(described.contains("on broker 1 is full") && described.contains("(large "), "{described}");
+    let metrics = Page::get(broker.admin_address(), "/metrics").expect("an answer").body;
+    let largest = metrics.lines().find(|line| line.starts_with("ottla_log_directory_topic_size_bytes"));
+    assert!(largest.is_some_and(|line| line.contains("topic=\"large\"")), "{metrics}");
+
+    cli.run(&["topic", "delete-records", "large", "--before", "end", "--yes"], b"").expect("deletion works");
+    wait::until("writes go on", || write(&mut client, "large", 0).ok());
+    cli.run(&["cluster", "describe"], b"").expect("it is healthy");
+}
+
+#[test]
 fn retention_makes_room_on_a_full_disk() {
     let disk = Tmpfs::mount(DISK_MEBIBYTES).expect("root mounts a tmpfs");
     let broker = start(&disk);

@@ -8,7 +8,7 @@ use ottla_base::{BrokerEpoch, BrokerId};
 use ottla_net::{Acceptor, RequestMemory, TaskScope};
 use ottla_replica::Replicas;
 use ottla_server::{Broker, Coordinators, PublishedImage, Unserved};
-use ottla_storage::{DirectoryHealth, Flusher};
+use ottla_storage::DirectoryHealth;
 
 use super::role_changes::RoleChanges;
 use crate::cleaner::CleanerFigures;
@@ -68,18 +68,14 @@ pub(crate) struct Directory {
     pub(crate) path: PathBuf,
     /// The directory's health: in service or failed, and the room on its disk.
     pub(crate) health: DirectoryHealth,
-    /// The flusher that makes its logs durable.
-    pub(crate) flusher: Flusher,
+    /// Its logs.
+    pub(crate) logs: Arc<DirectoryLogs>,
 }
 
 impl Directory {
     /// The directory of `logs`.
-    pub(crate) fn of(logs: &DirectoryLogs) -> Directory {
+    pub(crate) fn of(logs: &Arc<DirectoryLogs>) -> Directory {
         let directory = logs.directory();
-        Directory {
-            path: directory.path().to_owned(),
-            health: directory.health().clone(),
-            flusher: logs.flusher().clone(),
-        }
+        Directory { path: directory.path().to_owned(), health: directory.health().clone(), logs: logs.clone() }
     }
 }

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
-use ottla_base::{Clock, Entropy, Instant, Lane, Offset, TopicId, TopicPartition};
+use ottla_base::{Clock, Entropy, Instant, Lane, Offset, TopicId, TopicName, TopicPartition};
 use ottla_replica::{Durability, Partition, Replicas};
+use ottla_server::is_internal;
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{self, remove_tree, sync_each, sync_together};
 use ottla_storage::{
@@ -66,6 +67,7 @@ impl DirectoryLogs {
         let file_system = directory.flusher_file_system().clone();
         let seams = FlusherSeams { disk, file_system, workers, clock: clock.clone() };
         let flusher = Flusher::new(Lane::Flush, settings.storage.log_dir_failure_timeout, health, seams);
+        directory.room_guard().keep_free(settings.storage.log_dir_min_free_bytes);
         let checkpoints = Checkpoints::read(directory.clone());
         // The metadata may have a longer `producer.id.expiration.ms` than the start, so recovery forgets no producer.
         let producer_id_expiration_ms = i64::MAX.unsigned_abs();
@@ -95,10 +97,11 @@ impl DirectoryLogs {
         &self.flusher
     }
 
-    /// The parts of the directory that each of its partitions needs.
-    pub(crate) fn durability(&self) -> Durability {
+    /// The parts of the directory that a partition in it needs. The node's own topics may use the room that is kept free.
+    pub(crate) fn durability(&self, name: &TopicPartition) -> Durability {
         let (flusher, health) = (self.flusher.clone(), self.directory.health().clone());
-        Durability { flusher, health, log_starts: self.log_starts.clone().into() }
+        let room_guard = (!is_internal(name.topic.as_str())).then(|| self.directory.room_guard().clone());
+        Durability { flusher, health, room_guard, log_starts: self.log_starts.clone().into() }
     }
 
     /// Waits until a partition has a log start that the checkpoint lacks.
@@ -128,6 +131,17 @@ impl DirectoryLogs {
         let claimed = self.claimed.lock();
         partitions.retain(|partition| claimed.get(partition.topic_partition()) == Some(&partition.topic_id()));
         partitions
+    }
+
+    /// The bytes of each topic in this directory, the largest first.
+    pub(crate) fn topic_sizes(&self, replicas: &Replicas) -> Vec<(u64, TopicName)> {
+        let mut sizes: BTreeMap<TopicName, u64> = BTreeMap::new();
+        for partition in self.partitions(replicas) {
+            *sizes.entry(partition.topic_partition().topic.clone()).or_default() += partition.log().size_in_bytes();
+        }
+        let mut sizes: Vec<_> = sizes.into_iter().map(|(topic, bytes)| (bytes, topic)).collect();
+        sizes.sort_unstable_by(|a, b| b.cmp(a));
+        sizes
     }
 
     /// Opens a log that the start found, and keeps it until it is claimed.
@@ -230,11 +244,16 @@ impl DirectoryLogs {
         }
     }
 
-    /// Returns true if the ballast has been released, or less than its size is free.
+    /// Returns true if the disk takes no records.
+    pub(crate) fn is_full(&self) -> bool {
+        self.directory.health().room().full.is_some()
+    }
+
+    /// Returns true if the disk is full, the ballast has been released, or less than its size is free.
     fn is_short_of_room(&self) -> bool {
         let ballast = self.directory.ballast();
         let space = self.directory.file_system().space();
-        !ballast.is_held() || space.is_ok_and(|space| space.free < ballast.bytes())
+        self.is_full() || !ballast.is_held() || space.is_ok_and(|space| space.free < ballast.bytes())
     }
 
     /// Releases the ballast, to make room for an operation that frees more. Returns false if there was none to release.

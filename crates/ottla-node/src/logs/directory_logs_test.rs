@@ -58,7 +58,7 @@ fn replica(logs: &DirectoryLogs, name: TopicPartition, log: Log) -> Arc<Partitio
         write_caching: false,
         throttled: Default::default(),
     };
-    Partition::new(name, NEW, log, config, Offset(0), logs.durability())
+    Partition::new(name.clone(), NEW, log, config, Offset(0), logs.durability(&name))
 }
 
 fn write_checkpoint(logs: &DirectoryLogs, checkpoint: Checkpoint, offset: i64) {

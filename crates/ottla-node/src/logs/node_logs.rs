@@ -138,6 +138,11 @@ impl NodeLogs {
         Ok(None)
     }
 
+    /// Applies a new `log.dir.min.free.bytes`.
+    pub(crate) fn keep_free(&self, bytes: Option<u64>) {
+        self.directories.iter().for_each(|logs| logs.directory().room_guard().keep_free(bytes));
+    }
+
     /// Takes each directory's partitions offline when it fails.
     pub(crate) fn watch_health(&self, replicas: &Arc<Replicas>) {
         for logs in &self.directories {

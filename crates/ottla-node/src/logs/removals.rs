@@ -33,9 +33,10 @@ impl Removals {
         self.waiting.lock().is_empty()
     }
 
-    /// Removes the files that are due at `now`. Blocks.
+    /// Removes the files that are due at `now`, or all if the disk is full. Blocks.
     pub(crate) fn run_due(&self, directory: &LogDirectory, now: Instant) {
-        let due = self.waiting.lock().extract_if(.., |(due, _)| *due <= now).collect::<Vec<_>>();
+        let is_full = directory.health().room().full.is_some();
+        let due = self.waiting.lock().extract_if(.., |(due, _)| is_full || *due <= now).collect::<Vec<_>>();
         due.into_iter().for_each(|(_, removal)| removal.run(directory));
     }
 }

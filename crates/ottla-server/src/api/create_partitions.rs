@@ -51,7 +51,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let decided = match check_room(&broker).await {
+        let decided = match check_room(&broker, false).await {
             Ok(()) => decide(&broker, CreatePartitionsDecision { topics, validate_only }, timeout).await,
             Err(failure) => Err(failure),
         };

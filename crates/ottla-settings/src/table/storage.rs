@@ -13,6 +13,9 @@ settings! {
         /// directory that has the fewest, and stays there.
         log_dirs: Vec<PathBuf> = Setting::list("log.dirs").or(&[same("log.dir")]);
 
+        /// Free space below which a log directory takes no records. The rest serves metadata, committed offsets, deletion and
+        /// retention. Without it, a hundredth of the disk, and 32 MiB at most; 0 lets records fill the disk.
+        log_dir_min_free_bytes: Option<u64> = Setting::long("log.dir.min.free.bytes").at_least(0).cluster_wide().ours();
         /// Time after which a write or flush that has not ended makes its directory count as failed.
         log_dir_failure_timeout: Duration = Setting::long("log.dir.failure.timeout.ms").default("30000").at_least(1);
 

@@ -8,6 +8,9 @@ use super::SERIES_MAX;
 use super::exposition::{Exposition, Kind};
 use crate::admin::{Directory, Observed};
 
+/// The number of topics that are named for each log directory.
+const LARGEST_TOPICS: usize = 10;
+
 /// Figures of a topic, summed over its partitions on this node.
 struct TopicFigures {
     topic: TopicName,
@@ -60,6 +63,7 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
     let (topics, sums) = gather(node, &image);
     write_traffic(text, &node.replicas.traffic(), &topics);
     write_logs(text, &topics, &sums, &node.directories);
+    write_largest_topics(text, node);
     let help = "Partitions assigned to this node: those that it leads, those that it cannot serve, and others.";
     text.family("ottla_partitions", Kind::Gauge, help)
         .sample(&[("state", "led")], sums.led)
@@ -140,7 +144,7 @@ fn write_logs(text: &mut Exposition, topics: &[TopicFigures], sums: &Sums, direc
     let mut family = text.family("ottla_log_sync_duration_seconds", Kind::Histogram, help);
     for directory in directories {
         let path = directory.path.display().to_string();
-        family.durations(&[("directory", &path)], &directory.flusher.sync_times());
+        family.durations(&[("directory", &path)], &directory.logs.flusher().sync_times());
     }
     let help = "1 where the log directory is in service, 0 where it has failed.";
     let mut family = text.family("ottla_log_directory_online", Kind::Gauge, help);
@@ -160,6 +164,11 @@ fn write_room(text: &mut Exposition, directories: &[Directory]) {
     for (path, room) in &rooms {
         family.sample(&[("directory", path)], u8::from(room.full.is_some()));
     }
+    let help = "Free space below which the log directory takes no records.";
+    let mut family = text.family("ottla_log_directory_min_free_bytes", Kind::Gauge, help);
+    for (path, room) in &rooms {
+        family.sample(&[("directory", path)], room.kept_free());
+    }
     let spaces = || rooms.iter().filter_map(|(path, room)| Some((path, room.space?)));
     let help = "Bytes that the node may still use on the log directory's disk.";
     let mut family = text.family("ottla_log_directory_free_bytes", Kind::Gauge, help);
@@ -170,5 +179,16 @@ fn write_room(text: &mut Exposition, directories: &[Directory]) {
     let mut family = text.family("ottla_log_directory_capacity_bytes", Kind::Gauge, help);
     for (path, space) in spaces() {
         family.sample(&[("directory", path)], space.total);
+    }
+}
+
+fn write_largest_topics(text: &mut Exposition, node: &Observed) {
+    let help = format!("Bytes of the {LARGEST_TOPICS} largest topics in the log directory.");
+    let mut family = text.family("ottla_log_directory_topic_size_bytes", Kind::Gauge, &help);
+    for directory in &node.directories {
+        let path = directory.path.display().to_string();
+        for (bytes, topic) in directory.logs.topic_sizes(&node.replicas).into_iter().take(LARGEST_TOPICS) {
+            family.sample(&[("directory", &path), ("topic", topic.as_str())], bytes);
+        }
     }
 }

@@ -10,6 +10,7 @@ use ottla_protocol::{ApiKey, ErrorCode};
 use serde::Serialize;
 
 use super::clocks::{Clock, clocks};
+use super::disks::{Directory, directories};
 use super::problems::{Partitions, problems};
 use crate::cli::connect::{Connect, Session};
 use crate::cli::output::{Output, counted};
@@ -44,6 +45,7 @@ pub(super) struct Description {
     /// The broker that takes requests for the controller, which may be any.
     pub(super) controller: Option<i32>,
     pub(super) brokers: Vec<Broker>,
+    pub(super) log_dirs: Vec<Directory>,
     /// The quorum; `None` if no controller is active, or if the brokers do not tell.
     pub(super) quorum: Option<quorum::Description>,
     /// What is not healthy, each with what to do.
@@ -97,10 +99,12 @@ async fn describe_all(session: &Session) -> anyhow::Result<Description> {
         Err(error) => Err(error),
     };
     let partitions = Partitions::of(session).await?;
-    let problems = problems(&brokers, &unreachable, quorum.as_ref(), &partitions);
+    let log_dirs = directories(session, &brokers, &unreachable).await;
+    let mut problems = problems(&brokers, &unreachable, quorum.as_ref(), &partitions);
+    problems.extend(log_dirs.iter().filter_map(Directory::problem));
     let controller = Some(response.controller_id.0).filter(|controller| *controller >= 0);
     let cluster_id = response.cluster_id.to_string();
-    Ok(Description { cluster_id, controller, brokers, quorum: quorum.ok().flatten(), problems })
+    Ok(Description { cluster_id, controller, brokers, log_dirs, quorum: quorum.ok().flatten(), problems })
 }
 
 /// Asks any broker for all brokers, with the fenced ones if it can.

@@ -2,6 +2,7 @@
 
 mod clocks;
 mod describe;
+mod disks;
 mod features;
 mod problems;
 mod rebalance;

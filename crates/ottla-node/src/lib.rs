@@ -8,6 +8,7 @@
 //!   leaders and followers. `partition_config.rs`: turns a topic's settings into its partitions' configuration.
 //! - `isr.rs`: proposes other in-sync replicas to the controller. `replica_watch.rs`: hands over replicas that are full or damaged.
 //! - `housekeeping.rs`: periodic work: checkpoints, retention, the check for overdue syncs. `cleaner.rs`: compaction.
+//! - `mover.rs`: copies replicas from one log directory to another.
 //! - `listen.rs`: binds the listeners. `advertise.rs`: the addresses by which others find them. `data_threads.rs`: the threads that serve
 //!   connections.
 //! - `admin/`: `/metrics` and `/healthz`.
@@ -26,6 +27,7 @@ mod join;
 mod listen;
 mod logs;
 mod member;
+mod mover;
 mod node;
 mod opening;
 mod partition_config;

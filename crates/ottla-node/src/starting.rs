@@ -19,7 +19,7 @@ use ottla_net::{Acceptor, RequestMemory, Service, TaskScope, offload, timer};
 use ottla_peer::{Connections, Follower, Heartbeats, PeerService, ProgressReports, Replication};
 use ottla_replica::Replicas;
 use ottla_server::{
-    Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, LostLeaders, PublishedImage, Unserved,
+    Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, LostLeaders, MoveQueue, PublishedImage, Unserved,
 };
 use ottla_settings::{BrokerSettings, Configuration, Layers, LiveSettings};
 use ottla_storage::QUORUM_FOLDER;
@@ -36,6 +36,7 @@ use crate::join;
 use crate::listen::{self, Bound};
 use crate::logs::{self, DirectoryLogs, LogDirectories, NodeLogs};
 use crate::member::Member;
+use crate::mover::Mover;
 use crate::opening::Opening;
 use crate::publish::Publisher;
 use crate::quorum::{self, Meeting, Peers, Quorum};
@@ -78,6 +79,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         replicas,
         coordinators,
         cleaner_figures: Arc::default(),
+        moves: Arc::default(),
         lost_leaders: watch::Sender::default(),
     };
     let logs = starting.open_logs().await?;
@@ -132,6 +134,7 @@ struct Starting<'a> {
     replicas: Arc<Replicas>,
     coordinators: Arc<Coordinators>,
     cleaner_figures: Arc<CleanerFigures>,
+    moves: Arc<MoveQueue>,
     /// The leaders to which replication has lost its connection.
     lost_leaders: watch::Sender<BTreeMap<BrokerId, timer::Instant>>,
     /// The scope of the task that applies the metadata.
@@ -260,9 +263,11 @@ impl Starting<'_> {
             workers: workers.clone(),
         };
         watch.start(self.scope);
+        let mover = self.mover(quorum, logs, broker_epoch);
         // By now every log that the metadata knows has been claimed.
         let logs = logs.clone();
         offload(&*workers, Lane::Background, move || logs.set_strays_aside()).await;
+        mover.start(self.replicas.clone(), self.scope).await;
         let unserved = publisher.unserved().clone();
         Ok(Joined { cluster_id, broker_epoch: Some(broker_epoch), published, unserved, member })
     }
@@ -287,6 +292,19 @@ impl Starting<'_> {
             misplaced: Mutex::default(),
         };
         Publisher::new(roles, opening)
+    }
+
+    fn mover(&self, quorum: &Quorum, logs: &Arc<NodeLogs>, broker_epoch: BrokerEpoch) -> Mover {
+        Mover {
+            broker_id: self.broker_id(),
+            broker_epoch,
+            queue: self.moves.clone(),
+            logs: logs.clone(),
+            settings: self.live_settings.clone(),
+            quorum: quorum.clone(),
+            clock: self.environment.clock.clone(),
+            workers: self.environment.workers.clone(),
+        }
     }
 
     /// Prepares the exchange of records with other brokers.
@@ -400,6 +418,7 @@ impl Starting<'_> {
             published: joined.published.clone(),
             unserved: joined.unserved.clone(),
             log_directories: self.directories.data().to_vec(),
+            moves: self.moves.clone(),
             controller: quorum.submissions.clone(),
             lost_leaders: LostLeaders::new(self.lost_leaders.subscribe()),
             is_cut_off: match &joined.member {

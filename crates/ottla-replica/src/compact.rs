@@ -1,4 +1,5 @@
-//! Compaction of a partition. Each replica compacts its own log, and only records below its high watermark.
+//! Compaction of a partition. Each replica compacts its own log, and only records below its high watermark. It rests while the
+//! replica moves to another directory.
 
 use std::sync::Arc;
 
@@ -30,6 +31,9 @@ impl Partition {
     pub fn plan_compaction(&self, options: CompactionOptions) -> Result<Option<Compaction>, Error> {
         let mut state = self.lock();
         self.replica_epoch()?;
+        if self.future().is_some() {
+            return Ok(None);
+        }
         let high_watermark = state.high_watermark;
         Ok(state.log.plan_compaction(high_watermark, options)?)
     }
@@ -40,7 +44,7 @@ impl Partition {
         let step = compaction.next_step();
         // A partition that is deleted has no role either.
         let _folder = (step == CompactionStep::Swap).then(|| self.lock_folder());
-        if self.replica_epoch().is_err() {
+        if self.replica_epoch().is_err() || self.future().is_some() {
             compaction.abandon();
             return Ok(());
         }

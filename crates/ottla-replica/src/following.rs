@@ -179,10 +179,7 @@ impl Partition {
     /// If the leader's epoch is unknown here, the cut is at the end of the epoch before it, and the next Fetch finds the rest. Source:
     /// Kafka `AbstractFetcherThread.getOffsetTruncationState`. Errors: `Deleted`, `DirectoryOffline`, `Log`.
     pub fn truncate_for(&self, position: &FetchPosition, divergence: Divergence, now: Timestamp) -> Result<(), Error> {
-        self.cut(position, |log| {
-            let own_end = log.end_offset_for_epoch(divergence.epoch).map_or(position.offset, |(_, end)| end);
-            log.truncate_to(log.independent_end(own_end.min(divergence.end_offset)), now).map(|_| ())
-        })
+        self.cut(position, |log| truncate(log, position.offset, divergence, now))
     }
 
     /// Removes all records and continues at the leader's log start, durably, because the leader has no records at `position`. Blocks like
@@ -214,9 +211,20 @@ pub(crate) fn durable_and_whole(log: &Log) -> Offset {
     log.durable_offset().min(log.fetch_offset())
 }
 
+/// Cuts off the records behind `divergence` from a log that ends at `end`.
+pub(crate) fn truncate(
+    log: &mut Log,
+    end: Offset,
+    divergence: Divergence,
+    now: Timestamp,
+) -> ottla_storage::Result<()> {
+    let own_end = log.end_offset_for_epoch(divergence.epoch).map_or(end, |(_, end)| end);
+    log.truncate_to(log.independent_end(own_end.min(divergence.end_offset)), now).map(|_| ())
+}
+
 /// Appends fetched batches. An empty log may have to begin earlier than it does: the leader's log start can lie within a batch, and batches
 /// are only sent as a whole. Source: Kafka `Partition.appendRecordsToFollowerOrFutureReplica`.
-fn append(log: &mut Log, records: Bytes, now: Timestamp) -> ottla_storage::Result<()> {
+pub(crate) fn append(log: &mut Log, records: Bytes, now: Timestamp) -> ottla_storage::Result<()> {
     let is_empty = log.log_start_offset() == log.log_end_offset();
     if is_empty {
         // The epoch of deleted records may be later than that of the next one, if an unclean election has given up records.

@@ -23,10 +23,12 @@ impl Partition {
 
     /// Checks that `log.dir.min.free.bytes` leaves room for `bytes` of records. Errors: that of a full disk.
     pub(crate) fn check_room(&self, bytes: usize, now: Timestamp) -> Result<(), Error> {
-        self.durability.room_guard.as_ref().map_or(Ok(()), |guard| guard.admit(bytes, now)).map_err(|error| {
-            self.lacked_room.store(true, Ordering::Relaxed);
-            Error::Log(error.into())
-        })
+        self.home.load().durability.room_guard.as_ref().map_or(Ok(()), |guard| guard.admit(bytes, now)).map_err(
+            |error| {
+                self.lacked_room.store(true, Ordering::Relaxed);
+                Error::Log(error.into())
+            },
+        )
     }
 
     /// Gives up damaged records and all later ones, so that they are fetched anew. In `leader_epoch`, another replica must lead, and this

@@ -5,6 +5,7 @@
 //! - `unsynced.rs`: records that wait for the disk, which clients may already take for written.
 //! - `log_start.rs`: deleting the records before an offset, for good.
 //! - `maintain.rs`: retention, checkpoints and other work that no request asks for. `compact.rs`: compaction.
+//! - `home.rs`: the log directory that a partition is in. `moving.rs`: its move to another one.
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
 //! - `leading.rs`: serving followers. `leader.rs`, `follower.rs`: the decisions on high watermark and ISR, without I/O.
 //! - `following.rs`: following another node's leader. `hindrance.rs`: a replica with a full disk or a damaged log.
@@ -21,11 +22,13 @@ mod error;
 mod follower;
 mod following;
 mod hindrance;
+mod home;
 mod leader;
 mod leading;
 mod log_start;
 mod lookup;
 mod maintain;
+mod moving;
 mod partition;
 mod read;
 mod replicas;
@@ -40,10 +43,12 @@ pub use assignment::{AckLevel, AssignedReplica, Assignment};
 pub use config::PartitionConfig;
 pub use error::Error;
 pub use following::{Divergence, FetchPosition, Fetched};
+pub use home::Durability;
 pub use leader::{IsrChange, NotEnoughReplicas};
 pub use leading::{FollowerFetch, ReplicaProgress, ReplicaRead};
 pub use lookup::{FoundOffset, OffsetLookup};
-pub use partition::{AppendResult, Durability, Partition, ProduceOptions, RequiredAcks};
+pub use moving::{CopyStep, FutureReplica, Switch};
+pub use partition::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 pub use read::{Isolation, ReadRequest, ReadResult};
 pub use replicas::Replicas;
 pub use throttle::{Allowance, PartitionSet, Throttle, Throttled, Throttles};

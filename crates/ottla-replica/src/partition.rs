@@ -13,21 +13,19 @@
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::task::Waker;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, PartitionEpoch, Timestamp, TopicId, TopicPartition, Wait};
 use ottla_records::{Origin, Rules, Validated, ValidationError, validate};
-use ottla_storage::{
-    DirectoryFailure, DirectoryHealth, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, Log, LogDirectory,
-    LogReader, RoomGuard,
-};
+use ottla_storage::{DirectoryFailure, Flushable, Log, LogDirectory, LogReader};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::follower::Progress;
 use crate::following::{Following, durable_and_whole};
+use crate::home::{Durability, Home};
 use crate::leader::Leader;
+use crate::moving::Moving;
 use crate::traffic::{Traffic, TrafficCounters};
 use crate::unsynced::Unsynced;
 use crate::{AckLevel, Assignment, Error, PartitionConfig, ReadResult};
@@ -85,32 +83,13 @@ pub(crate) enum Role {
     Deleted,
 }
 
-/// The parts of a log directory that make a partition's log durable, or report that the directory has failed.
-#[derive(Clone, Debug)]
-pub struct Durability {
-    /// The log directory's flusher.
-    pub flusher: Flusher,
-    /// The log directory's health.
-    pub health: DirectoryHealth,
-    /// Wakes the writer of the directory's checkpoint of log starts.
-    pub log_starts: Waker,
-    /// The guard of the disk's last room; `None` if the partition may use it.
-    pub room_guard: Option<Arc<RoomGuard>>,
-}
-
-impl Durability {
-    /// The parts of a directory that keeps no room free, and need not hear at once of a new log start.
-    pub fn new(flusher: Flusher, health: DirectoryHealth) -> Durability {
-        Durability { flusher, health, log_starts: Waker::noop().clone(), room_guard: None }
-    }
-}
-
 /// One partition of this node.
 pub struct Partition {
     topic_partition: TopicPartition,
     topic_id: TopicId,
-    pub(crate) durability: Durability,
-    flush_key: FlushKey,
+    /// Replaced under the lock of `state`.
+    pub(crate) home: ArcSwap<Home>,
+    pub(crate) moving: Moving,
     reader: LogReader,
     config: ArcSwap<PartitionConfig>,
     pub(crate) role: ArcSwap<Role>,
@@ -143,6 +122,8 @@ pub(crate) struct State {
     pub(crate) assigned_ack_level: AckLevel,
     /// The ack level in force, which is stricter while acks are about to become durable.
     pub(crate) ack_level: AckLevel,
+    /// True while a copy in another directory takes the place of the log. Appends wait for the lock of the folder meanwhile.
+    pub(crate) is_switching: bool,
 }
 
 /// The part that this replica takes in the partition.
@@ -181,11 +162,11 @@ impl Partition {
         durability: Durability,
     ) -> Arc<Partition> {
         let high_watermark = high_watermark.min(log.durable_offset()).max(log.log_start_offset());
-        Arc::new(Partition {
+        Arc::new_cyclic(|this| Partition {
             topic_partition,
             topic_id,
-            flush_key: durability.flusher.new_key(),
-            durability,
+            home: ArcSwap::new(Home::new(this.clone(), durability)),
+            moving: Moving::default(),
             reader: log.reader(),
             config: ArcSwap::from_pointee(config),
             role: ArcSwap::from_pointee(Role::NotLeader),
@@ -200,6 +181,7 @@ impl Partition {
             state: Mutex::new(State {
                 log,
                 duty: Duty::None,
+                is_switching: false,
                 high_watermark,
                 partition_epoch: PartitionEpoch(0),
                 assigned_ack_level: AckLevel::Durable,
@@ -221,7 +203,7 @@ impl Partition {
 
     /// True if the log is in `directory`.
     pub fn is_in(&self, directory: &LogDirectory) -> bool {
-        self.durability.health.is_same(directory.health())
+        self.home.load().durability.health.is_same(directory.health())
     }
 
     /// The settings in force.
@@ -342,7 +324,7 @@ impl Partition {
         may_block: bool,
         now: Timestamp,
     ) -> Result<AppendResult, Error> {
-        let mut state = self.state.lock();
+        let mut state = self.lock_for_append(may_block)?;
         let current = self.leader_epoch()?;
         let State { log, duty: Duty::Lead(leader), .. } = &mut *state else { return Err(Error::NotLeader) };
         if in_epoch.is_some_and(|epoch| epoch != current) {
@@ -417,7 +399,7 @@ impl Partition {
         if let ottla_storage::Error::Disk(cause) = &error
             && cause.is_no_space()
         {
-            self.durability.health.report_full_disk(cause, now);
+            self.home.load().durability.health.report_full_disk(cause, now);
             self.lacked_room.store(true, Ordering::Relaxed);
         }
         self.on_log_error(error)
@@ -434,7 +416,7 @@ impl Partition {
 
     /// Takes the log directory offline. The caller must not hold the partition's lock.
     pub(crate) fn fail_directory(&self, failure: DirectoryFailure) {
-        self.durability.health.fail(failure);
+        self.home.load().durability.health.fail(failure);
     }
 
     /// Takes the lock that prevents the partition from being deleted. Errors: `Deleted`.
@@ -484,7 +466,7 @@ impl Partition {
         let watch = self.high_watermark.load();
         drop(state);
         if self.is_log_start_unsaved() {
-            self.durability.log_starts.wake_by_ref();
+            self.home.load().durability.log_starts.wake_by_ref();
         }
         watch.advance(high_watermark);
         if let Some(watch) = watch_of_duty {
@@ -509,8 +491,9 @@ impl Partition {
 
     /// Requests a flush of the appended records. If the directory has failed, takes the partition offline.
     pub(crate) fn request_flush(self: &Arc<Self>) {
-        if let Err(failure) = self.durability.flusher.request(self.clone()) {
-            self.directory_failed(&failure);
+        let home = self.home.load();
+        if let Err(failure) = home.durability.flusher.request(Arc::<Home>::clone(&home)) {
+            home.directory_failed(&failure);
         }
     }
 }
@@ -521,27 +504,6 @@ pub(crate) fn compare_epochs(requested: Option<LeaderEpoch>, current: LeaderEpoc
         Some(requested) if requested < current => Err(Error::FencedLeaderEpoch { requested, current }),
         Some(requested) if requested > current => Err(Error::UnknownLeaderEpoch { requested, current }),
         _ => Ok(()),
-    }
-}
-
-impl Flushable for Partition {
-    fn key(&self) -> FlushKey {
-        self.flush_key
-    }
-
-    fn begin_flush(&self) -> Option<FlushPlan> {
-        self.state.lock().log.begin_flush()
-    }
-
-    fn finish_flush(&self, ticket: FlushTicket) {
-        let mut state = self.state.lock();
-        if state.log.on_flushed(ticket) {
-            self.publish_progress(state);
-        }
-    }
-
-    fn directory_failed(&self, failure: &DirectoryFailure) {
-        self.go_offline(failure);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests of a partition on a simulated disk. The tests run the workers' jobs step by step.
 
 use std::path::{Path, PathBuf};
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use ottla_base::testing::{HandClock, HandWorkers};
@@ -8,7 +9,7 @@ use ottla_base::{BrokerEpoch, BrokerId, Instant, Lane, ProducerEpoch, ProducerId
 use ottla_records::{BatchBuilder, Compression};
 use ottla_storage::disk::sim::{SimDisk, SimOptions, SyncFault};
 use ottla_storage::disk::{Disk, ensure_dir};
-use ottla_storage::{Access, FlusherSeams, LogConfig, LogEnvironment, LogOpenOptions};
+use ottla_storage::{Access, DirectoryHealth, Flusher, FlusherSeams, LogConfig, LogEnvironment, LogOpenOptions};
 
 use super::*;
 use crate::{AssignedReplica, FoundOffset, Isolation, OffsetLookup, ReadRequest};
@@ -366,7 +367,7 @@ fn a_flush_of_a_deleted_partition_does_not_fail_the_directory() {
     fixture.partition.delete();
     fixture.disk.rename(Path::new("/data/t-0"), Path::new("/data/t-0.delete")).unwrap();
     fixture.workers.run_all();
-    assert_eq!(fixture.partition.durability.health.failure(), None);
+    assert_eq!(fixture.partition.home.load().durability.health.failure(), None);
 }
 
 #[test]
@@ -391,7 +392,7 @@ fn an_append_without_a_free_file_descriptor_does_not_fail_the_directory() {
     fixture.append(0).unwrap();
     fixture.disk.fail_next_open();
     assert!(matches!(fixture.append(1), Err(Error::Log(_))));
-    assert_eq!(fixture.partition.durability.health.failure(), None);
+    assert_eq!(fixture.partition.home.load().durability.health.failure(), None);
     assert_eq!(fixture.append(1).unwrap().base_offset, Offset(1));
 }
 
@@ -488,7 +489,7 @@ fn a_deletion_is_confirmed_once_the_log_and_then_its_start_are_durable() {
     let partition = &fixture.partition;
     (0..3).for_each(|sequence| _ = fixture.append(sequence).unwrap());
     let mut wait = std::pin::pin!(partition.delete_records(Some(Offset(2))).unwrap());
-    let mut is_confirmed = || wait.as_mut().poll(&mut std::task::Context::from_waker(Waker::noop())).is_ready();
+    let mut is_confirmed = || wait.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
     assert_eq!((partition.log().log_start_offset(), partition.log_start_to_checkpoint()), (Offset(2), Offset(0)));
     fixture.workers.run_all();
     assert_eq!(partition.log_start_to_checkpoint(), Offset(2));

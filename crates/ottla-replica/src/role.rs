@@ -125,8 +125,9 @@ impl Partition {
         self.step_down(Role::Deleted);
     }
 
-    /// Stops serving because the node stops.
+    /// Stops serving because the node stops. Waits for work on the files that is under way.
     pub fn stop(&self) {
+        let _folder = self.lock_folder();
         self.step_down(Role::NotLeader);
     }
 

@@ -19,6 +19,7 @@ use crate::fetch::{FetchSessions, RecordLoader};
 use crate::groups::Coordinators;
 use crate::known_brokers::KnownBrokers;
 use crate::lost_leaders::LostLeaders;
+use crate::move_queue::MoveQueue;
 use crate::producer_ids::ProducerIds;
 use crate::quotas::Quotas;
 use crate::request_errors::RequestErrors;
@@ -59,6 +60,8 @@ pub struct BrokerParts {
     pub unserved: Arc<Unserved>,
     /// The log directories that hold partitions.
     pub log_directories: Vec<Arc<LogDirectory>>,
+    /// The replicas that move from one of them to another.
+    pub moves: Arc<MoveQueue>,
     /// Submits requests to the active controller.
     pub controller: Arc<dyn Submit>,
     /// The leaders that have probably just died.
@@ -232,6 +235,11 @@ impl Broker {
     /// The log directories that hold partitions.
     pub(crate) fn log_directories(&self) -> &[Arc<LogDirectory>] {
         &self.parts.log_directories
+    }
+
+    /// The replicas that move from one of them to another.
+    pub(crate) fn moves(&self) -> &MoveQueue {
+        &self.parts.moves
     }
 
     /// Submits requests to the active controller.

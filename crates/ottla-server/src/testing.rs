@@ -113,6 +113,7 @@ impl TestBroker {
             published: PublishedImage::new(published.subscribe()),
             unserved: Arc::default(),
             log_directories: Vec::new(),
+            moves: Arc::default(),
             controller: Arc::new(controller.clone()),
             lost_leaders: crate::LostLeaders::new(lost_leaders.subscribe()),
             is_cut_off: {

@@ -144,7 +144,7 @@ mod tests {
         assert!(is_full(&mut room, 3 * MIB, &mut now), "there is room for a smaller write, and it has not grown");
         assert!(is_full(&mut room, MIB / 2, &mut now));
         assert!(!is_full(&mut room, 2 * MIB, &mut now));
-        assert_eq!(room, DiskRoom { space: Some(space(2 * MIB)), full: None });
+        assert_eq!(room, DiskRoom { space: Some(space(2 * MIB)), ..DiskRoom::default() });
 
         room.on_refused(&refusal(), Timestamp(now));
         assert!(!is_full(&mut room, 50 * MIB, &mut now), "room came before the first measurement");

@@ -23,6 +23,7 @@ mod file_by_name;
 mod file_copy;
 mod file_names;
 pub mod flush;
+mod handover;
 mod index;
 pub mod inspect;
 mod locked_directory;
@@ -48,9 +49,10 @@ pub use disk_room::{DiskRoom, FullDisk};
 pub use environment::LogEnvironment;
 pub use error::{Error, Result};
 pub use flush::{FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams};
+pub use handover::{is_unconfirmed_copy, settle_moves};
 pub use index::txn::AbortedTxn;
 pub use locked_directory::LockedDirectory;
-pub use log::{AppendInfo, Condition, Log, LogOpenOptions, RecoveryPoint};
+pub use log::{AppendInfo, Condition, FutureLog, Log, LogOpenOptions, RecoveryPoint};
 pub use log_directory::{
     Checkpoint, CheckpointError, LogDirectory, LogDirectoryOptions, OpenError, PartitionFolders, ReplaceError,
 };

@@ -180,7 +180,9 @@ pub struct PartitionFolders {
     pub to_delete: Vec<PathBuf>,
     /// Partitions that were moved aside for the operator.
     pub stray: Vec<PathBuf>,
-    /// Folders of other kinds, including those that only Kafka uses. They are never changed.
+    /// Unfinished copies of partitions that move here.
+    pub future: Vec<PathBuf>,
+    /// Folders of other kinds. They are never changed.
     pub unknown: Vec<PathBuf>,
 }
 
@@ -516,7 +518,8 @@ pub(crate) fn list_folders(disk: &dyn Disk, directory: &Path) -> disk::Result<Pa
             Some(PartitionFolder::Live(partition)) => folders.live.push(partition),
             Some(PartitionFolder::Delete) => folders.to_delete.push(path),
             Some(PartitionFolder::Stray) => folders.stray.push(path),
-            Some(PartitionFolder::Future) | None => folders.unknown.push(path),
+            Some(PartitionFolder::Future) => folders.future.push(path),
+            None => folders.unknown.push(path),
         }
     }
     folders.live.sort();

@@ -237,6 +237,7 @@ fn folders_are_listed_by_kind_after_they_are_moved_aside() {
 
     let directory = open(&disk.crash(1));
     let expected = PartitionFolders {
+        future: Vec::new(),
         live: vec![partition("a", 10)],
         to_delete: vec![deleted],
         stray: vec![stray],

@@ -5,7 +5,7 @@
 //! | `topic-3` | partition 3 of `topic` |
 //! | `topic-3.<32 hex digits>-delete` | a deleted partition, removed when its last reader is done |
 //! | `topic-3.<32 hex digits>-stray` | a partition that the metadata does not know, kept for the operator |
-//! | `topic-3.<32 hex digits>-future` | the copy that Kafka makes when it moves a partition between directories |
+//! | `topic-3.<32 hex digits>-future` | the copy of a partition that is moving here from another directory |
 //!
 //! Source: Kafka `LocalLog.logDeleteDirName`, `logStrayDirName`, `parseTopicPartitionName`.
 
@@ -31,7 +31,7 @@ pub enum PartitionFolder {
     Delete,
     /// A partition that was moved aside for the operator.
     Stray,
-    /// The copy in one of Kafka's moves between directories. Ottla has no such moves.
+    /// The copy of a partition that is moving here from another directory.
     Future,
 }
 
@@ -66,6 +66,17 @@ impl PartitionFolder {
     /// Returns a new, unique name for the folder of a partition that is moved aside for the operator.
     pub fn stray_name(partition: &TopicPartition, entropy: &dyn Entropy) -> String {
         aside_name(partition, STRAY_SUFFIX, entropy)
+    }
+
+    /// Returns a new, unique name for the copy of a partition that moves.
+    pub(crate) fn future_name(partition: &TopicPartition, entropy: &dyn Entropy) -> String {
+        aside_name(partition, FUTURE_SUFFIX, entropy)
+    }
+
+    /// The partition's number in the name of such a copy. The topic's name may be shortened there.
+    pub fn future_index(name: &str) -> Option<PartitionIndex> {
+        let (partition, _id) = name.rsplit_once('.')?;
+        partition.rsplit_once('-')?.1.parse().ok().map(PartitionIndex)
     }
 }
 

@@ -161,6 +161,10 @@ impl LogReader {
         LogReader { shared }
     }
 
+    pub(crate) fn environment(&self) -> &Arc<LogEnvironment> {
+        &self.shared.environment
+    }
+
     /// The first offset that may be read.
     pub fn log_start_offset(&self) -> Offset {
         self.shared.log_start_offset.get()

@@ -2,3 +2,5 @@
 
 #[path = "disks/deleting.rs"]
 mod deleting;
+#[path = "disks/moving.rs"]
+mod moving;

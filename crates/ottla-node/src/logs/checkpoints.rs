@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::task::Wake;
 
 use ottla_base::{Offset, TopicPartition};
+use ottla_replica::Partition;
 use ottla_storage::{Checkpoint, LogDirectory, ReplaceError};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -28,6 +29,8 @@ pub(crate) struct Checkpoints {
     /// Partitions whose log exists and could not be opened: their entries stay as they are. This is never locked while waiting for the
     /// disk, because partitions of other directories are looked up here, too, and must not wait for a disk that hangs.
     unopened: Mutex<BTreeSet<TopicPartition>>,
+    /// Partitions that are about to move here. Their entries stay as they are, too.
+    arriving: Mutex<BTreeSet<TopicPartition>>,
 }
 
 /// The content of one checkpoint file.
@@ -59,7 +62,7 @@ impl Checkpoints {
             (checkpoint, CheckpointFile { offsets, is_in_doubt: false })
         };
         let files = Mutex::new(ALL.map(read).into());
-        Checkpoints { directory, files, unopened: Mutex::default() }
+        Checkpoints { directory, files, unopened: Mutex::default(), arriving: Mutex::default() }
     }
 
     /// The checkpointed offset of a partition, or zero if there is none.
@@ -79,9 +82,9 @@ impl Checkpoints {
         let mut files = self.files.lock();
         let file = files.entry(checkpoint).or_default();
         // This comes before `gather`: a partition that is opened meanwhile is then in both sets, and not in neither.
-        let unopened = self.unopened.lock().clone();
+        let kept = &*self.unopened.lock() | &*self.arriving.lock();
         let mut offsets = gather();
-        for topic_partition in &unopened {
+        for topic_partition in &kept {
             if let Some(offset) = file.offsets.get(topic_partition) {
                 offsets.entry(topic_partition.clone()).or_insert(*offset);
             }
@@ -104,6 +107,34 @@ impl Checkpoints {
             }
         }
         Ok(())
+    }
+
+    /// Writes the entries of a partition whose complete copy is about to take its place here, durably. They stay until
+    /// [`Checkpoints::end_arrival`].
+    pub(crate) fn begin_arrival(&self, partition: &Partition) -> Result<(), ReplaceError> {
+        let mut files = self.files.lock();
+        self.arriving.lock().insert(partition.topic_partition().clone());
+        for (checkpoint, file) in &mut *files {
+            let offset = match checkpoint {
+                Checkpoint::RecoveryPoint => partition.log().log_end_offset(),
+                Checkpoint::LogStartOffset => partition.log().log_start_offset(),
+                Checkpoint::HighWatermark => partition.high_watermark(),
+            };
+            let mut offsets = file.offsets.clone();
+            offsets.insert(partition.topic_partition().clone(), offset);
+            file.write(&self.directory, *checkpoint, offsets)?;
+        }
+        Ok(())
+    }
+
+    /// Notes that the partition is one of this directory by now, or will not become one.
+    pub(crate) fn end_arrival(&self, topic_partition: &TopicPartition) {
+        self.arriving.lock().remove(topic_partition);
+    }
+
+    /// Waits for a checkpoint that is being written.
+    pub(crate) fn wait_until_idle(&self) {
+        drop(self.files.lock());
     }
 
     /// Marks a partition whose log exists and cannot be opened, or removes the mark. The entries of a marked partition are kept.

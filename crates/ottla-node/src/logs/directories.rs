@@ -13,7 +13,9 @@ use ottla_base::{BrokerId, DirectoryId, Entropy, Lane, TopicPartition, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::Disk;
-use ottla_storage::{LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, read_topic_id};
+use ottla_storage::{
+    LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, is_unconfirmed_copy, read_topic_id, settle_moves,
+};
 use tokio::sync::{oneshot, watch};
 
 /// Room that is set aside on each disk, in bytes, for when the disk is full.
@@ -76,6 +78,7 @@ impl LogDirectories {
         let mut data: Vec<_> = opened.into_iter().map(Arc::new).collect();
         let metadata = data[metadata_at].clone();
         data.truncate(data_paths.len());
+        settle_moves(&data, entropy)?;
         Ok(LogDirectories { data, metadata })
     }
 
@@ -243,7 +246,9 @@ fn check_no_partition_is_duplicated(disk: &dyn Disk, locked: &[LockedDirectory])
     for directory in locked {
         for partition in directory.folders()?.live {
             let folder = directory.path().join(partition.to_string());
-            folders.entry(partition).or_default().push(folder);
+            if !is_unconfirmed_copy(disk, &folder) {
+                folders.entry(partition).or_default().push(folder);
+            }
         }
     }
     let mut twice = folders.iter().filter(|(_, folders)| are_copies(disk, folders));

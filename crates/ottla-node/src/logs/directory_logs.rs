@@ -209,6 +209,24 @@ impl DirectoryLogs {
         Ok(claimed)
     }
 
+    /// Deletes the folder of a partition that goes on in a copy elsewhere, durably, and returns its new path.
+    pub(super) fn retire(&self, topic_partition: &TopicPartition) -> disk::Result<PathBuf> {
+        let folder =
+            self.directory.ballast().with_room(|| self.directory.move_to_delete(topic_partition, &*self.entropy))?;
+        self.directory.sync_names()?;
+        self.claimed.lock().remove(topic_partition);
+        // No checkpoint of this directory may vouch for offsets that the partition reaches from now on.
+        self.checkpoints.wait_until_idle();
+        Ok(folder)
+    }
+
+    /// Makes the copy of a retired folder the partition's own, durably.
+    pub(super) fn adopt(&self, partition: &Partition) -> disk::Result<()> {
+        self.claimed.lock().insert(partition.topic_partition().clone(), partition.topic_id());
+        self.checkpoints.end_arrival(partition.topic_partition());
+        self.directory.confirm_copy(partition.topic_partition())
+    }
+
     /// Makes new logs durable, with one sync if there are many. If the process is out of file descriptors, each log syncs itself before its
     /// first record instead. Any other error takes the directory offline.
     pub(crate) fn flush_new(&self, partitions: impl Iterator<Item = Arc<Partition>>) {

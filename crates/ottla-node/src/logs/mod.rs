@@ -4,11 +4,13 @@
 //! - `node_logs.rs`: finds the directory that a partition's log is in, or is to be created in.
 //! - `directory_logs.rs`: opens, deletes and moves aside the logs of one directory. `checkpoints.rs`: the checkpointed offsets of these
 //!   logs. `removals.rs`: deleted files that wait to be removed.
+//! - `moves.rs`: hands a log over from one directory to another.
 //! - `recover.rs`: opens the logs that are there when the node starts.
 
 mod checkpoints;
 mod directories;
 mod directory_logs;
+mod moves;
 mod node_logs;
 mod recover;
 mod removals;

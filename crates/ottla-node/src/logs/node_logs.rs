@@ -1,6 +1,6 @@
 //! [`NodeLogs`]: the logs of all log directories. It finds the directory of each partition's log.
 //!
-//! A log stays in the directory where a start finds it, whatever the metadata says. A new log is created in the directory that the metadata
+//! A log is in the directory where a start finds it, whatever the metadata says. A new log is created in the directory that the metadata
 //! assigns to it, which is the one that had the fewest partitions, or in another one if that disk is full.
 
 use std::path::PathBuf;

@@ -64,10 +64,17 @@ fn describe(directory: &LogDirectory, replicas: &[Arc<Partition>]) -> DescribeLo
     if full.is_some() { mark_full_disk(result) } else { result }
 }
 
-/// The log that `replica` has in `directory`, if it has one there.
+/// The log that `replica` has in `directory`, if it has one there: its own, or the copy of a move.
 fn describe_replica(directory: &LogDirectory, replica: &Partition) -> Option<DescribeLogDirsPartition> {
     let described = DescribeLogDirsPartition::default().with_partition_index(replica.topic_partition().partition.0);
-    replica.is_in(directory).then(|| described.with_partition_size(size(replica.log().size_in_bytes())))
+    // This comes first, so that a move that ends meanwhile is not missed in both.
+    let future = replica.future().filter(|future| future.directory.id() == directory.id());
+    if replica.is_in(directory) {
+        return Some(described.with_partition_size(size(replica.log().size_in_bytes())));
+    }
+    let copy = &future?.log;
+    let lag = (replica.log().log_end_offset() - copy.log_end_offset()).max(0);
+    Some(described.with_partition_size(size(copy.size_in_bytes())).with_offset_lag(lag).with_is_future_key(true))
 }
 
 fn size(bytes: u64) -> i64 {

@@ -13,14 +13,14 @@ use ottla_protocol::{ApiKey, Request};
 
 use super::handler::{Call, Handler, serve};
 use super::{
-    add_raft_voter, alter_client_quotas, alter_configs, alter_partition_reassignments, api_versions, create_partitions,
-    create_topics, delete_groups, delete_records, delete_topics, describe_client_quotas, describe_cluster,
-    describe_configs, describe_groups, describe_log_dirs, describe_producers, describe_quorum,
-    describe_topic_partitions, describe_user_scram_credentials, elect_leaders, fetch, find_coordinator,
-    get_telemetry_subscriptions, heartbeat, incremental_alter_configs, init_producer_id, join_group, leave_group,
-    list_config_resources, list_groups, list_offsets, list_partition_reassignments, metadata, offset_commit,
-    offset_delete, offset_fetch, offset_for_leader_epoch, produce, push_telemetry, remove_raft_voter, sync_group,
-    unregister_broker, update_features,
+    add_raft_voter, alter_client_quotas, alter_configs, alter_partition_reassignments, alter_replica_log_dirs,
+    api_versions, create_partitions, create_topics, delete_groups, delete_records, delete_topics,
+    describe_client_quotas, describe_cluster, describe_configs, describe_groups, describe_log_dirs, describe_producers,
+    describe_quorum, describe_topic_partitions, describe_user_scram_credentials, elect_leaders, fetch,
+    find_coordinator, get_telemetry_subscriptions, heartbeat, incremental_alter_configs, init_producer_id, join_group,
+    leave_group, list_config_resources, list_groups, list_offsets, list_partition_reassignments, metadata,
+    offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch, produce, push_telemetry, remove_raft_voter,
+    sync_group, unregister_broker, update_features,
 };
 use crate::Broker;
 
@@ -47,6 +47,7 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<offset_for_leader_epoch::OffsetForLeaderEpoch>(2..=4),
     Api::new::<describe_configs::DescribeConfigs>(1..=4),
     Api::new::<alter_configs::AlterConfigs>(0..=2),
+    Api::new::<alter_replica_log_dirs::AlterReplicaLogDirs>(1..=2),
     Api::new::<describe_log_dirs::DescribeLogDirs>(1..=4),
     Api::new::<create_partitions::CreatePartitions>(0..=3),
     Api::new::<delete_groups::DeleteGroups>(0..=2),

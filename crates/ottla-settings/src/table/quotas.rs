@@ -38,9 +38,5 @@ settings! {
         /// Length of each window of `alter.log.dirs.replication.quota.window.num`.
         _ = Setting::int("alter.log.dirs.replication.quota.window.size.seconds").default("1").at_least(1)
             .without_effect(NO_WINDOWS);
-
-        /// Bytes per second that move between directories. Kafka takes it only while a broker runs.
-        _ = Setting::long("replica.alter.log.dirs.io.max.bytes.per.second").default("9223372036854775807").at_least(0)
-            .per_broker().hidden().without_effect("replicas are not moved between directories yet");
     }
 }

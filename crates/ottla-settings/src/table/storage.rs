@@ -10,12 +10,15 @@ settings! {
     /// Log directories and their upkeep.
     pub struct Storage {
         /// Directories for partitions, separated by commas; without it, `log.dir`. A new partition is created in the
-        /// directory that has the fewest, and stays there.
+        /// directory that has the fewest.
         log_dirs: Vec<PathBuf> = Setting::list("log.dirs").or(&[same("log.dir")]);
 
         /// Free space below which a log directory takes no records. The rest serves metadata, committed offsets, deletion and
         /// retention. Without it, a hundredth of the disk, and 32 MiB at most; 0 lets records fill the disk.
         log_dir_min_free_bytes: Option<u64> = Setting::long("log.dir.min.free.bytes").at_least(0).cluster_wide().ours();
+        /// Bytes per second that move from one of `log.dirs` to another. Kafka takes it only while a broker runs.
+        replica_alter_log_dirs_io_max_bytes_per_second: u64 = Setting::long("replica.alter.log.dirs.io.max.bytes.per.second")
+            .default("9223372036854775807").at_least(0).per_broker().hidden();
         /// Time after which a write or flush that has not ended makes its directory count as failed.
         log_dir_failure_timeout: Duration = Setting::long("log.dir.failure.timeout.ms").default("30000").at_least(1);
 
@@ -90,6 +93,6 @@ settings! {
 
         /// Threads that move replicas from one of `log.dirs` to another; without it, one for each.
         _ = Setting::int("num.replica.alter.log.dirs.threads")
-            .without_effect("replicas are not moved between directories yet");
+            .without_effect("replicas move one after the other");
     }
 }

@@ -12,6 +12,7 @@
 //! - `append.rs`: appending and rolling. `durability.rs`: the files to sync, and the durable offset. `closing.rs`: a clean stop.
 //! - `truncate.rs`: removing records at the end. `clean/retention.rs`: deleting segments at the beginning. `recovery.rs`: opening a log.
 //! - `condition.rs`: lost records. `damage.rs`: damaged ones, which another replica has whole. `compact.rs`: the log's part in compaction.
+//! - `future.rs`: the copy of a log that moves to another directory.
 
 mod append;
 mod closing;
@@ -19,6 +20,7 @@ mod compact;
 mod condition;
 mod damage;
 mod durability;
+mod future;
 #[cfg(test)]
 mod stories;
 mod truncate;
@@ -49,6 +51,7 @@ pub use append::AppendInfo;
 pub use condition::Condition;
 pub(crate) use durability::DirtyFiles;
 pub use durability::RecoveryPoint;
+pub use future::FutureLog;
 
 /// Arguments of [`Log::open`].
 #[derive(Clone, Debug)]

@@ -31,7 +31,7 @@ impl Progress {
         }
     }
 
-    pub(super) fn write(&self, disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
+    pub(crate) fn write(&self, disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
         atomic_write(disk, &directory.join(FILE_NAME), self.encode().as_bytes())
     }
 

@@ -23,6 +23,8 @@ pub(super) struct Faults {
     pub(super) next_write: bool,
     pub(super) next_open: bool,
     pub(super) next_set_len: bool,
+    /// The number of an I/O that fails.
+    pub(super) io: Option<u64>,
     pub(super) is_read_only: bool,
     unreadable: Vec<(Inode, Range<u64>)>,
     /// Files that lost pages in a sync of the file system and whose own next sync must report it (Linux: `mapping->wb_err`).

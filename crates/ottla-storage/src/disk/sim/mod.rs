@@ -113,6 +113,11 @@ impl SimDisk {
         self.state.lock().io_count()
     }
 
+    /// Has the I/O with this number fail with EIO, without any effect.
+    pub fn fail_io_at(&self, io: u64) {
+        self.state.lock().faults.io = Some(io);
+    }
+
     /// Cuts the power just before the I/O with this number (the first is 0). [`SimDisk::crash`] then returns the remaining data.
     pub fn lose_power_at(&self, io: u64) {
         self.state.lock().lose_power_at(io);

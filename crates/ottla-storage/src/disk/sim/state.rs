@@ -159,7 +159,11 @@ impl State {
             hook(self.crash_point());
             self.hook = Some(hook);
         }
+        let fails = self.faults.io == Some(self.io_count);
         self.io_count += 1;
+        if fails {
+            return Err(Errno::IO.into());
+        }
         if self.faults.is_read_only { Err(Errno::ROFS.into()) } else { Ok(()) }
     }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
+use ottla_protocol::ErrorCode;
 use ottla_storage::disk::{OsDisk, read_file};
 use serde::Deserialize;
 
@@ -12,6 +13,7 @@ use super::partitions_file::FILE_LEN_MAX;
 use super::refused::Refused;
 use super::server::Server;
 use crate::cli::output::write_to_stdout;
+use crate::cli::refusal::Refusal;
 use crate::cli::topic::delete_records;
 
 /// Delete the records of partitions before an offset.
@@ -49,13 +51,26 @@ pub(super) fn run(tool: &DeleteRecords) -> anyhow::Result<()> {
             for (partition, result) in delete_records(session, topic, offsets).await? {
                 let outcome = match result {
                     Ok(offset) => format!("low_watermark: {offset}"),
-                    Err(refusal) => format!("error: {}", Refused::of(&refusal)),
+                    Err(refusal) => format!("error: {}", in_kafkas_words(&refusal)),
                 };
                 write_to_stdout(format!("partition: {topic}-{partition}\t{outcome}\n").as_bytes())?;
             }
         }
         Ok(())
     })
+}
+
+/// The response has only codes, for which Kafka's client has these messages.
+fn in_kafkas_words(refusal: &Refusal) -> Refused {
+    let mut refused = Refused::of(refusal);
+    refused.words = match refusal.code() {
+        Some(ErrorCode::OffsetOutOfRange) => {
+            "The requested offset is not within the range of offsets maintained by the server.".to_owned()
+        }
+        Some(ErrorCode::PolicyViolation) => "Request parameters do not satisfy the configured policy.".to_owned(),
+        _ => return refused,
+    };
+    refused
 }
 
 /// The offsets in the file, by topic and partition.

@@ -2,13 +2,12 @@
 
 use anyhow::{Context as _, ensure};
 use ottla_net::Topics;
-use ottla_protocol::messages::BrokerId;
 use ottla_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use serde::Serialize;
 
 use super::server::Server;
 use crate::cli::connect::Session;
-use crate::cli::log_dirs::log_dirs;
+use crate::cli::log_dirs::log_dirs_of;
 use crate::cli::output::write_to_stdout;
 use crate::cli::table::list;
 
@@ -74,8 +73,7 @@ pub(super) fn run(tool: &LogDirs) -> anyhow::Result<()> {
         write_to_stdout(b"Querying brokers for log directories information\n")?;
         let mut brokers = Vec::new();
         for &broker in &ids {
-            let ask = async || log_dirs(&session.cluster.broker(BrokerId(broker)).await?.context("it is gone")?).await;
-            let found = session.retrying(ask).await.with_context(|| format!("broker {broker}"))?;
+            let found = log_dirs_of(session, broker).await.with_context(|| format!("broker {broker}"))?;
             brokers.push(Broker { broker, log_dirs: found.iter().map(|found| tool.directory(found)).collect() });
         }
         let (ids, json) = (list(&ids), serde_json::to_string(&Description { brokers, version: 1 })?);

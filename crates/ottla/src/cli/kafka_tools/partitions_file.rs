@@ -47,7 +47,10 @@ impl PartitionsFile {
         let file: PartitionsFile = serde_json::from_slice(content)?;
         ensure!(file.version == PartitionsFile::version(), "version {} is unknown", file.version);
         let mut directories = file.partitions.iter().flat_map(|partition| &partition.log_dirs);
-        ensure!(directories.all(|directory| directory == "any"), "log_dirs are not served yet, except for \"any\"");
+        ensure!(
+            directories.all(|directory| directory == "any"),
+            "log_dirs are not served yet, except for \"any\": use `ottla partition relocate`"
+        );
         Ok(file)
     }
 }

@@ -3,6 +3,7 @@
 mod elect_leader;
 mod reassign;
 mod reassignments;
+mod relocate;
 
 use std::fmt;
 
@@ -27,6 +28,8 @@ enum Action {
     Reassign(reassign::Reassign),
     /// List the partitions that are moving
     Reassignments(reassignments::Reassignments),
+    /// Move a broker's replicas to another of its log directories
+    Relocate(relocate::Relocate),
     /// Make the preferred brokers leaders, or, with --unclean, a replica that lacks acknowledged records
     ElectLeader(elect_leader::ElectLeader),
 }
@@ -35,6 +38,7 @@ pub(super) fn run(partition: Partition) -> anyhow::Result<()> {
     match partition.action {
         Action::Reassign(reassign) => reassign::run(&reassign),
         Action::Reassignments(reassignments) => reassignments::run(&reassignments),
+        Action::Relocate(relocate) => relocate::run(&relocate),
         Action::ElectLeader(elect_leader) => elect_leader::run(&elect_leader),
     }
 }

@@ -1,0 +1,84 @@
+//! The directories' part in the move of a replica: the handover at its end, and its new beginning after a restart. Everything here blocks.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context as _, ensure};
+use ottla_base::{Clock, DirectoryId};
+use ottla_metadata::Image;
+use ottla_replica::{Error, Partition, Replicas};
+use ottla_storage::disk;
+use ottla_storage::{DirectoryFailure, PartitionFolder, read_topic_id};
+
+use super::{DirectoryLogs, NodeLogs, Removal};
+
+impl NodeLogs {
+    /// Has a replica whose copy has caught up go on in that copy. Returns its new directory; `None` if it cannot switch now. After an
+    /// error the caller cancels the move.
+    pub(crate) fn finish_move(
+        &self,
+        partition: &Arc<Partition>,
+        clock: &dyn Clock,
+    ) -> anyhow::Result<Option<DirectoryId>> {
+        let Some(future) = partition.future() else { return Ok(None) };
+        let (name, now, target) = (partition.topic_partition(), clock.wall(), future.directory.id());
+        let from = self.all().iter().find(|logs| partition.is_in(logs.directory())).context("find its directory")?;
+        let to = self.all().iter().find(|logs| logs.directory().id() == target).context("find its new directory")?;
+        ensure!(!to.checkpoints().is_unopened(name), "a folder of its name is in the way");
+        let Some(mut switch) = partition.begin_switch(from.directory(), &future, now)? else { return Ok(None) };
+
+        let arriving = to.checkpoints().begin_arrival(partition).map_err(anyhow::Error::from);
+        let committed = arriving.and_then(|()| Ok(switch.commit(to.durability(name), now)?));
+        committed.inspect_err(|_| to.checkpoints().end_arrival(name))?;
+        // After an error from here on, only the next start can tell which folder counts. Both have all records, if no more are appended.
+        let original = from.retire(name).inspect_err(|error| fail(from, partition, error))?;
+        if let Err(error) = to.adopt(partition) {
+            fail(to, partition, &error);
+            return Ok(Some(target));
+        }
+        match to.directory().health().failure() {
+            Some(failure) => partition.go_offline(&failure),
+            // If the old directory has just taken the replica offline, the controller must go on counting it as one of that directory.
+            None => ensure!(
+                !matches!(partition.leader_epoch(), Err(Error::DirectoryOffline(_))),
+                "its directory has failed"
+            ),
+        }
+        drop(switch);
+        tracing::info!(partition = %name, directory = %to.directory().path().display(), "the replica has moved");
+        from.remove(Removal::Folder(original), clock.now() + partition.config().log.file_delete_delay);
+        Ok(Some(target))
+    }
+
+    /// Begins the moves anew that the last run has not finished. Their old copies are removed: the originals may have been cut or
+    /// compacted since.
+    pub(crate) fn resume_moves(&self, replicas: &Replicas, image: &Image, clock: &dyn Clock) {
+        for logs in self.all() {
+            for folder in logs.directory().folders().unwrap_or_default().future {
+                let partition = original_of(logs, &folder, replicas, image);
+                Removal::Folder(folder).run(logs.directory());
+                if let Some(partition) = partition
+                    && let Err(error) = partition.begin_move(logs.directory(), clock.wall())
+                {
+                    tracing::warn!(partition = %partition.topic_partition(), %error, "the replica cannot move");
+                }
+            }
+        }
+    }
+}
+
+/// The replica of which `folder` is an unfinished copy.
+fn original_of(logs: &DirectoryLogs, folder: &Path, replicas: &Replicas, image: &Image) -> Option<Arc<Partition>> {
+    let topic = image.topics.by_id(read_topic_id(&**logs.directory().disk(), folder).ok()??)?;
+    replicas.get(topic.name.as_str(), PartitionFolder::future_index(folder.file_name()?.to_str()?)?)
+}
+
+fn fail(logs: &DirectoryLogs, partition: &Partition, error: &disk::Error) {
+    let failure = DirectoryFailure::Disk(error.clone());
+    partition.go_offline(&failure);
+    logs.directory().health().fail(failure);
+}
+
+#[cfg(test)]
+#[path = "moves_test.rs"]
+mod tests;

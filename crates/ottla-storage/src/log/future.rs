@@ -1,0 +1,133 @@
+//! [`FutureLog`]: the copy of a log that moves to another directory (KIP-113). Its owner fills it as a follower would. `handover.rs` has
+//! the order of the last steps.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use ottla_base::{DirectoryId, Offset, Timestamp, TopicId, TopicPartition};
+
+use super::{Log, LogOpenOptions};
+use crate::clean::compaction::Progress;
+use crate::disk::{self, remove_tree};
+use crate::error::{Error, Result};
+use crate::{DirectoryFailure, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport, handover};
+
+/// The copy of a log in another directory.
+#[derive(Debug)]
+pub struct FutureLog {
+    log: Log,
+    directory: Arc<LogDirectory>,
+    partition: TopicPartition,
+    /// The present path of its folder.
+    folder: PathBuf,
+}
+
+impl FutureLog {
+    /// Creates an empty copy of `original` in `directory`, durably.
+    pub fn create(
+        original: &LogReader,
+        (partition, topic_id): (&TopicPartition, TopicId),
+        config: LogConfig,
+        directory: Arc<LogDirectory>,
+        now: Timestamp,
+    ) -> Result<FutureLog> {
+        let environment = original.environment();
+        let folder = directory.path().join(PartitionFolder::future_name(partition, &*environment.entropy));
+        environment.disk.create_dir(&folder)?;
+        let options = LogOpenOptions {
+            config,
+            topic_id: Some(topic_id),
+            log_start_offset: original.log_start_offset(),
+            recovery_point: Offset::ZERO,
+            was_clean: false,
+            now,
+        };
+        let created = Log::open(environment, &folder, options).and_then(|(mut log, _)| log.sync_now().map(|()| log));
+        let log = created.inspect_err(|_| _ = remove_tree(&*environment.disk, &folder))?;
+        Ok(FutureLog { log, directory, partition: partition.clone(), folder })
+    }
+
+    /// The copy.
+    pub fn log(&mut self) -> &mut Log {
+        &mut self.log
+    }
+
+    /// The directory that the copy is in.
+    pub fn directory(&self) -> &Arc<LogDirectory> {
+        &self.directory
+    }
+
+    /// Marks the folder as the copy of one in the directory `source`, durably.
+    pub fn mark(&self, source: DirectoryId) -> Result<()> {
+        Ok(handover::mark(self.log.disk(), &self.folder, source)?)
+    }
+
+    /// Takes over what the batches of `original`, which ends at the same offset, do not tell: the producers of deleted ones, and how far
+    /// they are compacted.
+    pub fn take_state(&mut self, original: &Log) {
+        self.log.producers.clone_from(&original.producers);
+        self.log.compacted = original.compacted;
+    }
+
+    /// Closes the marked and complete copy, gives it the partition's name, durably, and opens it under that name. The directory's
+    /// checkpoints must have its offsets. After an error it can only be discarded.
+    pub fn take_name(&mut self, now: Timestamp) -> Result<Log> {
+        if self.log.compacted != Progress::NONE {
+            // Only closed segments count as compacted.
+            self.log.roll(now)?;
+            self.log.compacted.write(self.log.disk(), &self.folder)?;
+        }
+        self.log.close()?;
+        self.log.on_checkpointed(self.log.recovery_point())?;
+        let folder = self.directory.partition_path(&self.partition);
+        self.log.disk().rename(&self.folder, &folder)?;
+        self.folder = folder;
+        self.directory.sync_names()?;
+        let offsets = |log: &Log| (log.log_start_offset(), log.durable_offset());
+        let (log_start_offset, recovery_point) = offsets(&self.log);
+        let (config, topic_id) = (self.log.config.clone(), self.log.topic_id);
+        let options = LogOpenOptions { config, topic_id, log_start_offset, recovery_point, was_clean: true, now };
+        let (log, recovered) = Log::open(&self.log.environment, &self.folder, options)?;
+        if recovered != RecoveryReport::default() || offsets(&log) != offsets(&self.log) {
+            return Err(Error::invalid_file(&self.folder, "it does not read back as it was written"));
+        }
+        Ok(log)
+    }
+
+    /// Removes the copy, durably. If it cannot get rid of the partition's name, the directory goes offline, so the caller must not hold a
+    /// partition's lock.
+    pub fn discard(self) -> disk::Result<()> {
+        let FutureLog { log, directory, partition, mut folder } = self;
+        if folder == directory.partition_path(&partition) {
+            // A crash must not leave a part of it under this name, perhaps without the mark.
+            let renamed = directory.move_to_delete(&partition, &*log.environment.entropy);
+            let renamed = renamed.and_then(|aside| directory.sync_names().map(|()| aside));
+            folder = renamed.inspect_err(|error| directory.health().fail(DirectoryFailure::Disk(error.clone())))?;
+        }
+        remove_tree(log.disk(), &folder)?;
+        directory.sync_names()
+    }
+}
+
+impl Log {
+    /// Makes everything durable on the caller's thread. For a log that no flusher knows. Errors: `Sync`.
+    pub fn sync_now(&mut self) -> Result<()> {
+        self.begin_flush().map_or(Ok(()), |plan| self.sync(plan)).map_err(Error::Sync)
+    }
+
+    /// Goes on in the files of `copy`, in a new generation. Readers keep their handles. Does no I/O.
+    pub fn continue_in(&mut self, copy: Log) {
+        assert_eq!(copy.durable_offset(), self.log_end_offset(), "the copy has all records on disk");
+        self.shared.segments.store(copy.segments());
+        self.shared.durable_offset.set(copy.durable_offset());
+        *self = Log {
+            shared: self.shared.clone(),
+            config: self.config.clone(),
+            epochs: std::mem::take(&mut self.epochs),
+            producers: std::mem::take(&mut self.producers),
+            ..copy
+        };
+        self.invalidate_flushes();
+        self.check_invariants();
+    }
+}

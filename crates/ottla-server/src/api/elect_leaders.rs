@@ -97,7 +97,8 @@ async fn elect_all(broker: &Broker, reason: ElectionReason, timeout: Duration) -
         let topic = image.topics.by_id(topic_id)?;
         Some(((topic.name.to_string(), index.0), result.map_err(Failure::from)))
     });
-    Ok(named.collect())
+    let by_name: BTreeMap<_, _> = named.collect();
+    Ok(by_name.into_iter().collect())
 }
 
 fn response(results: Results) -> ElectLeadersResponse {

@@ -1,5 +1,6 @@
 //! [`Kafka`]: an Apache Kafka broker as a process, for comparisons with Ottla.
 
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
@@ -8,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
 use crate::broker::free_port;
-use crate::kafka_tools::{run, write_file};
+use crate::kafka_tools::{QUICK, run, write_file};
 use crate::{Client, KafkaTools, wait};
 
 /// The JVM options of Kafka's own start script.
@@ -34,35 +35,62 @@ impl Kafka {
 
     /// Starts a cluster of so many nodes, with the ids from 1 on, and waits until each answers ApiVersions.
     pub fn start_cluster(tools: &KafkaTools, nodes: u8) -> Result<Vec<Kafka>> {
-        let controllers = (1..=nodes).map(|id| Ok((id, free_port()?))).collect::<Result<Vec<_>>>()?;
-        let voters: Vec<String> = controllers.iter().map(|(id, port)| format!("{id}@127.0.0.1:{port}")).collect();
-        let spawned = controllers.iter().map(|(id, port)| Kafka::spawn(tools, *id, *port, &voters.join(",")));
+        Kafka::launch(tools, nodes, &SERVER, "")
+    }
+
+    /// Starts a cluster for questions instead of measurements: its JVMs are small, and each node also has the lines of `properties`.
+    pub fn start_small_cluster(tools: &KafkaTools, nodes: u8, properties: &str) -> Result<Vec<Kafka>> {
+        Kafka::launch(tools, nodes, &QUICK, &format!("log.cleaner.dedupe.buffer.size=4194304\n{properties}"))
+    }
+
+    fn launch(tools: &KafkaTools, nodes: u8, jvm: &[&str], properties: &str) -> Result<Vec<Kafka>> {
+        let controllers = (1..=nodes).map(|id| Ok((id, free_port()?))).collect::<Result<BTreeMap<_, _>>>()?;
+        let spawned = controllers.keys().map(|id| Kafka::spawn(tools, *id, &controllers, jvm, properties));
         let cluster = spawned.collect::<Result<Vec<Kafka>>>()?;
         for kafka in &cluster {
             let answers = || Client::connect(kafka.address).ok()?.api_versions().ok();
-            ensure!(wait::for_up_to(wait::TIMEOUT * u32::from(nodes), answers).is_some(), "Kafka does not answer");
+            ensure!(wait::for_up_to(wait::TIMEOUT * 3 * u32::from(nodes), answers).is_some(), "Kafka does not answer");
         }
         Ok(cluster)
     }
 
-    fn spawn(tools: &KafkaTools, node_id: u8, controller_port: u16, voters: &str) -> Result<Kafka> {
+    /// `controllers` has the port of each node's controller. They form a quorum whose voters can be changed (KIP-853).
+    fn spawn(
+        tools: &KafkaTools,
+        node_id: u8,
+        controllers: &BTreeMap<u8, u16>,
+        jvm: &[&str],
+        properties: &str,
+    ) -> Result<Kafka> {
+        let servers: Vec<String> = controllers.values().map(|port| format!("127.0.0.1:{port}")).collect();
+        // The last part is an arbitrary directory id, which has 22 characters.
+        let voter = |(id, port)| format!("{id}@127.0.0.1:{port}:directory{id:012}A");
+        let voters: Vec<String> = controllers.iter().map(voter).collect();
         let folder = tempfile::tempdir().context("make a folder for Kafka")?;
-        let port = free_port()?;
+        let (port, controller_port) = (free_port()?, controllers[&node_id]);
         let settings = folder.path().join("server.properties");
         let lines = [
             "process.roles=broker,controller".to_owned(),
             format!("node.id={node_id}"),
             format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}"),
             "controller.listener.names=CONTROLLER".to_owned(),
-            format!("controller.quorum.voters={voters}"),
+            format!("controller.quorum.bootstrap.servers={}", servers.join(",")),
             format!("log.dirs={}", folder.path().join("data").display()),
             // A single node cannot hold more replicas.
             "offsets.topic.replication.factor=1".to_owned(),
+            properties.to_owned(),
         ];
         write_file(&settings, &lines.join("\n"))?;
-        let format = ["kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config"];
-        run(tools.jvm(&[]).args(format).arg(&settings)).context("format Kafka's folder")?;
-        let mut server = tools.jvm(&SERVER);
+        let format = [
+            "kafka.tools.StorageTool",
+            "format",
+            "--cluster-id",
+            CLUSTER_ID,
+            "--initial-controllers",
+            &voters.join(","),
+        ];
+        run(tools.jvm(&QUICK).args(format).arg("--config").arg(&settings)).context("format Kafka's folder")?;
+        let mut server = tools.jvm(jvm);
         server.arg("kafka.Kafka").arg(&settings).current_dir(folder.path());
         let child = server.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         let child = child.context("start Kafka")?;

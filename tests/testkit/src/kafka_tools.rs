@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::fs::{FlockOperation, flock};
 
 use crate::broker::target_dir;
+use crate::home::{Home, text_files};
 
 const VERSION: &str = "4.3.1";
 /// Artifacts of `org.apache.kafka`; Maven adds their dependencies.
@@ -17,6 +18,8 @@ const ARTIFACTS: [&str; 2] = ["kafka-tools", "kafka_2.13"];
 const APPLICATIONS: [&str; 3] = ["connect-file", "connect-mirror", "kafka-streams"];
 /// Longer than any tool takes that talks to a broker.
 const LIMIT_SECONDS: &str = "60";
+/// The options of a JVM that does little work: a cheap collector and a quick compiler.
+pub(crate) const QUICK: [&str; 3] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx256m"];
 const DUMP_LOG: &str = "org.apache.kafka.tools.DumpLogSegments";
 
 /// The folder with the tools' jars. The first use needs Maven, every use Java 17 or later.
@@ -89,9 +92,23 @@ impl KafkaTools {
         run(&mut command)
     }
 
+    /// Compiles the Java files in `sources`, unless they are unchanged, and returns the command that runs their class `main`.
+    pub fn program(&self, sources: &Path, main: &str) -> Result<Command> {
+        let (home, files) = (Home::new("java", main), text_files(sources, &["java"])?);
+        let class_path = format!("{}:{}/*", home.path.display(), self.libs.display());
+        home.install(&files, || {
+            let mut javac = Command::new("javac");
+            javac.args(QUICK.map(|option| format!("-J{option}"))).args(["-proc:none", "-cp", &class_path, "-d"]);
+            run(javac.arg(&home.path).args(files.iter().map(|(path, _)| sources.join(path)))).map(drop)
+        })?;
+        let mut command = self.java();
+        // The last class path counts.
+        command.args(["-cp", &class_path, main]);
+        Ok(command)
+    }
+
     pub(crate) fn java(&self) -> Command {
-        // A tool runs for about a second, so it gets a cheap collector and a quick compiler.
-        self.jvm(&["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx256m"])
+        self.jvm(&QUICK)
     }
 
     /// A JVM with `options` and Kafka's classes. Performance data are off, because the JVM prints problems with their file among the tool's

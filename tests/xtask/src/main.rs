@@ -1,8 +1,9 @@
-//! The project's chores, one file for each: `cargo xtask test`, `prove`, `planted`, `bench`, `docs`, `deny`, `image`,
+//! The project's chores, one file for each: `cargo xtask test`, `prove`, `planted`, `parity`, `bench`, `docs`, `deny`, `image`,
 //! `package`.
 //!
-//! Continuous integration runs `test`. Chores that check something never write to the tree; `docs` and `prove` do. They share `command`
-//! (running programs), `packages` (the packages that the tests need), `static_binary` (what is shipped) and `workspace` (paths and files).
+//! Continuous integration runs `test`. Chores that check something never write to the tree; `docs`, `prove` and `parity record` do. They
+//! share `command` (running programs), `packages` (the packages that the tests need), `static_binary` (what is shipped) and `workspace`
+//! (paths and files).
 
 use std::process::ExitCode;
 
@@ -15,6 +16,7 @@ mod docs;
 mod image;
 mod package;
 mod packages;
+mod parity;
 mod planted;
 mod prove;
 mod static_binary;
@@ -30,6 +32,8 @@ enum Chore {
     Prove(prove::Options),
     /// Applies known bugs to a copy of the tree, one by one, and fails unless the simulation or a test finds each
     Planted,
+    /// Records Apache Kafka's answers to the conversations of tests/parity, or compares Ottla's with them
+    Parity(parity::Options),
     /// Runs a benchmark against the release binary
     Bench(bench::Options),
     /// Writes what is generated: config/reference.md
@@ -47,6 +51,7 @@ fn main() -> ExitCode {
         Chore::Test(options) => test::run(&options),
         Chore::Prove(options) => prove::run(&options),
         Chore::Planted => planted::run(),
+        Chore::Parity(options) => parity::run(&options),
         Chore::Bench(options) => bench::run(&options),
         Chore::Docs => docs::run(),
         Chore::Deny => deny::run(),

@@ -49,7 +49,8 @@ pub(crate) fn tests(arguments: &[&str]) -> Command {
 /// All of them select the same packages: another selection would have other features, and cargo would compile most crates once more. For
 /// the same reason the clients talk to the binary that the tests' profile has built.
 fn steps(with_clients: bool) -> Vec<(&'static str, Command)> {
-    let scope: &[&str] = if with_clients { &["--workspace"] } else { &["--workspace", "--exclude", "e2e"] };
+    let scope: &[&str] =
+        if with_clients { &["--workspace"] } else { &["--workspace", "--exclude", "e2e", "--exclude", "parity"] };
     let cargo = |subcommand: &str, targets: &[&str]| {
         let mut command = command::cargo(&[&[subcommand, "--profile", "checked"], scope, targets].concat());
         command.env("OTTLA_BIN", workspace::target_dir().join("checked/ottla"));

@@ -22,7 +22,11 @@ pub(crate) async fn create(
     let request = messages::create_topic(name, partitions, configs);
     loop {
         let answer = cluster.call(messages::CREATE_TOPICS, &request, RESPONSE_TIMEOUT).await;
-        let code = answer.ok().and_then(|response| response.topics.first().map(|topic| topic.error_code));
+        let result = answer.ok().and_then(|response| response.topics.into_iter().next());
+        // While all brokers are fenced, the answer is INVALID_REPLICATION_FACTOR, as from Kafka. Only its message says that this passes.
+        let result =
+            result.filter(|result| !result.error_message.as_ref().is_some_and(|message| message.contains("fenced")));
+        let code = result.map(|result| result.error_code);
         match code.and_then(ErrorCode::from_code) {
             // An earlier attempt may have succeeded although its response was lost.
             Some(ErrorCode::None | ErrorCode::TopicAlreadyExists) => return,

@@ -48,7 +48,10 @@ impl Nemesis {
                 self.cut_power_of(world, &dark).await;
             }
             Fault::LoseMachine => {
-                self.lost_machine.get_or_insert(index);
+                // Records on two replicas are not promised to outlive damage to one and the loss of the other.
+                if self.damaged.iter().all(|damaged| *damaged == index) {
+                    self.lost_machine.get_or_insert(index);
+                }
                 let all: Vec<_> = (0..nodes.len()).collect();
                 self.cut_power_of(world, &all).await;
             }

@@ -81,6 +81,8 @@ pub(crate) struct Nemesis {
     disk_is_bad: Vec<bool>,
     /// The machine that never returns, if there is one.
     lost_machine: Option<usize>,
+    /// The nodes whose disks were unreadable at some time, so that they may have given up records.
+    damaged: Vec<usize>,
 }
 
 /// The way in which a node ended.
@@ -101,6 +103,7 @@ impl Nemesis {
             next_number: 0,
             disk_is_bad: vec![false; world.nodes.len()],
             lost_machine: None,
+            damaged: Vec::new(),
         }
     }
 
@@ -362,6 +365,7 @@ impl Nemesis {
             world.nodes[index].address().ip(),
             path.display()
         ));
+        self.damaged.push(index);
         self.disk_is_bad[index] = disk.fail_reads(&path, bytes).is_ok() || self.disk_is_bad[index];
     }
 
@@ -372,7 +376,9 @@ impl Nemesis {
             NodeEvent::NotStarted(error) => format!("{node} does not start: {error:#}"),
             NodeEvent::Failed(reason) => format!("{node} has ended by itself: {reason:#}"),
         };
-        match self.disk_is_bad[index] {
+        // A lane stays held beyond its time while the nemesis waits for a stop, and a node then takes its disk for hung.
+        let was_held_too_long = self.is_held(index) && what.contains("a sync has not come back");
+        match self.disk_is_bad[index] || was_held_too_long {
             true => world.journal.trace(format_args!("{what}")),
             false => world.journal.violation(format_args!("{what}")),
         }
@@ -408,11 +414,14 @@ impl Nemesis {
         if stopped {
             return;
         }
-        let is_held = self.agenda.values().any(|due| matches!(due, PlannedAction::Release(node, _) if *node == index));
-        if !is_held && !self.disk_is_bad[index] {
+        if !self.is_held(index) && !self.disk_is_bad[index] {
             world.journal.violation(format_args!("a stop takes longer than {STOP_MAX:?}"));
         }
         Box::pin(world.nodes[index].kill()).await;
+    }
+
+    fn is_held(&self, index: usize) -> bool {
+        self.agenda.values().any(|due| matches!(due, PlannedAction::Release(node, _) if *node == index))
     }
 
     /// Begins to start a node, and sometimes plans to end it during the start.

@@ -337,6 +337,12 @@ impl Segment {
         let relative_end = end_offset - self.base_offset;
         let mut indexes = self.indexes.lock();
         let indexes = &mut *indexes;
+        if relative_end <= 0 {
+            // The files are not read: a replica may be giving up this segment because they cannot be.
+            *indexes = Indexes::empty();
+            self.write_entries(disk, indexes)?;
+            return txn::truncate(disk, &self.path(TXN_INDEX), 0);
+        }
         let (offsets, times) = (self.path(OFFSET_INDEX), self.path(TIME_INDEX));
         let is_below = |entry: &OffsetEntry| i64::from(entry.relative_offset) < relative_end;
         let last = indexes.offsets.truncate(disk, &offsets, is_below)?;

@@ -78,6 +78,17 @@ fn no_flipped_bit_is_served_or_stays() {
 }
 
 #[test]
+fn a_segment_can_be_given_up_though_its_indexes_cannot_be_read() {
+    let (fixture, mut log) = written();
+    let base_offset = log.segments()[1].base_offset();
+    for suffix in ["index", "timeindex"] {
+        fixture.disk.fail_reads(&fixture.path(&format!("{base_offset:020}.{suffix}")), 0..4096).unwrap();
+    }
+    assert!(log.truncate_to(base_offset, NOW).unwrap());
+    assert_eq!(log.log_end_offset(), base_offset);
+}
+
+#[test]
 fn records_are_checked_once_they_have_aged_and_are_served_up_to_the_damage() {
     let fixture = Fixture::new();
     let mut log = fixture.create();

@@ -10,13 +10,14 @@ const UNSAFE: &[&str] = &[
     "tests/bench/src/floor.rs",
 ];
 
-/// Files that may contain a `static`: the allocator, the task-local data of a node, and the turns of batches that take much memory of the
-/// process.
+/// Files that may contain a `static`: the allocator, the task-local data of a node, the turns of batches that take much memory of the
+/// process, and the files behind its addresses.
 const STATICS: &[&str] = &[
     "crates/ottla/src/main.rs",
     "crates/ottla-net/src/tasks.rs",
     "crates/ottla-controller/src/raft",
     "crates/ottla-records/src/validate/mod.rs",
+    "crates/ottla-storage/src/disk/os/map.rs",
 ];
 
 /// The maximum number of lines of a file without its tests. A longer file usually has two subjects.

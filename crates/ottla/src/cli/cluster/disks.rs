@@ -13,6 +13,7 @@ use serde::Serialize;
 use super::describe::Broker;
 use crate::cli::connect::Session;
 use crate::cli::log_dirs::log_dirs;
+use crate::cli::output::size;
 
 /// The time that a broker has to answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -101,9 +102,4 @@ impl Directory {
              log.dir.min.free.bytes): {holders}"
         ))
     }
-}
-
-fn size(bytes: u64) -> String {
-    let (unit, name) = if bytes < 1 << 30 { (1 << 20, "MiB") } else { (1 << 30, "GiB") };
-    format!("{:.1} {name}", bytes as f64 / f64::from(unit))
 }

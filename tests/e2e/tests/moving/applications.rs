@@ -27,8 +27,10 @@ type Counts = BTreeMap<String, u64>;
 fn mirror_maker_connect_and_streams_count_every_word_and_log_no_error() {
     let seconds = if proof::is_proving() { 300 } else { 30 };
     let tools = KafkaTools::with_applications().expect("Kafka's applications");
-    let (old, cluster) =
-        (Kafka::start(&tools).expect("Kafka starts"), ClusterPlan::combined(3).start().expect("it starts"));
+    let (old, cluster) = (
+        Kafka::start_small_cluster(&tools, 1, "").expect("Kafka starts").remove(0),
+        ClusterPlan::combined(3).start().expect("it starts"),
+    );
     let (old_cli, folder) = (OttlaCli::new(old.bootstrap()), tempfile::tempdir().expect("a folder"));
     old_cli.run(&["topic", "create", "text", "--partitions", "3"], b"").expect("Kafka creates it");
     ottla(&cluster, "topic create lines --partitions 3");
@@ -96,6 +98,7 @@ fn mirror_maker(tools: &KafkaTools, old: &Kafka, new: &Cluster) -> KafkaApplicat
          sync.group.offsets.enabled=true
          sync.group.offsets.interval.seconds=2
          sync.topic.configs.interval.seconds=2
+         refresh.topics.interval.seconds=2
          refresh.groups.interval.seconds=2
          emit.checkpoints.interval.seconds=2
          offset-syncs.topic.replication.factor=1

@@ -19,7 +19,8 @@ fn brokers_are_drained_and_filled_while_nodes_are_killed() {
         let written = contents(&cluster, "bulk");
         assert_eq!(written.len(), records);
         under_load(&mut cluster, "moving-partitions", |cluster, load| {
-            load.wait_for_work(200, 5);
+            // The clients' JVM starts while the other tests of this file take the machine.
+            wait::for_up_to(wait::TIMEOUT * 4, || load.time_to_work(200, 5).ok()).expect("the clients begin");
             ottla(cluster, &format!("topic alter {TOPIC} --replication-factor 3 --yes"));
 
             let drain = format!("broker drain {}", node(0));

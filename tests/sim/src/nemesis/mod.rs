@@ -347,6 +347,10 @@ impl Nemesis {
 
     /// Makes part of a random segment or index unreadable until the next power cut.
     fn fail_reads(&mut self, world: &World, index: usize) {
+        if self.lost_machine.is_some() {
+            // Damage would take a second of three copies.
+            return;
+        }
         let disk = world.nodes[index].disk();
         let mut files = Vec::new();
         for folder in disk.list(std::path::Path::new("/data")).unwrap_or_default().into_iter().filter(|it| it.is_dir) {

@@ -103,6 +103,11 @@ impl Follower {
         };
     }
 
+    /// True if a Fetch has shown that the follower's log of this `generation` does not diverge from the leader's.
+    pub(crate) fn is_aligned(&self, generation: u64) -> bool {
+        self.log.is_some_and(|(known, _)| known == generation)
+    }
+
     /// Takes a new durable offset. It counts only if the log is still the one that was fetched for.
     pub(crate) fn on_durable(&mut self, generation: u64, durable: Offset) {
         if let Some((known, progress)) = &mut self.log

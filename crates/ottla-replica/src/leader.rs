@@ -209,6 +209,11 @@ impl Leader {
         }
     }
 
+    /// See [`Follower::is_aligned`].
+    pub(crate) fn is_aligned(&mut self, sender: (BrokerId, BrokerEpoch), generation: u64) -> bool {
+        self.follower(sender).is_some_and(|follower| follower.is_aligned(generation))
+    }
+
     /// Takes a follower's new durable offset.
     pub(crate) fn on_durable(
         &mut self,

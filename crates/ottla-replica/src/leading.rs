@@ -57,13 +57,15 @@ impl Partition {
         let FollowerFetch { broker_id, broker_epoch, position, bytes_max, at_least_one_batch } = *fetch;
         let mut state = self.lock();
         self.check_leader_epoch(Some(position.leader_epoch))?;
-        let epoch_start = state.leader().ok_or(Error::NotLeader)?.epoch_start();
+        let leader = state.leader().ok_or(Error::NotLeader)?;
+        let epoch_start = leader.epoch_start();
+        let is_aligned = leader.is_aligned((broker_id, broker_epoch), position.generation);
         let log = &state.log;
         let (log_start_offset, end, generation) = (log.log_start_offset(), log.log_end_offset(), log.generation());
         let is_at_start = position.offset == log_start_offset;
         let is_of_other_history = match position.last_epoch {
-            // All records of the follower are deleted here, so that nothing tells if they were the same.
-            Some(_) => is_at_start,
+            // All records of the follower are deleted here, so that only an earlier Fetch can tell if they were the same.
+            Some(_) => is_at_start && !is_aligned,
             // It has deleted its records, and they were others than those here: an unclean election has given them up. Once this log is as
             // long, the follower would seem to be in sync.
             None => !is_at_start && position.offset > epoch_start,

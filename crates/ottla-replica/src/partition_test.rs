@@ -12,7 +12,7 @@ use ottla_storage::disk::{Disk, ensure_dir};
 use ottla_storage::{Access, DirectoryHealth, Flusher, FlusherSeams, LogConfig, LogEnvironment, LogOpenOptions};
 
 use super::*;
-use crate::{AssignedReplica, FoundOffset, Isolation, OffsetLookup, ReadRequest};
+use crate::{AssignedReplica, FetchPosition, FollowerFetch, FoundOffset, Isolation, OffsetLookup, ReadRequest};
 
 struct Fixture {
     disk: Arc<SimDisk>,
@@ -506,4 +506,30 @@ fn damage_is_forgotten_with_the_deleted_records() {
     assert_eq!(fixture.partition.log().damaged_from(), Some(Offset(0)));
     drop(fixture.partition.delete_records(None).unwrap());
     assert_eq!(fixture.partition.take_hindrance(), None);
+}
+
+#[test]
+fn a_follower_in_sync_keeps_its_log_when_all_records_are_deleted() {
+    let fixture = fixture(AckLevel::Appended);
+    let assignment = Assignment { replicas: vec![replica(1), replica(2)], ..leadership(2, AckLevel::Appended) };
+    fixture.partition.apply_role(&assignment, Instant::default());
+    fixture.append(0).unwrap();
+    let fetch_at_end = |generation| {
+        let (leader_epoch, offset) = (LeaderEpoch(2), Offset(1));
+        let position = FetchPosition {
+            leader_epoch,
+            generation,
+            offset,
+            last_epoch: Some(leader_epoch),
+            durable_offset: offset,
+            durable_log_start: None,
+        };
+        let (broker_id, broker_epoch) = (BrokerId(2), BrokerEpoch(0));
+        let fetch = FollowerFetch { broker_id, broker_epoch, position, bytes_max: 1, at_least_one_batch: true };
+        fixture.partition.read_as_replica(&fetch, Instant::default())
+    };
+    fetch_at_end(1).unwrap();
+    drop(fixture.partition.delete_records(None).unwrap());
+    assert!(matches!(fetch_at_end(1), Ok(crate::ReplicaRead::Fetched(_))));
+    assert!(matches!(fetch_at_end(2), Err(Error::OffsetOutOfRange { .. })), "nothing is known of that log");
 }

@@ -61,7 +61,7 @@ impl Flushable for Home {
     fn finish_flush(&self, ticket: FlushTicket) {
         let Some(partition) = self.partition.upgrade() else { return };
         let mut state = partition.lock();
-        if state.log.on_flushed(ticket) {
+        if self.is_current(&partition) && state.log.on_flushed(ticket) {
             partition.publish_progress(state);
         }
     }

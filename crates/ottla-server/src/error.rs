@@ -105,6 +105,7 @@ impl From<ottla_storage::Error> for Failure {
             | Error::Rot { .. }
             | Error::InvalidFile { .. }
             | Error::Disk(_)
+            | Error::HalfRemoved(_)
             | Error::Sync(_) => ErrorCode::KafkaStorageError,
         };
         match code {

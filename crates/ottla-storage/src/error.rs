@@ -111,6 +111,9 @@ pub enum Error {
     /// dropped.
     #[error("sync failed: {0}")]
     Sync(disk::Error),
+    /// The removal of all records has stopped halfway. Only a recovery makes the log usable again.
+    #[error("the log is half removed: {0}")]
+    HalfRemoved(disk::Error),
 }
 
 impl Error {
@@ -126,6 +129,7 @@ impl Error {
             Error::Disk(error) if !error.is_no_space() && !error.is_out_of_descriptors() => {
                 Some(DirectoryFailure::Disk(error.clone()))
             }
+            Error::HalfRemoved(error) => Some(DirectoryFailure::Disk(error.clone())),
             Error::Sync(error) if !error.is_out_of_descriptors() => Some(DirectoryFailure::SyncFailed(error.clone())),
             _ => None,
         }

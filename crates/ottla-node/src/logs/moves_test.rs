@@ -303,3 +303,14 @@ fn an_unconfirmed_copy_without_its_old_directory_may_lack_records() {
     let story = Story::start_with(&disk.kill(), "/b");
     assert_eq!((story.condition, story.batches().len()), (Condition::Lacking, 4));
 }
+
+#[test]
+fn a_move_keeps_the_generation_and_the_producers_of_deleted_records() {
+    let (disk, story) = filled();
+    story.delete_before(10);
+    let generation = story.partition.log().generation();
+    story.copy_to(1);
+    story.finish();
+    assert_eq!(story.partition.log().generation(), generation, "fetches under way stay valid");
+    assert_eq!(Story::start(&disk.crash(1)).append(8, true).unwrap().base_offset, Offset(8), "a duplicate");
+}

@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use ottla_base::{DirectoryId, Offset, Timestamp, TopicId, TopicPartition};
 
@@ -10,7 +11,9 @@ use super::{Log, LogOpenOptions};
 use crate::clean::compaction::Progress;
 use crate::disk::{self, remove_tree};
 use crate::error::{Error, Result};
-use crate::{DirectoryFailure, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport, handover};
+use crate::{
+    DirectoryFailure, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport, handover, snapshot_file,
+};
 
 /// The copy of a log in another directory.
 #[derive(Debug)]
@@ -78,6 +81,11 @@ impl FutureLog {
             self.log.compacted.write(self.log.disk(), &self.folder)?;
         }
         self.log.close()?;
+        // Closing keeps a snapshot that the copy has at its end, which lacks the producers that were taken over.
+        let end = self.log.log_end_offset();
+        let snapshot = snapshot_file::write(self.log.disk(), &self.folder, end, &self.log.producers)?;
+        self.log.dirty_files.add_file(snapshot);
+        self.log.close()?;
         self.log.on_checkpointed(self.log.recovery_point())?;
         let folder = self.directory.partition_path(&self.partition);
         self.log.disk().rename(&self.folder, &folder)?;
@@ -115,7 +123,7 @@ impl Log {
         self.begin_flush().map_or(Ok(()), |plan| self.sync(plan)).map_err(Error::Sync)
     }
 
-    /// Goes on in the files of `copy`, in a new generation. Readers keep their handles. Does no I/O.
+    /// Goes on in the files of `copy`. The records are the same, and so is the generation. Readers keep their handles. Does no I/O.
     pub fn continue_in(&mut self, copy: Log) {
         assert_eq!(copy.durable_offset(), self.log_end_offset(), "the copy has all records on disk");
         self.shared.segments.store(copy.segments());
@@ -127,7 +135,7 @@ impl Log {
             producers: std::mem::take(&mut self.producers),
             ..copy
         };
-        self.invalidate_flushes();
+        self.shared.swaps.fetch_add(1, Ordering::SeqCst);
         self.check_invariants();
     }
 }

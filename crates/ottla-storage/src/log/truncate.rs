@@ -92,7 +92,7 @@ impl Log {
     /// Removes all segments and continues at `offset` with an empty log, durably. A follower does this if its leader's log starts above the
     /// follower's log end offset.
     ///
-    /// Errors: `Disk`, after which the log must not be used any more.
+    /// Errors: `Disk`, which leaves the records as they were, and `HalfRemoved`.
     pub fn truncate_fully_and_start_at(&mut self, offset: Offset, now: Timestamp) -> Result<()> {
         let segments = self.segments();
         self.mark_if_lacking()?;
@@ -100,6 +100,13 @@ impl Log {
         // makes recovery treat none of them as durable.
         self.void_recovery_point(offset.min(segments[0].base_offset()))?;
         self.forget_compaction_above(Offset::ZERO)?;
+        self.start_anew(&segments, offset, now).map_err(|error| match error {
+            Error::Disk(error) => Error::HalfRemoved(error),
+            other => other,
+        })
+    }
+
+    fn start_anew(&mut self, segments: &[Arc<Segment>], offset: Offset, now: Timestamp) -> Result<()> {
         self.shared.log_start_offset.set(offset);
         self.shared.log_end_offset.set(offset);
         self.shared.durable_offset.set(offset);

@@ -26,7 +26,13 @@ const TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The settings of all brokers that [`Mode::Replace`] leaves alone unless they are named. Kafka has them in each node's file, or refuses to
 /// delete them, so no client means to.
-const KEPT: [&str; 3] = ["default.replication.factor", "min.insync.replicas", "num.partitions"];
+const KEPT: [&str; 5] = [
+    "default.replication.factor",
+    "log.write.caching",
+    "min.insync.replicas",
+    "num.partitions",
+    "unclean.leader.election.enable",
+];
 
 /// The least limit on connections, for each broker of the cluster: other brokers and a tool must still fit in.
 const CONNECTIONS_PER_BROKER_MIN: usize = 4;
@@ -98,6 +104,10 @@ fn begin(broker: &Broker, request: &ResourceRequest, mode: Mode, validate_only: 
 impl Plan {
     fn new(broker: &Broker, resource: ConfigResource, mut operations: Operations, mode: Mode) -> Result<Plan, Failure> {
         let (image, owner) = (broker.image(), owner(&resource));
+        if let (Owner::Group | Owner::Subscription, level @ ..3) = (owner, image.record_level()) {
+            // The active controller may be of a version that cannot even read the request.
+            return Err(Error::UpgradeRequired { level, required: 3 }.into());
+        }
         let based_on = BTreeMap::clone(&image.configs(&resource));
         if mode == Mode::Replace {
             for name in based_on.keys().filter(|name| owner != Owner::Cluster || !KEPT.contains(&name.as_str())) {

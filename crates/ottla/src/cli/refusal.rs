@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use ottla_net::BrokerError;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::StrBytes;
 
@@ -93,6 +94,17 @@ fn plain_words(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::UnsupportedVersion => "the broker is too old for this",
         _ => return None,
     })
+}
+
+/// Returns true if the broker is too old for a request.
+pub(super) fn is_not_served(error: &anyhow::Error) -> bool {
+    let of_broker = |error: &BrokerError| matches!(error, BrokerError::NotServed { .. });
+    let of_cluster = |error: &ottla_net::ClusterError| match error {
+        ottla_net::ClusterError::Broker(error) => of_broker(error),
+        ottla_net::ClusterError::NoBroker(_) => false,
+    };
+    let refused = error.downcast_ref().and_then(Refusal::code) == Some(ErrorCode::UnsupportedVersion);
+    refused || error.downcast_ref().is_some_and(of_broker) || error.downcast_ref().is_some_and(of_cluster)
 }
 
 #[cfg(test)]

@@ -4,9 +4,8 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 use anyhow::bail;
-use ottla_net::BrokerError;
+use ottla_protocol::ApiKey;
 use ottla_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
-use ottla_protocol::{ApiKey, ErrorCode};
 use serde::Serialize;
 
 use super::clocks::{Clock, clocks};
@@ -15,7 +14,7 @@ use super::problems::{Partitions, problems};
 use crate::cli::connect::{Connect, Session};
 use crate::cli::output::{Output, counted};
 use crate::cli::quorum::{self, describe_quorum};
-use crate::cli::refusal::Refusal;
+use crate::cli::refusal::{Refusal, is_not_served};
 use crate::cli::table::Table;
 
 /// All versions: the fields that later ones add are off by default.
@@ -115,17 +114,6 @@ pub(in crate::cli) async fn describe_cluster(session: &Session) -> anyhow::Resul
     let response = broker.call(version..=version, &request).await?;
     Refusal::check(response.error_code, response.error_message.as_ref())?;
     Ok(response)
-}
-
-/// Returns true if the broker is too old for a request.
-pub(super) fn is_not_served(error: &anyhow::Error) -> bool {
-    let of_broker = |error: &BrokerError| matches!(error, BrokerError::NotServed { .. });
-    let of_cluster = |error: &ottla_net::ClusterError| match error {
-        ottla_net::ClusterError::Broker(error) => of_broker(error),
-        ottla_net::ClusterError::NoBroker(_) => false,
-    };
-    let refused = error.downcast_ref().and_then(Refusal::code) == Some(ErrorCode::UnsupportedVersion);
-    refused || error.downcast_ref().is_some_and(of_broker) || error.downcast_ref().is_some_and(of_cluster)
 }
 
 impl fmt::Display for Description {

@@ -6,11 +6,12 @@ use ottla_net::Topics;
 use ottla_protocol::messages::BrokerId;
 
 use super::clocks::difference;
-use super::describe::{Broker, is_not_served};
+use super::describe::Broker;
 use crate::cli::connect::Session;
 use crate::cli::output::counted;
 use crate::cli::partition::{Name, reassignments};
 use crate::cli::quorum;
+use crate::cli::refusal::is_not_served;
 use crate::cli::table::list;
 
 /// The time without an answer after which a controller counts as gone.

@@ -16,7 +16,7 @@ use super::{Move, REQUEST_ITEMS_MAX, Survey};
 use crate::cli::config::Resource;
 use crate::cli::connect::Session;
 use crate::cli::output::{counted, note};
-use crate::cli::refusal::Refusal;
+use crate::cli::refusal::{Refusal, is_not_served};
 
 const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 const LISTS: [&str; 2] = ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
@@ -153,8 +153,13 @@ async fn change(
     names: [&str; 2],
     values: [Option<String>; 2],
 ) -> anyhow::Result<()> {
+    let is_removal = values.iter().all(Option::is_none);
     let operations = values.map(|value| value.map_or(Operation::Delete, Operation::Set));
-    resource.alter(session, &Vec::from_iter(names.map(str::to_owned).into_iter().zip(operations)), false).await
+    match resource.alter(session, &Vec::from_iter(names.map(str::to_owned).into_iter().zip(operations)), false).await {
+        // A version that alters no settings has no throttle.
+        Err(error) if is_removal && is_not_served(&error) => Ok(()),
+        outcome => outcome,
+    }
 }
 
 /// Ignores the error that a topic has just been deleted.

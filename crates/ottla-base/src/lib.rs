@@ -10,6 +10,7 @@ mod entropy;
 mod histogram;
 mod ids;
 mod offset;
+mod principal;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod topic;
@@ -22,6 +23,7 @@ pub use entropy::{Entropy, OsEntropy, SeededEntropy};
 pub use histogram::{BUCKET_BOUNDS, DurationCounts, DurationHistogram};
 pub use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerEpoch, ProducerId};
 pub use offset::Offset;
+pub use principal::{InvalidPrincipal, Principal};
 pub use topic::{InvalidTopicName, PartitionIndex, TopicName, TopicPartition};
 pub use uuid::{DirectoryId, Generation, Incarnation, InvalidUuid, TopicId, Uuid};
 pub use watch::{OffsetWatch, Wait, Wake};

@@ -39,5 +39,5 @@ pub use limits::{Limits, MemoryPermit, RequestMemory, StrangerLimits};
 pub use offload::offload;
 pub use refusals::ClientName;
 pub use reply_sender::PIECE_BYTES;
-pub use service::{ConnectionId, ConnectionInfo, Frame, Reply, Service, ServiceOutcome, Session};
+pub use service::{Authenticated, ConnectionId, ConnectionInfo, Frame, Reply, Service, ServiceOutcome, Session};
 pub use tasks::TaskScope;

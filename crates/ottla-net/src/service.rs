@@ -10,6 +10,7 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use ottla_base::Principal;
 use ottla_protocol::Encoded;
 use parking_lot::Mutex;
 
@@ -101,6 +102,17 @@ pub struct Session(Arc<Place>);
 /// A place for one value and those after it.
 type Place = OnceLock<Box<Fact>>;
 
+/// The result of a connection's authentication, a fact of its [`Session`]. A re-authentication has to find the same.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Authenticated {
+    /// The client.
+    pub principal: Principal,
+    /// The SASL mechanism, or `SSL` for a certificate.
+    pub mechanism: &'static str,
+    /// True if the client has shown a delegation token of the principal.
+    pub by_token: bool,
+}
+
 /// Says that the client is known.
 struct Admitted;
 
@@ -129,6 +141,11 @@ impl Session {
                 },
             }
         }
+    }
+
+    /// The client's principal, which is the anonymous one unless it is [`Authenticated`].
+    pub fn principal(&self) -> &Principal {
+        self.get::<Authenticated>().map_or(Principal::anonymous(), |it| &it.principal)
     }
 
     /// Notes that the client is known, which ends the [limits on strangers](crate::StrangerLimits).

@@ -37,7 +37,6 @@ const SANS_IO: &[&str] = &[
     "ottla-metadata",
     "ottla-coordinator",
     "ottla-replica",
-    "ottla-security",
 ];
 
 fn crates() -> Vec<Package> {

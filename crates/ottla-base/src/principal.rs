@@ -1,0 +1,82 @@
+//! [`Principal`]: who a client is.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+/// Somebody who can have rights, written as `User:alice`. Authentication finds only users, but ACLs and tokens may name any type.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Principal {
+    kind: Cow<'static, str>,
+    name: Cow<'static, str>,
+}
+
+/// A text that has no colon between a type and a name.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} is no principal: write it as User:NAME")]
+pub struct InvalidPrincipal(String);
+
+impl Principal {
+    /// The type of users.
+    pub const USER: &str = "User";
+
+    /// The principal of a type and a name.
+    pub fn new(kind: impl Into<String>, name: impl Into<String>) -> Principal {
+        Principal { kind: Cow::Owned(kind.into()), name: Cow::Owned(name.into()) }
+    }
+
+    /// The user with `name`.
+    pub fn user(name: impl Into<String>) -> Principal {
+        Principal { kind: Cow::Borrowed(Principal::USER), name: Cow::Owned(name.into()) }
+    }
+
+    /// A client that has not authenticated.
+    pub fn anonymous() -> &'static Principal {
+        const { &Principal { kind: Cow::Borrowed(Principal::USER), name: Cow::Borrowed("ANONYMOUS") } }
+    }
+
+    /// The type.
+    pub fn kind(&self) -> &str {
+        &self.kind
+    }
+
+    /// The name, which may have colons of its own.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+}
+
+impl FromStr for Principal {
+    type Err = InvalidPrincipal;
+
+    fn from_str(text: &str) -> Result<Principal, InvalidPrincipal> {
+        let (kind, name) = text.split_once(':').ok_or_else(|| InvalidPrincipal(text.to_owned()))?;
+        Ok(Principal::new(kind, name))
+    }
+}
+
+impl fmt::Display for Principal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.kind, self.name)
+    }
+}
+
+impl fmt::Debug for Principal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}", self.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_colon_ends_the_type() {
+        assert_eq!("User:spiffe://a".parse(), Ok(Principal::user("spiffe://a")));
+        assert_eq!("User:ANONYMOUS".parse().as_ref(), Ok(Principal::anonymous()));
+        assert!("alice".parse::<Principal>().is_err());
+    }
+}

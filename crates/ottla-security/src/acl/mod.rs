@@ -1,0 +1,1 @@
+//! The decision whether a principal may do an operation on a resource.

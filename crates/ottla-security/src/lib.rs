@@ -1,0 +1,9 @@
+//! Finds out who a client is, and what it may do.
+//!
+//! [`tls`] and [`sasl`] give a connection its principal, and [`acl`] decides on that principal's requests.
+//!
+//! **Architecture invariant:** whatever is missing, unreadable or in doubt ends in a refusal. No secret reaches a log or an error.
+
+pub mod acl;
+pub mod sasl;
+pub mod tls;

@@ -1,0 +1,1 @@
+//! SASL: the mechanisms, and the conversation that carries them.

@@ -67,6 +67,10 @@ impl Image {
                 topic.wanted_replicas = r.replication_factor;
             }
             Record::ClientQuota(r) => self.set_client_quota(r),
+            Record::UserScramCredential(r) => self.credentials.set_scram(r),
+            Record::InitialUser(r) => self.credentials.note_initial_user(&r.name),
+            Record::DelegationToken(token) => self.credentials.put_token(token),
+            Record::RemoveDelegationToken(r) => self.credentials.remove_token(&r.token_id),
         }
     }
 

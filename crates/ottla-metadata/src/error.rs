@@ -258,6 +258,21 @@ pub enum Error {
         /// The current level.
         current: i16,
     },
+    /// The user has no credential for the mechanism.
+    #[error("Attempt to delete a user credential that does not exist")]
+    UnknownCredential,
+    /// No delegation token has this HMAC.
+    #[error("there is no such delegation token")]
+    UnknownToken,
+    /// The principal is neither the token's owner nor one of its renewers.
+    #[error("only the owner and the renewers of a delegation token may renew or expire it")]
+    NotTokenRenewer,
+    /// An expired token cannot be renewed.
+    #[error("the delegation token is expired")]
+    TokenExpired,
+    /// The cluster, or the owner, has as many tokens as it may have.
+    #[error("there are too many delegation tokens: expire those that are no longer used")]
+    TooManyTokens,
     /// There are no producer ids left below 2^63.
     #[error("all producer ids are given away")]
     ProducerIdsExhausted,

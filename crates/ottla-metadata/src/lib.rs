@@ -4,6 +4,7 @@
 //! - `image/`: the metadata at one offset of the log; `apply.rs`: the change that a record makes to it; `snapshot.rs`: an image as records.
 //! - `feature.rs`: the levels of features, of which one is the metadata's own.
 //! - `quota.rs`: the kinds of client quotas, and the entities that have them.
+//! - `credential.rs`: the credentials of SCRAM users, and delegation tokens.
 //! - `decide/`: the decisions of the active controller: from an image and a request to records and a response.
 //! - `request.rs`: any request, with its encoding between nodes.
 //! - `invariants.rs`: the invariants of every image.
@@ -12,6 +13,7 @@
 //! nothing: its records do, once the quorum has committed them.
 
 mod apply;
+mod credential;
 mod decide;
 mod error;
 mod feature;
@@ -24,26 +26,29 @@ mod snapshot;
 #[cfg(test)]
 mod testing;
 
+pub use credential::{DelegationToken, ScramCredential, ScramCredentials, ScramMechanism};
 pub use decide::{
-    AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterPartition,
-    AlterPartitionReassignments, AssignDirectories, Bootstrap, ConfigChange, Context, CreatePartitions, CreateTopics,
-    CreatedTopic, Decide, Decision, Defaults, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason, FenceBroker,
-    Hindrance, IsrMember, NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock,
-    QuotaAlteration, RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker,
-    RegisterController, RegisteredBroker, ReplicaCondition, ReplicaReport, ReportReplicas, ResignReplicas, Resignation,
-    ResourceChange, ShutDownBroker, TopicReference, UnfenceBroker, UnregisterBroker, UnregisterController,
+    AddInitialUsers, AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterPartition,
+    AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories, Bootstrap, ConfigChange, Context,
+    CreateDelegationToken, CreatePartitions, CreateTopics, CreatedTopic, Decide, Decision, Defaults, DeleteTopics,
+    DeletedTopic, ElectLeaders, ElectionReason, FenceBroker, Hindrance, IsrMember, NewPartitions, NewTopic,
+    OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX,
+    RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController, RegisteredBroker,
+    RemoveExpiredTokens, ReplicaCondition, ReplicaReport, ReportReplicas, ResignReplicas, Resignation, ResourceChange,
+    SetTokenExpiry, ShutDownBroker, TopicReference, UnfenceBroker, UnregisterBroker, UnregisterController,
     UpdateFeatures, effective_min_isr, internal_replication_factor,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{FOUNDING_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, supported_features};
-pub use image::{Broker, Brokers, Configs, Image, Partition, Topic, TopicChanges, Topics};
+pub use image::{Broker, Brokers, Configs, Credentials, Image, Partition, Topic, TopicChanges, Topics};
 pub use invariants::check_invariants;
 pub use quota::{ClientQuotas, EntityName, QuotaEntity, QuotaKind, QuotaValue};
 pub use record::{
     BrokerRegistrationChangeRecord, Candidate, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord,
-    ConfigResource, DecodeError, FeatureLevelRecord, GenerationRecord, LeaderRecoveryState, Listener, LogPosition,
-    PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord, RegisterControllerRecord,
-    RemoveTopicRecord, SecurityProtocol, TopicRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
-    WantedReplicasRecord, decode_records, encode_records,
+    ConfigResource, DecodeError, FeatureLevelRecord, GenerationRecord, InitialUserRecord, LeaderRecoveryState,
+    Listener, LogPosition, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord,
+    RegisterControllerRecord, RemoveDelegationTokenRecord, RemoveTopicRecord, SecurityProtocol, TopicRecord,
+    UnregisterBrokerRecord, UnregisterControllerRecord, UserScramCredentialRecord, WantedReplicasRecord,
+    decode_records, encode_records,
 };
 pub use request::{MalformedMessage, Request, RequestType, Response};

@@ -9,6 +9,7 @@
 //! [level of records](crate::Image::record_level) has reached that.
 
 mod codec;
+mod credentials;
 mod encoding;
 #[cfg(test)]
 mod level_1_test;
@@ -16,10 +17,12 @@ mod level_1_test;
 pub(crate) mod strategies;
 
 pub use codec::DecodeError;
+pub use credentials::{InitialUserRecord, RemoveDelegationTokenRecord, UserScramCredentialRecord};
 pub(crate) use encoding::level_of;
 pub use encoding::{decode_records, encode_records};
 
 use std::fmt;
+use std::sync::Arc;
 
 use ottla_base::{
     BrokerEpoch, BrokerId, DirectoryId, Generation, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex,
@@ -27,7 +30,7 @@ use ottla_base::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{LevelRanges, QuotaEntity, QuotaKind, QuotaValue};
+use crate::{DelegationToken, LevelRanges, QuotaEntity, QuotaKind, QuotaValue};
 
 /// One fact of the cluster's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +67,14 @@ pub enum Record {
     WantedReplicas(WantedReplicasRecord),
     /// A client quota has a value, or no longer has one. Level 3.
     ClientQuota(ClientQuotaRecord),
+    /// A user has a SCRAM credential, or no longer has it. Level 3.
+    UserScramCredential(UserScramCredentialRecord),
+    /// A user that a node's settings name has been added, and is never added again. Level 3.
+    InitialUser(InitialUserRecord),
+    /// A delegation token exists, or has another expiry. Level 3.
+    DelegationToken(Arc<DelegationToken>),
+    /// A delegation token is gone. Level 3.
+    RemoveDelegationToken(RemoveDelegationTokenRecord),
 }
 
 /// See [`Record::ClusterId`].

@@ -7,11 +7,12 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterPartition,
-    AlterPartitionReassignments, AssignDirectories, Bootstrap, Context, CreatePartitions, CreateTopics, Decide,
-    Decision, DeleteTopics, ElectLeaders, FenceBroker, OfflineDirectories, RaiseStartCounter, RecoverQuorum,
-    RegisterBroker, RegisterController, ReportReplicas, ResignReplicas, ShutDownBroker, UnfenceBroker,
-    UnregisterBroker, UnregisterController, UpdateFeatures,
+    AddInitialUsers, AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterPartition,
+    AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories, Bootstrap, Context,
+    CreateDelegationToken, CreatePartitions, CreateTopics, Decide, Decision, DeleteTopics, ElectLeaders, FenceBroker,
+    OfflineDirectories, RaiseStartCounter, RecoverQuorum, RegisterBroker, RegisterController, RemoveExpiredTokens,
+    ReportReplicas, ResignReplicas, SetTokenExpiry, ShutDownBroker, UnfenceBroker, UnregisterBroker,
+    UnregisterController, UpdateFeatures,
 };
 
 /// A type of request that [`Request`] has a variant for.
@@ -64,14 +65,17 @@ macro_rules! requests {
 }
 
 requests! {
+    AddInitialUsers,
     AddMissingReplicas,
     AllocateProducerIds,
     AlterClientQuotas,
     AlterConfigs,
     AlterPartition,
     AlterPartitionReassignments,
+    AlterUserScramCredentials,
     AssignDirectories,
     Bootstrap,
+    CreateDelegationToken,
     CreatePartitions,
     CreateTopics,
     DeleteTopics,
@@ -82,8 +86,10 @@ requests! {
     RecoverQuorum,
     RegisterBroker,
     RegisterController,
+    RemoveExpiredTokens,
     ReportReplicas,
     ResignReplicas,
+    SetTokenExpiry,
     ShutDownBroker,
     UnfenceBroker,
     UnregisterBroker,

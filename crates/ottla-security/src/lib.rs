@@ -5,5 +5,7 @@
 //! **Architecture invariant:** whatever is missing, unreadable or in doubt ends in a refusal. No secret reaches a log or an error.
 
 pub mod acl;
+pub mod credentials;
+pub mod initial_users;
 pub mod sasl;
 pub mod tls;

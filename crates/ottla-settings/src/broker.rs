@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::error::Error;
 use crate::layers::{Layers, View};
 use crate::rules::Values;
+use crate::table::credentials::Credentials;
 use crate::table::groups::Groups;
 use crate::table::metrics::Metrics;
 use crate::table::network::Network;
@@ -32,6 +33,8 @@ pub struct BrokerSettings {
     pub replication: Replication,
     /// Groups and their committed offsets.
     pub groups: Groups,
+    /// SCRAM users and delegation tokens.
+    pub credentials: Credentials,
     /// The metadata quorum.
     pub quorum: Quorum,
     /// The quotas of clients.
@@ -56,6 +59,7 @@ impl BrokerSettings {
             storage: Storage::read(view)?,
             replication: Replication::read(view)?,
             groups: Groups::read(view)?,
+            credentials: Credentials::read(view)?,
             quorum: Quorum::read(view)?,
             quotas: Quotas::read(view)?,
             metrics: Metrics::read(view)?,

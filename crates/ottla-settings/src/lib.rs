@@ -66,6 +66,7 @@ pub use properties::{Property, SyntaxError, parse_properties};
 pub use reference::reference;
 pub use spec::Kind;
 pub use subscription::Subscription;
+pub use table::credentials::Credentials;
 pub use table::groups::Groups;
 pub use table::metrics::Metrics;
 pub use table::network::Network;
@@ -77,7 +78,7 @@ pub use table::storage::Storage;
 pub use table::topic::TopicSettings;
 pub use table::topics::Topics;
 pub use typed::{
-    CleanupPolicy, CompressionType, ControllerAddress, Endpoint, HttpEndpoint, ProcessRoles, SecurityProtocol,
-    TimestampType,
+    CleanupPolicy, CompressionType, ControllerAddress, Endpoint, HttpEndpoint, Password, ProcessRoles,
+    SecurityProtocol, TimestampType,
 };
 pub use warning::Warning;

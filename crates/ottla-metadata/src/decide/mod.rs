@@ -20,10 +20,14 @@ mod reassignments;
 mod recovery;
 mod resignations;
 mod settings;
+mod tokens;
 mod topics;
+mod users;
 
 #[cfg(test)]
 mod cluster_test;
+#[cfg(test)]
+mod credentials_test;
 #[cfg(test)]
 mod outages_test;
 #[cfg(test)]
@@ -55,7 +59,9 @@ pub use reassignments::{AlterPartitionReassignments, Reassignment};
 pub use recovery::RecoverQuorum;
 pub use resignations::{Hindrance, ResignReplicas, Resignation};
 pub use settings::{Defaults, effective_min_isr, internal_replication_factor};
+pub use tokens::{CreateDelegationToken, RemoveExpiredTokens, SetTokenExpiry};
 pub use topics::{CreateTopics, CreatedTopic, DeleteTopics, DeletedTopic, NewTopic, TopicReference};
+pub use users::{AddInitialUsers, AlterUserScramCredentials};
 
 use crate::{Image, Record};
 

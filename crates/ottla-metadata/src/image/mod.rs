@@ -4,6 +4,7 @@
 //! ([`Image::changed_topics`]), so they may skip any number of images between them.
 
 mod brokers;
+mod credentials;
 mod shards;
 mod topics;
 
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, DirectoryId, Generation, Offset, PartitionIndex, ProducerId, TopicId, Uuid};
 
 pub use brokers::{Broker, Brokers};
+pub use credentials::Credentials;
 pub(crate) use topics::metric_name;
 pub use topics::{Partition, Topic, TopicChanges, Topics};
 
@@ -50,6 +52,8 @@ pub struct Image {
     pub generation: Option<Arc<GenerationRecord>>,
     /// The registered controllers, by id. Empty at metadata level 1.
     pub controllers: Arc<BTreeMap<BrokerId, Arc<RegisterControllerRecord>>>,
+    /// The SCRAM users and delegation tokens.
+    pub credentials: Credentials,
     /// The quotas of clients.
     pub client_quotas: ClientQuotas,
 }
@@ -69,6 +73,7 @@ impl Image {
             next_producer_id: ProducerId(0),
             generation: None,
             controllers: Arc::default(),
+            credentials: Credentials::default(),
             client_quotas: Arc::default(),
         }
     }

@@ -89,8 +89,12 @@ impl Writer<'_> {
     }
 
     pub(super) fn string(&mut self, text: &str) {
-        self.unsigned(text.len() as u64);
-        self.0.extend_from_slice(text.as_bytes());
+        self.bytes(text.as_bytes());
+    }
+
+    pub(super) fn bytes(&mut self, bytes: &[u8]) {
+        self.unsigned(bytes.len() as u64);
+        self.0.extend_from_slice(bytes);
     }
 
     pub(super) fn option<T>(&mut self, value: Option<&T>, write: impl FnOnce(&mut Self, &T)) {
@@ -213,9 +217,12 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn string(&mut self) -> Result<String, DecodeError> {
+        String::from_utf8(self.bytes()?).map_err(|_| DecodeError::NotUtf8)
+    }
+
+    pub(super) fn bytes(&mut self) -> Result<Vec<u8>, DecodeError> {
         let length = self.length()?;
-        let text = std::str::from_utf8(self.take(length)?).map_err(|_| DecodeError::NotUtf8)?;
-        Ok(text.to_owned())
+        Ok(self.take(length)?.to_vec())
     }
 
     pub(super) fn topic_name(&mut self) -> Result<TopicName, DecodeError> {

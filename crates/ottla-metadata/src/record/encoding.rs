@@ -11,6 +11,7 @@ use ottla_base::{
 };
 
 use super::codec::{DecodeError, Reader, Writer};
+use super::credentials::{self, InitialUserRecord, RemoveDelegationTokenRecord};
 use super::{
     BrokerRegistrationChangeRecord, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource,
     FeatureLevelRecord, GenerationRecord, LeaderRecoveryState, PartitionChangeRecord, PartitionRecord,
@@ -62,6 +63,10 @@ fn record_type(record: &Record) -> u64 {
         Record::UnregisterBroker(_) => 14,
         Record::WantedReplicas(_) => 15,
         Record::ClientQuota(_) => 16,
+        Record::UserScramCredential(_) => 19,
+        Record::InitialUser(_) => 20,
+        Record::DelegationToken(_) => 21,
+        Record::RemoveDelegationToken(_) => 22,
     }
 }
 
@@ -95,6 +100,10 @@ fn version(record: &Record) -> u64 {
 pub(crate) fn level_of(record: &Record) -> i16 {
     match record {
         Record::ClientQuota(_)
+        | Record::UserScramCredential(_)
+        | Record::InitialUser(_)
+        | Record::DelegationToken(_)
+        | Record::RemoveDelegationToken(_)
         | Record::Config(ConfigRecord {
             resource: ConfigResource::Group(_) | ConfigResource::ClientMetrics(_), ..
         }) => 3,
@@ -159,6 +168,10 @@ fn encode_record(record: &Record, w: &mut Writer<'_>) {
             w.option(r.replication_factor.as_ref(), |w, factor| w.signed((*factor).into()));
         }
         Record::ClientQuota(r) => encode_client_quota(r, w),
+        Record::UserScramCredential(r) => credentials::encode_user(r, w),
+        Record::InitialUser(r) => w.string(&r.name),
+        Record::DelegationToken(token) => credentials::encode_token(token, w),
+        Record::RemoveDelegationToken(r) => w.string(&r.token_id),
     }
 }
 
@@ -206,6 +219,10 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
             replication_factor: r.option(Reader::signed)?,
         }),
         16 => Record::ClientQuota(decode_client_quota(r)?),
+        19 => Record::UserScramCredential(credentials::decode_user(r)?),
+        20 => Record::InitialUser(InitialUserRecord { name: r.string()? }),
+        21 => Record::DelegationToken(credentials::decode_token(r)?.into()),
+        22 => Record::RemoveDelegationToken(RemoveDelegationTokenRecord { token_id: r.string()? }),
         _ => return Err(DecodeError::UnknownType { record_type }),
     };
     match reader.0.len() {

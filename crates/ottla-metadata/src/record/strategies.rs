@@ -2,14 +2,14 @@
 
 use ottla_base::{
     BrokerEpoch, BrokerId, DirectoryId, Generation, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex,
-    ProducerId, TopicId, TopicName, Uuid,
+    Principal, ProducerId, Timestamp, TopicId, TopicName, Uuid,
 };
 use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
 
 use super::*;
-use crate::{EntityName, LevelRange};
+use crate::{EntityName, LevelRange, ScramCredential, ScramMechanism};
 
 /// Any record, sensible or not.
 pub(crate) fn record() -> impl Strategy<Value = Record> {
@@ -41,6 +41,7 @@ pub(crate) fn record() -> impl Strategy<Value = Record> {
         (topic_id(), option::of(any::<i16>())).prop_map(|(topic_id, replication_factor)| {
             Record::WantedReplicas(WantedReplicasRecord { topic_id, replication_factor })
         }),
+        credential(),
     ]
 }
 
@@ -223,4 +224,41 @@ fn partition_change() -> impl Strategy<Value = Record> {
             candidates,
         })
     })
+}
+
+fn credential() -> impl Strategy<Value = Record> {
+    let mechanism = || prop::sample::select(&ScramMechanism::ALL[..]);
+    let scram = || {
+        any::<([Vec<u8>; 3], u32)>().prop_map(|([salt, stored_key, server_key], iterations)| ScramCredential {
+            salt,
+            stored_key,
+            server_key,
+            iterations,
+        })
+    };
+    let user = (".*", mechanism(), option::of(scram()))
+        .prop_map(|(name, mechanism, credential)| UserScramCredentialRecord { name, mechanism, credential });
+    let principal = || (".*", ".*").prop_map(|(kind, name)| Principal::new(kind, name));
+    let parties = (principal(), principal(), vec(principal(), 0..3));
+    let token = (".*", parties, any::<[i64; 3]>(), any::<Vec<u8>>(), btree_map(mechanism(), scram(), 0..2));
+    let token = token.prop_map(|(token_id, (owner, requester, renewers), times, fingerprint, credentials)| {
+        let [issued_at, expires_at, expires_at_max] = times.map(Timestamp);
+        DelegationToken {
+            token_id,
+            owner,
+            requester,
+            renewers,
+            issued_at,
+            expires_at,
+            expires_at_max,
+            fingerprint,
+            credentials,
+        }
+    });
+    prop_oneof![
+        user.prop_map(Record::UserScramCredential),
+        ".*".prop_map(|name| Record::InitialUser(InitialUserRecord { name })),
+        token.prop_map(|token| Record::DelegationToken(token.into())),
+        ".*".prop_map(|token_id| Record::RemoveDelegationToken(RemoveDelegationTokenRecord { token_id })),
+    ]
 }

@@ -12,6 +12,7 @@
 //! defaults) belong in its `names`, with `_` for the field.
 
 mod consumer_groups;
+pub(crate) mod credentials;
 mod group;
 pub(crate) mod groups;
 mod hints;
@@ -116,6 +117,7 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "Authentication by SASL", fields: &[], names: sasl::NAMES },
     Subject { title: "Authentication by OAuth tokens", fields: &[], names: oauthbearer::NAMES },
     Subject { title: "TLS", fields: &[], names: tls::NAMES },
+    Subject { title: "Users and delegation tokens", fields: credentials::FIELDS, names: credentials::NAMES },
     Subject { title: "Quotas", fields: quotas::FIELDS, names: quotas::NAMES },
     Subject { title: "Remote storage", fields: &[], names: remote::NAMES },
     Subject { title: "Metrics", fields: metrics::FIELDS, names: metrics::NAMES },

@@ -23,7 +23,7 @@ const BROKER: &[(&str, &str)] = &[
     ("controlled.shutdown.max.retries", "removed in Kafka 4.0; a node that stops finishes its work first"),
     ("controlled.shutdown.retry.backoff.ms", "removed in Kafka 4.0; a node that stops finishes its work first"),
     ("controller.message.queue.size", "removed in Kafka 0.9, and nothing replaces it"),
-    ("delegation.token.master.key", "removed in Kafka 4.0 for delegation.token.secret.key; tokens are not served yet"),
+    ("delegation.token.master.key", "removed in Kafka 4.0 for delegation.token.secret.key"),
     ("eligible.leader.replicas.enable", "removed in Kafka 4.0; such replicas may always lead"),
     ("group.coordinator.new.enable", "removed in Kafka 4.0, as there is only one coordinator left"),
     ("group.share.enable", NO_SHARE_GROUPS),

@@ -1,6 +1,6 @@
-//! Authorization, and the tokens and providers that belong to it.
+//! Authorization, and the providers that belong to it.
 
-use super::reasons::{NO_AUTHORIZER, NO_JVM, NO_PROVIDERS, NO_TOKENS};
+use super::reasons::{NO_AUTHORIZER, NO_JVM, NO_PROVIDERS};
 use super::settings;
 use crate::spec::Setting;
 
@@ -27,19 +27,5 @@ settings! {
         /// Names of the providers that settings may take their values from (KIP-297).
         _ = Setting::list("config.providers").default("").cluster_wide()
             .without_effect(NO_PROVIDERS);
-
-        /// Secret that delegation tokens are signed with; without it there are none.
-        _ = Setting::password("delegation.token.secret.key").without_effect(NO_TOKENS);
-
-        /// Longest life of a token, however often it is renewed.
-        _ = Setting::long("delegation.token.max.lifetime.ms").default("604800000").at_least(1)
-            .without_effect(NO_TOKENS);
-
-        /// Time after which a token must be renewed.
-        _ = Setting::long("delegation.token.expiry.time.ms").default("86400000").at_least(1).without_effect(NO_TOKENS);
-
-        /// Interval at which expired tokens are removed.
-        _ = Setting::long("delegation.token.expiry.check.interval.ms").default("3600000").at_least(1)
-            .without_effect(NO_TOKENS);
     }
 }

@@ -2,12 +2,14 @@
 
 mod choices;
 mod endpoint;
+mod password;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 pub use choices::{CleanupPolicy, CompressionType, ProcessRoles, TimestampType};
 pub use endpoint::{ControllerAddress, Endpoint, HttpEndpoint, SecurityProtocol};
+pub use password::Password;
 
 use crate::value::Value;
 

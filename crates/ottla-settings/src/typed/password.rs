@@ -1,0 +1,29 @@
+//! [`Password`]: the value of a secret setting.
+
+use std::fmt;
+
+use super::FromValue;
+use crate::value::Value;
+
+/// A text that `Debug` does not show.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Password(String);
+
+impl Password {
+    /// The text, which is empty if the setting has no value.
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+}
+
+impl FromValue for Password {
+    fn from_value(value: &Value) -> Result<Self, String> {
+        Ok(Password(Option::from_value(value)?.unwrap_or_default()))
+    }
+}
+
+impl fmt::Debug for Password {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("[hidden]")
+    }
+}

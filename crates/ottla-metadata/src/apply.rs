@@ -67,6 +67,8 @@ impl Image {
                 topic.wanted_replicas = r.replication_factor;
             }
             Record::ClientQuota(r) => self.set_client_quota(r),
+            Record::Acl(acl) => Arc::make_mut(&mut self.acls).insert(acl.clone()),
+            Record::RemoveAcl(acl) => Arc::make_mut(&mut self.acls).remove(acl),
             Record::UserScramCredential(r) => self.credentials.set_scram(r),
             Record::InitialUser(r) => self.credentials.note_initial_user(&r.name),
             Record::DelegationToken(token) => self.credentials.put_token(token),

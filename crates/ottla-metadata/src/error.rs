@@ -92,6 +92,9 @@ pub enum Error {
     /// The request would write more than [`RECORDS_PER_REQUEST_MAX`](crate::RECORDS_PER_REQUEST_MAX) records.
     #[error("Excessively large number of partitions per request.")]
     TooLarge,
+    /// The request would create, delete or search too many ACLs.
+    #[error("too many ACLs for one request, which changes at most 10,000: send fewer, or narrower filters")]
+    TooManyAcls,
     /// The broker is not registered.
     #[error("Broker ID {broker_id} is not currently registered")]
     UnknownBroker {

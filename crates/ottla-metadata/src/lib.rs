@@ -3,6 +3,7 @@
 //! - `record.rs`: the records of the metadata log; `record/encoding.rs`: their encoding.
 //! - `image/`: the metadata at one offset of the log; `apply.rs`: the change that a record makes to it; `snapshot.rs`: an image as records.
 //! - `feature.rs`: the levels of features, of which one is the metadata's own.
+//! - `acl.rs`: ACLs, and the filters that select them.
 //! - `quota.rs`: the kinds of client quotas, and the entities that have them.
 //! - `credential.rs`: the credentials of SCRAM users, and delegation tokens.
 //! - `decide/`: the decisions of the active controller: from an image and a request to records and a response.
@@ -12,6 +13,7 @@
 //! **Architecture invariant:** `apply` cannot fail, and nothing here reads a clock, touches a file or waits. A decision by itself changes
 //! nothing: its records do, once the quorum has committed them.
 
+mod acl;
 mod apply;
 mod credential;
 mod decide;
@@ -26,21 +28,22 @@ mod snapshot;
 #[cfg(test)]
 mod testing;
 
+pub use acl::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, PatternType};
 pub use credential::{DelegationToken, ScramCredential, ScramCredentials, ScramMechanism};
 pub use decide::{
     AddInitialUsers, AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterPartition,
     AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories, Bootstrap, ConfigChange, Context,
-    CreateDelegationToken, CreatePartitions, CreateTopics, CreatedTopic, Decide, Decision, Defaults, DeleteTopics,
-    DeletedTopic, ElectLeaders, ElectionReason, FenceBroker, Hindrance, IsrMember, NewPartitions, NewTopic,
-    OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX,
-    RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController, RegisteredBroker,
-    RemoveExpiredTokens, ReplicaCondition, ReplicaReport, ReportReplicas, ResignReplicas, Resignation, ResourceChange,
-    SetTokenExpiry, ShutDownBroker, TopicReference, UnfenceBroker, UnregisterBroker, UnregisterController,
-    UpdateFeatures, effective_min_isr, internal_replication_factor,
+    CreateAcls, CreateDelegationToken, CreatePartitions, CreateTopics, CreatedTopic, Decide, Decision, Defaults,
+    DeleteAcls, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason, FenceBroker, Hindrance, IsrMember,
+    NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration,
+    RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController,
+    RegisteredBroker, RemoveExpiredTokens, ReplicaCondition, ReplicaReport, ReportReplicas, ResignReplicas,
+    Resignation, ResourceChange, SetTokenExpiry, ShutDownBroker, TopicReference, UnfenceBroker, UnregisterBroker,
+    UnregisterController, UpdateFeatures, effective_min_isr, internal_replication_factor,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{FOUNDING_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, supported_features};
-pub use image::{Broker, Brokers, Configs, Credentials, Image, Partition, Topic, TopicChanges, Topics};
+pub use image::{Acls, Broker, Brokers, Configs, Credentials, Image, Partition, Topic, TopicChanges, Topics};
 pub use invariants::check_invariants;
 pub use quota::{ClientQuotas, EntityName, QuotaEntity, QuotaKind, QuotaValue};
 pub use record::{

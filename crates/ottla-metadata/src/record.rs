@@ -30,7 +30,7 @@ use ottla_base::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{DelegationToken, LevelRanges, QuotaEntity, QuotaKind, QuotaValue};
+use crate::{Acl, DelegationToken, LevelRanges, QuotaEntity, QuotaKind, QuotaValue};
 
 /// One fact of the cluster's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +67,10 @@ pub enum Record {
     WantedReplicas(WantedReplicasRecord),
     /// A client quota has a value, or no longer has one. Level 3.
     ClientQuota(ClientQuotaRecord),
+    /// An ACL exists. Level 3.
+    Acl(Acl),
+    /// An ACL is gone. Level 3.
+    RemoveAcl(Acl),
     /// A user has a SCRAM credential, or no longer has it. Level 3.
     UserScramCredential(UserScramCredentialRecord),
     /// A user that a node's settings name has been added, and is never added again. Level 3.

@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     AddInitialUsers, AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterPartition,
-    AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories, Bootstrap, Context,
-    CreateDelegationToken, CreatePartitions, CreateTopics, Decide, Decision, DeleteTopics, ElectLeaders, FenceBroker,
-    OfflineDirectories, RaiseStartCounter, RecoverQuorum, RegisterBroker, RegisterController, RemoveExpiredTokens,
-    ReportReplicas, ResignReplicas, SetTokenExpiry, ShutDownBroker, UnfenceBroker, UnregisterBroker,
-    UnregisterController, UpdateFeatures,
+    AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories, Bootstrap, Context, CreateAcls,
+    CreateDelegationToken, CreatePartitions, CreateTopics, Decide, Decision, DeleteAcls, DeleteTopics, ElectLeaders,
+    FenceBroker, OfflineDirectories, RaiseStartCounter, RecoverQuorum, RegisterBroker, RegisterController,
+    RemoveExpiredTokens, ReportReplicas, ResignReplicas, SetTokenExpiry, ShutDownBroker, UnfenceBroker,
+    UnregisterBroker, UnregisterController, UpdateFeatures,
 };
 
 /// A type of request that [`Request`] has a variant for.
@@ -75,9 +75,11 @@ requests! {
     AlterUserScramCredentials,
     AssignDirectories,
     Bootstrap,
+    CreateAcls,
     CreateDelegationToken,
     CreatePartitions,
     CreateTopics,
+    DeleteAcls,
     DeleteTopics,
     ElectLeaders,
     FenceBroker,

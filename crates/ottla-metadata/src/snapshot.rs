@@ -35,6 +35,7 @@ impl Image {
         for resource in groups.chain(self.client_metrics.keys().cloned().map(ConfigResource::ClientMetrics)) {
             records.extend(self.configs(&resource).iter().map(|setting| config_record(&resource, setting)));
         }
+        records.extend(self.acls.iter().cloned().map(Record::Acl));
         records.extend(self.credentials.records());
         self.topics.iter().for_each(|topic| topic_records(topic, &mut records));
         records.push(Record::ProducerIds(ProducerIdsRecord { next_producer_id: self.next_producer_id }));

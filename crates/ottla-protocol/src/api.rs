@@ -79,7 +79,8 @@ impl ApiKey {
     pub const fn has_long_responses(self) -> bool {
         use ApiKey::*;
         let is_of_groups = matches!(self, OffsetFetch | JoinGroup | SyncGroup | DescribeGroups | ListGroups);
-        let is_of_settings = matches!(self, DescribeConfigs | ListConfigResources | DescribeClientQuotas);
+        let is_of_settings =
+            matches!(self, DescribeConfigs | ListConfigResources | DescribeClientQuotas | DescribeAcls | DeleteAcls);
         is_of_groups || is_of_settings || matches!(self, Metadata | CreateTopics | DescribeLogDirs | DescribeProducers)
     }
 
@@ -252,6 +253,12 @@ apis! {
     InitProducerId = 22, InitProducerIdRequest => InitProducerIdResponse;
     /// Finds where a leader epoch ended (KIP-101, KIP-320).
     OffsetForLeaderEpoch = 23, OffsetForLeaderEpochRequest => OffsetForLeaderEpochResponse;
+    /// Lists the ACLs that match a filter (KIP-140).
+    DescribeAcls = 29, DescribeAclsRequest => DescribeAclsResponse;
+    /// Creates ACLs (KIP-140).
+    CreateAcls = 30, CreateAclsRequest => CreateAclsResponse;
+    /// Deletes the ACLs that match filters (KIP-140).
+    DeleteAcls = 31, DeleteAclsRequest => DeleteAclsResponse;
     /// Returns configuration values and their sources.
     DescribeConfigs = 32, DescribeConfigsRequest => DescribeConfigsResponse;
     /// Replaces all dynamic settings of topics, brokers or groups (KIP-133).

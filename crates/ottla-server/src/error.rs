@@ -188,7 +188,7 @@ impl From<ottla_metadata::Error> for Failure {
                 ErrorCode::InvalidReplicationFactor
             }
             Error::InvalidAssignment { .. } => ErrorCode::InvalidReplicaAssignment,
-            Error::TooLarge => ErrorCode::PolicyViolation,
+            Error::TooLarge | Error::TooManyAcls => ErrorCode::PolicyViolation,
             Error::UnknownBroker { .. } => ErrorCode::BrokerIdNotRegistered,
             Error::StaleBrokerEpoch { .. } | Error::SupersededStart { .. } => ErrorCode::StaleBrokerEpoch,
             Error::DuplicateBroker { .. } => ErrorCode::DuplicateBrokerRegistration,

@@ -3,6 +3,7 @@
 //! Each request is a type with its decision beside it, grouped by subject. A decision is made on the last applied image, or on that image
 //! plus the records of the earlier requests in the same batch. It is valid only if its records are applied to exactly that image.
 
+mod acls;
 mod brokers;
 mod configs;
 mod directories;
@@ -39,6 +40,7 @@ mod topics_test;
 
 use ottla_base::Entropy;
 
+pub use acls::{CreateAcls, DeleteAcls};
 pub use brokers::{
     RaiseStartCounter, RegisterBroker, RegisterController, RegisteredBroker, UnregisterBroker, UnregisterController,
 };

@@ -3,6 +3,7 @@
 //! Brokers and the controller hold the same image once they have applied the same entries. Subscribers find changes by comparing two images
 //! ([`Image::changed_topics`]), so they may skip any number of images between them.
 
+mod acls;
 mod brokers;
 mod credentials;
 mod shards;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 
 use ottla_base::{BrokerId, DirectoryId, Generation, Offset, PartitionIndex, ProducerId, TopicId, Uuid};
 
+pub use acls::Acls;
 pub use brokers::{Broker, Brokers};
 pub use credentials::Credentials;
 pub(crate) use topics::metric_name;
@@ -52,6 +54,8 @@ pub struct Image {
     pub generation: Option<Arc<GenerationRecord>>,
     /// The registered controllers, by id. Empty at metadata level 1.
     pub controllers: Arc<BTreeMap<BrokerId, Arc<RegisterControllerRecord>>>,
+    /// The ACLs. Two images have the same pointer if no ACL has changed between them.
+    pub acls: Arc<Acls>,
     /// The SCRAM users and delegation tokens.
     pub credentials: Credentials,
     /// The quotas of clients.
@@ -73,6 +77,7 @@ impl Image {
             next_producer_id: ProducerId(0),
             generation: None,
             controllers: Arc::default(),
+            acls: Arc::default(),
             credentials: Credentials::default(),
             client_quotas: Arc::default(),
         }

@@ -37,6 +37,12 @@ impl ShardKey for str {
     }
 }
 
+impl ShardKey for Arc<str> {
+    fn shard(&self) -> usize {
+        str::shard(self)
+    }
+}
+
 impl ShardKey for TopicName {
     fn shard(&self) -> usize {
         self.as_str().shard()

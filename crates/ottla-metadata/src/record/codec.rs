@@ -212,6 +212,12 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Reads a code of one byte, whose meaning `of` knows.
+    pub(super) fn choice<T>(&mut self, of: fn(i8) -> Option<T>) -> Result<T, DecodeError> {
+        let tag = self.byte()?;
+        of(tag.cast_signed()).ok_or(DecodeError::UnknownTag { tag })
+    }
+
     pub(super) fn uuid(&mut self) -> Result<Uuid, DecodeError> {
         Ok(Uuid(self.take(16)?.try_into().expect("sixteen bytes were taken")))
     }

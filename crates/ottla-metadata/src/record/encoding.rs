@@ -7,7 +7,8 @@
 //! written in version 0. So the bytes follow from the record alone, and at level 1 they are those of the first release.
 
 use ottla_base::{
-    BrokerEpoch, DirectoryId, Generation, Incarnation, LeaderEpoch, PartitionEpoch, PartitionIndex, ProducerId, TopicId,
+    BrokerEpoch, DirectoryId, Generation, Incarnation, LeaderEpoch, PartitionEpoch, PartitionIndex, Principal,
+    ProducerId, TopicId,
 };
 
 use super::codec::{DecodeError, Reader, Writer};
@@ -18,7 +19,10 @@ use super::{
     ProducerIdsRecord, Record, RegisterBrokerRecord, RegisterControllerRecord, RemoveTopicRecord, TopicRecord,
     UnregisterBrokerRecord, UnregisterControllerRecord, WantedReplicasRecord,
 };
-use crate::{EntityName, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, QuotaEntity, QuotaKind, QuotaValue};
+use crate::{
+    Acl, AclOperation, AclPermission, AclResourceType, EntityName, LevelRanges, METADATA_FEATURE, METADATA_LEVELS,
+    PatternType, QuotaEntity, QuotaKind, QuotaValue,
+};
 
 /// Appends the encoding of `records` to `out`.
 pub fn encode_records(records: &[Record], out: &mut Vec<u8>) {
@@ -63,6 +67,8 @@ fn record_type(record: &Record) -> u64 {
         Record::UnregisterBroker(_) => 14,
         Record::WantedReplicas(_) => 15,
         Record::ClientQuota(_) => 16,
+        Record::Acl(_) => 17,
+        Record::RemoveAcl(_) => 18,
         Record::UserScramCredential(_) => 19,
         Record::InitialUser(_) => 20,
         Record::DelegationToken(_) => 21,
@@ -100,6 +106,8 @@ fn version(record: &Record) -> u64 {
 pub(crate) fn level_of(record: &Record) -> i16 {
     match record {
         Record::ClientQuota(_)
+        | Record::Acl(_)
+        | Record::RemoveAcl(_)
         | Record::UserScramCredential(_)
         | Record::InitialUser(_)
         | Record::DelegationToken(_)
@@ -168,6 +176,7 @@ fn encode_record(record: &Record, w: &mut Writer<'_>) {
             w.option(r.replication_factor.as_ref(), |w, factor| w.signed((*factor).into()));
         }
         Record::ClientQuota(r) => encode_client_quota(r, w),
+        Record::Acl(acl) | Record::RemoveAcl(acl) => encode_acl(acl, w),
         Record::UserScramCredential(r) => credentials::encode_user(r, w),
         Record::InitialUser(r) => w.string(&r.name),
         Record::DelegationToken(token) => credentials::encode_token(token, w),
@@ -219,6 +228,8 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
             replication_factor: r.option(Reader::signed)?,
         }),
         16 => Record::ClientQuota(decode_client_quota(r)?),
+        17 => Record::Acl(decode_acl(r)?),
+        18 => Record::RemoveAcl(decode_acl(r)?),
         19 => Record::UserScramCredential(credentials::decode_user(r)?),
         20 => Record::InitialUser(InitialUserRecord { name: r.string()? }),
         21 => Record::DelegationToken(credentials::decode_token(r)?.into()),
@@ -365,6 +376,26 @@ fn decode_partition_change(r: &mut Reader<'_>, has_more: bool) -> Result<Partiti
         adding: if has_more { r.option(Reader::brokers)? } else { None },
         removing: if has_more { r.option(Reader::brokers)? } else { None },
         candidates: if has_more { r.option(Reader::candidates)? } else { None },
+    })
+}
+
+fn encode_acl(acl: &Acl, w: &mut Writer<'_>) {
+    let codes = [acl.resource_type.code(), acl.pattern_type.code(), acl.operation.code(), acl.permission.code()];
+    w.0.extend(codes.map(i8::cast_unsigned));
+    for text in [&acl.resource_name, acl.principal.kind(), acl.principal.name(), &acl.host] {
+        w.string(text);
+    }
+}
+
+fn decode_acl(r: &mut Reader<'_>) -> Result<Acl, DecodeError> {
+    Ok(Acl {
+        resource_type: r.choice(AclResourceType::of)?,
+        pattern_type: r.choice(PatternType::of)?,
+        operation: r.choice(AclOperation::of)?,
+        permission: r.choice(AclPermission::of)?,
+        resource_name: r.string()?,
+        principal: Principal::new(r.string()?, r.string()?),
+        host: r.string()?,
     })
 }
 

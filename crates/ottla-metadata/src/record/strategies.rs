@@ -7,9 +7,13 @@ use ottla_base::{
 use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
+use proptest::sample::select;
 
 use super::*;
-use crate::{EntityName, LevelRange, ScramCredential, ScramMechanism};
+use crate::{
+    Acl, AclOperation, AclPermission, AclResourceType, EntityName, LevelRange, PatternType, ScramCredential,
+    ScramMechanism,
+};
 
 /// Any record, sensible or not.
 pub(crate) fn record() -> impl Strategy<Value = Record> {
@@ -34,6 +38,8 @@ pub(crate) fn record() -> impl Strategy<Value = Record> {
                 Record::Generation(GenerationRecord { generation, secret, earlier })
             }
         ),
+        acl().prop_map(Record::Acl),
+        acl().prop_map(Record::RemoveAcl),
         register_controller(),
         client_quota(),
         broker().prop_map(|controller_id| Record::UnregisterController(UnregisterControllerRecord { controller_id })),
@@ -105,6 +111,22 @@ fn candidates() -> impl Strategy<Value = Vec<Candidate>> {
         Candidate { broker_id, position }
     };
     vec((broker(), any::<i32>(), any::<i64>()).prop_map(candidate), 0..3)
+}
+
+fn acl() -> impl Strategy<Value = Acl> {
+    let pattern = (select(AclResourceType::ALL), ".*", select(PatternType::ALL));
+    let principal = (".*", ".*").prop_map(|(kind, name)| Principal::new(kind, name));
+    (pattern, principal, ".*", select(AclOperation::ALL), select(AclPermission::ALL)).prop_map(
+        |((resource_type, resource_name, pattern_type), principal, host, operation, permission)| Acl {
+            resource_type,
+            resource_name,
+            pattern_type,
+            principal,
+            host,
+            operation,
+            permission,
+        },
+    )
 }
 
 fn client_quota() -> impl Strategy<Value = Record> {

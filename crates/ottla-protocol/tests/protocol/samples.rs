@@ -73,6 +73,13 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::DeleteRecords => (encoded(version, delete_records()), 2),
         ApiKey::InitProducerId => (encoded(version, init_producer_id()), 0),
         ApiKey::OffsetForLeaderEpoch => (encoded(version, offset_for_leader_epoch()), 2),
+        ApiKey::DescribeAcls => (encoded(version, DescribeAclsRequest::default()), 0),
+        ApiKey::CreateAcls => {
+            (encoded(version, CreateAclsRequest::default().with_creations(vec![Default::default()])), 1)
+        }
+        ApiKey::DeleteAcls => {
+            (encoded(version, DeleteAclsRequest::default().with_filters(vec![Default::default()])), 1)
+        }
         ApiKey::DescribeConfigs => (encoded(version, describe_configs()), 2),
         ApiKey::AlterConfigs => (encoded(version, alter_configs()), 2),
         ApiKey::AlterReplicaLogDirs => (encoded(version, alter_replica_log_dirs()), 3),

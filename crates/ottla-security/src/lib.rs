@@ -1,10 +1,12 @@
 //! Finds out who a client is, and what it may do.
 //!
-//! [`tls`] and [`sasl`] give a connection its principal, and [`acl`] decides on that principal's requests.
+//! [`tls`] and [`sasl`] give a connection its principal, and [`acl`] decides on that principal's requests. [`audit`] keeps
+//! the record of refusals and changes.
 //!
 //! **Architecture invariant:** whatever is missing, unreadable or in doubt ends in a refusal. No secret reaches a log or an error.
 
 pub mod acl;
+pub mod audit;
 pub mod credentials;
 pub mod initial_users;
 pub mod sasl;

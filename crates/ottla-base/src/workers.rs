@@ -37,6 +37,8 @@ pub enum Lane {
     Groups,
     /// Applies the metadata to partitions: clients wait for a new leader, which must not wait behind upkeep.
     Roles,
+    /// The cryptography of handshakes and logins. Anybody can cause it, so it gets only a part of the cores.
+    Authentication,
     /// Recovery, checkpoints, retention and deletion.
     Background,
 }
@@ -74,6 +76,7 @@ pub struct ThreadWorkers {
     replication: Pool,
     groups: Pool,
     roles: Pool,
+    authentication: Pool,
     background: Pool,
 }
 
@@ -88,7 +91,8 @@ impl ThreadWorkers {
 
     /// Creates the pools of a process with `directories` log directories. The flush lane has one thread per directory: a disk syncs no
     /// faster when it is asked twice, and a disk that hangs holds up no other. The groups lane has one thread per directory too, the
-    /// quorum's flush and the roles have one, and every other lane has `threads` per directory. Counts below 1 are taken as 1.
+    /// quorum's flush and the roles have one, authentication has half of `threads`, and every other lane has `threads` per directory.
+    /// Counts below 1 are taken as 1.
     pub fn for_directories(directories: usize, threads: usize) -> ThreadWorkers {
         let (directories, threads) = (directories.max(1), threads.max(1));
         ThreadWorkers {
@@ -99,6 +103,7 @@ impl ThreadWorkers {
             replication: Pool::new("replication", threads.saturating_mul(directories)),
             groups: Pool::new("groups", directories),
             roles: Pool::of_fixed_size("roles", 1),
+            authentication: Pool::of_fixed_size("auth", threads.div_ceil(2)),
             background: Pool::new("background", threads.saturating_mul(directories)),
         }
     }
@@ -114,6 +119,7 @@ impl Workers for ThreadWorkers {
             Lane::Replication => self.replication.submit(job),
             Lane::Groups => self.groups.submit(job),
             Lane::Roles => self.roles.submit(job),
+            Lane::Authentication => self.authentication.submit(job),
             Lane::Background => self.background.submit(job),
         }
     }

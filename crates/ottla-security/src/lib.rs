@@ -9,5 +9,6 @@ pub mod acl;
 pub mod audit;
 pub mod credentials;
 pub mod initial_users;
+pub mod files;
 pub mod sasl;
 pub mod tls;

@@ -164,11 +164,7 @@ impl Owner {
     fn layers_with(self, layers: &Layers, configs: &Configs) -> Layers {
         match self {
             Owner::Cluster => layers.with_dynamic(configs, &Configs::new()),
-            Owner::Broker => {
-                let mut layers = layers.clone();
-                layers.dynamic_broker = layers.dynamic_layer(configs);
-                layers
-            }
+            Owner::Broker => layers.with_broker_configs(configs),
             Owner::Topic | Owner::Group | Owner::Subscription => layers.clone(),
         }
     }

@@ -110,13 +110,14 @@ impl BrokerSettings {
         self.quorum.metadata_log_dir.as_ref().unwrap_or(first_log_dir)
     }
 
-    pub(crate) fn is_controller_listener(&self, listener: &str) -> bool {
+    /// True if `listener` is one of `controller.listener.names`.
+    pub fn is_controller_listener(&self, listener: &str) -> bool {
         self.quorum.controller_listener_names.iter().any(|name| name.eq_ignore_ascii_case(listener))
     }
 
     /// The security protocol of a listener; `None` if neither `listener.security.protocol.map` nor the listener's name
     /// determines it.
-    pub(crate) fn protocol(&self, listener: &str) -> Option<SecurityProtocol> {
+    pub fn protocol(&self, listener: &str) -> Option<SecurityProtocol> {
         let mapped = self.network.listener_security_protocol_map.get(listener).copied();
         // Kafka maps the controllers' listeners to PLAINTEXT if the map does not name them.
         let controller_default = self.is_controller_listener(listener).then_some(SecurityProtocol::Plaintext);

@@ -75,6 +75,11 @@ impl Layers {
         }
     }
 
+    /// Returns these layers with other dynamic configs of this broker.
+    pub fn with_broker_configs(&self, configs: &BTreeMap<String, String>) -> Layers {
+        Layers { dynamic_broker: self.dynamic_layer(configs), ..self.clone() }
+    }
+
     /// The layer of configs from the metadata. A newer version may have written them, so a value that this version does not take is dropped
     /// rather than stopping the broker.
     pub(crate) fn dynamic_layer(&self, configs: &BTreeMap<String, String>) -> Layer {

@@ -13,6 +13,7 @@
 //! - `layers.rs`: the layers of values. `broker.rs` and `topic.rs` resolve the settings of a node and of a topic from them.
 //! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
 //! - `group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics.
+//! - `security_properties.rs`: the settings of one listener, or of a client.
 //! - `pattern.rs`: regular expressions in settings.
 //! - `value.rs` parses a value, and `typed/` gives it its Rust type.
 //! - `error.rs` and `warning.rs`: messages.
@@ -40,6 +41,7 @@ mod pattern;
 mod properties;
 mod reference;
 mod rules;
+mod security_properties;
 mod sources;
 mod spec;
 mod subscription;
@@ -64,6 +66,7 @@ pub use live::{DynamicConfigs, LiveSettings};
 pub use load::{Configuration, PropertiesFile, load, load_with_environment};
 pub use properties::{Property, SyntaxError, parse_properties};
 pub use reference::reference;
+pub use security_properties::Properties;
 pub use spec::Kind;
 pub use subscription::Subscription;
 pub use table::credentials::Credentials;

@@ -62,6 +62,15 @@ impl Launcher {
         self
     }
 
+    /// Adds settings that are written as `name=value`.
+    #[must_use]
+    pub fn settings(self, lines: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        lines.into_iter().fold(self, |launcher, line| {
+            let (name, value) = line.as_ref().split_once('=').expect("a setting has a value");
+            launcher.setting(name, value)
+        })
+    }
+
     /// Sets an environment variable of the process.
     #[must_use]
     pub fn variable(mut self, name: &str, value: &str) -> Self {

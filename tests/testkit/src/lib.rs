@@ -3,6 +3,7 @@
 //! - [`Broker`]: the real binary as a process with a folder of its own. It can be stopped, killed and started again.
 //! - [`Cluster`]: several of them that form one cluster. [`network`]: hosts for them, and connections that can be cut.
 //! - [`Client`]: Kafka's protocol over a plain socket, request by request or byte by byte. [`requests`] builds the common requests.
+//! - [`certificates`]: keys and certificates for TLS.
 //! - [`Page`]: the response of an admin page.
 //! - [`OttlaCli`]: the binary's command line. [`Kcat`], [`KafkaTools`]: other command-line clients. [`Kafka`]: Apache Kafka's broker.
 //! - [`KafkaApplication`]: MirrorMaker, Connect, or a program on Kafka Streams.
@@ -15,6 +16,7 @@
 //! **Architecture invariant:** the testkit knows the broker from outside only: its command line, its port and its folder.
 
 mod broker;
+pub mod certificates;
 mod client;
 mod client_program;
 mod client_suite;

@@ -9,6 +9,9 @@ use crate::spec::Setting;
 /// mechanism, `listener.name.internal.plain.sasl.jaas.config`.
 const LISTENER_PREFIX: &str = "listener.name.";
 
+/// The beginnings of the settings that [`Layers::of_listener`](crate::Layers::of_listener) is read for.
+const OF_LISTENERS: &[&str] = &["ssl.", "sasl.", "connections.max.reauth.ms"];
+
 /// The prefixes of settings that plug-ins read, each with the reason why it has no effect in Ottla.
 const FOREIGN_PREFIXES: &[(&str, &str)] = &[
     ("client.quota.callback.static.", NO_JVM),
@@ -37,19 +40,24 @@ impl Table {
 
     /// Recognises `name`, which has no entry in the table, by its prefix.
     pub(crate) fn prefixed_name(&self, name: &str) -> Option<PrefixedName> {
-        if let Some(rest) = name.strip_prefix(LISTENER_PREFIX) {
-            let (_listener, rest) = rest.split_once('.')?;
+        if let Some((_listener, rest)) = split_listener(name) {
             let of_mechanism = || rest.split_once('.').and_then(|(_mechanism, rest)| self.broker(rest));
             let setting = self.broker(rest).or_else(of_mechanism)?;
-            let why = setting.without_effect.unwrap_or("the value is one for all listeners");
+            let is_of_listener = OF_LISTENERS.iter().any(|start| setting.name.starts_with(start));
+            let why = setting.without_effect.or((!is_of_listener).then_some("the value is one for all listeners"));
             return Some(PrefixedName {
                 setting: Some(setting),
-                why: rate_limited_listener(name).is_none().then_some(why),
+                why: why.filter(|_| rate_limited_listener(name).is_none()),
             });
         }
         let (_, why) = FOREIGN_PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix))?;
         Some(PrefixedName { setting: None, why: Some(why) })
     }
+}
+
+/// The listener and the rest of a name that has a listener's prefix.
+pub(crate) fn split_listener(name: &str) -> Option<(&str, &str)> {
+    name.strip_prefix(LISTENER_PREFIX)?.split_once('.')
 }
 
 /// The listener whose own `max.connection.creation.rate` the setting `name` is, if it is one.

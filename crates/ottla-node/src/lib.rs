@@ -11,13 +11,14 @@
 //! - `mover.rs`: copies replicas from one log directory to another.
 //! - `listen.rs`: binds the listeners. `advertise.rs`: the addresses by which others find them. `data_threads.rs`: the threads that serve
 //!   connections.
-//! - `admin/`: `/metrics` and `/healthz`.
+//! - `admin/`: `/metrics` and `/healthz`. `audit/`: writes the audit log.
 //!
 //! **Architecture invariant:** a node composes the crates below it. Nothing is global, so any number of nodes can run in one process, and a
 //! node reaches the outside world only through the seams of its environment.
 
 mod admin;
 mod advertise;
+mod audit;
 mod cleaner;
 mod data_threads;
 mod directory_failures;

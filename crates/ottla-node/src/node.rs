@@ -26,6 +26,7 @@ use ottla_storage::disk::Disk;
 use tokio::runtime;
 use tokio::sync::watch;
 
+use crate::audit::AuditLog;
 use crate::directory_failures::Outage;
 use crate::housekeeping::Housekeeping;
 use crate::member::Member;
@@ -74,6 +75,7 @@ pub struct Node {
     /// Exchanges records with other brokers.
     pub(crate) replication: TaskScope,
     pub(crate) quorum: Quorum,
+    pub(crate) audit_log: Option<AuditLog>,
     /// `None` on a node without others, and on one that is no broker.
     pub(crate) member: Option<Member>,
     pub(crate) coordinators: Arc<Coordinators>,
@@ -150,6 +152,9 @@ impl Node {
             tracing::warn!("consumer groups wait for a disk that hangs: their members are disconnected");
         }
         self.connections.stop(DRAIN_MAX).await;
+        if let Some(audit_log) = &self.audit_log {
+            audit_log.stop(DRAIN_MAX).await;
+        }
         self.replication.abort();
         let close = async |of_directory: Arc<Housekeeping>| {
             let directory = of_directory.logs.directory().clone();

@@ -16,6 +16,7 @@ use ottla_peer::{
     ConfiguredVoter, Connections, ControllerIdentity, Heartbeats, Identity, LocalNode, MetadataFeed, PeerService,
     Submissions, VERSIONS, join_quorum, keep_registered,
 };
+use ottla_security::acl::Authorizer;
 use ottla_settings::{BrokerSettings, ControllerAddress, Layers, Source, describe_broker};
 use ottla_storage::{LogDirectory, QUORUM_FOLDER};
 use tokio::runtime;
@@ -67,6 +68,7 @@ pub(crate) struct Peers {
 /// The parts of a node by which it finds the others.
 pub(crate) struct Meeting {
     pub(crate) identity: Identity,
+    pub(crate) authorizer: Authorizer,
     pub(crate) settings: Arc<BrokerSettings>,
     pub(crate) transport: Arc<dyn Transport>,
     /// The listeners of the controllers.
@@ -95,7 +97,7 @@ impl Quorum {
     /// Starts a controller that other nodes reach. Returns once there is an active controller and the cluster is founded, however long that
     /// takes. Must be called on the control runtime.
     pub(crate) async fn of_controller(options: Options, seams: Seams, meeting: Meeting) -> anyhow::Result<Quorum> {
-        let Meeting { identity, settings, transport, listening, start_counter } = meeting;
+        let Meeting { identity, authorizer, settings, transport, listening, start_counter } = meeting;
         let (scope, founding, request_max) = (seams.scope.clone(), options.founding.clone(), options.request_timeout);
         let (defaults, own) = (options.defaults.clone(), (options.node_id, options.directory_id));
         let addresses = advertise::names(&listening);
@@ -117,7 +119,7 @@ impl Quorum {
             feed: None,
             is_sole_voter: settings.is_sole_voter() || has_founded_alone(),
         };
-        scope.spawn(quorum.clone().answer_others(listening, scope.clone()));
+        scope.spawn(quorum.clone().answer_others(listening, authorizer, scope.clone()));
         scope.spawn(quorum.clone().register_controller(settings.clone(), addresses.clone(), start_counter));
         controller.look_after_brokers(Arc::new(connections.clone()));
 
@@ -162,10 +164,11 @@ impl Quorum {
     }
 
     /// Serves other nodes on the control runtime.
-    async fn answer_others(self, listening: Vec<Bound>, scope: TaskScope) {
+    async fn answer_others(self, listening: Vec<Bound>, authorizer: Authorizer, scope: TaskScope) {
         let Some(Peers { node, .. }) = &self.peers else { return };
         self.may_have_others().await;
-        let (service, memory) = (Arc::new(PeerService::new(node.clone())), RequestMemory::new(MESSAGE_MEMORY));
+        let (service, memory) =
+            (Arc::new(PeerService::new(node.clone(), authorizer)), RequestMemory::new(MESSAGE_MEMORY));
         let acceptor = Acceptor::new(service, ottla_peer::limits(), memory, Arc::new([runtime::Handle::current()]));
         for bound in listening {
             acceptor.serve(bound.name, bound.listener, &scope);

@@ -18,6 +18,8 @@ use ottla_metadata::{Image, RegisterBroker, supported_features};
 use ottla_net::{Acceptor, RequestMemory, Service, TaskScope, offload, timer};
 use ottla_peer::{Connections, Follower, Heartbeats, PeerService, ProgressReports, Replication};
 use ottla_replica::Replicas;
+use ottla_security::acl::Authorizer;
+use ottla_security::audit::Audit;
 use ottla_server::{
     Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, LostLeaders, MoveQueue, PublishedImage, Unserved,
 };
@@ -28,6 +30,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::admin::{Admin, Directory, Observed, QuorumStatus, RoleChanges};
 use crate::advertise;
+use crate::audit::AuditLog;
 use crate::cleaner::{Cleaner, CleanerFigures};
 use crate::directory_failures::{self, Outage};
 use crate::housekeeping::{Housekeeping, Intervals};
@@ -50,6 +53,8 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
     let settings = own_settings(&environment, loaded.broker)?;
     let (settings, layers) = (Arc::new(settings), Arc::new(loaded.layers));
     let directories = LogDirectories::open(&environment.disk, &settings, &*environment.entropy)?;
+    let audit_log = AuditLog::start(&settings, &environment, scope)?;
+    let audit = audit_log.as_ref().map(|log| log.audit.clone()).unwrap_or_default();
     // The admin pages come before the steps that may take long, and say meanwhile that the node is starting.
     let admin_listeners = settings.network.admin_listeners.as_deref();
     let admin = Admin::start(&*environment.transport, admin_listeners, scope, &environment.control).await?;
@@ -67,6 +72,9 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
     let incarnation = Incarnation(Uuid::random(&*environment.entropy));
     let starting = Starting {
         scope,
+        authorizer: Authorizer::new(&settings.authorization, audit.clone()),
+        audit,
+        audit_log,
         publishing: scope.child("publishing", environment.control.clone()),
         replication: scope.child("replication", environment.data[0].clone()),
         environment,
@@ -92,6 +100,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         joined = starting.join_cluster(&quorum, &logs, &room, &listening) => joined?,
     };
     starting.live_settings.overridden().iter().for_each(|line| tracing::warn!("{line}"));
+    warn_about_acls(&starting.settings, &quorum.image());
     let housekeeping = starting.start_housekeeping(&quorum, &logs, joined.broker_epoch);
     starting.start_cleaner(&logs, &joined.published);
     let (connections, addresses) = starting.serve(&quorum, &logs, room, &joined, listening, &admin);
@@ -101,6 +110,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         publishing: starting.publishing,
         replication: starting.replication,
         quorum,
+        audit_log: starting.audit_log,
         member: joined.member,
         coordinators: starting.coordinators,
         housekeeping,
@@ -127,6 +137,9 @@ struct Starting<'a> {
     layers: Arc<Layers>,
     /// The settings that are in effect, which the publisher keeps up with the metadata.
     live_settings: LiveSettings,
+    authorizer: Authorizer,
+    audit: Audit,
+    audit_log: Option<AuditLog>,
     /// The id of this run.
     incarnation: Incarnation,
     directories: LogDirectories,
@@ -203,7 +216,8 @@ impl Starting<'_> {
         let (workers, (accept, accepted)) = (&environment.workers, oneshot::channel());
         let start_counter = directories.count_on(accepted, workers.clone(), scope);
         let counted = start_counter.clone();
-        let meeting = Meeting { identity, settings: settings.clone(), transport, listening, start_counter };
+        let authorizer = self.authorizer.clone();
+        let meeting = Meeting { identity, authorizer, settings: settings.clone(), transport, listening, start_counter };
         let quorum = match settings.node.process_roles.controller {
             true => Quorum::of_controller(options, seams, meeting).await?,
             false => {
@@ -413,6 +427,8 @@ impl Starting<'_> {
             settings: self.settings.clone(),
             live_settings: self.live_settings.clone(),
             loggers: self.environment.loggers.clone(),
+            authorizer: self.authorizer.clone(),
+            audit: self.audit.clone(),
             replicas: self.replicas.clone(),
             coordinators: self.coordinators.clone(),
             published: joined.published.clone(),
@@ -429,12 +445,15 @@ impl Starting<'_> {
             workers: workers.clone(),
         }));
         self.scope.spawn(broker.quotas().follow_metadata());
+        if let Some(audit_log) = &self.audit_log {
+            audit_log.start_topic(&broker, &self.environment.transport, &self.replication);
+        }
         let connections = self.scope.child("connections", data[0].clone());
         let limits = listen::limits(&self.live_settings.get(), *open_files_max);
         let memory = RequestMemory::new(self.settings.network.queued_max_request_bytes.unwrap_or(usize::MAX));
         let dispatcher = Arc::new(Dispatcher::new(broker.clone()));
         let service: Arc<dyn Service> = match &quorum.peers {
-            Some(peers) => Arc::new(PeerService::new(peers.node.clone()).beside(dispatcher)),
+            Some(peers) => Arc::new(PeerService::new(peers.node.clone(), self.authorizer.clone()).beside(dispatcher)),
             None => dispatcher,
         };
         let acceptor = Acceptor::new(service, limits, memory.clone(), data.clone());
@@ -487,6 +506,20 @@ impl Starting<'_> {
             is_active: controller.as_ref().is_some_and(|controller| controller.is_active()),
             silent_for: silence(),
         }
+    }
+}
+
+/// Warns if the settings leave the cluster's ACLs without effect, or let nobody create the first one.
+fn warn_about_acls(BrokerSettings { authorization, .. }: &BrokerSettings, image: &Image) {
+    let is_closed = authorization.super_users().next().is_none() && !authorization.allow_everyone_if_no_acl_found;
+    match (authorization.has_authorizer(), image.acls.is_empty()) {
+        (false, false) => tracing::warn!(
+            "the cluster has ACLs, but this node lets every client do everything: set authorizer.class.name"
+        ),
+        (true, true) if is_closed => {
+            tracing::warn!("no client may do anything, not even create an ACL: set super.users")
+        }
+        _ => {}
     }
 }
 

@@ -14,6 +14,7 @@ use ottla_net::{
     Acceptor, Client, ClientOptions, ConnectionInfo, Frame, Limits, RequestMemory, Service, ServiceOutcome, TaskScope,
     timer,
 };
+use ottla_security::acl::Authorizer;
 use parking_lot::Mutex;
 use tokio::runtime;
 
@@ -205,7 +206,7 @@ fn a_listener_for_clients_answers_other_nodes_too() {
             [Listener { name: "PLAINTEXT".into(), host: name(4), port: CLIENT_PORT, security_protocol: None }];
         assert_eq!(connections.dial(BrokerId(4), &listeners).await, Contact::Open(None), "it does not serve yet");
 
-        let service = PeerService::new(broker.local.clone()).beside(Arc::new(Echo));
+        let service = PeerService::new(broker.local.clone(), Authorizer::default()).beside(Arc::new(Echo));
         let runtimes = Arc::new([runtime::Handle::current()]);
         let acceptor = Acceptor::new(Arc::new(service), Limits::default(), RequestMemory::new(1 << 20), runtimes);
         acceptor.serve("PLAINTEXT", listener, &broker.scope);

@@ -20,6 +20,8 @@
 //! once, in words for the operators of both.
 
 mod addresses;
+#[cfg(test)]
+mod authorization_test;
 mod connections;
 mod dial;
 mod feed;

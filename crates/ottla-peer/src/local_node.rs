@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock, Generation, Offset};
 use ottla_controller::Handle;
-use ottla_metadata::Image;
+use ottla_metadata::{Acls, Image};
 use ottla_replica::Replicas;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -58,6 +58,14 @@ impl LocalNode {
     /// The newest metadata that the node has.
     pub(crate) fn image(&self) -> Arc<Image> {
         self.shared.images.borrow().clone()
+    }
+
+    /// The ACLs; `None` until the metadata has the registration of this run. Before that it may be empty, or of any age.
+    pub(crate) fn acls(&self) -> Option<Arc<Acls>> {
+        let (image, Identity { node_id, incarnation, .. }) = (self.image(), self.identity());
+        let as_broker = image.brokers.get(*node_id).map(|broker| broker.incarnation);
+        let as_controller = image.controllers.get(node_id).map(|controller| controller.incarnation);
+        [as_broker, as_controller].contains(&Some(*incarnation)).then(|| image.acls.clone())
     }
 
     pub(crate) fn identity(&self) -> &Identity {

@@ -14,6 +14,7 @@ use ottla_replica::{
     AckLevel, AssignedReplica, Assignment, Durability, FollowerFetch, PartitionConfig, ProduceOptions, ReplicaRead,
     RequiredAcks,
 };
+use ottla_security::acl::Authorizer;
 use ottla_storage::disk::sim::SimDisk;
 use ottla_storage::disk::{Disk, ensure_dir};
 use ottla_storage::{DirectoryHealth, Flusher, FlusherSeams, Log, LogConfig, LogEnvironment, LogOpenOptions};
@@ -89,9 +90,9 @@ fn boot(network: &SimNetwork, broker_id: i32, clock: &Arc<SimClock>) -> Broker {
     let connections = Connections::new(transport, scope.clone());
     connections.introduce(local.clone());
     let runtimes = Arc::new([runtime::Handle::current()]);
-    let no_clients = Arc::new(PeerService::new(local.clone()));
+    let no_clients = Arc::new(PeerService::new(local.clone(), Authorizer::default()));
     let acceptor = Acceptor::new(
-        Arc::new(PeerService::new(local).beside(no_clients)),
+        Arc::new(PeerService::new(local, Authorizer::default()).beside(no_clients)),
         limits(),
         RequestMemory::new(64 << 20),
         runtimes,

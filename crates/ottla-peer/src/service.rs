@@ -8,9 +8,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_base::{BrokerId, Incarnation};
 use ottla_controller::{FeedRequest, Heartbeat, QuorumRequest};
-use ottla_metadata::Request;
+use ottla_metadata::{AclOperation, Request};
 use ottla_net::transport::{BoxFuture, FilePosition};
 use ottla_net::{ConnectionInfo, Frame, Limits, MemoryPermit, Reply, Service, ServiceOutcome, StrangerLimits};
+use ottla_security::acl::{Authorizer, Resource};
 
 use crate::messages::{
     Decided, GREETING, HEARTBEAT, Header, METADATA, QUORUM_CALL, QUORUM_REQUEST, REPLICA_PROGRESS, SUBMISSION,
@@ -58,6 +59,7 @@ fn memory_charge(key: i16, frame_bytes: usize) -> usize {
 #[derive(Clone, Debug)]
 pub struct PeerService {
     node: LocalNode,
+    authorizer: Authorizer,
     /// True at the listeners of clients.
     is_beside_clients: bool,
 }
@@ -83,15 +85,21 @@ impl Drop for Session {
 }
 
 impl PeerService {
-    /// The answers of `node`.
-    pub fn new(node: LocalNode) -> PeerService {
-        PeerService { node, is_beside_clients: false }
+    /// The answers of `node`, for those to whom `authorizer` gives the right CLUSTER_ACTION.
+    pub fn new(node: LocalNode, authorizer: Authorizer) -> PeerService {
+        PeerService { node, authorizer, is_beside_clients: false }
     }
 
     /// Serves `clients`, and at the same listeners those nodes that look if this one is there, or follow its partitions. Everything else
     /// between nodes goes to the listeners of controllers, which clients may not reach.
     pub fn beside(self, clients: Arc<dyn Service>) -> impl Service {
         Beside { clients, peers: PeerService { is_beside_clients: true, ..self } }
+    }
+
+    /// Returns true if the caller may act as a node. Each message asks, so that the loss of the right ends open connections too.
+    fn is_authorized(&self, connection: &ConnectionInfo) -> bool {
+        let rights = self.authorizer.rights(connection, "BetweenNodes", || self.node.acls());
+        rights.check(AclOperation::ClusterAction, Resource::CLUSTER).is_ok()
     }
 
     /// Decides if the caller may talk to this node. The connection is usable once the caller has the reply.
@@ -251,6 +259,20 @@ fn misplaced(called: &Introduction) -> Refusal {
     Refusal { to_caller: sentence.clone(), to_called: sentence }
 }
 
+/// Turns away a caller that lacks the right to be a node. Its first greeting gets the reason, and nothing about this node.
+fn unauthorized(connection: &ConnectionInfo, frame: Bytes) -> ServiceOutcome {
+    match split_frame(frame) {
+        Some((Header { key: GREETING, correlation_id, .. }, _)) if connection.session.begin(HasGreeted) => {
+            let principal = connection.session.principal();
+            let reason = format!(
+                "this node is {principal} there, and lacks the right CLUSTER_ACTION: add it to super.users on all nodes"
+            );
+            ServiceOutcome::Done(reply_frame(correlation_id, &to_json(&Welcome::Refused { reason })).into())
+        }
+        _ => ServiceOutcome::Close,
+    }
+}
+
 /// Ends a connection whose message is none.
 fn refuse(connection: &ConnectionInfo, reason: impl Display) -> ServiceOutcome {
     connection.refuse(("no node", ""), reason, None);
@@ -260,6 +282,9 @@ fn refuse(connection: &ConnectionInfo, reason: impl Display) -> ServiceOutcome {
 impl Service for PeerService {
     fn call(&self, connection: &ConnectionInfo, frame: Frame) -> ServiceOutcome {
         let Frame { bytes, memory } = frame;
+        if !self.is_authorized(connection) {
+            return unauthorized(connection, bytes);
+        }
         match split_frame(bytes) {
             Some((header @ Header { key: GREETING, .. }, body)) => self.greet(connection, header, &body),
             Some((Header { version, .. }, _)) if !VERSIONS.contains(&version) => {

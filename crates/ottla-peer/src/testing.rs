@@ -13,6 +13,7 @@ use ottla_controller::{Handle, Options, Seams, Submit};
 use ottla_metadata::{Bootstrap, Defaults, Listener};
 use ottla_net::transport::{Endpoint, SimNetwork, SimOptions, Transport};
 use ottla_net::{Acceptor, ConnectionInfo, Frame, RequestMemory, Service, ServiceOutcome, TaskScope, timer};
+use ottla_security::acl::Authorizer;
 use ottla_storage::disk::sim::SimDisk;
 use parking_lot::Mutex;
 use tokio::runtime;
@@ -200,7 +201,10 @@ impl Cluster {
         let identity = identity(node_id, &directory, Some(voter), &*entropy);
         let local = LocalNode::new(identity, handle.images(), Some(handle.clone()));
         connections.introduce(local.clone());
-        let service = CountingService { service: PeerService::new(local.clone()), calls: self.calls.clone() };
+        let service = CountingService {
+            service: PeerService::new(local.clone(), Authorizer::default()),
+            calls: self.calls.clone(),
+        };
         let runtimes = Arc::new([runtime::Handle::current()]);
         let acceptor = Acceptor::new(Arc::new(service), limits(), RequestMemory::new(64 << 20), runtimes);
         acceptor.serve("CONTROLLER", listener, &scope);

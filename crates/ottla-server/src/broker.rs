@@ -7,8 +7,11 @@ use std::sync::Arc;
 use ottla_base::{BrokerEpoch, BrokerId, Clock, Offset, PartitionIndex, TopicId, TopicPartition, Workers};
 use ottla_controller::Submit;
 use ottla_metadata::Image;
-use ottla_protocol::ErrorCode;
+use ottla_net::ConnectionInfo;
+use ottla_protocol::{ApiKey, ErrorCode};
 use ottla_replica::{Partition, Replicas};
+use ottla_security::acl::{Authorizer, Rights};
+use ottla_security::audit::Audit;
 use ottla_settings::{BrokerSettings, Layers, LiveSettings};
 use ottla_storage::LogDirectory;
 use tokio::sync::watch;
@@ -50,6 +53,10 @@ pub struct BrokerParts {
     pub live_settings: LiveSettings,
     /// The levels of the process's log, if the node may change them.
     pub loggers: Option<Arc<dyn Loggers>>,
+    /// Decides what clients may do.
+    pub authorizer: Authorizer,
+    /// The audit log.
+    pub audit: Audit,
     /// The partitions that have a replica on this node.
     pub replicas: Arc<Replicas>,
     /// The groups that this node coordinates.
@@ -156,6 +163,16 @@ impl Broker {
     /// The metrics that clients have pushed.
     pub fn telemetry(&self) -> &Telemetry {
         &self.telemetry
+    }
+
+    /// The audit log.
+    pub fn audit(&self) -> &Audit {
+        &self.parts.audit
+    }
+
+    /// The rights of a client in a request that arrives now. A broker has no clients before it has caught up with the metadata.
+    pub(crate) fn rights(&self, connection: &ConnectionInfo, api: ApiKey) -> Rights {
+        self.parts.authorizer.rights(connection, api.name(), || Some(self.image().acls.clone()))
     }
 
     /// Brings records into memory before they are sent.

@@ -39,7 +39,8 @@ impl Service for Dispatcher {
         let RequestHeader { api_key, api_version: version, correlation_id, client_id } = header;
         match api::find(api_key) {
             Some(api) if api.served.contains(&version) => {
-                let call = Call { connection, version, correlation_id, client_id, memory };
+                let rights = self.broker.rights(connection, api_key);
+                let call = Call { connection, version, correlation_id, client_id, rights, memory };
                 api.serve(&self.broker, call, body)
             }
             Some(_) if api_key == ApiKey::ApiVersions => api::unsupported_api_versions(correlation_id),

@@ -29,6 +29,16 @@ impl Failure {
         Failure { code, message: Some(message.to_string()), record_errors: Vec::new() }
     }
 
+    /// The error `code` of a client that lacks a right. The messages are Kafka's (`Errors`).
+    pub(crate) fn unauthorized(code: ErrorCode) -> Failure {
+        match code {
+            ErrorCode::TopicAuthorizationFailed => Failure::new(code, "Topic authorization failed."),
+            ErrorCode::GroupAuthorizationFailed => Failure::new(code, "Group authorization failed."),
+            ErrorCode::ClusterAuthorizationFailed => Failure::new(code, "Cluster authorization failed."),
+            _ => code.into(),
+        }
+    }
+
     /// The error for a topic that does not exist. The message is Kafka's (`Errors`).
     pub(crate) fn unknown_topic() -> Failure {
         Failure::new(ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition.")

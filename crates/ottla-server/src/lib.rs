@@ -3,6 +3,7 @@
 //! - `dispatch.rs`: [`Dispatcher`], which hands each frame to the handler of its API.
 //! - `api/`: one file for each API key; `api/table.rs` is the table that dispatch, ApiVersions and the documentation derive from.
 //! - `broker.rs`: [`Broker`], the state that the handlers share. `decide.rs`: submits requests to the active controller.
+//! - `audit.rs`: reports the outcomes of changes to the audit log. `audit_topic.rs`: writes that log to a topic.
 //! - `topic_creation.rs`: creates topics, in a starting cluster once their brokers are there.
 //! - `configs/`: alters settings and the levels of [`Loggers`].
 //! - `fetch/`: the long poll of Fetch.
@@ -15,6 +16,8 @@
 //! **Architecture invariant:** server knows no segment and no index, and keeps no state that must survive a restart.
 
 mod api;
+mod audit;
+mod audit_topic;
 mod auto_creation;
 mod broker;
 mod configs;
@@ -43,6 +46,7 @@ mod topic_creation;
 mod unserved;
 mod wire;
 
+pub use audit_topic::AuditTopic;
 pub use broker::{Broker, BrokerParts, PublishedImage};
 pub use configs::{Loggers, dynamic_configs};
 pub use dispatch::Dispatcher;

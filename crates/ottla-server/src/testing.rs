@@ -24,6 +24,8 @@ use ottla_net::{
 };
 use ottla_protocol::{Request, RequestHeader, Response};
 use ottla_replica::Replicas;
+use ottla_security::acl::Authorizer;
+use ottla_security::audit::Audit;
 use ottla_settings::{Configuration, LiveSettings};
 use ottla_storage::disk::sim::{SimDisk, SimOptions};
 use tokio::runtime;
@@ -103,8 +105,11 @@ impl TestBroker {
         let lost_leaders = watch::Sender::default();
         let settings = Arc::new(settings);
         let live_settings = LiveSettings::new(settings.clone(), Arc::new(layers));
+        let audit = Audit::new(NODE, clock.clone());
         let broker = Broker::new(BrokerParts {
             broker_id: NODE,
+            authorizer: Authorizer::new(&settings.authorization, audit.clone()),
+            audit,
             settings,
             live_settings: live_settings.clone(),
             loggers: None,
@@ -152,6 +157,11 @@ impl TestBroker {
     /// The partitions of the broker.
     pub(crate) fn replicas(&self) -> &Replicas {
         &self.replicas
+    }
+
+    /// The audit log.
+    pub(crate) fn audit(&self) -> &Audit {
+        self.broker.audit()
     }
 
     /// The metrics that clients have pushed.

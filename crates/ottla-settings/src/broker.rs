@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::error::Error;
 use crate::layers::{Layers, View};
 use crate::rules::Values;
+use crate::table::authorization::Authorization;
 use crate::table::credentials::Credentials;
 use crate::table::groups::Groups;
 use crate::table::metrics::Metrics;
@@ -37,6 +38,8 @@ pub struct BrokerSettings {
     pub credentials: Credentials,
     /// The metadata quorum.
     pub quorum: Quorum,
+    /// ACLs and the audit log.
+    pub authorization: Authorization,
     /// The quotas of clients.
     pub quotas: Quotas,
     /// The metrics of clients.
@@ -61,6 +64,7 @@ impl BrokerSettings {
             groups: Groups::read(view)?,
             credentials: Credentials::read(view)?,
             quorum: Quorum::read(view)?,
+            authorization: Authorization::read(view)?,
             quotas: Quotas::read(view)?,
             metrics: Metrics::read(view)?,
             listener_connection_rates: read_listener_connection_rates(layers),
@@ -214,13 +218,6 @@ mod tests {
         let other = resolve(&["advertised.listeners=OTHER://broker:1"]).unwrap_err();
         assert_eq!(other, "--override: advertised.listeners: OTHER is not one of listeners");
         assert!(resolve(&["advertised.listeners=PLAINTEXT://broker:1,CONTROLLER://broker:9093"]).is_ok());
-    }
-
-    #[test]
-    fn an_authorizer_is_refused_while_there_is_no_authorization() {
-        let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-        assert!(resolve(&[authorizer]).unwrap_err().contains("every client may do everything"));
-        assert!(resolve(&["authorizer.class.name="]).is_ok());
     }
 
     #[test]

@@ -69,6 +69,7 @@ pub use reference::reference;
 pub use security_properties::Properties;
 pub use spec::Kind;
 pub use subscription::Subscription;
+pub use table::authorization::Authorization;
 pub use table::credentials::Credentials;
 pub use table::groups::Groups;
 pub use table::metrics::Metrics;

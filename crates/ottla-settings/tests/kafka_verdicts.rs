@@ -51,7 +51,7 @@ const ACCEPTED_ALONE: &[(&str, &str)] = &[
 
 /// What Ottla refuses although Kafka accepts it, beside the settings whose range differs: a part of Ottla's message, and the reason.
 const REFUSED_HERE: &[(&str, &str)] = &[
-    ("authorizer.class.name", "there is no authorization yet, and without it every client may do everything"),
+    ("authorizer.class.name", "only the standard authorizer is served, and without one every client may do everything"),
     ("log.retention.ms", "-1 is no limit, and any other negative number is a slip"),
     ("metadata.log.dir", "an empty path is no directory"),
 ];

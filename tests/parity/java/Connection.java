@@ -2,6 +2,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import java.io.DataInputStream;
 import java.io.EOFException;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.Socket;
 import java.net.SocketException;
 import java.nio.ByteBuffer;
@@ -16,19 +17,22 @@ final class Connection implements AutoCloseable {
     private static final int TIMEOUT_MS = 60_000;
 
     private final int port;
+    /** The loopback address of this end. */
+    private final String from;
     private Socket socket;
     private int correlationId;
     /** The codec of the last request. */
     private Codec codec;
 
-    Connection(int port) {
+    Connection(int port, String from) {
         this.port = port;
+        this.from = from;
     }
 
     /** Sends a request whose header has {@code claimedVersion}. */
     void send(Codec codec, short claimedVersion, ApiMessage request) throws IOException {
         if (socket == null) {
-            socket = new Socket("127.0.0.1", port);
+            socket = new Socket("127.0.0.1", port, InetAddress.getByName(from), 0);
             socket.setSoTimeout(TIMEOUT_MS);
             socket.setTcpNoDelay(true);
         }

@@ -19,7 +19,7 @@ final class Nodes {
         for (String node : nodes.split(",")) {
             int id = running.size() + 1;
             variables.put("$port" + id, node.split(":")[0]);
-            running.put(id, new Node(Long.parseLong(node.split(":")[1]), connect(id)));
+            running.put(id, new Node(Long.parseLong(node.split(":")[1]), connect(id, "127.0.0.1")));
         }
         variables.put("$disks", disks);
         variables.put("$cluster", ask(1, ApiKeys.DESCRIBE_CLUSTER, 0, "{}").get("clusterId").asText());
@@ -32,8 +32,8 @@ final class Nodes {
         }
     }
 
-    Connection connect(int id) {
-        return new Connection(Integer.parseInt(variables.get("$port" + id)));
+    Connection connect(int id, String from) {
+        return new Connection(Integer.parseInt(variables.get("$port" + id)), from);
     }
 
     /** The versions of each API that the nodes advertise, as a range. */

@@ -19,7 +19,7 @@ final class Player implements AutoCloseable {
     private final Script preparations;
     private final short version;
     private final Variables variables;
-    private final Map<Integer, Connection> connections = new HashMap<>();
+    private final Map<String, Connection> connections = new HashMap<>();
     /** The connections of the requests whose responses are read later. */
     private final Queue<Connection> waiting = new ArrayDeque<>();
 
@@ -93,7 +93,10 @@ final class Player implements AutoCloseable {
         var codec = new Codec(Schema.api(parts.group(1)), parts.group(2) == null ? version : Short.parseShort(parts.group(2)));
         var defaults = Yaml.object();
         step.options("defaults").forEach(it -> Yaml.parse(variables.expand(it.value())).forEachEntry(defaults::putIfAbsent));
-        Connection connection = step.has("later") ? nodes.connect(node) : connections.computeIfAbsent(node, nodes::connect);
+        String from = step.option("from").orElse("127.0.0.1");
+        Connection connection = step.has("later")
+            ? nodes.connect(node, from)
+            : connections.computeIfAbsent(node + " " + from, unused -> nodes.connect(node, from));
         short claimedVersion = step.option("claim").map(Short::valueOf).orElse(codec.version());
         connection.send(codec, claimedVersion, codec.request(Yaml.parse(parts.group(3)), defaults));
         if (step.has("later")) {

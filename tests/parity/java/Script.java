@@ -10,7 +10,7 @@ import java.util.stream.Stream;
 /** A file of conversations: its lines as a tree, and the same file with new answers. README.md has the format. */
 final class Script {
     private static final Set<String> OPTIONS = Set.of(
-        "claim", "defaults", "differs", "ignore", "later", "mask", "node", "retry", "unanswered", "unordered", "until");
+        "claim", "defaults", "differs", "from", "ignore", "later", "mask", "node", "retry", "unanswered", "unordered", "until");
 
     /** An indented line, which applies to the block above it. */
     record Option(String place, String name, String value) {}

@@ -5,6 +5,7 @@ use parity::Suite;
 
 /// Folders of conversations, each with its number of nodes.
 const NODE: (&str, u8) = ("node", 1);
+const ACLS: (&str, u8) = ("acls", 1);
 const CLUSTER: (&str, u8) = ("cluster", 3);
 const TOOLS: (&str, u8) = ("tools", 3);
 
@@ -18,6 +19,11 @@ fn finds_nothing((name, nodes): (&str, u8), action: fn(&Suite) -> Result<String>
 #[test]
 fn conversations_with_a_node_go_as_with_kafka() -> Result<()> {
     finds_nothing(NODE, Suite::replay)
+}
+
+#[test]
+fn conversations_with_an_authorizer_go_as_with_kafka() -> Result<()> {
+    finds_nothing(ACLS, Suite::replay)
 }
 
 #[test]
@@ -49,5 +55,5 @@ fn planted_differences_and_gaps_are_found() -> Result<()> {
 #[test]
 #[ignore = "writes to the tree: cargo xtask parity record"]
 fn record() -> Result<()> {
-    [NODE, CLUSTER, TOOLS].into_iter().try_for_each(|folder| finds_nothing(folder, Suite::record))
+    [NODE, ACLS, CLUSTER, TOOLS].into_iter().try_for_each(|folder| finds_nothing(folder, Suite::record))
 }

@@ -78,6 +78,8 @@ impl ClientSuite {
                 .setting("node.id", 0)
                 .setting("num.partitions", 4)
                 .setting("group.min.session.timeout.ms", 2_000)
+                .setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+                .setting("allow.everyone.if.no.acl.found", true)
                 // The suite checks the value of this broker setting.
                 .setting("advertised.listeners", format!("PLAINTEXT://{address}")),
             Self::Rdkafka => launcher.setting("node.id", 0).setting("num.partitions", 3),

@@ -11,7 +11,8 @@ pub(crate) fn run() -> anyhow::Result<()> {
     workspace::write(&path, &ottla_settings::reference()).with_context(|| format!("write {}", path.display()))?;
     println!("wrote {}", path.display());
     prove::write_page()?;
-    // A test of the server writes the table of APIs: this binary does not depend on the server, so that it is built quickly.
-    let test = "api::docs_tests::the_table_of_served_apis_is_fresh";
-    execute(tests(&["--lib", "--", "--exact", test]).env("OTTLA_WRITE_DOCS", "1"))
+    // Tests of the server write the tables of APIs: this binary does not depend on the server, so that it is built quickly.
+    let apis = "api::docs_tests::the_table_of_served_apis_is_fresh";
+    let rights = "api::access::table_test::the_table_of_rights_is_fresh";
+    execute(tests(&["--lib", "--", "--exact", apis, rights]).env("OTTLA_WRITE_DOCS", "1"))
 }

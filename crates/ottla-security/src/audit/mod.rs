@@ -15,6 +15,7 @@ use ottla_base::{BrokerId, Clock, Timestamp};
 use ottla_net::timer;
 use parking_lot::Mutex;
 use serde::Serialize;
+use serde_json::Value;
 use tokio::sync::Notify;
 
 pub use event::{Actor, Change, Refusal};
@@ -25,6 +26,12 @@ const WINDOW: Duration = Duration::from_secs(60);
 
 /// The most bytes of lines that wait in one stream.
 const QUEUE_BYTES_MAX: usize = 16 << 20;
+
+/// The longest line, in bytes. It fits in a batch of a topic with default settings.
+const LINE_BYTES_MAX: usize = 512 << 10;
+
+/// The bytes that are kept of each text in a line that would be longer.
+const CUT_TEXT_BYTES: usize = 8 << 10;
 
 /// The audit log of a node. Clones share it. The default is switched off, and costs nothing.
 #[derive(Clone, Debug, Default)]
@@ -169,9 +176,24 @@ impl Shared {
 
     fn line(&self, actor: Option<&Actor>, event: impl Serialize, end: End) -> String {
         let line = Line { time: rfc_3339(self.clock.wall()), node_id: self.node_id.0, actor, event, end };
-        let mut line = serde_json::to_string(&line).expect("all keys are strings");
-        line.shrink_to_fit();
-        line
+        let mut text = serde_json::to_string(&line).expect("all keys are strings");
+        if text.len() > LINE_BYTES_MAX {
+            let mut fields = serde_json::to_value(&line).expect("all keys are strings");
+            cut_texts(&mut fields);
+            text = fields.to_string();
+        }
+        text.shrink_to_fit();
+        text
+    }
+}
+
+fn cut_texts(value: &mut Value) {
+    match value {
+        Value::String(text) if text.len() > CUT_TEXT_BYTES => {
+            text.replace_range(text.floor_char_boundary(CUT_TEXT_BYTES).., "...")
+        }
+        Value::Object(fields) => fields.values_mut().for_each(cut_texts),
+        _ => {}
     }
 }
 
@@ -213,7 +235,6 @@ impl Drop for Attempt {
 #[cfg(test)]
 mod tests {
     use ottla_base::SystemClock;
-    use serde_json::Value;
 
     use super::*;
 
@@ -282,8 +303,16 @@ mod tests {
     #[test]
     fn lines_without_room_leave_a_trace() {
         let audit = audit();
-        (0..2).for_each(|_| audit.attempt(&client(1), change(&"a".repeat(QUEUE_BYTES_MAX / 2))).done());
-        assert_eq!(take(&audit, Stream::Changes, "event"), ["user_deleted", "lines_lost"]);
+        let long = change(&"a".repeat(LINE_BYTES_MAX - 1000));
+        (0..=QUEUE_BYTES_MAX / LINE_BYTES_MAX).for_each(|_| audit.attempt(&client(1), long.clone()).done());
+        assert_eq!(take(&audit, Stream::Changes, "event").last().unwrap(), "lines_lost");
         assert_eq!(audit.lines_lost(), 1);
+    }
+
+    #[test]
+    fn a_huge_change_is_cut() {
+        let audit = audit();
+        audit.attempt(&client(1), change(&"a".repeat(LINE_BYTES_MAX))).done();
+        assert_eq!(take(&audit, Stream::Changes, "user"), ["a".repeat(CUT_TEXT_BYTES) + "..."]);
     }
 }

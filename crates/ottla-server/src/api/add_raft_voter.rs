@@ -6,10 +6,13 @@ use std::sync::Arc;
 
 use ottla_base::BrokerId;
 use ottla_controller::QuorumRequest;
+use ottla_metadata::AclOperation;
 use ottla_protocol::messages::{AddRaftVoterRequest, AddRaftVoterResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::quorum_change::{change_quorum, named_directory};
+use crate::error::Failure;
 use crate::{Broker, wire};
 
 pub(super) struct AddRaftVoter;
@@ -17,6 +20,7 @@ pub(super) struct AddRaftVoter;
 impl Handler for AddRaftVoter {
     type Request = AddRaftVoterRequest;
 
+    const ACCESS: Access<AddRaftVoterRequest> = Access::Cluster(AclOperation::Alter, |_, failure, _| refusal(failure));
     const HANDLE: HandleFn<AddRaftVoterRequest> = handle;
 }
 
@@ -27,9 +31,13 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: AddRaftVoterRequest) -> Ou
     Outcome::later(async move {
         match changed.await {
             Ok(()) => AddRaftVoterResponse::default().with_error_message(None),
-            Err(failure) => AddRaftVoterResponse::default()
-                .with_error_code(failure.code.code())
-                .with_error_message(failure.message.map(wire::text)),
+            Err(failure) => refusal(failure),
         }
     })
+}
+
+fn refusal(failure: Failure) -> AddRaftVoterResponse {
+    AddRaftVoterResponse::default()
+        .with_error_code(failure.code.code())
+        .with_error_message(failure.message.map(wire::text))
 }

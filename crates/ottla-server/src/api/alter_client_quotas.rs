@@ -8,17 +8,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_metadata::{
-    AlterClientQuotas as AlterClientQuotasDecision, EntityName, Error, QuotaAlteration, QuotaEntity, QuotaKind,
-    QuotaValue,
+    AclOperation, AlterClientQuotas as AlterClientQuotasDecision, EntityName, Error, QuotaAlteration, QuotaEntity,
+    QuotaKind, QuotaValue,
 };
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use ottla_protocol::messages::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, alter_client_quotas_response as response,
 };
+use ottla_security::audit::{self, Actor};
 
+use super::access::Access;
 use super::by_topic::{TopicChange as Change, outcomes, valid_changes};
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use crate::audit::settle;
 use crate::decide::decide;
 use crate::error::Failure;
 use crate::{Broker, wire};
@@ -34,6 +37,7 @@ pub(super) struct AlterClientQuotas;
 impl Handler for AlterClientQuotas {
     type Request = AlterClientQuotasRequest;
 
+    const ACCESS: Access<AlterClientQuotasRequest> = Access::Cluster(AclOperation::AlterConfigs, refusal);
     const HANDLE: HandleFn<AlterClientQuotasRequest> = handle;
 }
 
@@ -45,6 +49,9 @@ fn handle(
     let changes = read_changes(request.entries);
     let decision =
         AlterClientQuotasDecision { alterations: valid_changes(&changes), validate_only: request.validate_only };
+    let actor = Actor::of(call.connection);
+    let meant = changes.iter().map(|it| it.change.as_ref().ok().filter(|_| !decision.validate_only));
+    let attempts: Vec<_> = meant.map(|it| Some(broker.audit().attempt(&actor, audited(it?)))).collect();
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
@@ -55,9 +62,22 @@ fn handle(
             level @ ..3 => Err(Error::UpgradeRequired { level, required: 3 }.into()),
             _ => decide(&broker, decision, TIMEOUT).await,
         };
-        let entries = outcomes(changes, decided).map(|(entity, outcome)| result(entity, outcome.err()));
+        let entries = outcomes(changes, decided).zip(attempts).map(|((entity, outcome), attempt)| {
+            attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));
+            result(entity, outcome.err())
+        });
         AlterClientQuotasResponse::default().with_entries(entries.collect())
     })
+}
+
+fn refusal(request: &AlterClientQuotasRequest, failure: Failure, _: i16) -> AlterClientQuotasResponse {
+    let entries = request.entries.iter().map(|entry| result(entry.entity.clone(), Some(failure.clone())));
+    AlterClientQuotasResponse::default().with_entries(entries.collect())
+}
+
+fn audited(QuotaAlteration { entity, changes }: &QuotaAlteration) -> audit::Change {
+    let changes = changes.iter().map(|(kind, value)| (kind.name(), value.map(QuotaValue::get)));
+    audit::Change::QuotasAltered { of: entity.to_string(), changes: audit::Change::summary(changes) }
 }
 
 /// Reads the entries of a request. An entity that occurs more than once is refused.

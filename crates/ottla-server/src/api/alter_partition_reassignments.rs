@@ -5,13 +5,16 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, PartitionIndex};
-use ottla_metadata::{AlterPartitionReassignments as ReassignmentsDecision, Image, Partition, Reassignment};
+use ottla_metadata::{
+    AclOperation, AlterPartitionReassignments as ReassignmentsDecision, Image, Partition, Reassignment,
+};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
 use ottla_protocol::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::named_partitions::{NamedPartitions, by_topic};
 use crate::decide::decide;
@@ -23,6 +26,7 @@ pub(super) struct AlterPartitionReassignments;
 impl Handler for AlterPartitionReassignments {
     type Request = AlterPartitionReassignmentsRequest;
 
+    const ACCESS: Access<AlterPartitionReassignmentsRequest> = Access::Cluster(AclOperation::Alter, refusal);
     const HANDLE: HandleFn<AlterPartitionReassignmentsRequest> = handle;
 }
 
@@ -96,4 +100,21 @@ fn response(outcomes: Vec<((String, i32), Result<(), Failure>)>) -> AlterPartiti
             .with_partitions(partitions.into_iter().map(partition).collect())
     });
     AlterPartitionReassignmentsResponse::default().with_error_message(None).with_responses(topics.collect())
+}
+
+fn refusal(
+    request: &AlterPartitionReassignmentsRequest,
+    failure: Failure,
+    _: i16,
+) -> AlterPartitionReassignmentsResponse {
+    let (code, message) = (failure.code.code(), failure.message.map(wire::text));
+    let refused = ReassignablePartitionResponse::default().with_error_code(code).with_error_message(message.clone());
+    let topics = request.topics.iter().map(|topic| {
+        let partitions = topic.partitions.iter().map(|it| refused.clone().with_partition_index(it.partition_index));
+        ReassignableTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions.collect())
+    });
+    AlterPartitionReassignmentsResponse::default()
+        .with_error_code(code)
+        .with_error_message(message)
+        .with_responses(topics.collect())
 }

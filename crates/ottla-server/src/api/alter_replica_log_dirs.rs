@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ottla_base::{Lane, PartitionIndex};
+use ottla_metadata::AclOperation;
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::alter_replica_log_dirs_response::{
@@ -16,6 +17,7 @@ use ottla_protocol::messages::alter_replica_log_dirs_response::{
 use ottla_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
 use ottla_storage::LogDirectory;
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
 use crate::{Broker, wire};
@@ -25,6 +27,7 @@ pub(super) struct AlterReplicaLogDirs;
 impl Handler for AlterReplicaLogDirs {
     type Request = AlterReplicaLogDirsRequest;
 
+    const ACCESS: Access<AlterReplicaLogDirsRequest> = Access::Cluster(AclOperation::Alter, refusal);
     const HANDLE: HandleFn<AlterReplicaLogDirsRequest> = handle;
 }
 
@@ -74,4 +77,15 @@ fn begin(broker: &Broker, topic: &str, index: i32, target: Option<&Arc<LogDirect
     })?;
     broker.moves().push(partition);
     Ok(())
+}
+
+fn refusal(request: &AlterReplicaLogDirsRequest, failure: Failure, _: i16) -> AlterReplicaLogDirsResponse {
+    let refused = AlterReplicaLogDirPartitionResult::default().with_error_code(failure.code.code());
+    let topics = request.dirs.iter().flat_map(|named| &named.topics).map(|topic| {
+        let partitions = topic.partitions.iter().map(|index| refused.clone().with_partition_index(*index));
+        AlterReplicaLogDirTopicResult::default()
+            .with_topic_name(topic.name.clone())
+            .with_partitions(partitions.collect())
+    });
+    AlterReplicaLogDirsResponse::default().with_results(topics.collect())
 }

@@ -14,6 +14,7 @@ use ottla_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatu
 use ottla_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use ottla_protocol::{ApiKey, ErrorCode, IntendedNode, Response};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::table::{Api, TABLE};
 use crate::{Broker, wire};
@@ -26,6 +27,7 @@ pub(super) struct ApiVersions;
 impl Handler for ApiVersions {
     type Request = ApiVersionsRequest;
 
+    const ACCESS: Access<ApiVersionsRequest> = Access::Open;
     const HANDLE: HandleFn<ApiVersionsRequest> = handle;
 }
 

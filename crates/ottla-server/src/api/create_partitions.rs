@@ -9,12 +9,14 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, TopicName};
-use ottla_metadata::{CreatePartitions as CreatePartitionsDecision, Error, Image, NewPartitions};
+use ottla_metadata::{AclOperation, CreatePartitions as CreatePartitionsDecision, Error, Image, NewPartitions};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use ottla_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use ottla_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
+use ottla_security::acl::{Resource, Rights};
 
+use super::access::Access;
 use super::by_topic::{TopicChange, outcomes, read_by_name, valid_changes};
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::mutations::Mutations;
@@ -32,11 +34,13 @@ pub(super) struct CreatePartitions;
 impl Handler for CreatePartitions {
     type Request = CreatePartitionsRequest;
 
+    const ACCESS: Access<CreatePartitionsRequest> = Access::ByHandler;
     const HANDLE: HandleFn<CreatePartitionsRequest> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest) -> Outcome<CreatePartitionsResponse> {
-    let mut changes = read_by_name(&request.topics, |topic| topic.name.as_str(), new_partitions);
+    let mut changes =
+        read_by_name(&request.topics, |topic| topic.name.as_str(), |topic| new_partitions(&call.rights, topic));
     let mut mutations = Mutations::new(broker, &call, QUOTA_ERROR_FROM);
     if !request.validate_only {
         mutations.charge(&mut changes, |new| added_partitions(&broker.image(), new));
@@ -65,7 +69,8 @@ fn added_partitions(image: &Image, new: &NewPartitions) -> usize {
     image.topics.by_name(new.name.as_str()).map_or(0, |topic| count.saturating_sub(topic.partitions.len()))
 }
 
-fn new_partitions(topic: &CreatePartitionsTopic) -> Result<NewPartitions, Failure> {
+fn new_partitions(rights: &Rights, topic: &CreatePartitionsTopic) -> Result<NewPartitions, Failure> {
+    rights.check(AclOperation::Alter, Resource::topic(&topic.name))?;
     // A topic with an invalid name cannot exist.
     let name = TopicName::new(topic.name.as_str()).map_err(|_| Failure::unknown_topic())?;
     if name.as_str() == CONSUMER_OFFSETS {
@@ -106,7 +111,7 @@ mod tests {
 
     #[test]
     fn consumer_offsets_gets_no_more_partitions() {
-        let refused = new_partitions(&topic(CONSUMER_OFFSETS)).unwrap_err();
+        let refused = new_partitions(&Rights::UNLIMITED, &topic(CONSUMER_OFFSETS)).unwrap_err();
         assert_eq!(refused.code, ErrorCode::InvalidRequest);
     }
 
@@ -120,7 +125,7 @@ mod tests {
                 };
                 assignments.into_iter().map(assignment).collect()
             });
-            new_partitions(&topic("a").with_assignments(wire)).unwrap().assignments
+            new_partitions(&Rights::UNLIMITED, &topic("a").with_assignments(wire)).unwrap().assignments
         };
         assert_eq!(assigned(None), None);
         assert_eq!(assigned(Some(vec![])), Some(vec![]));

@@ -10,13 +10,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, PartitionIndex, TopicName};
-use ottla_metadata::{CreateTopics as CreateTopicsDecision, CreatedTopic, Error, Image, NewTopic};
+use ottla_metadata::{AclOperation, CreateTopics as CreateTopicsDecision, CreatedTopic, Error, Image, NewTopic};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_topics_request::CreatableTopic;
 use ottla_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use ottla_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
+use ottla_security::acl::{Resource, Rights};
 use ottla_settings::{Layers, TopicSettings, describe_topic};
 
+use super::access::Access;
 use super::by_topic::{TopicChange, outcomes, read_by_name, valid_changes};
 use super::describe_configs::source_code;
 use super::handler::{Call, HandleFn, Handler, Outcome};
@@ -34,13 +36,14 @@ pub(super) struct CreateTopics;
 impl Handler for CreateTopics {
     type Request = CreateTopicsRequest;
 
+    const ACCESS: Access<CreateTopicsRequest> = Access::ByHandler;
     const HANDLE: HandleFn<CreateTopicsRequest> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateTopicsRequest) -> Outcome<CreateTopicsResponse> {
     let version = call.version;
     let image = broker.image();
-    let new_topic = |topic| new_topic(&broker.layers(), &image, topic);
+    let new_topic = |topic| new_topic(&broker.layers(), &image, &call.rights, topic);
     let mut changes = read_by_name(&request.topics, |topic| topic.name.as_str(), new_topic);
     let mut mutations = Mutations::new(broker, &call, QUOTA_ERROR_FROM);
     if !request.validate_only {
@@ -49,16 +52,16 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateTopicsRequest) ->
     let topics = valid_changes(&changes);
     if topics.is_empty() {
         mutations.settle::<()>(&[]);
-        return Outcome::Done(response(version, &broker.layers(), changes, Ok(Vec::new())));
+        return Outcome::Done(response(version, &broker.layers(), &call.rights, changes, Ok(Vec::new())));
     }
-    let broker = broker.clone();
+    let (broker, rights) = (broker.clone(), call.rights);
     let (timeout, validate_only, memory) = (wire::millis(request.timeout_ms), request.validate_only, call.memory);
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
         let decided = create_topics(&broker, CreateTopicsDecision { topics, validate_only }, timeout).await;
         mutations.settle(decided.as_deref().unwrap_or_default());
-        response(version, &broker.layers(), changes, decided)
+        response(version, &broker.layers(), &rights, changes, decided)
     })
 }
 
@@ -71,12 +74,15 @@ fn partitions(broker: &Broker, topic: &NewTopic) -> usize {
 
 /// Checks the name and the configs, which the controller does not. The checks are in Kafka's order, so that a request with two mistakes
 /// gets the same error.
-fn new_topic(layers: &Layers, image: &Image, topic: &CreatableTopic) -> Result<NewTopic, Failure> {
+fn new_topic(layers: &Layers, image: &Image, rights: &Rights, topic: &CreatableTopic) -> Result<NewTopic, Failure> {
     let name = topic.name.as_str();
     if name == CLUSTER_METADATA {
         let message = format!("Creation of internal topic {CLUSTER_METADATA} is prohibited.");
         return Err(Failure::new(ErrorCode::InvalidRequest, message));
     }
+    rights
+        .check_topic_or_cluster(AclOperation::Create, name)
+        .map_err(|code| Failure::new(code, "Authorization failed."))?;
     let name = TopicName::new(name).map_err(|invalid| Failure::invalid_topic_name(name, &invalid))?;
     if image.topics.by_name(name.as_str()).is_some() {
         return Err(Error::TopicExists { name }.into());
@@ -110,16 +116,18 @@ fn configs(topic: &CreatableTopic) -> Result<BTreeMap<String, String>, Failure> 
 fn response(
     version: i16,
     layers: &Layers,
+    rights: &Rights,
     changes: Vec<TopicChange<String, NewTopic>>,
     decided: Result<Vec<Result<CreatedTopic, Error>>, Failure>,
 ) -> CreateTopicsResponse {
-    let topics = outcomes(changes, decided).map(|(name, outcome)| result(version, layers, &name, outcome));
+    let topics = outcomes(changes, decided).map(|(name, outcome)| result(version, layers, rights, &name, outcome));
     CreateTopicsResponse::default().with_topics(topics.collect())
 }
 
 fn result(
     version: i16,
     layers: &Layers,
+    rights: &Rights,
     name: &str,
     created: Result<(NewTopic, CreatedTopic), Failure>,
 ) -> CreatableTopicResult {
@@ -129,9 +137,11 @@ fn result(
             for warning in TopicSettings::warnings(layers, &topic.configs) {
                 tracing::warn!(topic = name, "{warning}");
             }
+            let result = result.with_error_message(None).with_topic_id(wire::topic_id(created.topic_id));
+            if !rights.allows(AclOperation::DescribeConfigs, Resource::topic(name)) {
+                return result.with_topic_config_error_code(ErrorCode::TopicAuthorizationFailed.code());
+            }
             result
-                .with_error_message(None)
-                .with_topic_id(wire::topic_id(created.topic_id))
                 .with_num_partitions(created.partitions)
                 .with_replication_factor(created.replication_factor)
                 .with_configs(Some(if version >= 5 { described(layers, &topic) } else { Vec::new() }))

@@ -25,7 +25,7 @@ fn image_with(name: &str) -> Image {
 }
 
 fn refusal(topic: &CreatableTopic) -> (ErrorCode, String) {
-    let refused = new_topic(&Layers::default(), &image_with("there"), topic).unwrap_err();
+    let refused = new_topic(&Layers::default(), &image_with("there"), &Rights::UNLIMITED, topic).unwrap_err();
     (refused.code, refused.message.unwrap())
 }
 
@@ -60,7 +60,8 @@ fn an_existing_topic_is_reported_before_invalid_configs() {
 #[test]
 fn the_response_has_the_topics_configs_from_version_5_on() {
     let layers = Layers::default();
-    let new = new_topic(&layers, &Image::empty(), &topic("t", &[("retention.ms", Some("5"))])).unwrap();
+    let new =
+        new_topic(&layers, &Image::empty(), &Rights::UNLIMITED, &topic("t", &[("retention.ms", Some("5"))])).unwrap();
     for version in served_versions(ApiKey::CreateTopics) {
         let created = CreatedTopic {
             topic_id: TopicId(Uuid([2; 16])),
@@ -69,7 +70,7 @@ fn the_response_has_the_topics_configs_from_version_5_on() {
             missing_replicas: 0,
         };
         let changes = vec![TopicChange { topic: "t".to_owned(), change: Ok(new.clone()) }];
-        let response = response(version, &layers, changes, Ok(vec![Ok(created)]));
+        let response = response(version, &layers, &Rights::UNLIMITED, changes, Ok(vec![Ok(created)]));
         let configs = response.topics[0].configs.clone().unwrap();
         let retention = configs.iter().find(|config| config.name.as_str() == "retention.ms");
         let retention = retention.map(|config| (config.value.as_ref().unwrap().to_string(), config.config_source));

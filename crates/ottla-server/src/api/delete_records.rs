@@ -8,11 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Lane, Offset, PartitionIndex, Wait, Wake};
+use ottla_metadata::AclOperation;
 use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use ottla_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, TopicName};
+use ottla_security::acl::Resource;
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::sync_wait::{SyncWait, synced};
 use crate::error::Failure;
@@ -30,6 +33,7 @@ pub(super) struct DeleteRecords;
 impl Handler for DeleteRecords {
     type Request = DeleteRecordsRequest;
 
+    const ACCESS: Access<DeleteRecordsRequest> = Access::ByHandler;
     const HANDLE: HandleFn<DeleteRecordsRequest> = handle;
 
     fn error_codes(response: &mut DeleteRecordsResponse) -> impl Iterator<Item = &mut i16> {
@@ -49,11 +53,18 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteRecordsRequest) -
         let named = topic.partitions.iter().map(|partition| (partition.partition_index, partition.offset));
         offsets.entry(wire::topic_name(topic.name.as_str())).or_default().extend(named);
     }
+    let is_refused =
+        |topic: &TopicName, _: &mut _| call.rights.check(AclOperation::Delete, Resource::topic(topic)).is_err();
+    let refused: ByPartition<i64> = offsets.extract_if(.., is_refused).collect();
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::LaterAlone(Box::pin(async move {
         let (_memory, workers) = (memory, broker.workers().clone());
         synced(sync_waits(&broker, &offsets)).await;
-        let deletions = offload(&*workers, Lane::Append, move || delete_all(&broker, offsets)).await;
+        let mut deletions = offload(&*workers, Lane::Append, move || delete_all(&broker, offsets)).await;
+        for (topic, offsets) in refused {
+            let errors = offsets.into_keys().map(|index| (index, Err(ErrorCode::TopicAuthorizationFailed)));
+            deletions.insert(topic, errors.collect());
+        }
         response(deletions, deadline).await
     }))
 }

@@ -10,11 +10,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::{TopicId, TopicName};
-use ottla_metadata::{DeleteTopics as DeleteTopicsDecision, DeletedTopic, Error, Image, TopicReference};
+use ottla_metadata::{AclOperation, DeleteTopics as DeleteTopicsDecision, DeletedTopic, Error, Image, TopicReference};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_topics_response::DeletableTopicResult;
 use ottla_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, Uuid};
+use ottla_security::acl::{Resource, Rights};
 
+use super::access::Access;
 use super::by_topic::{TopicChange, outcomes, valid_changes};
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::mutations::Mutations;
@@ -30,6 +32,7 @@ pub(super) struct DeleteTopics;
 impl Handler for DeleteTopics {
     type Request = DeleteTopicsRequest;
 
+    const ACCESS: Access<DeleteTopicsRequest> = Access::ByHandler;
     const HANDLE: HandleFn<DeleteTopicsRequest> = handle;
 }
 
@@ -43,12 +46,14 @@ struct TopicKey {
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteTopicsRequest) -> Outcome<DeleteTopicsResponse> {
     let keys = topic_keys(&request);
     let is_enabled = broker.settings().topics.delete_topic_enable;
+    let image = broker.image();
     let references = match is_enabled {
-        true => topic_references(&broker.image(), &keys),
+        true => topic_references(&image, &keys, |key| authorize(&call.rights, &image, key)),
         false => keys.iter().map(|_| Err(deletion_is_disabled(call.version))).collect(),
     };
     let distinct = wire::distinct_by(keys.into_iter().zip(references), |(key, _)| key.clone());
     let mut changes: Vec<_> = distinct.into_iter().map(|(topic, change)| TopicChange { topic, change }).collect();
+    changes.iter_mut().for_each(|change| name_refused(&call.rights, &image, change));
     let mut mutations = Mutations::new(broker, &call, QUOTA_ERROR_FROM);
     mutations.charge(&mut changes, |topic| partitions(&broker.image(), topic));
     let topics = valid_changes(&changes);
@@ -92,7 +97,11 @@ fn deletion_is_disabled(version: i16) -> Failure {
 
 /// The reference to each topic for the controller, or the error if the request names the topic invalidly or repeatedly. Source: Kafka
 /// `ControllerApis.deleteTopics`.
-fn topic_references(image: &Image, keys: &[TopicKey]) -> Vec<Result<TopicReference, Failure>> {
+fn topic_references(
+    image: &Image,
+    keys: &[TopicKey],
+    authorize: impl Fn(&TopicKey) -> Result<(), Failure>,
+) -> Vec<Result<TopicReference, Failure>> {
     let mut key_occurrences = BTreeMap::new();
     let mut id_occurrences = BTreeMap::new();
     for key in keys {
@@ -100,22 +109,56 @@ fn topic_references(image: &Image, keys: &[TopicKey]) -> Vec<Result<TopicReferen
         *id_occurrences.entry(id_of(image, key)).or_insert(0) += 1;
     }
     let invalid = |message: &str| Err(Failure::new(ErrorCode::InvalidRequest, message));
-    let reference = |key: &TopicKey| match (&key.name, key.topic_id) {
-        (Some(_), Some(_)) => invalid("You may not specify both topic name and topic id."),
-        (None, None) => invalid("Neither topic name nor id were specified."),
-        (Some(_), None) if key_occurrences[key] > 1 => invalid("Duplicate topic name."),
-        (None, Some(_)) if key_occurrences[key] > 1 => invalid("Duplicate topic id."),
-        _ if id_of(image, key).is_some_and(|id| id_occurrences[&Some(id)] > 1) => {
-            invalid("The provided topic name maps to an ID that was already supplied.")
-        }
-        (None, Some(topic_id)) => Ok(TopicReference::Id(topic_id)),
-        (Some(name), None) => match TopicName::new(name) {
-            Ok(name) => Ok(TopicReference::Name(name)),
+    let reference = |key: &TopicKey| {
+        let reference = match (&key.name, key.topic_id) {
+            (Some(_), Some(_)) => return invalid("You may not specify both topic name and topic id."),
+            (None, None) => return invalid("Neither topic name nor id were specified."),
+            (Some(_), None) if key_occurrences[key] > 1 => return invalid("Duplicate topic name."),
+            (None, Some(_)) if key_occurrences[key] > 1 => return invalid("Duplicate topic id."),
+            (None, Some(topic_id)) => Ok(TopicReference::Id(topic_id)),
             // A topic with an invalid name cannot exist.
-            Err(_) => Err(Failure::unknown_topic()),
-        },
+            (Some(name), None) => TopicName::new(name).map(TopicReference::Name).map_err(|_| Failure::unknown_topic()),
+        };
+        authorize(key)?;
+        if id_of(image, key).is_some_and(|id| id_occurrences[&Some(id)] > 1) {
+            return invalid("The provided topic name maps to an ID that was already supplied.");
+        }
+        reference
     };
     keys.iter().map(reference).collect()
+}
+
+/// Checks that the client may delete the topic. One that may describe it is told if it does not exist.
+fn authorize(rights: &Rights, image: &Image, key: &TopicKey) -> Result<(), Failure> {
+    let may_delete = |name| rights.check_topic_or_cluster(AclOperation::Delete, name).map_err(Failure::unauthorized);
+    match (key.topic_id, key.name.as_deref().unwrap_or_default()) {
+        _ if rights.is_unlimited() => Ok(()),
+        // The controller may know an id that this broker does not, and would delete that topic unchecked.
+        (Some(topic_id), _) => {
+            may_delete(image.topics.by_id(topic_id).ok_or(Error::UnknownTopicId { topic_id })?.name.as_str())
+        }
+        (None, name) => {
+            if !rights.allows(AclOperation::Delete, Resource::CLUSTER) {
+                rights.check(AclOperation::Describe, Resource::topic(name)).map_err(Failure::unauthorized)?;
+            }
+            may_delete(name)
+                .map_err(|refused| image.topics.by_name(name).map_or_else(Failure::unknown_topic, |_| refused))
+        }
+    }
+}
+
+/// Adds the name to the id of a topic that the client may describe and not delete.
+fn name_refused(
+    rights: &Rights,
+    image: &Image,
+    TopicChange { topic: key, change }: &mut TopicChange<TopicKey, TopicReference>,
+) {
+    if let Err(Failure { code: ErrorCode::TopicAuthorizationFailed, .. }) = change
+        && let Some(topic) = key.topic_id.and_then(|topic_id| image.topics.by_id(topic_id))
+        && rights.allows(AclOperation::Describe, Resource::topic(topic.name.as_str()))
+    {
+        key.name = Some(topic.name.to_string());
+    }
 }
 
 fn id_of(image: &Image, key: &TopicKey) -> Option<TopicId> {
@@ -158,7 +201,7 @@ mod tests {
     }
 
     fn messages(keys: &[TopicKey]) -> Vec<Option<String>> {
-        let references = topic_references(&Image::empty(), keys);
+        let references = topic_references(&Image::empty(), keys, |_| Ok(()));
         references.into_iter().map(|reference| reference.err().map(|failure| failure.message.unwrap())).collect()
     }
 
@@ -186,7 +229,7 @@ mod tests {
 
     #[test]
     fn a_name_that_no_topic_can_have_is_unknown() {
-        let references = topic_references(&Image::empty(), &[by_name("a/b")]);
+        let references = topic_references(&Image::empty(), &[by_name("a/b")], |_| Ok(()));
         assert_eq!(references[0].as_ref().map_err(|failure| failure.code), Err(ErrorCode::UnknownTopicOrPartition));
     }
 

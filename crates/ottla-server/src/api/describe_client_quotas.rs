@@ -5,12 +5,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_metadata::{EntityName, QuotaEntity, QuotaKind, QuotaValue};
+use ottla_metadata::{AclOperation, EntityName, QuotaEntity, QuotaKind, QuotaValue};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_client_quotas_request::ComponentData;
 use ottla_protocol::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
 use ottla_protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
 use crate::{Broker, wire};
@@ -27,6 +28,8 @@ pub(super) struct DescribeClientQuotas;
 impl Handler for DescribeClientQuotas {
     type Request = DescribeClientQuotasRequest;
 
+    const ACCESS: Access<DescribeClientQuotasRequest> =
+        Access::Cluster(AclOperation::DescribeConfigs, |_, failure, _| refusal(failure));
     const HANDLE: HandleFn<DescribeClientQuotasRequest> = handle;
 }
 
@@ -41,10 +44,15 @@ fn handle(
             let found = image.client_quotas.iter().filter(|(entity, _)| matches(entity, &filter, request.strict));
             response.with_entries(Some(found.map(|(entity, quotas)| entry(entity, quotas)).collect()))
         }
-        Err(Failure { code, message, .. }) => {
-            response.with_error_code(code.code()).with_error_message(message.map(wire::text)).with_entries(None)
-        }
+        Err(failure) => refusal(failure),
     })
+}
+
+fn refusal(failure: Failure) -> DescribeClientQuotasResponse {
+    DescribeClientQuotasResponse::default()
+        .with_error_code(failure.code.code())
+        .with_error_message(failure.message.map(wire::text))
+        .with_entries(None)
 }
 
 fn read_filter(components: &[ComponentData]) -> Result<Filter<'_>, Failure> {

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use ottla_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use ottla_protocol::{BrokerClock, ErrorCode};
+use ottla_security::acl::Resource;
 
-use super::authorized_operations::OF_CLUSTER;
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::endpoints::EndpointResolver;
 use crate::error::Failure;
@@ -25,6 +26,7 @@ pub(super) struct DescribeCluster;
 impl Handler for DescribeCluster {
     type Request = DescribeClusterRequest;
 
+    const ACCESS: Access<DescribeClusterRequest> = Access::Open;
     const HANDLE: HandleFn<DescribeClusterRequest> = handle;
 }
 
@@ -48,7 +50,11 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
             .with_is_fenced(broker.fenced);
         Some(described)
     });
-    let operations = if request.include_cluster_authorized_operations { OF_CLUSTER } else { i32::MIN };
+    let operations = if request.include_cluster_authorized_operations {
+        call.rights.operations(Resource::CLUSTER)
+    } else {
+        i32::MIN
+    };
     let response = DescribeClusterResponse::default()
         .with_error_message(None)
         .with_cluster_id(image.cluster_id.map(wire::text).unwrap_or_default())

@@ -10,20 +10,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, TopicName};
-use ottla_metadata::{ConfigResource, Defaults, Image, effective_min_isr};
+use ottla_metadata::{AclOperation, ConfigResource, Defaults, Image, effective_min_isr};
 use ottla_protocol::ResourceType;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use ottla_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
+use ottla_security::acl::Rights;
 use ottla_settings::{
     ConfigEntry, ConfigSynonym, Kind, Layers, Source, describe_broker, describe_cluster, describe_group,
     describe_subscription, describe_topic,
 };
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
-use crate::configs::{describe_loggers, invalid};
+use crate::configs::{authorize, describe_loggers, invalid};
 use crate::error::Failure;
 use crate::{Broker, wire};
 
@@ -35,6 +37,7 @@ pub(super) struct DescribeConfigs;
 impl Handler for DescribeConfigs {
     type Request = DescribeConfigsRequest;
 
+    const ACCESS: Access<DescribeConfigsRequest> = Access::ByHandler;
     const HANDLE: HandleFn<DescribeConfigsRequest> = handle;
 }
 
@@ -59,7 +62,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeConfigsRequest)
         free_names += usize::from(has_free_name);
         let described = match has_free_name && free_names > FREE_NAMES_MAX {
             true => invalid(format!("At most {FREE_NAMES_MAX} groups in a request")),
-            false => describe(broker, &resource),
+            false => describe(broker, &call.rights, &resource),
         };
         result(resource, described, detail)
     });
@@ -71,11 +74,12 @@ fn distinct(resources: Vec<DescribeConfigsResource>) -> Vec<DescribeConfigsResou
     wire::distinct_by(resources, |resource| (resource.resource_type, resource.resource_name.clone()))
 }
 
-fn describe(broker: &Broker, resource: &DescribeConfigsResource) -> Result<Vec<ConfigEntry>, Failure> {
+fn describe(broker: &Broker, rights: &Rights, resource: &DescribeConfigsResource) -> Result<Vec<ConfigEntry>, Failure> {
     let (image, layers) = (broker.image(), broker.layers());
     let Some(resource_type) = ResourceType::of(resource.resource_type) else {
         return invalid("Unsupported resource type: UNKNOWN");
     };
+    authorize(rights, AclOperation::DescribeConfigs, resource.resource_type, &resource.resource_name)?;
     match (resource_type, resource.resource_name.as_str()) {
         (ResourceType::Topic, name) => of_topic(&image, &layers, name),
         (ResourceType::Broker, "") => Ok(describe_cluster(&layers)),

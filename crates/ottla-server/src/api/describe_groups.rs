@@ -7,11 +7,13 @@
 use std::sync::Arc;
 
 use ottla_coordinator::{DescribedGroup as Described, DescribedMember, Error, GroupState};
+use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use ottla_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId};
+use ottla_security::acl::Resource;
 
-use super::authorized_operations::OF_GROUP;
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
 use crate::groups::{Query, respond_to_all};
@@ -22,17 +24,22 @@ pub(super) struct DescribeGroups;
 impl Handler for DescribeGroups {
     type Request = DescribeGroupsRequest;
 
+    const ACCESS: Access<DescribeGroupsRequest> = Access::ByHandler;
     const HANDLE: HandleFn<DescribeGroupsRequest> = handle;
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeGroupsRequest) -> Outcome<DescribeGroupsResponse> {
     let version = call.version;
-    let operations = if request.include_authorized_operations { OF_GROUP } else { i32::MIN };
+    let rights = request.include_authorized_operations.then(|| call.rights.clone());
     let group_ids = wire::distinct(request.groups.iter().map(|group_id| group_id.to_string()));
-    let query = |group_id: &String| Query::on_group(broker, group_id, |shard, _| shard.describe_group(group_id));
+    let query = |group_id: &String| match call.rights.check(AclOperation::Describe, Resource::group(group_id)) {
+        Ok(()) => Query::on_group(broker, group_id, |shard, _| shard.describe_group(group_id)),
+        Err(code) => Query::refused(code),
+    };
     let queries = group_ids.iter().map(query).collect();
     respond_to_all(queries, move |replies| {
         let groups = group_ids.into_iter().zip(replies).map(|(group_id, reply)| {
+            let operations = rights.as_ref().map_or(i32::MIN, |it| it.operations(Resource::group(&group_id)));
             let described = match reply {
                 Ok(Ok(group)) => described(group).with_authorized_operations(operations),
                 Ok(Err(Error::GroupNotFound)) => missing(version, &group_id, operations),

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
+use ottla_metadata::AclOperation;
 use ottla_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use ottla_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -16,6 +17,7 @@ use ottla_protocol::{ErrorCode, mark_full_disk};
 use ottla_replica::Partition;
 use ottla_storage::{DiskRoom, LogDirectory};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::room::measure_room;
 use crate::{Broker, wire};
@@ -25,6 +27,9 @@ pub(super) struct DescribeLogDirs;
 impl Handler for DescribeLogDirs {
     type Request = DescribeLogDirsRequest;
 
+    const ACCESS: Access<DescribeLogDirsRequest> = Access::Cluster(AclOperation::Describe, |_, failure, _| {
+        DescribeLogDirsResponse::default().with_error_code(failure.code.code())
+    });
     const HANDLE: HandleFn<DescribeLogDirsRequest> = handle;
 }
 

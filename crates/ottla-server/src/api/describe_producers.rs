@@ -6,11 +6,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_base::{PartitionIndex, TopicName};
+use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use ottla_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse};
+use ottla_security::acl::Resource;
 use ottla_storage::ActiveProducer;
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
 use crate::{Broker, wire};
@@ -20,23 +23,35 @@ pub(super) struct DescribeProducers;
 impl Handler for DescribeProducers {
     type Request = DescribeProducersRequest;
 
+    const ACCESS: Access<DescribeProducersRequest> = Access::ByHandler;
     const HANDLE: HandleFn<DescribeProducersRequest> = handle;
 }
 
-fn handle(broker: &Arc<Broker>, _: Call<'_>, request: DescribeProducersRequest) -> Outcome<DescribeProducersResponse> {
+fn handle(
+    broker: &Arc<Broker>,
+    call: Call<'_>,
+    request: DescribeProducersRequest,
+) -> Outcome<DescribeProducersResponse> {
     let mut seen = BTreeSet::new();
     let topics = request.topics.iter().map(|topic| {
         let name = topic.name.as_str();
+        let allowed = call.rights.check(AclOperation::Read, Resource::topic(name));
         let indexes = topic.partition_indexes.iter().copied().filter(|index| seen.insert((name, *index)));
-        let partitions = indexes.map(|index| partition_response(index, producers(broker, name, index)));
+        let partitions = indexes.map(|index| partition_response(index, producers(broker, name, index, allowed)));
         TopicResponse::default().with_name(wire::topic_name(name)).with_partitions(partitions.collect())
     });
     Outcome::Done(DescribeProducersResponse::default().with_topics(topics.collect()))
 }
 
-fn producers(broker: &Broker, topic: &str, index: i32) -> Result<Vec<ActiveProducer>, Failure> {
+fn producers(
+    broker: &Broker,
+    topic: &str,
+    index: i32,
+    allowed: Result<(), ErrorCode>,
+) -> Result<Vec<ActiveProducer>, Failure> {
     // Kafka's message quotes the name. With one for each partition, a short request could cause a huge response.
     TopicName::new(topic).map_err(|_| ErrorCode::InvalidTopic)?;
+    allowed?;
     Ok(broker.partition(topic, PartitionIndex(index))?.active_producers()?)
 }
 

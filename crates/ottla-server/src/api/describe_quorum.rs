@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_controller::{QuorumDescription, QuorumMember, QuorumRequest, QuorumResponse};
-use ottla_metadata::Image;
+use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use ottla_protocol::messages::{self, DescribeQuorumRequest, DescribeQuorumResponse, Uuid};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::decide::ask_quorum;
 use crate::error::Failure;
@@ -29,6 +30,8 @@ pub(super) struct DescribeQuorum;
 impl Handler for DescribeQuorum {
     type Request = DescribeQuorumRequest;
 
+    const ACCESS: Access<DescribeQuorumRequest> =
+        Access::Cluster(AclOperation::Describe, |_, failure, _| refused(&failure));
     const HANDLE: HandleFn<DescribeQuorumRequest> = handle;
 }
 

@@ -8,15 +8,16 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, TopicName};
-use ottla_metadata::{Image, Topic};
+use ottla_metadata::{AclOperation, Image, Topic};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use ottla_protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 use ottla_protocol::messages::{self, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse};
+use ottla_security::acl::{Resource, Rights};
 
-use super::authorized_operations::OF_TOPIC;
+use super::access::Access;
 use super::client_view::ClientView;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::internal_topics::is_internal;
@@ -30,6 +31,7 @@ pub(super) struct DescribeTopicPartitions;
 impl Handler for DescribeTopicPartitions {
     type Request = DescribeTopicPartitionsRequest;
 
+    const ACCESS: Access<DescribeTopicPartitionsRequest> = Access::ByHandler;
     const HANDLE: HandleFn<DescribeTopicPartitionsRequest> = handle;
 }
 
@@ -39,13 +41,35 @@ fn handle(
     request: DescribeTopicPartitionsRequest,
 ) -> Outcome<DescribeTopicPartitionsResponse> {
     let image = broker.image();
-    let Some(topics) = requested_topics(&image, &request) else {
+    let Some(mut topics) = requested_topics(&image, &request) else {
         return Outcome::Done(invalid_request(&request));
     };
     let view = ClientView::new(broker, &call, METADATA_VERSION);
     let limit = usize::try_from(request.response_partition_limit).unwrap_or(0);
     let limit = limit.min(broker.settings().network.max_request_partition_size_limit).max(1);
-    Outcome::Done(page(&view, &image, topics, limit))
+    let refused = take_refused(&call.rights, &mut topics, request.topics.is_empty());
+    let mut response = page(&view, &image, topics, limit);
+    for topic in &mut response.topics {
+        let name = topic.name.as_ref().map_or("", |name| name.as_str());
+        topic.topic_authorized_operations = call.rights.operations(Resource::topic(name));
+    }
+    response.topics.extend(refused);
+    Outcome::Done(response)
+}
+
+/// Removes the topics that the client may not describe, and returns their errors. A listing of all topics has none.
+fn take_refused(
+    rights: &Rights,
+    topics: &mut BTreeMap<&str, usize>,
+    is_listing: bool,
+) -> Vec<DescribeTopicPartitionsResponseTopic> {
+    if is_listing {
+        topics.retain(|name, _| rights.allows(AclOperation::Describe, Resource::topic(name)));
+        return Vec::new();
+    }
+    let refused = topics.extract_if(.., |name, _| rights.check(AclOperation::Describe, Resource::topic(name)).is_err());
+    let code = ErrorCode::TopicAuthorizationFailed.code();
+    refused.map(|(name, _)| named(name).with_is_internal(false).with_error_code(code)).collect()
 }
 
 /// The topics to describe, by name, each with its first partition to describe. `None` if the cursor is invalid: its partition is negative,
@@ -134,7 +158,6 @@ fn named(name: &str) -> DescribeTopicPartitionsResponseTopic {
     DescribeTopicPartitionsResponseTopic::default()
         .with_name(Some(wire::topic_name(name)))
         .with_is_internal(is_internal(name))
-        .with_topic_authorized_operations(OF_TOPIC)
 }
 
 fn missing_topic(name: &str) -> DescribeTopicPartitionsResponseTopic {

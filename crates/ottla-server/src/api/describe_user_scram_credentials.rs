@@ -5,13 +5,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_user_scram_credentials_response::DescribeUserScramCredentialsResult as UserResult;
 use ottla_protocol::messages::{
     DescribeUserScramCredentialsRequest as Request, DescribeUserScramCredentialsResponse as Response,
 };
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use crate::error::Failure;
 use crate::{Broker, wire};
 
 pub(super) struct DescribeUserScramCredentials;
@@ -19,6 +22,7 @@ pub(super) struct DescribeUserScramCredentials;
 impl Handler for DescribeUserScramCredentials {
     type Request = Request;
 
+    const ACCESS: Access<Request> = Access::Cluster(AclOperation::Describe, refusal);
     const HANDLE: HandleFn<Request> = handle;
 }
 
@@ -38,4 +42,11 @@ fn handle(_: &Arc<Broker>, _: Call<'_>, request: Request) -> Outcome<Response> {
         UserResult::default().with_user(user).with_error_code(code.code()).with_error_message(Some(message))
     });
     Outcome::Done(Response::default().with_results(results.collect()))
+}
+
+fn refusal(request: &Request, failure: Failure, _: i16) -> Response {
+    let (code, message) = (failure.code.code(), failure.message.map(wire::text));
+    let result = UserResult::default().with_error_code(code).with_error_message(message.clone());
+    let results = vec![result; request.users.as_ref().map_or(0, Vec::len)];
+    Response::default().with_error_code(code).with_error_message(message).with_results(results)
 }

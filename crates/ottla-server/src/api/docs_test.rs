@@ -3,11 +3,6 @@
 use super::TABLE;
 use super::table::Api;
 
-const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/apis.md");
-const PAGE: &str = include_str!("../../../../docs/apis.md");
-const BEGIN: &str = "<!-- served -->\n";
-const END: &str = "<!-- /served -->";
-
 fn table() -> String {
     let line = |api: &Api| {
         let (first, last) = (api.served.start(), api.served.end());
@@ -23,14 +18,20 @@ fn table() -> String {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "writes a page of the tree, on demand")]
 fn the_table_of_served_apis_is_fresh() {
-    let (before, rest) = PAGE.split_once(BEGIN).expect("the page has the first mark");
-    let (found, after) = rest.split_once(END).expect("the page has the second mark");
-    let table = table();
+    assert_fresh("apis.md", "served", &table());
+}
+
+/// Asserts that a page in `docs` has `table` between its two comments with `mark`, or writes it there.
+#[expect(clippy::disallowed_methods, reason = "reads a page of the tree, and writes it on demand")]
+pub(super) fn assert_fresh(name: &str, mark: &str, table: &str) {
+    let path = format!("{}/../../docs/{name}", env!("CARGO_MANIFEST_DIR"));
+    let page = std::fs::read_to_string(&path).expect("the page can be read");
+    let (begin, end) = (format!("<!-- {mark} -->\n"), format!("<!-- /{mark} -->"));
+    let (before, rest) = page.split_once(&begin).expect("the page has the first mark");
+    let (found, after) = rest.split_once(&end).expect("the page has the second mark");
     if found != table && std::env::var_os("OTTLA_WRITE_DOCS").is_some() {
-        let fresh = [before, BEGIN, &table, END, after].concat();
-        return std::fs::write(PATH, fresh).expect("the page can be written");
+        return std::fs::write(path, [before, &begin, table, &end, after].concat()).expect("the page can be written");
     }
-    assert!(found == table, "docs/apis.md is stale: run `cargo xtask docs`");
+    assert!(found == table, "docs/{name} is stale: run `cargo xtask docs`");
 }

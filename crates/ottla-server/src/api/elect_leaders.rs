@@ -7,11 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{PartitionIndex, TopicId};
-use ottla_metadata::{ElectLeaders as ElectLeadersDecision, ElectionReason, Error, RECORDS_PER_REQUEST_MAX};
+use ottla_metadata::{
+    AclOperation, ElectLeaders as ElectLeadersDecision, ElectionReason, Error, RECORDS_PER_REQUEST_MAX,
+};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use ottla_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::named_partitions::{NamedPartitions, by_topic};
 use crate::decide::decide;
@@ -28,6 +31,7 @@ pub(super) struct ElectLeaders;
 impl Handler for ElectLeaders {
     type Request = ElectLeadersRequest;
 
+    const ACCESS: Access<ElectLeadersRequest> = Access::Cluster(AclOperation::Alter, refusal);
     const HANDLE: HandleFn<ElectLeadersRequest> = handle;
 }
 
@@ -117,4 +121,16 @@ fn response(results: Results) -> ElectLeadersResponse {
             .with_partition_result(partitions.into_iter().map(partition).collect())
     });
     ElectLeadersResponse::default().with_replica_election_results(topics.collect())
+}
+
+fn refusal(request: &ElectLeadersRequest, failure: Failure, version: i16) -> ElectLeadersResponse {
+    let refused = PartitionResult::default()
+        .with_error_code(failure.code.code())
+        .with_error_message(failure.message.map(wire::text));
+    let topics = request.topic_partitions.iter().flatten().map(|topic| {
+        let partitions = topic.partitions.iter().map(|index| refused.clone().with_partition_id(*index));
+        ReplicaElectionResult::default().with_topic(topic.topic.clone()).with_partition_result(partitions.collect())
+    });
+    let response = ElectLeadersResponse::default().with_replica_election_results(topics.collect());
+    if version == 0 { response } else { response.with_error_code(refused.error_code) }
 }

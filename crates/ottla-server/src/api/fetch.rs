@@ -28,7 +28,9 @@ use ottla_protocol::messages::fetch_response::{
 };
 use ottla_protocol::messages::{BrokerId, FetchRequest, FetchResponse, ProducerId};
 use ottla_replica::{Isolation, Partition, ReadResult};
+use ottla_security::acl::Rights;
 
+use super::access::Access;
 use super::current_leaders::{CurrentLeaders, is_due};
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::replica_fetch;
@@ -45,6 +47,7 @@ pub(super) struct Fetch;
 impl Handler for Fetch {
     type Request = FetchRequest;
 
+    const ACCESS: Access<FetchRequest> = Access::ByHandler;
     const HANDLE: HandleFn<FetchRequest> = handle;
 
     fn error_codes(response: &mut FetchResponse) -> impl Iterator<Item = &mut i16> {
@@ -104,12 +107,18 @@ struct UnsyncedEnd {
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcome<FetchResponse> {
     if request.replica_id.max(request.replica_state.replica_id).0 >= 0 {
-        return replica_fetch::handle(broker, call.connection, request);
+        return replica_fetch::handle(broker, &call, request);
     }
     // Most requests without a session look neither at the clock nor at the sessions.
     let concerns_session = (request.session_id, request.session_epoch) != (0, -1);
     let session = match concerns_session {
-        true => broker.fetch_sessions().open(call.version, &request, broker.clock().now()),
+        true => broker.fetch_sessions().open(
+            call.version,
+            &request,
+            call.connection.session.principal(),
+            &call.rights,
+            broker.clock().now(),
+        ),
         false => Ok(None),
     };
     let session = match session {
@@ -123,11 +132,11 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
     let isolation = if request.isolation_level == 0 { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
     let (mut scope, queries, bytes_possible) = match session {
         Some(session) => {
-            let (queries, bytes_possible) = (session.queries(broker), session.bytes_max());
+            let (queries, bytes_possible) = (session.queries(broker, &call.rights), session.bytes_max());
             (Scope::Session(session), queries, bytes_possible)
         }
         None => {
-            let (topics, queries) = requested_partitions(broker, request.topics);
+            let (topics, queries) = requested_partitions(broker, &call.rights, request.topics);
             let bytes_possible = bytes_possible(&queries);
             (Scope::Request(topics), queries, bytes_possible)
         }
@@ -137,7 +146,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
     let selector = &broker.settings().replication.replica_selector_class;
     let rack = Some(request.rack_id).filter(|rack| !rack.is_empty() && selector.as_deref() == Some(RACK_AWARE));
     let unsynced = unsynced_ends(&queries);
-    let mut fetch = PendingFetch::begin(broker, terms, rack.map(|rack| rack.to_string()), queries);
+    let mut fetch = PendingFetch::begin(broker, call.rights, terms, rack.map(|rack| rack.to_string()), queries);
     let is_done = !fetch.has_cold_partitions() && (fetch.is_done() || wait_max.is_zero());
     if is_done && unsynced.is_empty() {
         return Outcome::Done(scope.response(fetch, isolation));
@@ -164,13 +173,15 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
 /// The partitions that a request without a session names, each with its read.
 fn requested_partitions(
     broker: &Broker,
+    rights: &Rights,
     topics: Vec<FetchTopic>,
 ) -> (RequestedPartitions, Vec<Result<PartitionQuery, Failure>>) {
     let mut scope = Vec::with_capacity(topics.len());
     let mut queries = Vec::new();
     for FetchTopic { topic, topic_id, partitions, .. } in distinct_partitions(topics) {
         let topic = (topic, topic_id);
-        let query = |one: &FetchPartition| PartitionQuery::find(broker, &topic, one.partition, PartitionTerms::of(one));
+        let query =
+            |one: &FetchPartition| PartitionQuery::find(broker, rights, &topic, one.partition, PartitionTerms::of(one));
         queries.extend(partitions.iter().map(query));
         scope.push((topic, partitions.iter().map(|partition| partition.partition).collect()));
     }
@@ -287,11 +298,12 @@ fn response(
 }
 
 fn partition_data(index: i32, result: PartitionResult, isolation: Isolation) -> PartitionData {
-    // As in Kafka, the list is null unless it was asked for, and empty for a partition that does not exist.
+    // As in Kafka, the list is null unless it was asked for, and empty for a partition that does not exist or is refused.
     let lists_aborted = match &result {
         Ok(_) => isolation == Isolation::ReadCommitted,
         Err(Unread::Failed(Failure {
-            code: ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId, ..
+            code: ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId | ErrorCode::TopicAuthorizationFailed,
+            ..
         })) => true,
         Err(_) => false,
     };

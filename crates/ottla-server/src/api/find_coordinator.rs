@@ -11,13 +11,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_metadata::Image;
+use ottla_metadata::{AclOperation, Image};
 use ottla_net::timer;
 use ottla_net::transport::Endpoint;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::find_coordinator_response::Coordinator;
 use ottla_protocol::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse};
+use ottla_security::acl::Resource;
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::endpoints::EndpointResolver;
 use crate::error::Failure;
@@ -45,6 +47,7 @@ pub(super) struct FindCoordinator;
 impl Handler for FindCoordinator {
     type Request = FindCoordinatorRequest;
 
+    const ACCESS: Access<FindCoordinatorRequest> = Access::ByHandler;
     const HANDLE: HandleFn<FindCoordinatorRequest> = handle;
 
     fn error_codes(response: &mut FindCoordinatorResponse) -> impl Iterator<Item = &mut i16> {
@@ -63,14 +66,24 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FindCoordinatorRequest)
         let refused = keys.into_iter().map(|key| (key, Err(failure.clone())));
         return Outcome::Done(response(version, refused.collect()));
     }
+    let verdicts: Vec<_> =
+        keys.iter().map(|key| call.rights.check(AclOperation::Describe, Resource::group(key))).collect();
+    let allowed: Vec<_> = keys.iter().zip(&verdicts).filter(|(_, it)| it.is_ok()).map(|(key, _)| key.clone()).collect();
     let image = broker.image();
-    if keys.iter().any(|key| may_have_lost(broker, key, &image)) {
+    if allowed.iter().any(|key| may_have_lost(broker, key, &image)) {
         // After an error, librdkafka would ask this broker again and again. Without the connection, it asks another one.
         return Outcome::Close;
     }
     let endpoints = EndpointResolver::new(broker.broker_id(), broker.settings(), call.connection);
     let broker = broker.clone();
-    Outcome::later(async move { response(version, find_all(&broker, &endpoints, keys).await) })
+    Outcome::later(async move {
+        let mut found = find_all(&broker, &endpoints, allowed).await.into_iter();
+        let lookups = keys.into_iter().zip(verdicts).map(|(key, verdict)| match verdict {
+            Ok(()) => found.next().expect("there is a lookup for each allowed key"),
+            Err(code) => (key, Err(Failure::unauthorized(code))),
+        });
+        response(version, lookups.collect())
+    })
 }
 
 fn check_key_type(key_type: i8) -> Result<(), Failure> {
@@ -87,8 +100,8 @@ type Lookup = Result<(ottla_base::BrokerId, Endpoint), Failure>;
 
 async fn find_all(broker: &Broker, endpoints: &EndpointResolver, keys: Vec<String>) -> Vec<(String, Lookup)> {
     let created = match broker.image().topics.by_name(CONSUMER_OFFSETS) {
-        Some(_) => Ok(()),
-        None => create_offsets_topic(broker).await,
+        None if !keys.is_empty() => create_offsets_topic(broker).await,
+        _ => Ok(()),
     };
     if let Err(failure) = created {
         let failure = Failure { code: ErrorCode::CoordinatorNotAvailable, ..failure };

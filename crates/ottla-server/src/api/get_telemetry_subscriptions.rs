@@ -9,6 +9,7 @@ use ottla_net::timer;
 use ottla_protocol::messages::{self, GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse};
 use ottla_records::Compression;
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::{Broker, wire};
 
@@ -20,6 +21,7 @@ pub(super) struct GetTelemetrySubscriptions;
 impl Handler for GetTelemetrySubscriptions {
     type Request = GetTelemetrySubscriptionsRequest;
 
+    const ACCESS: Access<GetTelemetrySubscriptionsRequest> = Access::Open;
     const HANDLE: HandleFn<GetTelemetrySubscriptionsRequest> = handle;
 }
 

@@ -1,4 +1,4 @@
-//! [`Handler`]: one API's part of serving a request, and [`serve`], which is the same for all: decode, handle, charge, encode.
+//! [`Handler`]: one API's part of serving a request, and [`serve`], which is the same for all: decode, authorize, handle, charge, encode.
 
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
@@ -8,7 +8,9 @@ use bytes::Bytes;
 use ottla_net::{ConnectionId, ConnectionInfo, MemoryPermit, Reply, ServiceOutcome, Session, timer};
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::{ErrorCode, Request, Response};
+use ottla_security::acl::Rights;
 
+use super::access::Access;
 use super::current_leaders::{self, CurrentLeaders};
 use super::expected_errors::expected_code;
 use crate::Broker;
@@ -24,6 +26,8 @@ pub(crate) struct Call<'a> {
     pub(crate) correlation_id: i32,
     /// `client.id`; a slice of the frame.
     pub(crate) client_id: Option<StrBytes>,
+    /// The things that the client may do.
+    pub(crate) rights: Rights,
     /// The memory charged for the request. Drop it as soon as nothing holds the request's bytes any more.
     pub(crate) memory: MemoryPermit,
 }
@@ -59,6 +63,9 @@ pub(super) type HandleFn<R> = fn(&Arc<Broker>, Call<'_>, R) -> Outcome<<R as Req
 pub(super) trait Handler {
     /// The request that it handles.
     type Request: Request;
+
+    /// The rights that the client needs.
+    const ACCESS: Access<Self::Request>;
 
     /// The ordered part.
     const HANDLE: HandleFn<Self::Request>;
@@ -104,8 +111,8 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
     let is_exempt = || H::is_from_broker(broker, &request);
     let meter = Meter::new(broker.quotas(), H::Request::KEY, &call, is_exempt);
     let outcome = match admit_connection(broker, connection, is_exempt) {
-        Ok(None) => (H::HANDLE)(broker, call, request),
-        Ok(Some(turn)) => handle_at(turn, H::HANDLE, broker, call, request),
+        Ok(None) => handle::<H>(broker, call, request),
+        Ok(Some(turn)) => handle_at(turn, handle::<H>, broker, call, request),
         Err(limit) => {
             let reason = format_args!("there are more new connections than {limit} allows");
             connection.refuse((limit, ""), reason, call.client_id.as_deref());
@@ -145,6 +152,18 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
     }
 }
 
+/// Runs the ordered part of a request, unless the client lacks the right to all of it.
+fn handle<H: Handler>(
+    broker: &Arc<Broker>,
+    call: Call<'_>,
+    request: H::Request,
+) -> Outcome<<H::Request as Request>::Response> {
+    match H::ACCESS.refusal(&call.rights, &request, call.version) {
+        Some(response) => Outcome::Done(response),
+        None => (H::HANDLE)(broker, call, request),
+    }
+}
+
 /// Puts off the ordered part of a request until `turn`.
 fn handle_at<R: Request>(
     turn: timer::Instant,
@@ -153,11 +172,11 @@ fn handle_at<R: Request>(
     call: Call<'_>,
     request: R,
 ) -> Outcome<R::Response> {
-    let Call { connection, version, correlation_id, client_id, memory } = call;
+    let Call { connection, version, correlation_id, client_id, rights, memory } = call;
     let (broker, connection) = (broker.clone(), connection.clone());
     Outcome::Unfinished(Box::pin(async move {
         timer::sleep_until(turn).await;
-        handle(&broker, Call { connection: &connection, version, correlation_id, client_id, memory }, request)
+        handle(&broker, Call { connection: &connection, version, correlation_id, client_id, rights, memory }, request)
     }))
 }
 

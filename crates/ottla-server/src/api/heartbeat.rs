@@ -5,9 +5,11 @@
 use std::sync::Arc;
 
 use ottla_coordinator::Heartbeat as Beat;
+use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{HeartbeatRequest, HeartbeatResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::Broker;
 use crate::groups::{Query, respond};
@@ -17,6 +19,11 @@ pub(super) struct Heartbeat;
 impl Handler for Heartbeat {
     type Request = HeartbeatRequest;
 
+    const ACCESS: Access<HeartbeatRequest> = Access::Group(
+        AclOperation::Read,
+        |request| &request.group_id,
+        |_, failure, _| HeartbeatResponse::default().with_error_code(failure.code.code()),
+    );
     const HANDLE: HandleFn<HeartbeatRequest> = handle;
 
     fn error_codes(response: &mut HeartbeatResponse) -> impl Iterator<Item = &mut i16> {

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use ottla_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use ottla_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use ottla_protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
+use ottla_security::audit::Actor;
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::configs::{Mode, ResourceRequest, alter, code_and_message};
 use crate::{Broker, wire};
@@ -17,6 +19,7 @@ pub(super) struct IncrementalAlterConfigs;
 impl Handler for IncrementalAlterConfigs {
     type Request = IncrementalAlterConfigsRequest;
 
+    const ACCESS: Access<IncrementalAlterConfigsRequest> = Access::ByHandler;
     const HANDLE: HandleFn<IncrementalAlterConfigsRequest> = handle;
 }
 
@@ -26,11 +29,12 @@ fn handle(
     request: IncrementalAlterConfigsRequest,
 ) -> Outcome<IncrementalAlterConfigsResponse> {
     let (broker, memory, validate_only) = (broker.clone(), call.memory, request.validate_only);
+    let (rights, actor) = (call.rights, Actor::of(call.connection));
     let resources: Vec<_> = request.resources.into_iter().map(read).collect();
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let outcomes = alter(&broker, &resources, Mode::Incremental, validate_only).await;
+        let outcomes = alter(&broker, &rights, &actor, &resources, Mode::Incremental, validate_only).await;
         let responses = resources.into_iter().zip(outcomes).map(|(resource, outcome)| {
             let (code, message) = code_and_message(outcome);
             AlterConfigsResourceResponse::default()

@@ -9,9 +9,12 @@
 use std::sync::Arc;
 
 use ottla_base::{ProducerEpoch, ProducerId};
+use ottla_metadata::{AclOperation, AclResourceType};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{self, InitProducerIdRequest, InitProducerIdResponse};
+use ottla_security::acl::{Resource, Rights};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::Broker;
 use crate::error::Failure;
@@ -21,6 +24,7 @@ pub(super) struct InitProducerId;
 impl Handler for InitProducerId {
     type Request = InitProducerIdRequest;
 
+    const ACCESS: Access<InitProducerIdRequest> = Access::ByHandler;
     const HANDLE: HandleFn<InitProducerIdRequest> = handle;
 
     fn error_codes(response: &mut InitProducerIdResponse) -> impl Iterator<Item = &mut i16> {
@@ -28,8 +32,8 @@ impl Handler for InitProducerId {
     }
 }
 
-fn handle(broker: &Arc<Broker>, _: Call<'_>, request: InitProducerIdRequest) -> Outcome<InitProducerIdResponse> {
-    if let Err(refused) = check(&request) {
+fn handle(broker: &Arc<Broker>, call: Call<'_>, request: InitProducerIdRequest) -> Outcome<InitProducerIdResponse> {
+    if let Err(refused) = authorize(&call.rights, &request).and_then(|()| check(&request)) {
         return Outcome::Done(response(Err(refused)));
     }
     if let Some(producer_id) = broker.producer_ids().take() {
@@ -37,6 +41,14 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: InitProducerIdRequest) -> 
     }
     let broker = broker.clone();
     Outcome::later(async move { response(fetch(&broker).await) })
+}
+
+/// A client that may write to some topic needs no other right (KIP-679). A transactional id is refused anyway.
+fn authorize(rights: &Rights, request: &InitProducerIdRequest) -> Result<(), ErrorCode> {
+    if request.transactional_id.is_some() || rights.allows_on_any(AclOperation::Write, AclResourceType::Topic) {
+        return Ok(());
+    }
+    rights.check(AclOperation::IdempotentWrite, Resource::CLUSTER)
 }
 
 fn check(request: &InitProducerIdRequest) -> Result<(), ErrorCode> {

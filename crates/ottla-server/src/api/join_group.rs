@@ -7,9 +7,11 @@
 use std::sync::Arc;
 
 use ottla_coordinator::{Error, JoinGroup, JoinedGroup, JoinedMember, ParkedReply, Protocol};
+use ottla_metadata::AclOperation;
 use ottla_protocol::messages::join_group_response::JoinGroupResponseMember;
 use ottla_protocol::messages::{JoinGroupRequest, JoinGroupResponse, StrBytes};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
 use crate::{Broker, wire};
@@ -19,6 +21,11 @@ pub(super) struct Join;
 impl Handler for Join {
     type Request = JoinGroupRequest;
 
+    const ACCESS: Access<JoinGroupRequest> = Access::Group(
+        AclOperation::Read,
+        |request| &request.group_id,
+        |_, failure, version| refusal(version, String::new(), &failure),
+    );
     const HANDLE: HandleFn<JoinGroupRequest> = handle;
 
     fn error_codes(response: &mut JoinGroupResponse) -> impl Iterator<Item = &mut i16> {

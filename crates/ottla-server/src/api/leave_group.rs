@@ -6,10 +6,12 @@
 use std::sync::Arc;
 
 use ottla_coordinator::{Error, LeaveGroup, LeavingMember};
+use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::leave_group_response::MemberResponse;
 use ottla_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
 use crate::groups::{Query, respond};
@@ -23,6 +25,11 @@ pub(super) struct Leave;
 impl Handler for Leave {
     type Request = LeaveGroupRequest;
 
+    const ACCESS: Access<LeaveGroupRequest> = Access::Group(
+        AclOperation::Read,
+        |request| &request.group_id,
+        |_, failure, _| LeaveGroupResponse::default().with_error_code(failure.code.code()),
+    );
     const HANDLE: HandleFn<LeaveGroupRequest> = handle;
 }
 

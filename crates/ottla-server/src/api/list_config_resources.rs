@@ -5,11 +5,12 @@
 
 use std::sync::Arc;
 
-use ottla_metadata::Image;
+use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::messages::list_config_resources_response::ConfigResource;
 use ottla_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse, StrBytes};
 use ottla_protocol::{ErrorCode, ResourceType};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::{Broker, wire};
 
@@ -18,6 +19,10 @@ pub(super) struct ListConfigResources;
 impl Handler for ListConfigResources {
     type Request = ListConfigResourcesRequest;
 
+    const ACCESS: Access<ListConfigResourcesRequest> =
+        Access::Cluster(AclOperation::DescribeConfigs, |_, failure, _| {
+            ListConfigResourcesResponse::default().with_error_code(failure.code.code())
+        });
     const HANDLE: HandleFn<ListConfigResourcesRequest> = handle;
 }
 

@@ -9,10 +9,13 @@
 use std::sync::Arc;
 
 use ottla_coordinator::ListedGroup as Listed;
+use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::list_groups_response::ListedGroup;
 use ottla_protocol::messages::{GroupId, ListGroupsRequest, ListGroupsResponse, StrBytes};
+use ottla_security::acl::Resource;
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::groups::{Query, respond_to_all};
 use crate::{Broker, wire};
@@ -25,11 +28,15 @@ pub(super) struct ListGroups;
 impl Handler for ListGroups {
     type Request = ListGroupsRequest;
 
+    const ACCESS: Access<ListGroupsRequest> = Access::ByHandler;
     const HANDLE: HandleFn<ListGroupsRequest> = handle;
 }
 
-fn handle(broker: &Arc<Broker>, _: Call<'_>, request: ListGroupsRequest) -> Outcome<ListGroupsResponse> {
+fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListGroupsRequest) -> Outcome<ListGroupsResponse> {
     let (states, types) = (filter(&request.states_filter), filter(&request.types_filter));
+    let (sees_all, rights) = (call.rights.allows(AclOperation::Describe, Resource::CLUSTER), call.rights);
+    let is_visible =
+        move |group: &Listed| sees_all || rights.allows(AclOperation::Describe, Resource::group(&group.group_id));
     let coordinators = broker.coordinators().all().into_iter();
     let queries = coordinators.map(|shard| Query::on_shard(shard, |shard, _| shard.list_groups())).collect();
     respond_to_all(queries, move |replies| {
@@ -38,7 +45,7 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: ListGroupsRequest) -> Outc
             match reply {
                 Ok(groups) => {
                     let passes = |group: &Listed| passes(&states, group.state.as_str()) && passes(&types, CLASSIC);
-                    response.groups.extend(groups.into_iter().filter(passes).map(listed));
+                    response.groups.extend(groups.into_iter().filter(passes).filter(&is_visible).map(listed));
                 }
                 // The shard has moved to another node, which lists its groups.
                 Err(ErrorCode::NotCoordinator) => {}

@@ -13,13 +13,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::{Lane, LeaderEpoch, Offset, PartitionIndex, Timestamp, Workers};
+use ottla_metadata::AclOperation;
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use ottla_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse, TopicName};
 use ottla_replica::{FoundOffset, Isolation, OffsetLookup, Partition};
+use ottla_security::acl::Resource;
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::sync_wait::{SyncWait, synced};
 use crate::error::Failure;
@@ -37,6 +40,7 @@ pub(super) struct ListOffsets;
 impl Handler for ListOffsets {
     type Request = ListOffsetsRequest;
 
+    const ACCESS: Access<ListOffsetsRequest> = Access::ByHandler;
     const HANDLE: HandleFn<ListOffsetsRequest> = handle;
 
     fn error_codes(response: &mut ListOffsetsResponse) -> impl Iterator<Item = &mut i16> {
@@ -71,8 +75,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListOffsetsRequest) -> 
     let isolation = if request.isolation_level == 0 { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
     let occurrences = partition_occurrences(&request.topics);
     let topic_query = |topic: &ListOffsetsTopic| {
+        let allowed = call.rights.check(AclOperation::Describe, Resource::topic(&topic.name));
         let query = |partition: &ListOffsetsPartition| {
             let index = partition.partition_index;
+            if let Err(code) = allowed {
+                return (index, Err(code.into()));
+            }
             if occurrences[&(topic.name.as_str(), index)] > 1 {
                 return (index, Err(ErrorCode::InvalidRequest.into()));
             }

@@ -5,13 +5,15 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, PartitionIndex};
-use ottla_metadata::{Partition, Topic};
+use ottla_metadata::{AclOperation, Partition, Topic};
 use ottla_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 use ottla_protocol::messages::{self, ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use crate::error::Failure;
 use crate::{Broker, wire};
 
 pub(super) struct ListPartitionReassignments;
@@ -19,6 +21,7 @@ pub(super) struct ListPartitionReassignments;
 impl Handler for ListPartitionReassignments {
     type Request = ListPartitionReassignmentsRequest;
 
+    const ACCESS: Access<ListPartitionReassignmentsRequest> = Access::Cluster(AclOperation::Describe, refusal);
     const HANDLE: HandleFn<ListPartitionReassignmentsRequest> = handle;
 }
 
@@ -61,4 +64,21 @@ fn moving<'a>(
     let moving: Vec<_> = moving.collect();
     let name = wire::topic_name(&topic.name);
     (!moving.is_empty()).then(|| OngoingTopicReassignment::default().with_name(name).with_partitions(moving))
+}
+
+fn refusal(
+    request: &ListPartitionReassignmentsRequest,
+    failure: Failure,
+    _: i16,
+) -> ListPartitionReassignmentsResponse {
+    let partition = |index: &i32| OngoingPartitionReassignment::default().with_partition_index(*index);
+    let topics = request.topics.iter().flatten().map(|topic| {
+        OngoingTopicReassignment::default()
+            .with_name(topic.name.clone())
+            .with_partitions(topic.partition_indexes.iter().map(partition).collect())
+    });
+    ListPartitionReassignmentsResponse::default()
+        .with_error_code(failure.code.code())
+        .with_error_message(failure.message.map(wire::text))
+        .with_topics(topics.collect())
 }

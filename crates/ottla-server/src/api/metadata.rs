@@ -13,14 +13,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerId, TopicId, TopicName};
-use ottla_metadata::{Image, Topic};
+use ottla_metadata::{AclOperation, Image, Topic};
 use ottla_net::{ConnectionInfo, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use ottla_protocol::messages::{self, MetadataRequest, MetadataResponse};
+use ottla_security::acl::{Resource, Rights};
 
-use super::authorized_operations::{OF_CLUSTER, OF_TOPIC};
+use super::access::Access;
 use super::client_view::ClientView;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::mutations::charge_auto_creation;
@@ -36,6 +37,7 @@ pub(super) struct Metadata;
 impl Handler for Metadata {
     type Request = MetadataRequest;
 
+    const ACCESS: Access<MetadataRequest> = Access::ByHandler;
     const HANDLE: HandleFn<MetadataRequest> = handle;
 
     fn error_codes(response: &mut MetadataResponse) -> impl Iterator<Item = &mut i16> {
@@ -54,7 +56,10 @@ enum RequestedTopics {
 /// A Metadata request: all that its response depends on besides the image.
 struct Query {
     view: ClientView,
+    rights: Rights,
     topics: RequestedTopics,
+    /// The missing topics that the client would create and may not.
+    forbidden: BTreeSet<String>,
     /// The fenced brokers that the response has all the same.
     departed: BTreeSet<BrokerId>,
     cluster_operations: bool,
@@ -66,14 +71,19 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: MetadataRequest) -> Out
         return Outcome::Done(invalid_request(&request));
     };
     let image = broker.image();
-    let query = Query {
+    let mut query = Query {
         view: ClientView::new(broker, &call, call.version),
+        rights: call.rights.clone(),
         topics,
+        forbidden: BTreeSet::new(),
         departed: broker.known_brokers().departed(timer::now(), &image),
         cluster_operations: request.include_cluster_authorized_operations,
         topic_operations: request.include_topic_authorized_operations,
     };
     let auto_create = request.allow_auto_topic_creation && broker.settings().topics.auto_create_topics_enable;
+    if auto_create {
+        query.forbidden = query.forbidden(&image);
+    }
     let missing = if auto_create { query.missing(&image) } else { Vec::new() };
     if missing.is_empty() {
         return respond_with_live_leaders(broker, call, query, &image);
@@ -150,10 +160,21 @@ fn invalid_request(request: &MetadataRequest) -> MetadataResponse {
 }
 
 impl Query {
-    /// The requested topics that do not exist and may be created.
-    fn missing(&self, image: &Image) -> Vec<TopicName> {
+    /// The requested topics that do not exist, as far as the client may know.
+    fn absent(&self, image: &Image) -> Vec<&String> {
         let RequestedTopics::Names(names) = &self.topics else { return Vec::new() };
-        let missing = names.iter().filter(|name| image.topics.by_name(name).is_none());
+        names.iter().filter(|name| image.topics.by_name(name).is_none() && self.is_visible(name)).collect()
+    }
+
+    /// Those of them that the client may not create.
+    fn forbidden(&self, image: &Image) -> BTreeSet<String> {
+        let is_forbidden = |name: &&String| self.rights.check_topic_or_cluster(AclOperation::Create, name).is_err();
+        self.absent(image).into_iter().filter(is_forbidden).cloned().collect()
+    }
+
+    /// Those of them that are to be created.
+    fn missing(&self, image: &Image) -> Vec<TopicName> {
+        let missing = self.absent(image).into_iter().filter(|name| !self.forbidden.contains(*name));
         missing.filter_map(|name| TopicName::new(name).ok()).filter(is_creatable).collect()
     }
 
@@ -164,7 +185,11 @@ impl Query {
             .with_brokers(self.brokers(image))
             .with_cluster_id(image.cluster_id.map(wire::text))
             .with_controller_id(messages::BrokerId(self.view.endpoints.controller_id(image).map_or(-1, |id| id.0)))
-            .with_cluster_authorized_operations(if cluster_operations { OF_CLUSTER } else { i32::MIN })
+            .with_cluster_authorized_operations(if cluster_operations {
+                self.rights.operations(Resource::CLUSTER)
+            } else {
+                i32::MIN
+            })
             .with_topics(self.topics(image, refused))
     }
 
@@ -183,14 +208,20 @@ impl Query {
     }
 
     fn topics(&self, image: &Image, refused: &BTreeMap<TopicName, ErrorCode>) -> Vec<MetadataResponseTopic> {
+        let is_refused = |name: &str| self.rights.check(AclOperation::Describe, Resource::topic(name)).is_err();
+        let refusal = || MetadataResponseTopic::default().with_error_code(ErrorCode::TopicAuthorizationFailed.code());
         match &self.topics {
             RequestedTopics::All => {
-                let mut topics: Vec<_> = image.topics.iter().collect();
+                let mut topics: Vec<_> =
+                    image.topics.iter().filter(|topic| self.is_visible(topic.name.as_str())).collect();
                 topics.sort_unstable_by(|a, b| a.name.cmp(&b.name));
                 topics.into_iter().map(|topic| self.topic(image, topic)).collect()
             }
             RequestedTopics::Names(names) => {
                 let topic = |name: &String| match image.topics.by_name(name) {
+                    _ if is_refused(name) || self.forbidden.contains(name) => {
+                        refusal().with_name(Some(wire::topic_name(name)))
+                    }
                     Some(topic) => self.topic(image, topic),
                     None => self.missing_topic(name, refused),
                 };
@@ -198,6 +229,9 @@ impl Query {
             }
             RequestedTopics::Ids(ids) => {
                 let topic = |topic_id: &TopicId| match image.topics.by_id(*topic_id) {
+                    Some(topic) if is_refused(topic.name.as_str()) => {
+                        refusal().with_name(None).with_topic_id(wire::topic_id(*topic_id))
+                    }
                     Some(topic) => self.topic(image, topic),
                     None => MetadataResponseTopic::default()
                         .with_error_code(ErrorCode::UnknownTopicId.code())
@@ -207,6 +241,10 @@ impl Query {
                 ids.iter().map(topic).collect()
             }
         }
+    }
+
+    fn is_visible(&self, topic: &str) -> bool {
+        self.rights.allows(AclOperation::Describe, Resource::topic(topic))
     }
 
     fn missing_topic(&self, name: &str, refused: &BTreeMap<TopicName, ErrorCode>) -> MetadataResponseTopic {
@@ -227,7 +265,11 @@ impl Query {
         MetadataResponseTopic::default()
             .with_name(Some(wire::topic_name(name)))
             .with_is_internal(is_internal(name))
-            .with_topic_authorized_operations(if operations { OF_TOPIC } else { i32::MIN })
+            .with_topic_authorized_operations(if operations {
+                self.rights.operations(Resource::topic(name))
+            } else {
+                i32::MIN
+            })
     }
 }
 

@@ -82,7 +82,15 @@ fn image(far: Record, topics: impl IntoIterator<Item = [Record; 2]>) -> Image {
 fn query(version: i16, topics: RequestedTopics) -> Query {
     let endpoints = EndpointResolver::new(NEAR, &settings(&[]).broker, &connection_to("127.0.0.1:9092"));
     let view = ClientView { version, endpoints, unserved: Arc::default(), is_cut_off: false };
-    Query { view, topics, departed: BTreeSet::new(), cluster_operations: false, topic_operations: false }
+    Query {
+        view,
+        rights: Rights::UNLIMITED,
+        topics,
+        forbidden: BTreeSet::new(),
+        departed: BTreeSet::new(),
+        cluster_operations: false,
+        topic_operations: false,
+    }
 }
 
 fn names(names: &[&str]) -> RequestedTopics {

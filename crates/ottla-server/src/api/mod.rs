@@ -2,29 +2,34 @@
 //!
 //! - `table.rs`: the table of served APIs. To add an API, write its handler in a file of its own and name it there.
 //! - `handler.rs`: [`handler::Handler`], which each API implements, and how a request is decoded, handled and answered.
+//! - `access/`: the rights that an API needs.
 //! - `expected_errors.rs`: the error codes that clients do not expect, by API and version.
 //! - `replica_fetch.rs`: the Fetch of a follower.
 //! - `by_topic.rs`, `by_partition.rs`, `named_partitions.rs`, `quorum_change.rs`, `client_view.rs`, `current_leaders.rs`,
-//!   `authorized_operations.rs`, `mutations.rs`, `sync_wait.rs`: shared by several handlers.
+//!   `acls.rs`, `mutations.rs`, `sync_wait.rs`: shared by several handlers.
 
+mod access;
+mod acls;
 mod add_raft_voter;
 mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
 mod api_versions;
-mod authorized_operations;
 mod by_partition;
 mod by_topic;
 mod client_view;
 #[cfg(test)]
 mod cluster_stories;
+mod create_acls;
 mod create_partitions;
 mod create_topics;
 mod current_leaders;
+mod delete_acls;
 mod delete_groups;
 mod delete_records;
 mod delete_topics;
+mod describe_acls;
 mod describe_client_quotas;
 mod describe_cluster;
 mod describe_configs;
@@ -75,6 +80,7 @@ mod update_features;
 
 pub(crate) use api_versions::unsupported as unsupported_api_versions;
 pub(crate) use handler::{Call, Outcome};
+pub(crate) use produce::acknowledged;
 pub(crate) use table::{Api, TABLE, find, position};
 
 #[cfg(test)]

@@ -11,14 +11,17 @@ use std::time::Duration;
 
 use ottla_base::{Offset, PartitionIndex, TopicPartition};
 use ottla_coordinator::{CommitOffsets, OffsetToCommit};
-use ottla_metadata::Image;
+use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::offset_commit_request::OffsetCommitRequestPartition;
 use ottla_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use ottla_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
+use ottla_security::acl::Resource;
 
+use super::access::Access;
 use super::by_partition::RequestedPartitions;
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use crate::error::Failure;
 use crate::groups::{Query, respond};
 use crate::{Broker, wire};
 
@@ -27,6 +30,7 @@ pub(super) struct OffsetCommit;
 impl Handler for OffsetCommit {
     type Request = OffsetCommitRequest;
 
+    const ACCESS: Access<OffsetCommitRequest> = Access::Group(AclOperation::Read, |request| &request.group_id, refusal);
     const HANDLE: HandleFn<OffsetCommitRequest> = handle;
 
     fn error_codes(response: &mut OffsetCommitResponse) -> impl Iterator<Item = &mut i16> {
@@ -35,12 +39,13 @@ impl Handler for OffsetCommit {
     }
 }
 
-fn handle(broker: &Arc<Broker>, _: Call<'_>, request: OffsetCommitRequest) -> Outcome<OffsetCommitResponse> {
+fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetCommitRequest) -> Outcome<OffsetCommitResponse> {
     let image = broker.image();
     let topics = request.topics.iter().map(|topic| {
+        let allowed = call.rights.check(AclOperation::Read, Resource::topic(&topic.name));
         let offset = |requested: &OffsetCommitRequestPartition| {
             let index = PartitionIndex(requested.partition_index);
-            let partition = wire::existing_partition(&image, &topic.name, index);
+            let partition = allowed.and_then(|()| wire::existing_partition(&image, &topic.name, index));
             (index, partition.map(|partition| offset_to_commit(&image, partition, requested)))
         };
         (topic.name.to_string(), topic.partitions.iter().map(offset).collect())
@@ -88,4 +93,12 @@ fn response(
             .with_partitions(partitions.into_iter().map(partition).collect())
     });
     OffsetCommitResponse::default().with_topics(topics.collect())
+}
+
+fn refusal(request: &OffsetCommitRequest, failure: Failure, _: i16) -> OffsetCommitResponse {
+    let topics = request.topics.iter().map(|topic| {
+        let partitions = topic.partitions.iter().map(|it| (PartitionIndex(it.partition_index), Ok(())));
+        (topic.name.to_string(), partitions.collect())
+    });
+    response(RequestedPartitions::read(topics).0, Err(failure.code))
 }

@@ -6,9 +6,12 @@ use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
 use ottla_coordinator::DeleteOffsets;
+use ottla_metadata::AclOperation;
 use ottla_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use ottla_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
+use ottla_security::acl::Resource;
 
+use super::access::Access;
 use super::by_partition::RequestedPartitions;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::groups::{Query, respond};
@@ -19,14 +22,21 @@ pub(super) struct OffsetDelete;
 impl Handler for OffsetDelete {
     type Request = OffsetDeleteRequest;
 
+    const ACCESS: Access<OffsetDeleteRequest> = Access::Group(
+        AclOperation::Delete,
+        |request| &request.group_id,
+        |_, failure, _| OffsetDeleteResponse::default().with_error_code(failure.code.code()),
+    );
     const HANDLE: HandleFn<OffsetDeleteRequest> = handle;
 }
 
-fn handle(broker: &Arc<Broker>, _: Call<'_>, request: OffsetDeleteRequest) -> Outcome<OffsetDeleteResponse> {
+fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetDeleteRequest) -> Outcome<OffsetDeleteResponse> {
     let image = broker.image();
     let topics = request.topics.iter().map(|topic| {
+        let allowed = call.rights.check(AclOperation::Read, Resource::topic(&topic.name));
         let indexes = topic.partitions.iter().map(|partition| PartitionIndex(partition.partition_index));
-        let partitions = indexes.map(|index| (index, wire::existing_partition(&image, &topic.name, index)));
+        let partitions =
+            indexes.map(|index| (index, allowed.and_then(|()| wire::existing_partition(&image, &topic.name, index))));
         (topic.name.to_string(), partitions.collect())
     });
     let (requested, partitions) = RequestedPartitions::read(topics);

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use ottla_base::{PartitionIndex, TopicName, TopicPartition};
 use ottla_coordinator::CommittedOffset;
-use ottla_metadata::Image;
+use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use ottla_protocol::messages::offset_fetch_response::{
@@ -20,7 +20,9 @@ use ottla_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseTopics,
 };
 use ottla_protocol::messages::{GroupId, OffsetFetchRequest, OffsetFetchResponse};
+use ottla_security::acl::{Resource, Rights};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::groups::{Query, respond_to_all};
 use crate::{Broker, wire};
@@ -33,6 +35,7 @@ pub(super) struct OffsetFetch;
 impl Handler for OffsetFetch {
     type Request = OffsetFetchRequest;
 
+    const ACCESS: Access<OffsetFetchRequest> = Access::ByHandler;
     const HANDLE: HandleFn<OffsetFetchRequest> = handle;
 
     fn error_codes(response: &mut OffsetFetchResponse) -> impl Iterator<Item = &mut i16> {
@@ -57,8 +60,11 @@ struct GroupRequest {
 /// A partition, and its committed offset if there is one.
 type PartitionOffset = (PartitionIndex, Option<CommittedOffset>);
 
+/// A topic's name, the error of all its partitions, and their offsets.
+type TopicOffsets = (String, ErrorCode, Vec<PartitionOffset>);
+
 /// The offsets of one group by topic, or the coordinator's error.
-type GroupOffsets = Result<Vec<(String, Vec<PartitionOffset>)>, ErrorCode>;
+type GroupOffsets = Result<Vec<TopicOffsets>, ErrorCode>;
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> Outcome<OffsetFetchResponse> {
     let version = call.version;
@@ -66,12 +72,19 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> 
     let image = broker.image();
     let query = |group: &GroupRequest| {
         let partitions = group.topics.as_ref().map(|topics| partitions(topics));
-        Query::on_group(broker, &group.group_id, |shard, _| shard.fetch_offsets(&group.group_id, partitions.as_deref()))
+        match call.rights.check(AclOperation::Describe, Resource::group(&group.group_id)) {
+            Ok(()) => Query::on_group(broker, &group.group_id, |shard, _| {
+                shard.fetch_offsets(&group.group_id, partitions.as_deref())
+            }),
+            Err(code) => Query::refused(code),
+        }
     };
     let queries = groups.iter().map(query).collect();
+    let rights = call.rights;
     respond_to_all(queries, move |replies| {
         let mut results = groups.into_iter().zip(replies).map(|(group, reply)| {
-            let offsets = reply.map(|offsets| by_topic(&image, group.topics.as_ref(), offsets));
+            let offsets =
+                reply.map(|offsets| visible(&rights, &group, by_topic(&image, group.topics.as_ref(), offsets)));
             (group, offsets)
         });
         if version >= MANY_GROUPS_FROM {
@@ -140,6 +153,25 @@ fn by_topic(
     }
 }
 
+/// Hides the offsets of topics that the client may not describe. Those that it has named get an error, and come last as in Kafka.
+fn visible(
+    rights: &Rights,
+    group: &GroupRequest,
+    mut topics: Vec<(String, Vec<PartitionOffset>)>,
+) -> Vec<TopicOffsets> {
+    if group.topics.is_none() {
+        topics.retain(|(name, _)| rights.allows(AclOperation::Describe, Resource::topic(name)));
+    }
+    let checked =
+        topics.into_iter().map(|(name, offsets)| match rights.check(AclOperation::Describe, Resource::topic(&name)) {
+            Ok(()) => (name, ErrorCode::None, offsets),
+            Err(code) => (name, code, offsets.into_iter().map(|(index, _)| (index, None)).collect()),
+        });
+    let mut checked: Vec<_> = checked.collect();
+    checked.sort_by_key(|(_, code, _)| *code);
+    checked
+}
+
 /// Returns false if the offset was committed for an earlier topic of the same name.
 fn is_of_current_topic(image: &Image, name: &TopicName, offset: &CommittedOffset) -> bool {
     match (offset.topic_id, image.topics.by_name(name.as_str())) {
@@ -150,7 +182,7 @@ fn is_of_current_topic(image: &Image, name: &TopicName, offset: &CommittedOffset
 
 fn group_response((group, offsets): (GroupRequest, GroupOffsets)) -> OffsetFetchResponseGroup {
     let response = OffsetFetchResponseGroup::default().with_group_id(GroupId(wire::text(group.group_id)));
-    let topic = |(name, partitions): (String, Vec<PartitionOffset>)| {
+    let topic = |(name, code, partitions): TopicOffsets| {
         let partition = |(index, offset): PartitionOffset| {
             let Fields { offset, leader_epoch, metadata } = fields(offset);
             OffsetFetchResponsePartitions::default()
@@ -158,6 +190,7 @@ fn group_response((group, offsets): (GroupRequest, GroupOffsets)) -> OffsetFetch
                 .with_committed_offset(offset)
                 .with_committed_leader_epoch(leader_epoch)
                 .with_metadata(Some(wire::text(metadata)))
+                .with_error_code(code.code())
         };
         OffsetFetchResponseTopics::default()
             .with_name(wire::topic_name(name))
@@ -171,17 +204,17 @@ fn group_response((group, offsets): (GroupRequest, GroupOffsets)) -> OffsetFetch
 
 /// The response in a version that has one group. Version 1 has no error for the whole response, so each partition gets the error.
 fn single_response(version: i16, group: GroupRequest, offsets: GroupOffsets) -> OffsetFetchResponse {
-    let (topics, code) = match offsets {
-        Ok(topics) => (topics, ErrorCode::None),
+    let topics = match offsets {
+        Ok(topics) => topics,
         Err(code) if version >= 2 => return OffsetFetchResponse::default().with_error_code(code.code()),
         Err(code) => {
             let requested = group.topics.unwrap_or_default().into_iter();
             let without_offsets =
-                requested.map(|(name, indexes)| (name, indexes.into_iter().map(|index| (index, None)).collect()));
-            (without_offsets.collect(), code)
+                requested.map(|(name, indexes)| (name, code, indexes.into_iter().map(|index| (index, None)).collect()));
+            without_offsets.collect()
         }
     };
-    let topic = |(name, partitions): (String, Vec<PartitionOffset>)| {
+    let topic = |(name, code, partitions): TopicOffsets| {
         let partition = |(index, offset): PartitionOffset| {
             let Fields { offset, leader_epoch, metadata } = fields(offset);
             OffsetFetchResponsePartition::default()

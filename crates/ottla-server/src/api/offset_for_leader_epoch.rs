@@ -7,10 +7,13 @@
 use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, PartitionIndex};
+use ottla_metadata::AclOperation;
 use ottla_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use ottla_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use ottla_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
+use ottla_security::acl::Resource;
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
 use crate::{Broker, wire};
@@ -20,17 +23,22 @@ pub(super) struct OffsetForLeaderEpoch;
 impl Handler for OffsetForLeaderEpoch {
     type Request = OffsetForLeaderEpochRequest;
 
+    const ACCESS: Access<OffsetForLeaderEpochRequest> = Access::ByHandler;
     const HANDLE: HandleFn<OffsetForLeaderEpochRequest> = handle;
 }
 
 fn handle(
     broker: &Arc<Broker>,
-    _: Call<'_>,
+    call: Call<'_>,
     request: OffsetForLeaderEpochRequest,
 ) -> Outcome<OffsetForLeaderEpochResponse> {
+    let is_node = call.rights.allows(AclOperation::ClusterAction, Resource::CLUSTER);
     let topic = |topic: OffsetForLeaderTopic| {
+        let allowed =
+            if is_node { Ok(()) } else { call.rights.check(AclOperation::Describe, Resource::topic(&topic.topic)) };
         let partitions = topic.partitions.iter().map(|partition| {
-            let end = find_epoch_end(broker, topic.topic.as_str(), partition);
+            let end =
+                allowed.map_err(Failure::from).and_then(|()| find_epoch_end(broker, topic.topic.as_str(), partition));
             partition_response(partition.partition, end)
         });
         let partitions = partitions.collect();

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Lane, PartitionIndex};
+use ottla_metadata::AclOperation;
 use ottla_net::{ConnectionInfo, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -20,7 +21,9 @@ use ottla_protocol::messages::produce_response::{
 };
 use ottla_protocol::messages::{self, ProduceRequest, ProduceResponse, StrBytes};
 use ottla_replica::{AppendResult, Partition, ProduceOptions, RequiredAcks};
+use ottla_security::acl::{Resource, Rights};
 
+use super::access::Access;
 use super::current_leaders::{CurrentLeaders, is_due};
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
@@ -32,6 +35,7 @@ pub(super) struct Produce;
 impl Handler for Produce {
     type Request = ProduceRequest;
 
+    const ACCESS: Access<ProduceRequest> = Access::ByHandler;
     const HANDLE: HandleFn<ProduceRequest> = handle;
 
     fn error_codes(response: &mut ProduceResponse) -> impl Iterator<Item = &mut i16> {
@@ -104,7 +108,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outc
     };
     let (zstd_is_allowed, now) = (call.version >= 7, broker.clock().wall());
     let terms = required_acks.map(|acks| ProduceOptions { acks, zstd_is_allowed, may_block: false, now });
-    let mut outcomes: Vec<_> = topic_data.into_iter().map(TopicOutcome::new).collect();
+    let mut outcomes: Vec<_> = topic_data.into_iter().map(|data| TopicOutcome::new(data, &call.rights)).collect();
     let turn_ends_at = broker.clock().now() + TURN_MAX;
     let is_over = append(broker, &mut outcomes, &terms, || broker.clock().now() >= turn_ends_at);
     let respond = move |outcomes: Vec<_>, connection: &ConnectionInfo, client_id: Option<&str>| match acks {
@@ -206,7 +210,7 @@ fn respond_when_acknowledged(mut outcomes: Vec<TopicOutcome>, timeout_ms: i32) -
 }
 
 /// Waits until every in-sync replica has the batch. Has no deadline: the caller sets one.
-async fn acknowledged(partition: &Partition, appended: &AppendResult) -> Result<(), Failure> {
+pub(crate) async fn acknowledged(partition: &Partition, appended: &AppendResult) -> Result<(), Failure> {
     loop {
         // The wait is created before the check, so that it does not miss an interruption between the check and the await.
         let wait = partition.wait_for_high_watermark(appended.end_offset);
@@ -218,9 +222,16 @@ async fn acknowledged(partition: &Partition, appended: &AppendResult) -> Result<
 }
 
 impl TopicOutcome {
-    fn new(data: TopicProduceData) -> TopicOutcome {
-        let partitions = Vec::with_capacity(data.partition_data.len());
-        TopicOutcome { name: data.name, remaining: data.partition_data.into_iter(), partitions }
+    /// The batches for a topic that the client may not write to are refused here, before anybody looks into them.
+    fn new(data: TopicProduceData, rights: &Rights) -> TopicOutcome {
+        let mut remaining = data.partition_data.into_iter();
+        let mut partitions = Vec::with_capacity(remaining.len());
+        if let Err(code) = rights.check(AclOperation::Write, Resource::topic(&data.name)) {
+            let refused =
+                |index| PartitionOutcome { index, offsets: ResponseOffsets::UNKNOWN, result: Err(code.into()) };
+            partitions.extend(remaining.by_ref().map(|batch| refused(batch.index)));
+        }
+        TopicOutcome { name: data.name, remaining, partitions }
     }
 }
 

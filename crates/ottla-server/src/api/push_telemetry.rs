@@ -11,6 +11,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{PushTelemetryRequest, PushTelemetryResponse};
 use ottla_records::Compression;
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::Broker;
 use crate::telemetry::Push;
@@ -20,6 +21,7 @@ pub(super) struct PushTelemetry;
 impl Handler for PushTelemetry {
     type Request = PushTelemetryRequest;
 
+    const ACCESS: Access<PushTelemetryRequest> = Access::Open;
     const HANDLE: HandleFn<PushTelemetryRequest> = handle;
 }
 

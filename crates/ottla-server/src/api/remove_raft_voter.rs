@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use ottla_base::BrokerId;
 use ottla_controller::QuorumRequest;
+use ottla_metadata::AclOperation;
 use ottla_protocol::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::quorum_change::{change_quorum, named_directory};
+use crate::error::Failure;
 use crate::{Broker, wire};
 
 /// The time that the response may take. The request names none.
@@ -21,6 +24,8 @@ pub(super) struct RemoveRaftVoter;
 impl Handler for RemoveRaftVoter {
     type Request = RemoveRaftVoterRequest;
 
+    const ACCESS: Access<RemoveRaftVoterRequest> =
+        Access::Cluster(AclOperation::Alter, |_, failure, _| refusal(failure));
     const HANDLE: HandleFn<RemoveRaftVoterRequest> = handle;
 }
 
@@ -31,9 +36,13 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: RemoveRaftVoterRequest) ->
     Outcome::later(async move {
         match changed.await {
             Ok(()) => RemoveRaftVoterResponse::default().with_error_message(None),
-            Err(failure) => RemoveRaftVoterResponse::default()
-                .with_error_code(failure.code.code())
-                .with_error_message(failure.message.map(wire::text)),
+            Err(failure) => refusal(failure),
         }
     })
+}
+
+fn refusal(failure: Failure) -> RemoveRaftVoterResponse {
+    RemoveRaftVoterResponse::default()
+        .with_error_code(failure.code.code())
+        .with_error_message(failure.message.map(wire::text))
 }

@@ -3,7 +3,7 @@
 //! It reads up to the log end, and tells the leader how far the follower's log reaches, which moves the high watermark. So it is served
 //! only if the sender has a replica of the partition and names the current epoch of its registration (KIP-903, CVE-2018-1288). Versions
 //! below 15 cannot name the epoch, and are refused. So is everybody who does not know the cluster's secret, with which a follower proves to
-//! be one.
+//! be one, or who lacks the right CLUSTER_ACTION.
 //!
 //! Where there is nothing new, the response waits for new records. The connection's next Fetch ends the wait: the follower sends it when
 //! another partition is ready, and expects both responses at once.
@@ -17,16 +17,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Lane, Offset, PartitionIndex};
+use ottla_metadata::AclOperation;
 use ottla_net::{ConnectionInfo, offload, timer};
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use ottla_protocol::messages::fetch_response::{EpochEndOffset, FetchableTopicResponse, PartitionData};
 use ottla_protocol::messages::{FetchRequest, FetchResponse, Uuid};
 use ottla_protocol::{ErrorCode, FollowerLog, is_proven_follower};
 use ottla_replica::{Allowance, Error, FetchPosition, FollowerFetch, ReplicaRead};
+use ottla_security::acl::Resource;
 use parking_lot::Mutex;
 
 use super::fetch::unread_data;
-use super::handler::Outcome;
+use super::handler::{Call, Outcome};
 use crate::error::Failure;
 use crate::fetch::{FollowerQuery, FollowerSession};
 use crate::{Broker, wire};
@@ -50,16 +52,15 @@ struct ReplicaFetch {
     quiet: BTreeMap<(Uuid, i32), FollowerQuery>,
 }
 
-pub(super) fn handle(
-    broker: &Arc<Broker>,
-    connection: &ConnectionInfo,
-    request: FetchRequest,
-) -> Outcome<FetchResponse> {
+pub(super) fn handle(broker: &Arc<Broker>, call: &Call<'_>, request: FetchRequest) -> Outcome<FetchResponse> {
+    if call.rights.check(AclOperation::ClusterAction, Resource::CLUSTER).is_err() {
+        return Outcome::Done(refusal(request.topics, ErrorCode::TopicAuthorizationFailed));
+    }
     if !is_proven(broker, &request.replica_state) {
-        return Outcome::Done(refusal(request.topics));
+        return Outcome::Done(refusal(request.topics, ErrorCode::ClusterAuthorizationFailed));
     }
     broker.replicas().on_follower_fetch(broker.clock().now());
-    let mut fetch = ReplicaFetch::new(broker, connection, &request);
+    let mut fetch = ReplicaFetch::new(broker, call.connection, &request);
     let number = match fetch.session.lock().begin_request(request.session_epoch) {
         Ok(number) => number,
         Err(error) => return Outcome::Done(FetchResponse::default().with_error_code(error.code())),
@@ -86,8 +87,8 @@ pub(super) fn handle(
 }
 
 /// The response to a sender that is no broker of this cluster.
-fn refusal(topics: Vec<FetchTopic>) -> FetchResponse {
-    let refused = |partition: &FetchPartition| unread_data(partition.partition, ErrorCode::ClusterAuthorizationFailed);
+fn refusal(topics: Vec<FetchTopic>, code: ErrorCode) -> FetchResponse {
+    let refused = |partition: &FetchPartition| unread_data(partition.partition, code);
     let topics = topics.into_iter().map(|FetchTopic { topic, topic_id, partitions, .. }| {
         let topic = FetchableTopicResponse::default().with_topic(topic).with_topic_id(topic_id);
         topic.with_partitions(partitions.iter().map(refused).collect())

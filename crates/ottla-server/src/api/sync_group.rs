@@ -6,9 +6,11 @@
 use std::sync::Arc;
 
 use ottla_coordinator::{ParkedReply, SyncGroup, SyncedGroup};
+use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
 use crate::{Broker, wire};
@@ -18,6 +20,8 @@ pub(super) struct Sync;
 impl Handler for Sync {
     type Request = SyncGroupRequest;
 
+    const ACCESS: Access<SyncGroupRequest> =
+        Access::Group(AclOperation::Read, |request| &request.group_id, |_, failure, _| refusal(&failure));
     const HANDLE: HandleFn<SyncGroupRequest> = handle;
 
     fn error_codes(response: &mut SyncGroupResponse) -> impl Iterator<Item = &mut i16> {

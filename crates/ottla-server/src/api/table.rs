@@ -14,13 +14,13 @@ use ottla_protocol::{ApiKey, Request};
 use super::handler::{Call, Handler, serve};
 use super::{
     add_raft_voter, alter_client_quotas, alter_configs, alter_partition_reassignments, alter_replica_log_dirs,
-    api_versions, create_partitions, create_topics, delete_groups, delete_records, delete_topics,
-    describe_client_quotas, describe_cluster, describe_configs, describe_groups, describe_log_dirs, describe_producers,
-    describe_quorum, describe_topic_partitions, describe_user_scram_credentials, elect_leaders, fetch,
-    find_coordinator, get_telemetry_subscriptions, heartbeat, incremental_alter_configs, init_producer_id, join_group,
-    leave_group, list_config_resources, list_groups, list_offsets, list_partition_reassignments, metadata,
-    offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch, produce, push_telemetry, remove_raft_voter,
-    sync_group, unregister_broker, update_features,
+    api_versions, create_acls, create_partitions, create_topics, delete_acls, delete_groups, delete_records,
+    delete_topics, describe_acls, describe_client_quotas, describe_cluster, describe_configs, describe_groups,
+    describe_log_dirs, describe_producers, describe_quorum, describe_topic_partitions, describe_user_scram_credentials,
+    elect_leaders, fetch, find_coordinator, get_telemetry_subscriptions, heartbeat, incremental_alter_configs,
+    init_producer_id, join_group, leave_group, list_config_resources, list_groups, list_offsets,
+    list_partition_reassignments, metadata, offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch,
+    produce, push_telemetry, remove_raft_voter, sync_group, unregister_broker, update_features,
 };
 use crate::Broker;
 
@@ -45,6 +45,9 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<delete_records::DeleteRecords>(0..=2),
     Api::new::<init_producer_id::InitProducerId>(0..=5),
     Api::new::<offset_for_leader_epoch::OffsetForLeaderEpoch>(2..=4),
+    Api::new::<describe_acls::DescribeAcls>(1..=3),
+    Api::new::<create_acls::CreateAcls>(1..=3),
+    Api::new::<delete_acls::DeleteAcls>(1..=3),
     Api::new::<describe_configs::DescribeConfigs>(1..=4),
     Api::new::<alter_configs::AlterConfigs>(0..=2),
     Api::new::<alter_replica_log_dirs::AlterReplicaLogDirs>(1..=2),

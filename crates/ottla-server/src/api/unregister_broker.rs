@@ -6,11 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::BrokerId;
+use ottla_metadata::AclOperation;
 use ottla_metadata::UnregisterBroker as UnregisterBrokerDecision;
 use ottla_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::decide::decide;
+use crate::error::Failure;
 use crate::{Broker, wire};
 
 /// The time that the response may take. The request names none.
@@ -21,6 +24,8 @@ pub(super) struct UnregisterBroker;
 impl Handler for UnregisterBroker {
     type Request = UnregisterBrokerRequest;
 
+    const ACCESS: Access<UnregisterBrokerRequest> =
+        Access::Cluster(AclOperation::Alter, |_, failure, _| refusal(failure));
     const HANDLE: HandleFn<UnregisterBrokerRequest> = handle;
 }
 
@@ -30,9 +35,7 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: UnregisterBrokerRequest) -
         let decided = decide(&broker, UnregisterBrokerDecision { broker_id }, TIMEOUT).await;
         match decided.and_then(|refused| Ok(refused?)) {
             Ok(lost) => UnregisterBrokerResponse::default().with_error_message(warning(lost).map(wire::text)),
-            Err(failure) => UnregisterBrokerResponse::default()
-                .with_error_code(failure.code.code())
-                .with_error_message(failure.message.map(wire::text)),
+            Err(failure) => refusal(failure),
         }
     })
 }
@@ -41,4 +44,10 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: UnregisterBrokerRequest) -
 fn warning(lost: usize) -> Option<String> {
     let words = "had all their acknowledged records only there: `ottla partition elect-leader TOPIC --unclean` goes on without them";
     (lost > 0).then(|| format!("{lost} partition(s) {words}"))
+}
+
+fn refusal(failure: Failure) -> UnregisterBrokerResponse {
+    UnregisterBrokerResponse::default()
+        .with_error_code(failure.code.code())
+        .with_error_message(failure.message.map(wire::text))
 }

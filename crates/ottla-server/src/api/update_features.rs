@@ -5,12 +5,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_metadata::{Image, UpdateFeatures as UpdateFeaturesDecision, supported_features};
+use ottla_metadata::{AclOperation, Image, UpdateFeatures as UpdateFeaturesDecision, supported_features};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::update_features_request::FeatureUpdateKey;
 use ottla_protocol::messages::update_features_response::UpdatableFeatureResult;
 use ottla_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
+use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::decide::decide;
 use crate::error::Failure;
@@ -29,6 +30,8 @@ pub(super) struct UpdateFeatures;
 impl Handler for UpdateFeatures {
     type Request = UpdateFeaturesRequest;
 
+    const ACCESS: Access<UpdateFeaturesRequest> =
+        Access::Cluster(AclOperation::Alter, |request, failure, version| response(version, request, Err(failure)));
     const HANDLE: HandleFn<UpdateFeaturesRequest> = handle;
 }
 

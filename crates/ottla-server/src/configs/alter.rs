@@ -8,16 +8,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ottla_metadata::{
-    AlterConfigs, ConfigChange, ConfigResource, Error, Image, RECORDS_PER_REQUEST_MAX, ResourceChange,
+    AclOperation, AlterConfigs, ConfigChange, ConfigResource, Error, Image, RECORDS_PER_REQUEST_MAX, ResourceChange,
 };
 use ottla_net::timer;
 use ottla_protocol::{ErrorCode, ResourceType};
+use ottla_security::acl::Rights;
+use ottla_security::audit::{Actor, Attempt, Change};
 use ottla_settings::{Alteration, Operation, Owner};
 
-use super::invalid;
 use super::loggers::alter_loggers;
 use super::request::{Mode, Operations, ResourceRequest, Target};
+use super::{authorize, invalid};
 use crate::Broker;
+use crate::audit::settle;
 use crate::decide::decide;
 use crate::error::Failure;
 
@@ -42,11 +45,15 @@ struct Plan {
     resource: ConfigResource,
     based_on: BTreeMap<String, String>,
     alteration: Alteration,
+    /// The report to the audit log; `None` if nothing is to change.
+    attempt: Option<Attempt>,
 }
 
 /// Alters each resource wholly or not at all, and returns the outcomes in the order of `requests`.
 pub(crate) async fn alter(
     broker: &Broker,
+    rights: &Rights,
+    actor: &Actor,
     requests: &[ResourceRequest],
     mode: Mode,
     validate_only: bool,
@@ -59,7 +66,8 @@ pub(crate) async fn alter(
     while let Some(left) = TIMEOUT.checked_sub(began_at.elapsed()).filter(|left| !left.is_zero()) {
         let mut plans = Vec::new();
         for (request, outcome) in requests.iter().zip(&mut outcomes).filter(|(_, outcome)| outcome.is_none()) {
-            match begin(broker, request, mode, validate_only) {
+            let allowed = authorize(rights, AclOperation::AlterConfigs, request.type_code, &request.name);
+            match allowed.and_then(|()| begin(broker, actor, request, mode, validate_only)) {
                 Ok(Some(plan)) => plans.push((plan, outcome)),
                 over => *outcome = Some(over.map(|_| ())),
             }
@@ -74,7 +82,9 @@ pub(crate) async fn alter(
                     *outcome = plan.outcome(result, validate_only);
                 }
             }
-            Err(failure) => plans.into_iter().for_each(|(_, outcome)| *outcome = Some(Err(failure.clone()))),
+            Err(failure) => {
+                plans.into_iter().for_each(|(plan, outcome)| *outcome = Some(plan.end(Err(failure.clone()))))
+            }
         }
     }
     outcomes.into_iter().map(|outcome| outcome.unwrap_or_else(|| Err(Error::StaleConfigs.into()))).collect()
@@ -93,11 +103,28 @@ fn refuse_repeated(requests: &[ResourceRequest]) -> Vec<Option<Result<(), Failur
 }
 
 /// Does this broker's part, and returns what is left for the controller.
-fn begin(broker: &Broker, request: &ResourceRequest, mode: Mode, validate_only: bool) -> Result<Option<Plan>, Failure> {
+fn begin(
+    broker: &Broker,
+    actor: &Actor,
+    request: &ResourceRequest,
+    mode: Mode,
+    validate_only: bool,
+) -> Result<Option<Plan>, Failure> {
     let operations = request.operations()?;
+    let attempt = |of, changes: String| {
+        let is_change = !validate_only && !changes.is_empty();
+        is_change.then(|| broker.audit().attempt(actor, Change::SettingsAltered { of, changes }))
+    };
     match request.target(broker.broker_id(), mode)? {
-        Target::Loggers => alter_loggers(broker.loggers(), &operations, validate_only).map(|()| None),
-        Target::Metadata(resource) => Plan::new(broker, resource, operations, mode).map(Some),
+        Target::Loggers => {
+            let changes = alter_loggers(broker.loggers(), &operations, validate_only)?;
+            attempt(format!("loggers of broker {}", broker.broker_id()), changes).into_iter().for_each(Attempt::done);
+            Ok(None)
+        }
+        Target::Metadata(resource) => {
+            let plan = Plan::new(broker, resource, operations, mode)?;
+            Ok(Some(Plan { attempt: attempt(in_words(&plan.resource), plan.alteration.summary.clone()), ..plan }))
+        }
     }
 }
 
@@ -116,7 +143,7 @@ impl Plan {
         }
         let alteration = ottla_settings::alter(&broker.layers(), owner, &based_on, &operations)?;
         check_way_back(&image, &alteration)?;
-        Ok(Plan { resource, based_on, alteration })
+        Ok(Plan { resource, based_on, alteration, attempt: None })
     }
 
     fn change(&self) -> ResourceChange {
@@ -129,20 +156,29 @@ impl Plan {
     }
 
     /// The outcome after the controller's decision; `None` if the plan has to be made anew.
-    fn outcome(&self, decided: Result<(), Error>, validate_only: bool) -> Option<Result<(), Failure>> {
+    fn outcome(self, decided: Result<(), Error>, validate_only: bool) -> Option<Result<(), Failure>> {
         if decided.is_ok() && !validate_only && !self.alteration.changes.is_empty() {
             let of = in_words(&self.resource);
             tracing::info!(of, changes = self.alteration.summary, "settings are altered");
             self.alteration.warnings.iter().for_each(|warning| tracing::warn!(of, "{warning}"));
         }
-        match decided {
-            Err(Error::StaleConfigs) => None,
-            Err(Error::UnknownTopic { name }) => Some(Err(Failure::new(
-                ErrorCode::UnknownTopicOrPartition,
-                format!("The topic '{name}' does not exist."),
-            ))),
-            other => Some(other.map_err(Failure::from)),
-        }
+        let outcome = match decided {
+            Err(Error::StaleConfigs) => {
+                self.attempt.into_iter().for_each(Attempt::withdraw);
+                return None;
+            }
+            Err(Error::UnknownTopic { name }) => {
+                Err(Failure::new(ErrorCode::UnknownTopicOrPartition, format!("The topic '{name}' does not exist.")))
+            }
+            other => other.map_err(Failure::from),
+        };
+        Some(self.end(outcome))
+    }
+
+    /// Tells the audit log the `outcome`, and returns it.
+    fn end(self, outcome: Result<(), Failure>) -> Result<(), Failure> {
+        self.attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));
+        outcome
     }
 }
 

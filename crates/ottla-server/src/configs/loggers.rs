@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use ottla_protocol::ErrorCode;
+use ottla_security::audit::Change;
 use ottla_settings::{ConfigEntry, Operation, Source};
 use tracing::level_filters::LevelFilter;
 
@@ -47,25 +48,26 @@ pub(crate) fn describe_loggers(loggers: Option<&dyn Loggers>) -> Vec<ConfigEntry
     loggers.into_iter().flat_map(Loggers::levels).map(entry).collect()
 }
 
-/// Changes the levels of all the named loggers, or of none.
+/// Changes the levels of all the named loggers, or of none. Returns the changes in words.
 pub(super) fn alter_loggers(
     loggers: Option<&dyn Loggers>,
     operations: &Operations,
     validate_only: bool,
-) -> Result<(), Failure> {
+) -> Result<String, Failure> {
     let Some(loggers) = loggers else { return invalid("This node has no log of its own.") };
     let known = loggers.levels();
     if let Some(name) = operations.keys().find(|name| !known.contains_key(*name)) {
         return Err(Failure::new(ErrorCode::InvalidConfig, format!("Logger {name} does not exist!")));
     }
     let levels: Vec<_> = operations.iter().map(|(name, operation)| level(name, operation)).collect::<Result<_, _>>()?;
+    let changes = operations.keys().zip(levels);
     if !validate_only {
-        for (logger, level) in operations.keys().zip(levels) {
+        for (logger, level) in changes.clone() {
             tracing::info!(logger, to = level.map(tracing::field::display), "the level of a logger is altered");
             loggers.set(logger, level);
         }
     }
-    Ok(())
+    Ok(Change::summary(changes))
 }
 
 fn level(logger: &str, operation: &Operation) -> Result<Option<LevelFilter>, Failure> {

@@ -10,8 +10,9 @@ mod request;
 mod stories;
 
 use ottla_base::BrokerId;
-use ottla_metadata::{ConfigResource, Image};
-use ottla_protocol::ErrorCode;
+use ottla_metadata::{AclOperation, ConfigResource, Image};
+use ottla_protocol::{ErrorCode, ResourceType};
+use ottla_security::acl::{Resource, Rights};
 use ottla_settings::DynamicConfigs;
 
 pub(crate) use alter::alter;
@@ -33,4 +34,16 @@ pub fn dynamic_configs(image: &Image, broker_id: BrokerId) -> DynamicConfigs {
 /// INVALID_REQUEST, explained by `message`.
 pub(crate) fn invalid<T>(message: impl ToString) -> Result<T, Failure> {
     Err(Failure::new(ErrorCode::InvalidRequest, message))
+}
+
+/// Checks a right to the settings of a resource, as requests name it. All but those of topics and groups belong to the cluster.
+pub(crate) fn authorize(rights: &Rights, operation: AclOperation, type_code: i8, name: &str) -> Result<(), Failure> {
+    let resource = match ResourceType::of(type_code) {
+        Some(ResourceType::Topic) => Resource::topic(name),
+        Some(ResourceType::Group) => Resource::group(name),
+        Some(ResourceType::Broker | ResourceType::BrokerLogger | ResourceType::ClientMetrics) | None => {
+            Resource::CLUSTER
+        }
+    };
+    rights.check(operation, resource).map_err(Failure::unauthorized)
 }

@@ -18,9 +18,12 @@ mod wait;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, Lane, LeaderEpoch, Offset, PartitionIndex, Wait};
+use ottla_metadata::AclOperation;
 use ottla_net::offload;
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::fetch_request::FetchPartition;
 use ottla_replica::{Isolation, Partition, ReadRequest, ReadResult};
+use ottla_security::acl::{Resource, Rights};
 use ottla_storage::Access;
 
 pub(crate) use follower_session::{FollowerQuery, FollowerSession};
@@ -61,20 +64,35 @@ pub(crate) struct PartitionQuery {
 }
 
 impl PartitionQuery {
-    /// The read by these terms of partition `index` of `topic`. Errors: those of [`Broker::partition`] and [`Broker::partition_by_id`].
+    /// The read by these terms of partition `index` of `topic`. Errors: TOPIC_AUTHORIZATION_FAILED, and those of [`Broker::partition`] and
+    /// [`Broker::partition_by_id`].
     pub(crate) fn find(
         broker: &Broker,
+        rights: &Rights,
         (name, topic_id): &RequestedTopic,
         index: i32,
         terms: PartitionTerms,
     ) -> Result<PartitionQuery, Failure> {
         let index = PartitionIndex(index);
         let partition = match wire::named_topic_id(*topic_id) {
-            Some(topic_id) => broker.partition_by_id(topic_id, index)?,
-            None => broker.partition(name, index)?,
+            Some(topic_id) => {
+                if !rights.is_unlimited() {
+                    let image = broker.image();
+                    may_read(rights, image.topics.by_id(topic_id).ok_or(ErrorCode::UnknownTopicId)?.name.as_str())?;
+                }
+                broker.partition_by_id(topic_id, index)?
+            }
+            None => {
+                may_read(rights, name)?;
+                broker.partition(name, index)?
+            }
         };
         Ok(PartitionQuery { partition, terms })
     }
+}
+
+fn may_read(rights: &Rights, topic: &str) -> Result<(), Failure> {
+    Ok(rights.check(AclOperation::Read, Resource::topic(topic))?)
 }
 
 /// The most bytes that `queries` together can return.
@@ -132,6 +150,7 @@ impl Terms {
 /// One Fetch in progress.
 pub(crate) struct PendingFetch {
     broker: Arc<Broker>,
+    rights: Rights,
     terms: Terms,
     /// The client's rack, if it is to read from a replica there.
     rack: Option<String>,
@@ -145,12 +164,13 @@ impl PendingFetch {
     /// Reads every partition once, in order, as far as its data is in memory.
     pub(crate) fn begin(
         broker: &Arc<Broker>,
+        rights: Rights,
         terms: Terms,
         rack: Option<String>,
         queries: Vec<Result<PartitionQuery, Failure>>,
     ) -> PendingFetch {
         let partitions = Vec::with_capacity(queries.len());
-        let mut fetch = PendingFetch { broker: broker.clone(), terms, rack, partitions, bytes: 0 };
+        let mut fetch = PendingFetch { broker: broker.clone(), rights, terms, rack, partitions, bytes: 0 };
         fetch.add(queries);
         fetch.read_if_in_memory(|_| true);
         fetch
@@ -258,8 +278,13 @@ impl PendingFetch {
 
     /// The results of the partitions, in the request's order. Cold partitions must have been read.
     pub(crate) fn finish(self) -> impl Iterator<Item = Result<ReadResult, Unread>> {
-        self.partitions.into_iter().map(|partition| match partition.result {
+        // The client chooses how long a request waits, and must not get what was written after it has lost its right.
+        let renewed = self.rights.renewed(|| self.broker.image().acls.clone());
+        self.partitions.into_iter().map(move |partition| match partition.result {
             PartitionResult::Read(read) => {
+                if let (Some(rights), Some(query)) = (&renewed, &partition.query) {
+                    may_read(rights, query.partition.topic_partition().topic.as_str()).map_err(Unread::Failed)?;
+                }
                 partition.query.iter().for_each(|query| query.partition.count_read(&read));
                 Ok(read)
             }

@@ -5,18 +5,20 @@
 //! of a request follows the number of partitions in which something has happened.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use ottla_base::{Instant, Offset, PartitionIndex, Wait};
+use ottla_metadata::Acls;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::fetch_request::FetchPartition;
 use ottla_protocol::messages::{FetchRequest, TopicName, Uuid};
 use ottla_replica::ReadResult;
+use ottla_security::acl::Rights;
 
 use super::ended_waits::EndedWaits;
-use super::{PartitionQuery, PartitionTerms, Unread};
+use super::{PartitionQuery, PartitionTerms, Unread, may_read};
 use crate::error::Failure;
 use crate::{Broker, wire};
 
@@ -55,6 +57,8 @@ pub(super) struct Session {
     /// The memory that the session takes, in bytes.
     memory: usize,
     ended: Arc<EndedWaits>,
+    /// The ACLs of the last request, if they matter to the client.
+    acls: Weak<Acls>,
 }
 
 /// One partition of a session.
@@ -85,6 +89,7 @@ impl Session {
             bytes_max: 0,
             memory: 0,
             ended: Arc::default(),
+            acls: Weak::new(),
         }
     }
 
@@ -95,6 +100,7 @@ impl Session {
         &mut self,
         version: i16,
         request: &FetchRequest,
+        rights: &Rights,
         now: Instant,
     ) -> Result<Vec<u64>, ErrorCode> {
         if request.session_epoch != self.epoch {
@@ -114,7 +120,9 @@ impl Session {
         }
         let ended = self.ended.take();
         self.end_waits(ended);
-        if request.isolation_level != self.isolation_level || now >= self.all_due_at {
+        let acls = rights.acls().map_or_else(Weak::new, Arc::downgrade);
+        if request.isolation_level != self.isolation_level || now >= self.all_due_at || !acls.ptr_eq(&self.acls) {
+            self.acls = acls;
             self.isolation_level = request.isolation_level;
             self.all_due_at = now + LOOK_AGAIN_INTERVAL;
             self.end_waits(self.partitions.keys().copied().collect());
@@ -219,13 +227,14 @@ impl Session {
 
     /// The read of the partition with this key. As in Kafka, the id of a topic that was deleted during the session still stands for its
     /// name, so the error tells whether there is a new topic of that name.
-    pub(super) fn query(&mut self, broker: &Broker, key: u64) -> Result<PartitionQuery, Failure> {
+    pub(super) fn query(&mut self, broker: &Broker, rights: &Rights, key: u64) -> Result<PartitionQuery, Failure> {
         // The next request may have removed the partition.
         let partition = self.partitions.get_mut(&key).ok_or(ErrorCode::InvalidFetchSessionEpoch)?;
-        let query = PartitionQuery::find(broker, &partition.topic, partition.index, partition.terms);
+        let query = PartitionQuery::find(broker, rights, &partition.topic, partition.index, partition.terms);
         match (&query, &partition.found_in) {
             (Ok(query), None) => partition.found_in = Some(query.partition.topic_partition().topic.clone()),
             (Err(Failure { code: ErrorCode::UnknownTopicId, .. }), Some(name)) => {
+                may_read(rights, name.as_str())?;
                 broker.partition(name.as_str(), PartitionIndex(partition.index))?;
                 return Err(ErrorCode::InconsistentTopicId.into());
             }

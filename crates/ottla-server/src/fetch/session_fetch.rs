@@ -10,6 +10,7 @@ use std::time::Duration;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_replica::ReadResult;
+use ottla_security::acl::Rights;
 use parking_lot::Mutex;
 
 use super::session::{RequestedTopic, Session};
@@ -48,13 +49,13 @@ impl SessionFetch {
     }
 
     /// The reads to begin with.
-    pub(crate) fn queries(&self, broker: &Broker) -> Vec<Result<PartitionQuery, Failure>> {
-        self.queries_of(broker, &self.keys)
+    pub(crate) fn queries(&self, broker: &Broker, rights: &Rights) -> Vec<Result<PartitionQuery, Failure>> {
+        self.queries_of(broker, rights, &self.keys)
     }
 
-    fn queries_of(&self, broker: &Broker, keys: &[u64]) -> Vec<Result<PartitionQuery, Failure>> {
+    fn queries_of(&self, broker: &Broker, rights: &Rights, keys: &[u64]) -> Vec<Result<PartitionQuery, Failure>> {
         let mut session = self.session.lock();
-        keys.iter().map(|key| session.query(broker, *key)).collect()
+        keys.iter().map(|key| session.query(broker, rights, *key)).collect()
     }
 
     /// Waits until `fetch` is done, up to `wait_max`. Reads each partition of the session in which something happens meanwhile.
@@ -75,7 +76,7 @@ impl SessionFetch {
                 }
                 is_due.insert(index);
             }
-            let added = self.queries_of(&fetch.broker, &self.keys[known..]);
+            let added = self.queries_of(&fetch.broker, &fetch.rights, &self.keys[known..]);
             fetch.add(added);
             fetch.read_again(|index| is_due.contains(&index)).await;
             self.hand_over_waits(fetch, is_due);

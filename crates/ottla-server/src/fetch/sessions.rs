@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Entropy, Instant};
+use ottla_base::{Entropy, Instant, Principal};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::FetchRequest;
+use ottla_security::acl::Rights;
 use parking_lot::Mutex;
 
 use super::session::{INITIAL_EPOCH, PARTITION_BYTES, Session};
@@ -42,6 +43,8 @@ struct Table {
 /// A session, with its size after the last request.
 #[derive(Debug)]
 struct Entry {
+    /// The client that began it. For all others it does not exist, so that they can neither see its topics nor disturb it.
+    owner: Principal,
     session: Arc<Mutex<Session>>,
     partition_count: usize,
     memory: usize,
@@ -64,25 +67,28 @@ impl FetchSessions {
         &self,
         version: i16,
         request: &FetchRequest,
+        principal: &Principal,
+        rights: &Rights,
         now: Instant,
     ) -> Result<Option<SessionFetch>, ErrorCode> {
+        let own_session = || {
+            let table = self.table.lock();
+            table.entries.get(&request.session_id).filter(|it| it.owner == *principal).map(|it| it.session.clone())
+        };
         let (session_id, session) = match request.session_epoch {
             INITIAL_EPOCH | FINAL_EPOCH => {
-                if request.session_id != 0 {
+                if request.session_id != 0 && own_session().is_some() {
                     self.end(request.session_id);
                 }
                 let begins = request.session_epoch == INITIAL_EPOCH;
-                let begun = if begins { self.begin(version, request, now) } else { None };
+                let begun = if begins { self.begin(version, request, principal.clone(), now) } else { None };
                 let Some(begun) = begun else { return Ok(None) };
                 begun
             }
-            _ => {
-                let session = self.table.lock().entries.get(&request.session_id).map(|entry| entry.session.clone());
-                (request.session_id, session.ok_or(ErrorCode::FetchSessionIdNotFound)?)
-            }
+            _ => (request.session_id, own_session().ok_or(ErrorCode::FetchSessionIdNotFound)?),
         };
         let mut state = session.lock();
-        let due = state.advance(version, request, now)?;
+        let due = state.advance(version, request, rights, now)?;
         let (next_epoch, partition_count, memory) = (state.epoch(), state.partition_count(), state.memory());
         drop(state);
         let has_memory = self.table.lock().on_request(session_id, partition_count, memory, now);
@@ -94,7 +100,13 @@ impl FetchSessions {
     }
 
     /// Begins a session for the partitions of `request`, if there is room.
-    fn begin(&self, version: i16, request: &FetchRequest, now: Instant) -> Option<(i32, Arc<Mutex<Session>>)> {
+    fn begin(
+        &self,
+        version: i16,
+        request: &FetchRequest,
+        owner: Principal,
+        now: Instant,
+    ) -> Option<(i32, Arc<Mutex<Session>>)> {
         let partition_count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
         // Dropped after the lock, because that ends a wait for each partition.
         let mut evicted = Vec::new();
@@ -103,8 +115,14 @@ impl FetchSessions {
             return None;
         }
         let (session_id, session) = (table.new_id(&*self.entropy), Arc::new(Mutex::new(Session::new(version, now))));
-        let entry =
-            Entry { session: session.clone(), partition_count: 0, memory: 0, created_at: now, last_used_at: now };
+        let entry = Entry {
+            owner,
+            session: session.clone(),
+            partition_count: 0,
+            memory: 0,
+            created_at: now,
+            last_used_at: now,
+        };
         table.entries.insert(session_id, entry);
         Some((session_id, session))
     }
@@ -200,14 +218,16 @@ mod tests {
 
     /// Begins a session, and returns its id if there is room.
     fn begin(sessions: &FetchSessions, partition_count: i32, now: Instant) -> Option<i32> {
-        let begun = sessions.open(12, &full(partition_count), now).expect("a full request has no error of the session");
+        let begun = sessions
+            .open(12, &full(partition_count), Principal::anonymous(), &Rights::UNLIMITED, now)
+            .expect("a full request has no error of the session");
         begun.map(|session| session.session_id())
     }
 
     /// Continues a session. Returns true if it was there.
     fn go_on(sessions: &FetchSessions, session_id: i32, epoch: i32, now: Instant) -> bool {
         let request = FetchRequest::default().with_session_id(session_id).with_session_epoch(epoch);
-        sessions.open(12, &request, now).is_ok()
+        sessions.open(12, &request, Principal::anonymous(), &Rights::UNLIMITED, now).is_ok()
     }
 
     #[test]
@@ -241,7 +261,7 @@ mod tests {
         assert_eq!(begun.len(), MEMORY_MAX / (many as usize * PARTITION_BYTES));
         // A session that grows beyond the limit ends.
         let growing = full(2 * many).with_session_id(begun[0]).with_session_epoch(1);
-        assert!(sessions.open(12, &growing, at(1)).unwrap().is_none());
+        assert!(sessions.open(12, &growing, Principal::anonymous(), &Rights::UNLIMITED, at(1)).unwrap().is_none());
         assert!(!go_on(&sessions, begun[0], 2, at(1)) && go_on(&sessions, begun[1], 1, at(1)));
         assert!(begin(&sessions, many, at(1)).is_some());
         begun.into_iter().for_each(|session_id| sessions.end(session_id));

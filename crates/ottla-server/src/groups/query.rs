@@ -35,6 +35,11 @@ impl<R> Query<R> {
         }
     }
 
+    /// A query that fails with `code`, and reaches no coordinator.
+    pub(crate) fn refused(code: ErrorCode) -> Query<R> {
+        Query(Err(code))
+    }
+
     /// Runs `operation` on `shard`.
     pub(crate) fn on_shard(
         shard: Arc<HostedShard>,

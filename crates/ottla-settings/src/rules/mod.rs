@@ -10,6 +10,7 @@
 //!
 //! The rules about addresses are in `listeners.rs`.
 
+mod authorization;
 mod cluster;
 mod consequences;
 mod logs;
@@ -28,7 +29,7 @@ use crate::layers::Layers;
 pub(crate) fn broker_conflicts(broker: &BrokerSettings, layers: &Layers) -> Vec<Conflict> {
     let values = Values::of_broker(layers);
     let of_node = node::conflicts(values).into_iter().chain(cluster::conflicts(broker, values));
-    of_node.chain(logs::broker_conflicts(layers)).collect()
+    of_node.chain(authorization::conflicts(broker, values)).chain(logs::broker_conflicts(layers)).collect()
 }
 
 #[cfg(test)]
@@ -67,8 +68,7 @@ a:1: log.retention.hours (0) would delete every record; for no limit, set -1";
 
     #[test]
     fn a_setting_without_effect_keeps_no_node_from_starting() {
-        let asking_for_more =
-            ["authorizer.class.name", "controller.quorum.bootstrap.servers", "controller.quorum.voters"];
+        let asking_for_more = ["controller.quorum.bootstrap.servers", "controller.quorum.voters"];
         let table = Table::new();
         let idle = table.broker_settings().filter(|setting| setting.without_effect.is_some());
         for setting in idle.filter(|setting| !asking_for_more.contains(&setting.name)) {

@@ -4,13 +4,8 @@
 use super::values::{Conflict, Values};
 
 pub(super) fn conflicts(values: Values<'_>) -> Vec<Conflict> {
-    let conflicts = [
-        two_ids(values),
-        authorizer(values),
-        request_budget(values),
-        address_without_connections(values),
-        compaction_lags(values),
-    ];
+    let conflicts =
+        [two_ids(values), request_budget(values), address_without_connections(values), compaction_lags(values)];
     conflicts.into_iter().flatten().collect()
 }
 
@@ -21,14 +16,6 @@ fn two_ids(values: Values<'_>) -> Option<Conflict> {
         let fault = "are one setting under two names: set one, or both alike";
         values.conflict("node.id", format!("and {} {fault}", values.mention("broker.id")))
     })
-}
-
-/// Kafka accepts this one. Without authorization every client may do everything, which is not what the operator asked for.
-fn authorizer(values: Values<'_>) -> Option<Conflict> {
-    let name = "authorizer.class.name";
-    values.configured(name).filter(|authorizer| !authorizer.text.trim().is_empty())?;
-    let outcome = "without this setting a node starts, and every client may do everything";
-    Some(values.conflict(name, format!("asks for authorization, which is not served yet: {outcome}")))
 }
 
 fn request_budget(values: Values<'_>) -> Option<Conflict> {

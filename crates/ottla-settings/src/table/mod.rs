@@ -11,6 +11,7 @@
 //! of their subject. Entries that no field reads (settings without effect, and broker settings that only give topics their
 //! defaults) belong in its `names`, with `_` for the field.
 
+pub(crate) mod authorization;
 mod consumer_groups;
 pub(crate) mod credentials;
 mod group;
@@ -113,7 +114,8 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "Share groups", fields: &[], names: share_groups::NAMES },
     Subject { title: "Streams groups", fields: &[], names: streams_groups::NAMES },
     Subject { title: "Transactions", fields: &[], names: transactions::NAMES },
-    Subject { title: "Authorization", fields: &[], names: security::NAMES },
+    Subject { title: "Authorization", fields: authorization::FIELDS, names: authorization::NAMES },
+    Subject { title: "Plug-ins for security", fields: &[], names: security::NAMES },
     Subject { title: "Authentication by SASL", fields: &[], names: sasl::NAMES },
     Subject { title: "Authentication by OAuth tokens", fields: &[], names: oauthbearer::NAMES },
     Subject { title: "TLS", fields: &[], names: tls::NAMES },

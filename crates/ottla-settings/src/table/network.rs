@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::reasons::{NO_AUTHENTICATION, NO_AUTHORIZER, NOTHING_TO_SWEEP, PROBED, SIZED_BY_MACHINE};
+use super::reasons::{NO_AUTHENTICATION, NOTHING_TO_SWEEP, PROBED, SIZED_BY_MACHINE};
 use super::settings;
 use crate::spec::Setting;
 use crate::typed::{Endpoint, HttpEndpoint, SecurityProtocol};
@@ -122,7 +122,8 @@ settings! {
             .without_effect(NOTHING_TO_SWEEP);
 
         /// Listeners that open before the authorizer is ready; without it, the controllers'.
-        _ = Setting::list("early.start.listeners").without_effect(NO_AUTHORIZER);
+        _ = Setting::list("early.start.listeners")
+            .without_effect("the controllers' listeners open early, and all others once the node has the ACLs");
 
         /// Longest session before its client must authenticate again; 0 is no limit.
         _ = Setting::long("connections.max.reauth.ms").default("0").without_effect(NO_AUTHENTICATION);

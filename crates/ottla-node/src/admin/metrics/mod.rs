@@ -3,6 +3,7 @@
 //! The names are an interface: dashboards and alerts use them. Each begins with `ottla_`, or with `process_` if Prometheus' own clients
 //! have the same metric. Nothing is counted here; each value is read from the part of the node that counts it.
 
+mod audit;
 mod clients;
 mod compaction;
 mod exposition;
@@ -36,6 +37,7 @@ pub(super) fn render(node: &Observed) -> String {
     replication::write(&mut text, node);
     groups::write(&mut text, node);
     quotas::write(&mut text, node);
+    audit::write(&mut text, node);
     clients::write(&mut text, node);
     process::write(&mut text, node.open_files_max);
     text.finish()

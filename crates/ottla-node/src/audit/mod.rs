@@ -1,0 +1,137 @@
+//! [`AuditLog`]: writes the lines of the audit log to files or to a topic. Each stream has a task, which repeats a write until it succeeds.
+
+mod file;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use ottla_base::{BrokerId, Lane, Workers};
+use ottla_net::transport::Transport;
+use ottla_net::{TaskScope, offload, timer};
+use ottla_security::audit::{Audit, Stream};
+use ottla_server::{AuditTopic, Broker};
+use ottla_settings::BrokerSettings;
+
+use crate::Environment;
+use file::AuditFile;
+
+const STREAMS: [Stream; 2] = [Stream::Changes, Stream::Refusals];
+
+/// The bytes from which on a write takes no further line.
+const WRITE_BYTES: usize = 256 << 10;
+
+/// The pause after a write has failed.
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The failures in a row that are not logged: a topic's leader may be changing.
+const FAILURES_UNLOGGED: usize = 6;
+
+/// The audit log of a node.
+pub(crate) struct AuditLog {
+    /// Takes the events.
+    pub(crate) audit: Audit,
+    writers: TaskScope,
+}
+
+enum Sink {
+    File(Arc<AuditFile>, Arc<dyn Workers>),
+    Topic(AuditTopic),
+}
+
+impl AuditLog {
+    /// Starts the log that `settings` ask for, if any. Errors: its files cannot be opened.
+    pub(crate) fn start(
+        settings: &BrokerSettings,
+        environment: &Environment,
+        scope: &TaskScope,
+    ) -> anyhow::Result<Option<AuditLog>> {
+        let (node_id, settings) = (BrokerId(settings.node.node_id), &settings.authorization);
+        if settings.audit_log_dir.is_none() && settings.audit_log_topic.is_none() {
+            return Ok(None);
+        }
+        let audit = Audit::new(node_id, environment.clock.clone());
+        scope.spawn(audit.clone().sum_up_each_minute());
+        let log = AuditLog { audit, writers: scope.child("audit", environment.data[0].clone()) };
+        if let Some(folder) = &settings.audit_log_dir {
+            for stream in STREAMS {
+                let file = AuditFile::new(environment.disk.clone(), folder, stream, settings.audit_log_retention_bytes);
+                file.append(&[]).context("open the audit log in audit.log.dir")?;
+                log.write(stream, Sink::File(Arc::new(file), environment.workers.clone()));
+            }
+        }
+        Ok(Some(log))
+    }
+
+    /// Starts to write to the topic, if there is one. The connections to other brokers belong to `scope`.
+    pub(crate) fn start_topic(&self, broker: &Arc<Broker>, transport: &Arc<dyn Transport>, scope: &TaskScope) {
+        for stream in STREAMS {
+            if let Some(topic) = AuditTopic::new(broker.clone(), stream, transport.clone(), scope.clone()) {
+                self.write(stream, Sink::Topic(topic));
+            }
+        }
+    }
+
+    /// Writes what is left, for `time_max` at the most.
+    pub(crate) async fn stop(&self, time_max: Duration) {
+        self.audit.sum_up();
+        self.writers.stop(time_max).await;
+    }
+
+    fn write(&self, stream: Stream, mut sink: Sink) {
+        let (audit, scope) = (self.audit.clone(), self.writers.clone());
+        self.writers.spawn(async move {
+            // This creates a topic before a reader does, with other settings.
+            sink.insist(&[]).await;
+            loop {
+                tokio::select! {
+                    biased;
+                    () = audit.has_lines(stream) => sink.append_all(&audit.take(stream)).await,
+                    () = scope.stopping() => return,
+                }
+            }
+        });
+    }
+}
+
+impl Sink {
+    async fn append_all(&mut self, lines: &[String]) {
+        let mut bytes = 0;
+        let fills_write = |line: &String| {
+            bytes = if bytes >= WRITE_BYTES { line.len() } else { bytes + line.len() };
+            bytes >= WRITE_BYTES
+        };
+        for lines in lines.split_inclusive(fills_write).collect::<Vec<_>>() {
+            self.insist(lines).await;
+        }
+    }
+
+    async fn insist(&mut self, lines: &[String]) {
+        let mut failures = 0;
+        while let Err(error) = self.append(lines).await {
+            if failures == FAILURES_UNLOGGED {
+                tracing::error!(
+                    error,
+                    "the audit log cannot be written: its lines wait in memory as long as there is room"
+                );
+            }
+            failures += 1;
+            timer::sleep(RETRY_INTERVAL).await;
+        }
+        if failures > FAILURES_UNLOGGED {
+            tracing::info!("the audit log is written again");
+        }
+    }
+
+    async fn append(&mut self, lines: &[String]) -> Result<(), String> {
+        match self {
+            Sink::Topic(topic) => topic.append(lines).await,
+            Sink::File(file, workers) => {
+                let (file, lines) = (file.clone(), lines.to_vec());
+                offload(&**workers, Lane::Background, move || file.append(&lines))
+                    .await
+                    .map_err(|error| error.to_string())
+            }
+        }
+    }
+}

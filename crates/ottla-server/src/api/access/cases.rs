@@ -1,0 +1,226 @@
+//! A request of each API, with the rights that it needs. `table_test.rs` tries them, and writes them into `docs/acls.md`.
+
+use futures_util::future::LocalBoxFuture;
+use ottla_metadata::AclOperation::*;
+use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
+use ottla_protocol::messages::offset_fetch_request::{OffsetFetchRequestTopic, OffsetFetchRequestTopics};
+use ottla_protocol::messages::*;
+use ottla_protocol::{ApiKey, ErrorCode, Request, ResourceType};
+use ottla_security::acl::Resource;
+
+use super::testing::{GROUP, Right, TOPIC, World, batch, group, message, topic};
+use crate::wire::{text, topic_name};
+
+const CLUSTER: Resource<'_> = Resource::CLUSTER;
+const NEW_TOPIC: Resource<'_> = Resource::topic("new");
+
+/// Sends a request as a user in a version, and returns the response as text.
+type SendFn = dyn for<'a> Fn(&'a World, &'a str, i16) -> LocalBoxFuture<'a, String>;
+
+/// One row of the table.
+pub(super) struct Case {
+    pub(super) api: ApiKey,
+    pub(super) remark: &'static str,
+    /// The client needs all of these.
+    pub(super) needs: Vec<Right>,
+    /// The answer to a client that lacks one; `None` for the error of that right's resource.
+    pub(super) refusal: Option<Refusal>,
+    pub(super) first_version: i16,
+    pub(super) send: Box<SendFn>,
+}
+
+/// The answer to a client that lacks a right.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Refusal {
+    Error(ErrorCode),
+    /// A listing does not have this name.
+    LeftOut(&'static str),
+}
+
+impl Case {
+    fn new<R: Request>(needs: &[Right], request: impl Fn(i16, Uuid) -> R + 'static) -> Case {
+        let send: Box<SendFn> = Box::new(move |world, user, version| {
+            let response = world.call(user, version, request(version, world.topic_id));
+            Box::pin(async { format!("{:?}", response.await) })
+        });
+        Case { api: R::KEY, remark: "", needs: needs.to_vec(), refusal: None, first_version: 0, send }
+    }
+
+    fn of(self, remark: &'static str) -> Case {
+        Case { remark, ..self }
+    }
+
+    fn since(self, first_version: i16) -> Case {
+        Case { first_version, ..self }
+    }
+
+    fn refused_for(self, resource: Resource<'_>) -> Case {
+        Case { refusal: Some(Refusal::Error(resource.error_code())), ..self }
+    }
+
+    fn hiding(self, resource: Resource<'static>) -> Case {
+        Case { refusal: Some(Refusal::LeftOut(resource.name)), ..self }
+    }
+}
+
+/// A [`Case`] from its rights and its request, which may depend on the version and the topic's id.
+macro_rules! case {
+    ($needs:expr, |$version:pat_param, $id:pat_param| $($message:tt)+) => { Case::new(&$needs, move |$version, $id| message!($($message)+)) };
+    ($needs:expr, $($message:tt)+) => { case!($needs, |_, _| $($message)+) };
+}
+
+/// All cases, by the keys of their APIs.
+pub(super) fn cases() -> Vec<Case> {
+    let mut cases: Vec<_> = [of_records(), of_topics(), of_groups(), of_settings(), of_cluster(), of_security()]
+        .into_iter()
+        .flatten()
+        .collect();
+    cases.sort_by_key(|case| case.api);
+    cases
+}
+
+#[rustfmt::skip]
+fn of_records() -> Vec<Case> {
+    let epoch_end = |needs: Right| case!([needs], OffsetForLeaderEpochRequest { topics [topic = topic(); partitions []] });
+    let producer_id = |needs: Right| case!([needs], InitProducerIdRequest { transactional_id = None });
+    vec![
+        case!([(Write, TOPIC)], ProduceRequest { acks = 1; topic_data [name = topic(); partition_data [records = batch()]] }),
+        case!([(Read, TOPIC)], |_, id| FetchRequest { topics [topic = topic(); topic_id = id; partitions []] }),
+        case!([(ClusterAction, CLUSTER)], |version, id| FetchRequest {
+            topics [topic = topic(); topic_id = id; partitions []]
+            if (version < 15) { replica_id = BrokerId(2) }
+            else { replica_state = message!(fetch_request::ReplicaState { replica_id = BrokerId(2) }) }
+        }).of("of a follower").refused_for(TOPIC),
+        case!([(Describe, TOPIC)], ListOffsetsRequest { topics [name = topic(); partitions []] }),
+        case!([(Delete, TOPIC)], DeleteRecordsRequest { topics [name = topic(); partitions []] }),
+        case!([(Read, TOPIC)], DescribeProducersRequest { topics [name = topic(); partition_indexes []] }),
+        epoch_end((Describe, TOPIC)),
+        epoch_end((ClusterAction, CLUSTER)).refused_for(TOPIC),
+        producer_id((Write, TOPIC)).refused_for(CLUSTER),
+        producer_id((IdempotentWrite, CLUSTER)),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_topics() -> Vec<Case> {
+    let named = |topic: Resource<'_>| Some(vec![message!(MetadataRequestTopic { name = Some(topic_name(topic.name)) })]);
+    let with_id = |id| Some(vec![message!(MetadataRequestTopic { name = None; topic_id = id })]);
+    let mut cases = vec![
+        case!([(Describe, TOPIC)], MetadataRequest { topics = named(TOPIC) }),
+        case!([(Describe, TOPIC)], |_, id| MetadataRequest { topics = with_id(id) }).of("by id").since(12),
+        case!([(Describe, TOPIC)], |version, _| MetadataRequest { topics = (version == 0).then(Vec::new) })
+            .of("of all topics").hiding(TOPIC),
+        case!([(Describe, TOPIC)], DescribeTopicPartitionsRequest { topics [name = topic()] }),
+        case!([(Describe, TOPIC)], DescribeTopicPartitionsRequest {}).of("of all topics").hiding(TOPIC),
+        case!([(Alter, TOPIC)], CreatePartitionsRequest { topics [name = topic(); count = 2; assignments = None] }),
+    ];
+    for (new, old) in [(NEW_TOPIC, TOPIC), (CLUSTER, CLUSTER)] {
+        cases.extend([
+            case!([(Describe, NEW_TOPIC), (Create, new)], MetadataRequest { topics = named(NEW_TOPIC) }).of("that creates a topic"),
+            case!([(Create, new)], CreateTopicsRequest {
+                topics [name = topic_name(NEW_TOPIC.name); num_partitions = 1; replication_factor = 1]
+            }),
+            case!([(Delete, old)], |version, _| DeleteTopicsRequest {
+                if (version < 6) { topic_names = vec![topic()] } else { topics [name = Some(topic())] }
+            }),
+        ].map(|case| case.refused_for(TOPIC)));
+    }
+    cases.push(case!([(Delete, TOPIC)], |_, id| DeleteTopicsRequest { topics [topic_id = id] }).of("by id").since(6));
+    cases
+}
+
+#[rustfmt::skip]
+fn of_groups() -> Vec<Case> {
+    vec![
+        case!([(Read, GROUP), (Read, TOPIC)], OffsetCommitRequest { group_id = group(); topics [name = topic(); partitions []] }),
+        case!([(Delete, GROUP), (Read, TOPIC)], OffsetDeleteRequest { group_id = group(); topics [name = topic(); partitions []] }),
+        case!([(Describe, GROUP), (Describe, TOPIC)], |version, _| OffsetFetchRequest {
+            if (version < 8) {
+                group_id = group(); topics = Some(vec![message!(OffsetFetchRequestTopic { name = topic(); partition_indexes [] })])
+            } else { groups [
+                group_id = group(); topics = Some(vec![message!(OffsetFetchRequestTopics { name = topic(); partition_indexes [] })])
+            ] }
+        }),
+        case!([(Describe, GROUP), (Describe, TOPIC)], |version, _| OffsetFetchRequest {
+            if (version < 8) { group_id = group(); topics = None } else { groups [group_id = group(); topics = None] }
+        }).of("of all topics").since(2).hiding(TOPIC),
+        case!([(Describe, GROUP)], |version, _| FindCoordinatorRequest {
+            if (version < 4) { key = group().0 } else { coordinator_keys = vec![group().0] }
+        }),
+        case!([(Read, GROUP)], JoinGroupRequest { group_id = group() }),
+        case!([(Read, GROUP)], HeartbeatRequest { group_id = group() }),
+        case!([(Read, GROUP)], LeaveGroupRequest { group_id = group() }),
+        case!([(Read, GROUP)], SyncGroupRequest { group_id = group() }),
+        case!([(Describe, GROUP)], DescribeGroupsRequest { groups = vec![group()] }),
+        case!([(Describe, GROUP)], ListGroupsRequest {}).hiding(GROUP),
+        case!([(Describe, CLUSTER)], ListGroupsRequest {}).hiding(GROUP),
+        case!([(Delete, GROUP)], DeleteGroupsRequest { groups_names = vec![group()] }),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_settings() -> Vec<Case> {
+    let others = "of anything else";
+    let owners = [
+        ("of a topic", TOPIC, ResourceType::Topic, TOPIC.name, "retention.ms"),
+        ("of a group", GROUP, ResourceType::Group, GROUP.name, "consumer.session.timeout.ms"),
+        (others, CLUSTER, ResourceType::Broker, "1", "log.retention.ms"),
+        (others, CLUSTER, ResourceType::BrokerLogger, "1", "root"),
+        (others, CLUSTER, ResourceType::ClientMetrics, "all", "interval.ms"),
+    ];
+    let cases = owners.into_iter().flat_map(|(remark, resource, kind, owner, setting)| [
+        case!([(DescribeConfigs, resource)], DescribeConfigsRequest { resources [
+            resource_type = kind.code(); resource_name = text(owner); configuration_keys = Some(vec![text(setting)])
+        ] }).of(remark),
+        case!([(AlterConfigs, resource)], AlterConfigsRequest { resources [
+            resource_type = kind.code(); resource_name = text(owner); configs [name = text(setting); value = Some(text(50_000))]
+        ] }).of(remark),
+        case!([(AlterConfigs, resource)], IncrementalAlterConfigsRequest { resources [
+            resource_type = kind.code(); resource_name = text(owner); configs [name = text(setting); value = Some(text(50_000))]
+        ] }).of(remark),
+    ]);
+    cases.chain([
+        case!([(DescribeConfigs, CLUSTER)], ListConfigResourcesRequest {}),
+        case!([(DescribeConfigs, CLUSTER)], DescribeClientQuotasRequest {}),
+        case!([(AlterConfigs, CLUSTER)], AlterClientQuotasRequest {
+            entries [entity [entity_type = text("user"); entity_name = None] ops [key = text("producer_byte_rate"); value = 1e6]]
+        }),
+    ]).collect()
+}
+
+#[rustfmt::skip]
+fn of_cluster() -> Vec<Case> {
+    vec![
+        case!([], ApiVersionsRequest {}),
+        case!([], DescribeClusterRequest {}),
+        case!([], GetTelemetrySubscriptionsRequest {}),
+        case!([], PushTelemetryRequest {}),
+        case!([(Describe, CLUSTER)], DescribeLogDirsRequest {}),
+        case!([(Describe, CLUSTER)], DescribeQuorumRequest {}),
+        case!([(Describe, CLUSTER)], ListPartitionReassignmentsRequest {}),
+        case!([(Alter, CLUSTER)], AlterPartitionReassignmentsRequest { topics [name = topic(); partitions []] }),
+        case!([(Alter, CLUSTER)], AlterReplicaLogDirsRequest { dirs [topics [name = topic(); partitions []]] }),
+        case!([(Alter, CLUSTER)], ElectLeadersRequest {
+            topic_partitions = Some(vec![message!(elect_leaders_request::TopicPartitions { topic = topic(); partitions [] })])
+        }),
+        case!([(Alter, CLUSTER)], UpdateFeaturesRequest {}),
+        case!([(Alter, CLUSTER)], UnregisterBrokerRequest {}),
+        case!([(Alter, CLUSTER)], AddRaftVoterRequest {}),
+        case!([(Alter, CLUSTER)], RemoveRaftVoterRequest {}),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_security() -> Vec<Case> {
+    vec![
+        case!([(Describe, CLUSTER)], DescribeAclsRequest { resource_type_filter = 1; operation = 1; permission_type = 1 }),
+        case!([(Alter, CLUSTER)], CreateAclsRequest { creations [
+            resource_type = 2; resource_name = text("*"); principal = text("User:*"); host = text("*"); operation = 2; permission_type = 3
+        ] }),
+        case!([(Alter, CLUSTER)], DeleteAclsRequest { filters [
+            resource_type_filter = 1; resource_name_filter = None; principal_filter = Some(text("User:allowed")); host_filter = None;
+            operation = 1; permission_type = 1
+        ] }),
+        case!([(Describe, CLUSTER)], DescribeUserScramCredentialsRequest {}),
+    ]
+}

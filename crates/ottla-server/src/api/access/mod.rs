@@ -1,0 +1,44 @@
+//! [`Access`]: the rights that an API needs. No handler compiles without saying so, and `table_test.rs` holds each to its word.
+
+#[cfg(test)]
+mod cases;
+#[cfg(test)]
+mod stories;
+#[cfg(test)]
+mod table_test;
+#[cfg(test)]
+mod testing;
+
+use ottla_metadata::AclOperation;
+use ottla_protocol::Request;
+use ottla_security::acl::{Resource, Rights};
+
+use crate::error::Failure;
+
+/// Makes the response to a request that is refused as a whole, in a version.
+pub(super) type RefuseFn<R> = fn(&R, Failure, i16) -> <R as Request>::Response;
+
+/// The rights that an API needs. Source: Kafka `KafkaApis`, `ControllerApis`.
+pub(super) enum Access<R: Request> {
+    /// None.
+    Open,
+    /// This one on the cluster. Without it the handler is not called.
+    Cluster(AclOperation, RefuseFn<R>),
+    /// This one on the group that the request names. Without it the handler is not called.
+    Group(AclOperation, fn(&R) -> &str, RefuseFn<R>),
+    /// The handler asks `call.rights` for each resource, before it looks whether that exists.
+    ByHandler,
+}
+
+impl<R: Request> Access<R> {
+    /// The response to `request`, if it is refused as a whole.
+    pub(super) fn refusal(&self, rights: &Rights, request: &R, version: i16) -> Option<R::Response> {
+        let (operation, resource, refuse) = match self {
+            Access::Open | Access::ByHandler => return None,
+            Access::Cluster(operation, refuse) => (operation, Resource::CLUSTER, refuse),
+            Access::Group(operation, group_id, refuse) => (operation, Resource::group(group_id(request)), refuse),
+        };
+        let code = rights.check(*operation, resource).err()?;
+        Some(refuse(request, Failure::unauthorized(code), version))
+    }
+}

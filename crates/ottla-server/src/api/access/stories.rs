@@ -1,0 +1,105 @@
+//! Tests of rights over several requests, and of the audit log's view of them.
+
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use ottla_metadata::AclOperation::{All, Create, Read};
+use ottla_metadata::AclPermission::{Allow, Deny};
+use ottla_net::timer;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::*;
+use ottla_security::acl::Resource;
+use ottla_security::audit::Stream;
+
+use super::cases::cases;
+use super::testing::{SUPER_USER, TOPIC, World, batch, message, topic};
+use crate::testing::run;
+use crate::wire::{text, topic_name};
+
+const REFUSED: i16 = ErrorCode::TopicAuthorizationFailed.code();
+
+fn fetch(session_epoch: i32) -> FetchRequest {
+    message!(FetchRequest { session_epoch = session_epoch; topics [topic = topic(); partitions [partition_max_bytes = 1000]] })
+}
+
+fn in_session(session_id: i32, epoch: i32) -> FetchRequest {
+    FetchRequest::default().with_session_id(session_id).with_session_epoch(epoch)
+}
+
+#[test]
+fn a_fetch_session_is_its_owners_and_hears_of_a_lost_right_at_once() {
+    run(async {
+        let world = World::new().await;
+        world.set(Allow, "*", &[(Read, TOPIC)]).await;
+        let id = world.call("alice", 12, fetch(0)).await.session_id;
+        assert_eq!(world.call("bob", 12, in_session(id, 1)).await.error_code, ErrorCode::FetchSessionIdNotFound.code());
+        world.call("bob", 12, in_session(id, -1)).await;
+        assert_eq!(world.call("alice", 12, in_session(id, 1)).await, FetchResponse::default().with_session_id(id));
+
+        world.set(Deny, "alice", &[(Read, TOPIC)]).await;
+        assert_eq!(world.call("alice", 12, in_session(id, 2)).await.responses[0].partitions[0].error_code, REFUSED);
+    });
+}
+
+#[test]
+fn a_waiting_fetch_gets_no_record_after_its_right_is_gone() {
+    for session_epoch in [-1, 0] {
+        run(async {
+            let world = World::new().await;
+            world.set(Allow, "alice", &[(Read, TOPIC)]).await;
+            let mut waiting =
+                Box::pin(world.call("alice", 12, fetch(session_epoch).with_min_bytes(1).with_max_wait_ms(60_000)));
+            assert!(timer::timeout(Duration::from_secs(1), &mut waiting).await.is_err());
+            world.set(Deny, "alice", &[(Read, TOPIC)]).await;
+            let produce =
+                message!(ProduceRequest { acks = 1; topic_data [name = topic(); partition_data [records = batch()]] });
+            world.call(SUPER_USER, 9, produce).await;
+            let partition = &waiting.await.responses[0].partitions[0];
+            assert_eq!((partition.error_code, partition.records.as_deref()), (REFUSED, Some(&[][..])));
+        });
+    }
+}
+
+#[test]
+fn a_refusal_does_not_tell_whether_the_topic_exists() {
+    run(async {
+        let (with, without) = (World::new().await, World::new().await);
+        without.call(SUPER_USER, 5, DeleteTopicsRequest::default().with_topic_names(vec![topic()])).await;
+        without.settle().await;
+        for case in cases().iter().filter(|case| case.first_version == 0 && case.needs.iter().any(|it| it.1 == TOPIC)) {
+            // The oldest version names topics.
+            let version = *crate::api::table::served_versions(case.api).start();
+            assert_eq!((case.send)(&with, "eve", version).await, (case.send)(&without, "eve", version).await);
+        }
+    });
+}
+
+#[test]
+fn rights_on_all_topics_cannot_forge_or_erase_the_audit_log() {
+    run(async {
+        let world = World::new().await;
+        world.set(Allow, "alice", &[(All, Resource::topic("*")), (Create, Resource::CLUSTER)]).await;
+        let create = message!(CreateTopicsRequest { topics [name = topic_name("audit"); num_partitions = 1; replication_factor = 1] });
+        assert_eq!(world.call("alice", 7, create.clone()).await.topics[0].error_code, REFUSED);
+        assert_eq!(world.call(SUPER_USER, 7, create).await.topics[0].error_code, 0);
+        let produce = message!(ProduceRequest { acks = 1; topic_data [name = topic_name("audit"); partition_data []] });
+        assert_eq!(world.call("alice", 9, produce).await.responses[0].partition_responses[0].error_code, REFUSED);
+        let delete = DeleteTopicsRequest::default().with_topic_names(vec![topic_name("audit")]);
+        assert_eq!(world.call("alice", 5, delete).await.responses[0].error_code, REFUSED);
+    });
+}
+
+#[test]
+fn a_change_is_audited_even_if_its_client_hangs_up_and_a_trial_is_not() {
+    run(async {
+        let world = World::new().await;
+        let alter = message!(IncrementalAlterConfigsRequest {
+            resources [resource_type = 2; resource_name = topic().0; configs [name = text("retention.ms"); value = Some(text(1))]]
+        });
+        world.call(SUPER_USER, 1, alter.clone().with_validate_only(true)).await;
+        assert!(world.call(SUPER_USER, 1, alter).now_or_never().is_none());
+        let lines = world.broker.audit().take(Stream::Changes);
+        let end = r#""event":"settings_altered","of":"topic orders","changes":"retention.ms=1","outcome":"unknown"}"#;
+        assert!(matches!(&*lines, [line] if line.ends_with(end) && line.contains("User:root")), "{lines:?}");
+    });
+}

@@ -1,0 +1,150 @@
+//! [`World`]: a broker with an authorizer, a topic and a group, for tests of rights.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_base::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Principal, Timestamp};
+use ottla_metadata::{Acl, AclOperation, AclPermission, CreateAcls, PatternType};
+use ottla_net::{Authenticated, Reply, timer};
+use ottla_protocol::messages::{GroupId, OffsetCommitRequest, TopicName, Uuid};
+use ottla_protocol::{Request, Response};
+use ottla_records::BatchBuilder;
+use ottla_security::acl::Resource;
+
+use crate::internal_topics::CONSUMER_OFFSETS;
+use crate::testing::{LedPartition, TestBroker, connection_to};
+use crate::wire;
+
+pub(super) const TOPIC: Resource<'_> = Resource::topic("orders");
+pub(super) const GROUP: Resource<'_> = Resource::group("billing");
+pub(super) const SUPER_USER: &str = "root";
+pub(super) const ANONYMOUS: &str = "ANONYMOUS";
+
+/// An operation on a resource.
+pub(super) type Right = (AclOperation, Resource<'static>);
+
+/// Builds a message. `field = value;` sets a field, `field [..]` adds an element to a list, and `if (..) {..} else {..}` chooses.
+macro_rules! message {
+    ($type:ty { $($fields:tt)* }) => {{
+        let it = &mut <$type>::default();
+        message!(@it $($fields)*);
+        std::mem::take(it)
+    }};
+    (@$it:ident) => {};
+    (@$it:ident if ($condition:expr) { $($yes:tt)* } else { $($no:tt)* }) => {
+        match $condition {
+            true => { message!(@$it $($yes)*); }
+            false => { message!(@$it $($no)*); }
+        }
+    };
+    (@$it:ident $field:ident = $value:expr $(; $($rest:tt)*)?) => {
+        $it.$field = $value;
+        message!(@$it $($($rest)*)?);
+    };
+    (@$it:ident $field:ident [$($fields:tt)*] $($rest:tt)*) => {
+        $it.$field.push(Default::default());
+        let _element = $it.$field.last_mut().unwrap();
+        message!(@_element $($fields)*);
+        message!(@$it $($rest)*);
+    };
+}
+pub(super) use message;
+
+pub(super) fn topic() -> TopicName {
+    wire::topic_name(TOPIC.name)
+}
+
+pub(super) fn group() -> GroupId {
+    GroupId(wire::text(GROUP.name))
+}
+
+pub(super) fn batch() -> Option<Bytes> {
+    let mut batch = BatchBuilder::default();
+    batch.append(Timestamp(1), None, Some(b"a record"));
+    Some(batch.build().bytes())
+}
+
+/// A broker that leads [`TOPIC`], and coordinates [`GROUP`], which has an offset of it.
+pub(super) struct World {
+    pub(super) broker: TestBroker,
+    pub(super) topic_id: Uuid,
+    partitions: [LedPartition; 2],
+}
+
+impl World {
+    pub(super) async fn new() -> World {
+        let broker = TestBroker::start(&[
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users=User:root",
+            "audit.log.topic=audit",
+            "delegation.token.secret.key=only for this test",
+        ])
+        .await;
+        broker.follow_metadata();
+        let lead = async |name| {
+            let topic_id = broker.create_topic(name, 1, &[BrokerId(1)]).await;
+            let led = LedPartition::of_topic((name, topic_id), PartitionIndex(0), LeaderEpoch(0));
+            broker.replicas().insert(led.partition.clone());
+            led
+        };
+        let partitions = [lead(TOPIC.name).await, lead(CONSUMER_OFFSETS).await];
+        broker.coordinators().lead(&partitions[1].partition, LeaderEpoch(0));
+        let world = World { broker, topic_id: wire::topic_id(partitions[0].partition.topic_id()), partitions };
+        world.settle().await;
+        let commit = message!(OffsetCommitRequest { group_id = group(); topics [name = topic(); partitions []] });
+        assert_eq!(world.call(SUPER_USER, 8, commit).await.topics[0].partitions[0].error_code, 0);
+        world
+    }
+
+    /// Creates an ACL of `user` for each of `rights`.
+    pub(super) async fn set(&self, permission: AclPermission, user: &str, rights: &[Right]) {
+        let acl = |&(operation, Resource { resource_type, name }): &Right| Acl {
+            resource_type,
+            resource_name: name.into(),
+            pattern_type: PatternType::Literal,
+            principal: Principal::user(user),
+            host: "*".into(),
+            operation,
+            permission,
+        };
+        self.broker.decide(CreateAcls { acls: rights.iter().map(acl).collect() }).await.unwrap();
+        self.broker.apply_metadata();
+    }
+
+    /// Sends a request as `user`, and syncs the logs until its response is there.
+    pub(super) async fn call<R: Request>(&self, user: &str, version: i16, request: R) -> R::Response {
+        let connection = connection_to("127.0.0.1:9092");
+        if user != ANONYMOUS {
+            connection.session.begin(Authenticated {
+                principal: Principal::user(user),
+                mechanism: "PLAIN",
+                by_token: false,
+            });
+        }
+        let mut reply = Box::pin(self.broker.send(&connection, version, request));
+        loop {
+            match timer::timeout(Duration::from_millis(100), &mut reply).await {
+                Ok(Reply::Send(reply)) => return R::Response::decode(version, reply.into_bytes()).unwrap().1,
+                Ok(other) => panic!("{} {version} as {user}: {other:?}", R::KEY),
+                Err(_) => self.settle().await,
+            }
+        }
+    }
+
+    /// Lets all tasks run, on paused time, and syncs the logs.
+    pub(super) async fn settle(&self) {
+        timer::sleep(Duration::from_millis(1)).await;
+        for led in &self.partitions {
+            led.syncs.run_all();
+        }
+    }
+
+    /// The ends of the metadata log, of the topic and of the groups' log.
+    pub(super) async fn ends(&self) -> (Offset, [Offset; 2]) {
+        self.settle().await;
+        (
+            self.broker.image().metadata_offset,
+            self.partitions.each_ref().map(|led| led.partition.log().log_end_offset()),
+        )
+    }
+}

@@ -8,7 +8,7 @@
 pub mod acl;
 pub mod audit;
 pub mod credentials;
-pub mod initial_users;
 pub mod files;
+pub mod initial_users;
 pub mod sasl;
 pub mod tls;

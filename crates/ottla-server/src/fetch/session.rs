@@ -100,7 +100,6 @@ impl Session {
         &mut self,
         version: i16,
         request: &FetchRequest,
-        rights: &Rights,
         now: Instant,
     ) -> Result<Vec<u64>, ErrorCode> {
         if request.session_epoch != self.epoch {
@@ -120,15 +119,20 @@ impl Session {
         }
         let ended = self.ended.take();
         self.end_waits(ended);
-        let acls = rights.acls().map_or_else(Weak::new, Arc::downgrade);
-        if request.isolation_level != self.isolation_level || now >= self.all_due_at || !acls.ptr_eq(&self.acls) {
-            self.acls = acls;
+        if request.isolation_level != self.isolation_level || now >= self.all_due_at {
             self.isolation_level = request.isolation_level;
             self.all_due_at = now + LOOK_AGAIN_INTERVAL;
             self.end_waits(self.partitions.keys().copied().collect());
         }
         self.ended.take_task().into_iter().for_each(Waker::wake);
         Ok(self.due.iter().copied().collect())
+    }
+
+    /// Called before each request. If the ACLs have changed, that looks at all partitions, so that the client hears of a lost right.
+    pub(super) fn on_rights(&mut self, rights: &Rights, now: Instant) {
+        if let Some(acls) = rights.acls().filter(|acls| Arc::as_ptr(acls) != self.acls.as_ptr()) {
+            (self.acls, self.all_due_at) = (Arc::downgrade(acls), now);
+        }
     }
 
     /// The epoch of the next request.

@@ -88,7 +88,8 @@ impl FetchSessions {
             _ => (request.session_id, own_session().ok_or(ErrorCode::FetchSessionIdNotFound)?),
         };
         let mut state = session.lock();
-        let due = state.advance(version, request, rights, now)?;
+        state.on_rights(rights, now);
+        let due = state.advance(version, request, now)?;
         let (next_epoch, partition_count, memory) = (state.epoch(), state.partition_count(), state.memory());
         drop(state);
         let has_memory = self.table.lock().on_request(session_id, partition_count, memory, now);

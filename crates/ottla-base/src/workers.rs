@@ -91,10 +91,11 @@ impl ThreadWorkers {
 
     /// Creates the pools of a process with `directories` log directories. The flush lane has one thread per directory: a disk syncs no
     /// faster when it is asked twice, and a disk that hangs holds up no other. The groups lane has one thread per directory too, the
-    /// quorum's flush and the roles have one, authentication has half of `threads`, and every other lane has `threads` per directory.
+    /// quorum's flush and the roles have one, authentication has one for every two cores, and every other lane has `threads` per directory.
     /// Counts below 1 are taken as 1.
     pub fn for_directories(directories: usize, threads: usize) -> ThreadWorkers {
         let (directories, threads) = (directories.max(1), threads.max(1));
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         ThreadWorkers {
             flush: Pool::of_fixed_size("flush", directories),
             quorum_flush: Pool::of_fixed_size("quorum-flush", 1),
@@ -103,7 +104,7 @@ impl ThreadWorkers {
             replication: Pool::new("replication", threads.saturating_mul(directories)),
             groups: Pool::new("groups", directories),
             roles: Pool::of_fixed_size("roles", 1),
-            authentication: Pool::of_fixed_size("auth", threads.div_ceil(2)),
+            authentication: Pool::of_fixed_size("auth", cores.div_ceil(2)),
             background: Pool::new("background", threads.saturating_mul(directories)),
         }
     }

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use crate::connection::{Connection, End, EndCounts, Shares};
+use crate::entrance::{self, Entrance};
 use crate::refusals::{ClientName, Refusals};
 use crate::reply_memory::{HeldReplies, ReplyMemory};
 use crate::timer::{self, Instant};
@@ -141,7 +142,12 @@ impl Acceptor {
     /// Accepts connections from `listener`, whose name in `listeners` is `name`, until `scope` stops. The connections are tasks of `scope`.
     /// At a stop they send the replies to the requests that they have taken, and end.
     pub fn serve(&self, name: impl Into<Arc<str>>, listener: Box<dyn Listener>, scope: &TaskScope) {
-        scope.spawn(accept_all(self.shared.clone(), name.into(), listener, scope.clone()));
+        self.serve_through(Entrance::default(), name.into(), listener, scope);
+    }
+
+    /// The same for a listener whose clients have to pass `entrance`.
+    pub fn serve_through(&self, entrance: Entrance, name: Arc<str>, listener: Box<dyn Listener>, scope: &TaskScope) {
+        scope.spawn(accept_all(self.shared.clone(), name, entrance, listener, scope.clone()));
     }
 
     /// Takes the limits on the number of connections from `limits`. Connections that are open stay so.
@@ -172,7 +178,13 @@ impl Acceptor {
     }
 }
 
-async fn accept_all(shared: Arc<Shared>, name: Arc<str>, mut listener: Box<dyn Listener>, scope: TaskScope) {
+async fn accept_all(
+    shared: Arc<Shared>,
+    name: Arc<str>,
+    entrance: Entrance,
+    mut listener: Box<dyn Listener>,
+    scope: TaskScope,
+) {
     let mut stopping = Box::pin(scope.stopping());
     loop {
         let accepted = tokio::select! {
@@ -181,7 +193,7 @@ async fn accept_all(shared: Arc<Shared>, name: Arc<str>, mut listener: Box<dyn L
             accepted = shared.accept(&mut *listener) => accepted,
         };
         match accepted {
-            Ok((stream, runtime)) => shared.admit(&name, stream, runtime, &scope),
+            Ok((stream, runtime)) => shared.admit(&name, &entrance, stream, runtime, &scope),
             // The client has left before its connection was accepted.
             Err(e) if e.kind() == io::ErrorKind::ConnectionAborted => (),
             Err(error) => {
@@ -211,7 +223,14 @@ impl Shared {
         .await
     }
 
-    fn admit(self: &Arc<Self>, listener: &Arc<str>, stream: Box<dyn Stream>, runtime: usize, scope: &TaskScope) {
+    fn admit(
+        self: &Arc<Self>,
+        listener: &Arc<str>,
+        entrance: &Entrance,
+        stream: Box<dyn Stream>,
+        runtime: usize,
+        scope: &TaskScope,
+    ) {
         let (peer_address, local_address) = (stream.peer_address(), stream.local_address());
         let client = ClientName::new(self.refusals.clone());
         let slot = match self.take_slot(peer_address.ip(), runtime) {
@@ -230,9 +249,19 @@ impl Shared {
             held_replies: HeldReplies::new(self.reply_memory.clone(), id),
             traffic: self.traffic[runtime].clone(),
         };
-        let connection = Connection::new(stream, info, self.service.clone(), shares, scope);
+        let (handshake, strangers) = (entrance.handshake.clone(), entrance.strangers.or(self.limits.strangers));
+        let (service, own_scope, accepted_at) = (self.service.clone(), scope.clone(), timer::now());
         scope.spawn_on(&self.runtimes[runtime], async move {
-            let end = connection.await;
+            let stream = match handshake {
+                Some(handshake) => {
+                    entrance::finish(handshake.accept(stream, info.clone()), accepted_at, &own_scope).await
+                }
+                None => Ok(stream),
+            };
+            let end = match stream {
+                Ok(stream) => Connection::new(stream, info, service, shares, strangers, accepted_at, &own_scope).await,
+                Err(end) => end,
+            };
             slot.shared.end_counts.count(&end);
             match &end {
                 End::Frame(error) => client.refuse_frame(peer_address, error),

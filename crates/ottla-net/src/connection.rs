@@ -35,7 +35,7 @@ use crate::timer::{self, Instant};
 use crate::traffic::Traffic;
 use crate::transport::{BoxFuture, Stream};
 use crate::{ConnectionInfo, Frame, FrameDecoder, FrameError, FrameHead, Limits, MemoryPermit, Reply, RequestMemory};
-use crate::{Service, ServiceOutcome, TaskScope};
+use crate::{Service, ServiceOutcome, StrangerLimits, TaskScope};
 
 /// After handling this many bytes of requests, which takes half a millisecond, the task yields to the other tasks and sockets of its
 /// thread.
@@ -156,6 +156,8 @@ pub(crate) struct Connection {
     active_at: Instant,
     /// The time at which the connection ends if the client is still a stranger; `None` once it is none.
     stranger_until: Option<Instant>,
+    /// The number of requests that the client has sent as a stranger.
+    stranger_requests: u8,
     /// The time since which a frame that is still arriving holds memory.
     transfer_began_at: Option<Instant>,
     stopping: BoxFuture<()>,
@@ -180,12 +182,14 @@ impl Connection {
         info: ConnectionInfo,
         service: Arc<dyn Service>,
         shares: Shares,
+        strangers: Option<StrangerLimits>,
+        accepted_at: Instant,
         scope: &TaskScope,
     ) -> Connection {
         let Shares { limits, memory, held_replies, traffic } = shares;
         let active_at = timer::now();
-        let (sizes, strangers) = (FrameSizes::of_requests(&limits), limits.strangers);
-        let stranger_until = strangers.map(|strangers| active_at + strangers.time_max);
+        let sizes = FrameSizes::of_requests(&limits);
+        let stranger_until = strangers.map(|strangers| accepted_at + strangers.time_max);
         let idle_at = active_at + limits.idle_max;
         Connection {
             stream,
@@ -208,6 +212,7 @@ impl Connection {
             was_active: false,
             active_at,
             stranger_until,
+            stranger_requests: 0,
             transfer_began_at: None,
             stopping: Box::pin(scope.stopping()),
             ending: None,
@@ -373,6 +378,14 @@ impl Connection {
     }
 
     fn handle(&mut self, head: FrameHead) {
+        if self.stranger_until.is_some() {
+            self.stranger_requests += 1;
+            if self.stranger_requests > StrangerLimits::REQUESTS_MAX {
+                self.info.refuse(("stranger", ""), "it goes on sending requests without saying who it is", None);
+                self.ending = Some(End::ByService);
+                return;
+            }
+        }
         self.transfer_began_at = None;
         let mut memory = self.charged.take().expect("every frame is charged before it is handled");
         memory.arrived();
@@ -471,10 +484,10 @@ impl Connection {
     }
 
     fn send(&mut self, context: &mut Context<'_>) -> Result<Poll<()>, End> {
-        let unsent = self.sender.bytes();
-        if unsent == 0 {
+        if self.sender.is_empty() {
             return Ok(Poll::Ready(()));
         }
+        let unsent = self.sender.bytes();
         let sent = self.sender.poll_send(context, &mut *self.stream, &*self.service);
         let sent_bytes = unsent - self.sender.bytes();
         if sent_bytes > 0 {
@@ -533,7 +546,7 @@ impl Connection {
 }
 
 /// Has the task polled again after all other tasks that are ready, and after the runtime has polled its sockets.
-fn yield_turn(context: &mut Context<'_>) {
+pub(crate) fn yield_turn(context: &mut Context<'_>) {
     let first = pin!(tokio::task::yield_now()).poll(context);
     assert!(first.is_pending(), "a yield is pending at first");
 }

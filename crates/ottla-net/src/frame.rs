@@ -243,7 +243,10 @@ impl FrameDecoder {
             return;
         }
         self.is_grown |= !self.buffer.is_empty();
-        let size = if self.is_grown { BUFFER_BYTES } else { SMALL_BUFFER_BYTES };
+        // Where frames have to be short, as those of a stranger, so is the buffer.
+        let longest = self.sizes.records_max.max(self.sizes.plain_max).saturating_add(LENGTH_BYTES);
+        let full = longest.max(self.buffer.len() + needed).clamp(SMALL_BUFFER_BYTES, BUFFER_BYTES);
+        let size = if self.is_grown { full } else { SMALL_BUFFER_BYTES };
         if !self.buffer.try_reclaim(size - self.buffer.len()) {
             let mut fresh = BytesMut::with_capacity(size);
             fresh.extend_from_slice(&self.buffer);

@@ -14,7 +14,9 @@
 mod acceptor;
 mod client;
 mod connection;
+mod entrance;
 mod frame;
+mod gather;
 mod limits;
 mod offload;
 mod outbox;
@@ -34,6 +36,7 @@ pub use client::{
     BrokerClient, BrokerError, CallError, Client, ClientOptions, ClusterClient, ClusterClientOptions, ClusterError,
     CoordinatorError, Retry, Topics,
 };
+pub use entrance::{Entrance, Handshake};
 pub use frame::{FrameDecoder, FrameError, FrameHead, FrameSizes};
 pub use limits::{Limits, MemoryPermit, RequestMemory, StrangerLimits};
 pub use offload::offload;

@@ -43,6 +43,15 @@ pub struct StrangerLimits {
     pub frame_bytes_max: usize,
 }
 
+impl StrangerLimits {
+    /// The limits until a client has authenticated. With the buffers of TLS, such a connection holds less than 64 KiB.
+    pub const BEFORE_AUTHENTICATION: StrangerLimits =
+        StrangerLimits { time_max: Duration::from_secs(10), frame_bytes_max: 16 * 1024 };
+
+    /// The most requests of a stranger, which bounds the replies that it can leave unread. A login takes five at most.
+    pub const REQUESTS_MAX: u8 = 16;
+}
+
 impl Default for Limits {
     fn default() -> Limits {
         Limits {

@@ -9,6 +9,7 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ottla_protocol::{Chunk, Encoded};
 
+use crate::gather::gather;
 use crate::transport::{FilePosition, Stream};
 
 /// Chunks of up to this many bytes are copied together, which is cheaper than one more slice in the write.
@@ -35,6 +36,8 @@ pub(crate) struct Outbox {
     shared_bytes: usize,
     /// The number of sent bytes of the first of `slices`, or of `tail` if there is none. They take memory until all of it is sent.
     sent_of_first: usize,
+    /// True if the stream has taken all bytes, and has yet to send some.
+    is_flushing: bool,
 }
 
 impl Outbox {
@@ -64,8 +67,9 @@ impl Outbox {
         self.bytes
     }
 
+    /// True if nothing is left to send, here or in the stream.
     pub(crate) fn is_empty(&self) -> bool {
-        self.bytes == 0
+        self.bytes == 0 && !self.is_flushing
     }
 
     /// The number of bytes that take memory: all but those of shared chunks.
@@ -106,13 +110,18 @@ impl Outbox {
         bytes_max: &mut usize,
         file_of: &dyn Fn(&[u8]) -> Option<FilePosition>,
     ) -> Poll<io::Result<()>> {
-        while !self.is_empty() && *bytes_max > 0 {
+        while self.bytes > 0 && *bytes_max > 0 {
             let sent = ready!(self.poll_write(context, stream, *bytes_max, file_of))?;
             if sent == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
             self.advance(sent);
             *bytes_max -= sent;
+        }
+        if self.bytes == 0 {
+            let flushed = Pin::new(stream).poll_flush(context);
+            self.is_flushing = flushed.is_pending();
+            return flushed;
         }
         Poll::Ready(Ok(()))
     }
@@ -127,6 +136,15 @@ impl Outbox {
         let Some(first) = self.slices.front() else {
             return Pin::new(stream).poll_write(context, &self.tail[..self.tail.len().min(bytes_max)]);
         };
+        if let Some(write_bytes_max) = stream.encrypts().filter(|_| self.has_shared_chunks()) {
+            // Nothing is copied for a stream that would not take it.
+            ready!(Pin::new(&mut *stream).poll_flush(context))?;
+            let parts =
+                self.slices.iter().map(|chunk| (&chunk.bytes[..], chunk.is_shared)).chain([(&self.tail[..], false)]);
+            return gather(parts, bytes_max.min(write_bytes_max), file_of, |copy| {
+                Pin::new(stream).poll_write(context, copy)
+            })?;
+        }
         let file_to_send = |chunk: &Chunk, sent: usize| {
             (chunk.is_shared && sent + chunk.bytes.len() >= FROM_FILE_MIN).then(|| file_of(&chunk.bytes))?
         };

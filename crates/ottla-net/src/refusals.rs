@@ -156,7 +156,9 @@ impl Refusal {
 fn frame_refusal(error: &FrameError) -> (&'static str, String) {
     let (FrameError::TooShort { length } | FrameError::TooLong { length, .. }) = error;
     match &length.to_be_bytes() {
-        [0x16, 3, ..] => ("tls", "it speaks TLS, which is not served: set security.protocol=PLAINTEXT".to_owned()),
+        [0x16, 3, ..] => {
+            ("tls", "it speaks TLS, and this listener does not: check its port and its security.protocol".to_owned())
+        }
         b"GET " | b"HEAD" | b"POST" | b"PUT " | b"DELE" | b"OPTI" | b"PATC" | b"CONN" | b"PRI " => {
             ("http", "it speaks HTTP, which admin.listeners serves and this port does not".to_owned())
         }

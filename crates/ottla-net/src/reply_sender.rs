@@ -9,6 +9,7 @@ use std::task::{Context, Poll, ready};
 use ottla_protocol::Encoded;
 
 use crate::Service;
+use crate::connection::yield_turn;
 use crate::outbox::Outbox;
 use crate::transport::{BoxFuture, Stream};
 
@@ -66,8 +67,9 @@ impl ReplySender {
         stream: &mut dyn Stream,
         service: &dyn Service,
     ) -> Poll<io::Result<()>> {
+        let is_encrypted = stream.encrypts().is_some();
         // When the stream was full, it seldom takes more than a piece.
-        let mut bytes_max = if self.loaded_bytes > 0 { WRITE_BYTES_MAX } else { PIECE_BYTES };
+        let mut bytes_max = if self.loaded_bytes > 0 && !is_encrypted { WRITE_BYTES_MAX } else { PIECE_BYTES };
         while !self.outbox.is_empty() {
             let loaded = self.poll_load(context, service, bytes_max);
             if self.loaded_bytes == 0 {
@@ -82,6 +84,11 @@ impl ReplySender {
                     }
                     return Poll::Pending;
                 }
+            }
+            if is_encrypted && !self.outbox.is_empty() {
+                // A piece takes as long as a connection's turn, and a fast client would take fifty in a row.
+                yield_turn(context);
+                return Poll::Pending;
             }
             bytes_max = PIECE_BYTES;
         }

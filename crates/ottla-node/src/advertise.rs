@@ -36,7 +36,7 @@ impl Advertised {
             let advertised = self.settings.advertised(name);
             let host = advertised.map(|endpoint| endpoint.host.clone()).filter(|host| !host.is_empty());
             let port = advertised.map(|endpoint| endpoint.port).filter(|port| *port != 0);
-            let host = match (host, &self.own_host) {
+            let host = match (host.or_else(|| certified_name(&self.settings, name)), &self.own_host) {
                 (Some(host), _) => host,
                 (None, OwnHost::Named(host)) if address.ip().is_unspecified() => host.clone(),
                 (None, OwnHost::Observed(others)) if address.ip().is_unspecified() => {
@@ -48,12 +48,30 @@ impl Advertised {
                 name: name.to_string(),
                 host,
                 port: port.unwrap_or(address.port()),
-                // The settings allow no other.
-                security_protocol: Some(SecurityProtocol::Plaintext),
+                security_protocol: Some(protocol(&self.settings, name)),
             });
         }
         listeners
     }
+}
+
+/// The protocol of `listener`, as the metadata has it.
+pub(crate) fn protocol(settings: &BrokerSettings, listener: &str) -> SecurityProtocol {
+    use ottla_settings::SecurityProtocol as Configured;
+    match settings.protocol(listener) {
+        None | Some(Configured::Plaintext) => SecurityProtocol::Plaintext,
+        Some(Configured::Ssl) => SecurityProtocol::Ssl,
+        Some(Configured::SaslPlaintext) => SecurityProtocol::SaslPlaintext,
+        Some(Configured::SaslSsl) => SecurityProtocol::SaslSsl,
+    }
+}
+
+/// The name that this node's certificate is expected to have at `listener`; `None` without TLS, or if the settings do not tell.
+pub(crate) fn certified_name(settings: &BrokerSettings, listener: &str) -> Option<String> {
+    let bound = settings.network.listeners.iter().find(|own| own.listener == listener && settings.has_tls(listener))?;
+    let as_voter = settings.voters.iter().find(|voter| voter.node_id == Some(settings.node.node_id));
+    let hosts = [settings.advertised(listener).map(|own| &own.host), Some(&bound.host), as_voter.map(|own| &own.host)];
+    hosts.into_iter().flatten().find(|host| !matches!(host.as_str(), "" | "0.0.0.0" | "::")).cloned()
 }
 
 /// The names and addresses of `bound`.

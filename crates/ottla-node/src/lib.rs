@@ -10,7 +10,7 @@
 //! - `housekeeping.rs`: periodic work: checkpoints, retention, the check for overdue syncs. `cleaner.rs`: compaction.
 //! - `mover.rs`: copies replicas from one log directory to another.
 //! - `listen.rs`: binds the listeners. `advertise.rs`: the addresses by which others find them. `data_threads.rs`: the threads that serve
-//!   connections.
+//!   connections. `security.rs`: the listeners' TLS, and the secured ways to other nodes.
 //! - `admin/`: `/metrics` and `/healthz`. `audit/`: writes the audit log.
 //!
 //! **Architecture invariant:** a node composes the crates below it. Nothing is global, so any number of nodes can run in one process, and a
@@ -38,6 +38,7 @@ mod recover;
 mod replica_watch;
 mod role;
 mod room_watch;
+mod security;
 mod starting;
 #[cfg(test)]
 mod testing;
@@ -47,3 +48,4 @@ pub use listen::ListenError;
 pub use node::{Environment, Node};
 pub use ottla_server::Loggers;
 pub use recover::recover_quorum;
+pub use security::tls_errors;

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use ottla_net::transport::{Listener, Transport};
-use ottla_net::{Acceptor, Limits};
+use ottla_net::{Acceptor, Entrance, Limits};
 use ottla_server::PublishedImage;
 use ottla_settings::{BrokerSettings, Endpoint, LiveSettings};
 use tokio::runtime;
 
 use crate::logs::open_segments_max;
+use crate::security::Security;
 
 /// Share of the process's descriptors that segments and connections may have together, in eighths. The rest is for everything else.
 const SHARED_EIGHTHS: u64 = 7;
@@ -20,11 +21,11 @@ const SHARED_EIGHTHS: u64 = 7;
 const CONNECTIONS_MIN: usize = 64;
 
 /// A bound socket whose connections are not accepted yet.
-#[derive(Debug)]
 pub(crate) struct Bound {
     pub(crate) name: Arc<str>,
     pub(crate) address: SocketAddr,
     pub(crate) listener: Box<dyn Listener>,
+    pub(crate) entrance: Entrance,
 }
 
 /// A failure to listen at an address.
@@ -50,16 +51,19 @@ impl ListenError {
 pub(crate) async fn bind(
     transport: &dyn Transport,
     endpoints: impl Iterator<Item = &Endpoint>,
+    security: &Security,
     runtime: &runtime::Handle,
 ) -> anyhow::Result<Vec<Bound>> {
     let mut listening = Vec::new();
     for endpoint in endpoints {
         let Endpoint { listener: name, host, port } = endpoint;
+        let entrance = security.entrance(name)?;
         let bound = bind_host(transport, host, *port, &format!("listeners={endpoint}"), runtime).await?;
         listening.extend(bound.into_iter().map(|listener| Bound {
             name: name.as_str().into(),
             address: listener.local_address(),
             listener,
+            entrance: entrance.clone(),
         }));
     }
     Ok(listening)

@@ -10,11 +10,11 @@ use std::time::Duration;
 use ottla_base::{BrokerId, Incarnation, Uuid, Workers};
 use ottla_controller::{Answer, Error, Handle, Options, Seams, Submit};
 use ottla_metadata::{Bootstrap, Defaults, Image, RaiseStartCounter, RequestType};
-use ottla_net::transport::{Endpoint, Transport};
+use ottla_net::transport::Endpoint;
 use ottla_net::{Acceptor, RequestMemory, TaskScope, timer};
 use ottla_peer::{
     ConfiguredVoter, Connections, ControllerIdentity, Heartbeats, Identity, LocalNode, MetadataFeed, PeerService,
-    Submissions, VERSIONS, join_quorum, keep_registered,
+    Route, Submissions, VERSIONS, join_quorum, keep_registered,
 };
 use ottla_security::acl::Authorizer;
 use ottla_settings::{BrokerSettings, ControllerAddress, Layers, Source, describe_broker};
@@ -70,7 +70,7 @@ pub(crate) struct Meeting {
     pub(crate) identity: Identity,
     pub(crate) authorizer: Authorizer,
     pub(crate) settings: Arc<BrokerSettings>,
-    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) route: Route,
     /// The listeners of the controllers.
     pub(crate) listening: Vec<Bound>,
     /// The number of the node's starts, which rises during a long run.
@@ -97,16 +97,18 @@ impl Quorum {
     /// Starts a controller that other nodes reach. Returns once there is an active controller and the cluster is founded, however long that
     /// takes. Must be called on the control runtime.
     pub(crate) async fn of_controller(options: Options, seams: Seams, meeting: Meeting) -> anyhow::Result<Quorum> {
-        let Meeting { identity, authorizer, settings, transport, listening, start_counter } = meeting;
+        let Meeting { identity, authorizer, settings, route, listening, start_counter } = meeting;
         let (scope, founding, request_max) = (seams.scope.clone(), options.founding.clone(), options.request_timeout);
         let (defaults, own) = (options.defaults.clone(), (options.node_id, options.directory_id));
         let addresses = advertise::names(&listening);
-        let connections = Connections::new(transport, scope.clone());
+        let own_listener = addresses.iter().min_by_key(|(name, _)| **name != route.listener);
+        let connections = Connections::by(route, scope.clone());
         let controller = Handle::start_voter(options, seams, Arc::new(connections.clone())).await?;
         let node = LocalNode::new(identity, controller.images(), Some(controller.clone()));
         connections.introduce(node.clone());
-        if let Some((_, address)) = addresses.first() {
-            connections.set_address(own.0, Endpoint::new(address.ip().to_string(), address.port()));
+        if let Some((name, address)) = own_listener {
+            let host = advertise::certified_name(&settings, name).unwrap_or_else(|| address.ip().to_string());
+            connections.set_address(own.0, Endpoint::new(host, address.port()));
         }
         // A node may have founded a cluster for itself with settings that can also name another.
         let has_founded_alone = || settings.alone().is_some() && controller.voters() == [own].into();
@@ -171,7 +173,7 @@ impl Quorum {
             (Arc::new(PeerService::new(node.clone(), authorizer)), RequestMemory::new(MESSAGE_MEMORY));
         let acceptor = Acceptor::new(service, ottla_peer::limits(), memory, Arc::new([runtime::Handle::current()]));
         for bound in listening {
-            acceptor.serve(bound.name, bound.listener, &scope);
+            acceptor.serve_through(bound.entrance, bound.name, bound.listener, &scope);
         }
         acceptor.log_refusals().await;
     }
@@ -244,8 +246,8 @@ impl Quorum {
         workers: Arc<dyn Workers>,
         scope: &TaskScope,
     ) -> anyhow::Result<Quorum> {
-        let Meeting { identity, settings, transport, .. } = meeting;
-        let connections = Connections::new(transport, scope.clone());
+        let Meeting { identity, settings, route, .. } = meeting;
+        let connections = Connections::by(route, scope.clone());
         let voters = settings.voters.iter().map(configured).collect();
         let feed = MetadataFeed::start(connections.clone(), voters, workers, scope);
         let node = LocalNode::new(identity, feed.images(), None);

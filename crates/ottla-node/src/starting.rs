@@ -15,6 +15,7 @@ use std::time::Duration;
 use anyhow::Context;
 use ottla_base::{BrokerEpoch, BrokerId, Incarnation, Lane, Uuid};
 use ottla_metadata::{Image, RegisterBroker, supported_features};
+use ottla_net::transport::Transport;
 use ottla_net::{Acceptor, RequestMemory, Service, TaskScope, offload, timer};
 use ottla_peer::{Connections, Follower, Heartbeats, PeerService, ProgressReports, Replication};
 use ottla_replica::Replicas;
@@ -46,6 +47,7 @@ use crate::quorum::{self, Meeting, Peers, Quorum};
 use crate::replica_watch::ReplicaWatch;
 use crate::role::{Following, Roles};
 use crate::room_watch::RoomWatch;
+use crate::security::Security;
 use crate::{Environment, Node};
 
 /// Starts a node whose tasks belong to `scope`.
@@ -55,6 +57,9 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
     let directories = LogDirectories::open(&environment.disk, &settings, &*environment.entropy)?;
     let audit_log = AuditLog::start(&settings, &environment, scope)?;
     let audit = audit_log.as_ref().map(|log| log.audit.clone()).unwrap_or_default();
+    let live_settings = LiveSettings::new(settings.clone(), layers.clone());
+    let security = Security::load(live_settings.clone(), &environment, &audit)?;
+    security.watch(scope);
     // The admin pages come before the steps that may take long, and say meanwhile that the node is starting.
     let admin_listeners = settings.network.admin_listeners.as_deref();
     let admin = Admin::start(&*environment.transport, admin_listeners, scope, &environment.control).await?;
@@ -78,7 +83,9 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         publishing: scope.child("publishing", environment.control.clone()),
         replication: scope.child("replication", environment.data[0].clone()),
         environment,
-        live_settings: LiveSettings::new(settings.clone(), layers.clone()),
+        live_settings,
+        to_brokers: security.to_brokers()?,
+        security,
         settings,
         layers,
         incarnation,
@@ -101,6 +108,8 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
     };
     starting.live_settings.overridden().iter().for_each(|line| tracing::warn!("{line}"));
     warn_about_acls(&starting.settings, &quorum.image());
+    // The metadata may have other settings for the listeners than the start had.
+    starting.security.reload().await;
     let housekeeping = starting.start_housekeeping(&quorum, &logs, joined.broker_epoch);
     starting.start_cleaner(&logs, &joined.published);
     let (connections, addresses) = starting.serve(&quorum, &logs, room, &joined, listening, &admin);
@@ -140,6 +149,9 @@ struct Starting<'a> {
     authorizer: Authorizer,
     audit: Audit,
     audit_log: Option<AuditLog>,
+    security: Arc<Security>,
+    /// The way to the listener of other brokers.
+    to_brokers: Arc<dyn Transport>,
     /// The id of this run.
     incarnation: Incarnation,
     directories: LogDirectories,
@@ -186,7 +198,7 @@ impl Starting<'_> {
     /// are served.
     async fn listen(&self) -> anyhow::Result<Vec<Bound>> {
         let Environment { transport, data, .. } = &self.environment;
-        listen::bind(&**transport, self.settings.client_listeners(), &data[0]).await
+        listen::bind(&**transport, self.settings.client_listeners(), &self.security, &data[0]).await
     }
 
     /// Starts this node's part in the quorum. Returns once the cluster has its id, for which several nodes have to find each other.
@@ -201,7 +213,7 @@ impl Starting<'_> {
         }
         directories.metadata().keep_id()?;
         let (transport, control) = (environment.transport.clone(), &environment.control);
-        let listening = listen::bind(&*transport, settings.controller_listeners(), control).await;
+        let listening = listen::bind(&*transport, settings.controller_listeners(), &self.security, control).await;
         let listening = match listening {
             Err(error) if settings.is_sole_voter() => {
                 tracing::warn!(
@@ -217,7 +229,8 @@ impl Starting<'_> {
         let start_counter = directories.count_on(accepted, workers.clone(), scope);
         let counted = start_counter.clone();
         let authorizer = self.authorizer.clone();
-        let meeting = Meeting { identity, authorizer, settings: settings.clone(), transport, listening, start_counter };
+        let route = self.security.to_controllers()?;
+        let meeting = Meeting { identity, authorizer, settings: settings.clone(), route, listening, start_counter };
         let quorum = match settings.node.process_roles.controller {
             true => Quorum::of_controller(options, seams, meeting).await?,
             false => {
@@ -328,8 +341,8 @@ impl Starting<'_> {
         broker_epoch: BrokerEpoch,
         images: watch::Receiver<Arc<Image>>,
     ) -> Following {
-        let Environment { transport, workers, clock, .. } = &self.environment;
-        let scope = &self.replication;
+        let Environment { workers, clock, .. } = &self.environment;
+        let (scope, transport) = (&self.replication, &self.to_brokers);
         node.serve_followers(self.replicas.clone(), clock.clone());
         // Reports have connections of their own: a detour over the thread of the quorum would delay every acknowledgement.
         let connections = Connections::new(transport.clone(), scope.clone());
@@ -446,7 +459,7 @@ impl Starting<'_> {
         }));
         self.scope.spawn(broker.quotas().follow_metadata());
         if let Some(audit_log) = &self.audit_log {
-            audit_log.start_topic(&broker, &self.environment.transport, &self.replication);
+            audit_log.start_topic(&broker, &self.to_brokers, &self.replication);
         }
         let connections = self.scope.child("connections", data[0].clone());
         let limits = listen::limits(&self.live_settings.get(), *open_files_max);
@@ -467,7 +480,7 @@ impl Starting<'_> {
         self.scope.spawn(async move { refusing.log_refusals().await });
         let addresses: Vec<_> = listening.iter().map(|bound| bound.address).collect();
         for bound in listening {
-            acceptor.serve(bound.name, bound.listener, &connections);
+            acceptor.serve_through(bound.entrance, bound.name, bound.listener, &connections);
         }
         admin.show(Observed {
             broker_id: self.broker_id(),
@@ -482,6 +495,7 @@ impl Starting<'_> {
             room,
             cleaner: self.cleaner_figures.clone(),
             acceptor,
+            security: self.security.clone(),
             memory,
             broker,
             connections: connections.clone(),

@@ -8,7 +8,7 @@ use ottla_metadata::Image;
 use ottla_net::transport::Endpoint;
 use tokio::sync::watch;
 
-use crate::Purpose;
+use crate::{Purpose, Route};
 
 /// The addresses that are known beside the metadata, and that of this node.
 #[derive(Debug, Default)]
@@ -35,17 +35,22 @@ impl Addresses {
     }
 
     /// The addresses at which a node may be reached for `purpose`, the likeliest first.
-    pub(crate) fn of(&self, node_id: BrokerId, purpose: Purpose, image: &Image) -> Vec<Endpoint> {
+    pub(crate) fn of(&self, node_id: BrokerId, purpose: Purpose, route: &Route, image: &Image) -> Vec<Endpoint> {
         let as_broker = self.brokers.get(&node_id).filter(|_| purpose == Purpose::ReplicaProgress);
         if let Some(endpoint) = as_broker {
             return vec![endpoint.clone()];
         }
         // The settings can be outdated, and the metadata can have a name that is unknown in this network.
         let registered = image.controllers.get(&node_id).into_iter().flat_map(|controller| &controller.listeners);
-        let mut endpoints: Vec<_> =
-            registered.map(|listener| Endpoint::new(listener.host.as_str(), listener.port)).collect();
+        let mut endpoints: Vec<_> = registered
+            .filter(|listener| route.leads_to(listener))
+            .map(|listener| Endpoint::new(listener.host.as_str(), listener.port))
+            .collect();
         let configured = self.controllers.get(&node_id).filter(|configured| !endpoints.contains(configured));
-        endpoints.extend(configured.cloned());
+        if let Some(configured) = configured {
+            // A certificate has the name that the operator has written, where the metadata may have a bare address.
+            endpoints.insert(if route.has_tls() { 0 } else { endpoints.len() }, configured.clone());
+        }
         endpoints
     }
 }
@@ -86,6 +91,10 @@ mod tests {
 
     const ONE: BrokerId = BrokerId(1);
 
+    fn plain() -> Route {
+        Route::plain(Arc::new(ottla_net::transport::TcpTransport))
+    }
+
     fn registered_at(host: &str) -> Image {
         let controller = RegisterControllerRecord {
             controller_id: ONE,
@@ -107,7 +116,7 @@ mod tests {
     #[test]
     fn a_controller_is_where_the_metadata_says_and_else_where_the_settings_do() {
         let hosts = |addresses: &Addresses, image: &Image| {
-            let endpoints = addresses.of(ONE, Purpose::Metadata, image);
+            let endpoints = addresses.of(ONE, Purpose::Metadata, &plain(), image);
             endpoints.into_iter().map(|endpoint| endpoint.host).collect::<Vec<_>>()
         };
         let mut addresses = Addresses::default();
@@ -124,9 +133,15 @@ mod tests {
         let mut addresses = Addresses::default();
         addresses.set_controller(ONE, controller.clone());
         addresses.set_broker(ONE, broker.clone());
-        assert_eq!(addresses.of(ONE, Purpose::ReplicaProgress, &Image::empty()), [broker]);
-        assert_eq!(addresses.of(ONE, Purpose::Heartbeats, &Image::empty()), [controller]);
+        assert_eq!(addresses.of(ONE, Purpose::ReplicaProgress, &plain(), &Image::empty()), [broker]);
+        assert_eq!(addresses.of(ONE, Purpose::Heartbeats, &plain(), &Image::empty()), [controller]);
         assert_eq!(addresses.controllers(&Image::empty()), [ONE]);
+    }
+
+    #[test]
+    fn a_listener_of_another_protocol_is_not_dialled() {
+        let route = Route { listener: "CONTROLLER".into(), protocol: ottla_metadata::SecurityProtocol::Ssl, ..plain() };
+        assert_eq!(Addresses::default().of(ONE, Purpose::Metadata, &route, &registered_at("a")), []);
     }
 
     #[tokio::test]

@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 
 use crate::addresses::{Addresses, OwnAddress};
 use crate::dial::{Destination, Dialled, dial};
-use crate::{DialError, Identity, LocalNode, Purpose};
+use crate::{DialError, Identity, LocalNode, Purpose, Route};
 
 /// The shortest pause after a failed attempt. It doubles with each further one.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -50,7 +50,7 @@ pub struct Connections {
 }
 
 struct State {
-    transport: Arc<dyn Transport>,
+    route: Route,
     scope: TaskScope,
     node: OnceLock<LocalNode>,
     addresses: Mutex<Addresses>,
@@ -108,8 +108,13 @@ pub enum CallError {
 impl Connections {
     /// No connections yet. They go through `transport`, and their tasks belong to `scope`.
     pub fn new(transport: Arc<dyn Transport>, scope: TaskScope) -> Connections {
+        Connections::by(Route::plain(transport), scope)
+    }
+
+    /// The same for connections to controllers whose listener may have TLS or SASL.
+    pub fn by(route: Route, scope: TaskScope) -> Connections {
         let state = State {
-            transport,
+            route,
             scope,
             node: OnceLock::new(),
             addresses: Mutex::default(),
@@ -155,12 +160,16 @@ impl Connections {
 
     /// Looks up all addresses of `endpoint`, whose name may stand for several hosts.
     pub(crate) fn resolve(&self, endpoint: &Endpoint) -> BoxFuture<io::Result<Vec<SocketAddr>>> {
-        self.state.transport.resolve(endpoint)
+        self.state.route.transport.resolve(endpoint)
     }
 
-    /// Opens a connection without a greeting. Has no deadline: the caller sets one.
+    pub(crate) fn route(&self) -> &Route {
+        &self.state.route
+    }
+
+    /// Opens a connection without any handshake. Has no deadline: the caller sets one.
     pub(crate) fn connect(&self, endpoint: &Endpoint) -> BoxFuture<io::Result<Box<dyn Stream>>> {
-        self.state.transport.connect(endpoint)
+        self.state.route.bare.connect(endpoint)
     }
 
     /// The controllers whose addresses are known, in the order of their ids.
@@ -264,7 +273,7 @@ impl State {
     }
 
     fn addresses(&self, node_id: BrokerId, purpose: Purpose) -> Vec<Endpoint> {
-        self.addresses.lock().of(node_id, purpose, &self.image())
+        self.addresses.lock().of(node_id, purpose, &self.route, &self.image())
     }
 
     /// Opens a connection. If a node has several addresses, each further failure leads to the next.
@@ -288,10 +297,13 @@ impl State {
 
     async fn dial(&self, destination: &Destination, purpose: Purpose) -> Result<Dialled, DialError> {
         let node = self.node.get().ok_or(DialError::NotReady)?;
-        let dialled = dial(&*self.transport, &self.scope, node, destination, purpose).await;
+        let dialled = dial(&*self.route.transport, &self.scope, node, destination, purpose).await;
         match &dialled {
             Ok(dialled) => self.own_address.note(dialled.local_address),
-            Err(DialError::Refused { reason }) => self.log_refusal(&destination.endpoint, reason),
+            Err(DialError::Refused { reason }) => {
+                self.log_refusal(&destination.endpoint, &format!("another node turns this one away: {reason}"))
+            }
+            Err(error @ DialError::Untrusted { .. }) => self.log_refusal(&destination.endpoint, &error.to_string()),
             Err(error) => tracing::debug!(%error, ?purpose, "no connection to another node"),
         }
         dialled
@@ -307,7 +319,7 @@ impl State {
         }
         refusals.insert(endpoint.clone(), (reason.to_owned(), now));
         drop(refusals);
-        tracing::warn!(address = %endpoint, "another node turns this one away: {reason}");
+        tracing::warn!(address = %endpoint, "{reason}");
     }
 }
 

@@ -57,6 +57,12 @@ pub enum DialError {
         /// The cause, in words.
         reason: String,
     },
+    /// The handshake of TLS or SASL has ended in a refusal.
+    #[error("no secure connection to another node: {reason}")]
+    Untrusted {
+        /// The cause, in words.
+        reason: String,
+    },
     /// One of the two nodes does not talk to the other: see [`check`](crate::check).
     #[error("{reason}")]
     Refused {
@@ -100,6 +106,10 @@ pub(crate) async fn dial(
     let connected = connected.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
     let stream = connected.map_err(|error| match error.kind() {
         ErrorKind::ConnectionRefused => DialError::NotListening { endpoint: endpoint.clone() },
+        ErrorKind::PermissionDenied if error.raw_os_error().is_none() => {
+            DialError::Untrusted { reason: error.to_string() }
+        }
+        ErrorKind::ConnectionAborted => DialError::Unanswered { endpoint: endpoint.clone(), reason: error.to_string() },
         _ => unreachable(error.to_string()),
     })?;
     let local_address = stream.local_address().ip();

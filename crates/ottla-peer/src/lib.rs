@@ -44,6 +44,7 @@ mod quorum_test;
 mod reach;
 mod registration;
 mod replication;
+mod route;
 mod service;
 mod submissions;
 #[cfg(test)]
@@ -61,5 +62,6 @@ pub use messages::VERSIONS;
 pub use progress::ProgressReports;
 pub use registration::keep_registered;
 pub use replication::{Follower, LeaderAddress, Replication};
+pub use route::Route;
 pub use service::{PeerService, limits};
 pub use submissions::Submissions;

@@ -1,6 +1,7 @@
 //! Finds out for the active controller if a broker's process is there ([`Dial`]).
 
 use std::future::pending;
+use std::io::ErrorKind;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -20,17 +21,22 @@ impl Dial for Connections {
     /// Greets the broker, and then knows which run of the process is there: at its address as a controller, or at its listeners.
     fn dial(&self, broker_id: BrokerId, listeners: &[Listener]) -> BoxFuture<Contact> {
         let connections = self.clone();
-        let listeners = listeners.iter().map(|listener| Endpoint::new(&listener.host, listener.port));
-        let endpoints = self.address(broker_id).map_or_else(|| listeners.collect(), |endpoint| vec![endpoint]);
+        let listeners = listeners
+            .iter()
+            .map(|listener| (Endpoint::new(&listener.host, listener.port), self.route().leads_to(listener)));
+        let endpoints = self.address(broker_id).map_or_else(|| listeners.collect(), |endpoint| vec![(endpoint, true)]);
         Box::pin(async move { connections.greet_at_any(broker_id, &endpoints).await })
     }
 }
 
 impl Connections {
-    /// Greets the broker at all `endpoints` at once. The process is gone only if it is at none of them.
-    async fn greet_at_any(&self, broker_id: BrokerId, endpoints: &[Endpoint]) -> Contact {
-        let mut greetings: FuturesUnordered<_> =
-            endpoints.iter().map(|endpoint| self.greet(broker_id, endpoint)).collect();
+    /// Greets the broker at all `endpoints` at once, or knocks at those whose protocol this node cannot speak. The process is gone only if
+    /// it is at none of them.
+    async fn greet_at_any(&self, broker_id: BrokerId, endpoints: &[(Endpoint, bool)]) -> Contact {
+        let look = |(endpoint, can_greet)| async move {
+            if can_greet { self.greet(broker_id, &endpoint).await } else { self.knock(&endpoint).await }
+        };
+        let mut greetings: FuturesUnordered<_> = endpoints.iter().cloned().map(look).collect();
         let mut contact = if endpoints.is_empty() { Contact::Silent } else { Contact::Refused };
         while let Some(found) = greetings.next().await {
             match found {
@@ -52,7 +58,9 @@ impl Connections {
         match met {
             Ok(identity) if identity.node_id != broker_id => Contact::Silent,
             Ok(identity) => Contact::Open(Some(identity.incarnation)),
-            Err(DialError::Refused { .. } | DialError::Unanswered { .. }) => Contact::Open(None),
+            Err(DialError::Refused { .. } | DialError::Untrusted { .. } | DialError::Unanswered { .. }) => {
+                Contact::Open(None)
+            }
             Err(DialError::NotListening { .. }) => Contact::Refused,
             Err(
                 DialError::Unreachable { .. }
@@ -60,6 +68,19 @@ impl Connections {
                 | DialError::NoAddress { .. }
                 | DialError::Pending { .. },
             ) => Contact::Silent,
+        }
+    }
+
+    /// Finds out if any process listens at `endpoint`.
+    async fn knock(&self, endpoint: &Endpoint) -> Contact {
+        match self.connect(endpoint).await {
+            Ok(_connection) => {
+                // A greeting at another listener tells more, and gets its time.
+                timer::sleep(WELCOME_MAX).await;
+                Contact::Open(None)
+            }
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => Contact::Refused,
+            Err(_) => Contact::Silent,
         }
     }
 

@@ -7,6 +7,7 @@
 
 pub mod acl;
 pub mod audit;
+pub mod client;
 pub mod credentials;
 pub mod files;
 pub mod initial_users;

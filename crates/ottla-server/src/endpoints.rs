@@ -6,6 +6,7 @@ use ottla_base::BrokerId;
 use ottla_metadata::Image;
 use ottla_net::ConnectionInfo;
 use ottla_net::transport::Endpoint;
+use ottla_security::tls::RequestedName;
 use ottla_settings::BrokerSettings;
 
 /// Resolves brokers to the endpoints at which one client reaches them: those of the listener that the client itself has connected to.
@@ -22,6 +23,8 @@ impl EndpointResolver {
     pub(crate) fn new(own_id: BrokerId, settings: &BrokerSettings, connection: &ConnectionInfo) -> EndpointResolver {
         let (advertised, address) = (settings.advertised(&connection.listener), connection.local_address);
         let host = advertised.map(|endpoint| endpoint.host.clone()).filter(|host| !host.is_empty());
+        // The certificate has the name that the client has asked for, and seldom the address.
+        let host = host.or_else(|| connection.session.get().map(|RequestedName(name)| name.clone()));
         // An IPv6 socket shows an IPv4 address as a mapped one, which is turned back into IPv4 here.
         let host = host.unwrap_or_else(|| address.ip().to_canonical().to_string());
         let port = advertised.map(|endpoint| endpoint.port).filter(|port| *port != 0);

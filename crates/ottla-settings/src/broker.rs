@@ -108,6 +108,11 @@ impl BrokerSettings {
         self.network.advertised_listeners.iter().flatten().find(|endpoint| endpoint.listener == listener)
     }
 
+    /// True if the connections of `listener` are encrypted.
+    pub fn has_tls(&self, listener: &str) -> bool {
+        self.protocol(listener).is_some_and(SecurityProtocol::has_tls)
+    }
+
     /// The directory of the metadata log.
     pub fn metadata_log_dir(&self) -> &std::path::Path {
         let first_log_dir = self.storage.log_dirs.first().expect("log.dirs names at least one path");
@@ -206,7 +211,6 @@ mod tests {
     fn a_listener_needs_a_protocol_that_is_served() {
         assert!(resolve(&["listeners=INSIDE://:1"]).unwrap_err().contains("INSIDE:PLAINTEXT"));
         assert!(resolve(&["listeners=INSIDE://:1", "listener.security.protocol.map=inside:plaintext"]).is_ok());
-        assert!(resolve(&["listeners=SASL_SSL://:1"]).unwrap_err().contains("not served yet"));
     }
 
     #[test]

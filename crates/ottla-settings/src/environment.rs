@@ -16,7 +16,6 @@ use crate::error::{Error, Origin};
 use crate::layers::RawValue;
 use crate::spec::Setting;
 use crate::table::Table;
-use crate::table::reasons::NO_TLS;
 use crate::warning::Warning;
 
 const PREFIX: &str = "KAFKA_";
@@ -47,21 +46,23 @@ const SCRIPT_VARIABLES: &[&str] = &[
 const CLIENT_VARIABLES: &[&str] = &["KAFKA_BOOTSTRAP_SERVERS", "KAFKA_BROKER", "KAFKA_BROKERS"];
 
 /// Settings that clients have under the same names, beside those without effect here. Their variables may be meant for a client.
-const SHARED_WITH_CLIENTS: &[&str] =
-    &["compression.type", "connections.max.idle.ms", "fetch.max.bytes", "message.max.bytes", "request.timeout.ms"];
+const SHARED_WITH_CLIENTS: &[&str] = &[
+    "compression.type",
+    "connections.max.idle.ms",
+    "fetch.max.bytes",
+    "message.max.bytes",
+    "request.timeout.ms",
+    "ssl.client.auth",
+];
+
+/// The reason to leave out such a variable.
+pub(crate) const OF_CLIENT: &str = "no broker takes such a value, so it is taken for a client's";
 
 /// Variables that the image's scripts turn into settings, each with the reason why it has no effect in Ottla.
-const IMAGE_VARIABLES: &[(&str, &str)] = &[
-    (
-        "KAFKA_CREATE_TOPICS",
-        "a start creates no topics; they are created on their first use, or by `ottla topic create`",
-    ),
-    ("KAFKA_SSL_KEYSTORE_CREDENTIALS", NO_TLS),
-    ("KAFKA_SSL_KEYSTORE_FILENAME", NO_TLS),
-    ("KAFKA_SSL_KEY_CREDENTIALS", NO_TLS),
-    ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", NO_TLS),
-    ("KAFKA_SSL_TRUSTSTORE_FILENAME", NO_TLS),
-];
+const IMAGE_VARIABLES: &[(&str, &str)] = &[(
+    "KAFKA_CREATE_TOPICS",
+    "a start creates no topics; they are created on their first use, or by `ottla topic create`",
+)];
 
 /// The variables of Apache's and of bitnami's image for `cluster.id`.
 const CLUSTER_IDS: &[&str] = &["CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
@@ -119,8 +120,7 @@ pub(crate) fn reason_to_leave_out(table: &Table, setting: &Setting, text: &str) 
     if is_empty {
         return Some("an empty variable counts as not set");
     }
-    let of_client = "no broker takes such a value, so it is taken for a client's";
-    setting.without_effect.or_else(|| SHARED_WITH_CLIENTS.contains(&setting.name).then_some(of_client))
+    setting.without_effect.or_else(|| SHARED_WITH_CLIENTS.contains(&setting.name).then_some(OF_CLIENT))
 }
 
 /// The value of `listeners` for a node that is configured with `advertised.listeners` only, as Kafka's image has it: their ports, on every
@@ -230,7 +230,7 @@ mod tests {
             "30s",
             "has no effect: nodes probe their connections",
         );
-        check_left_out("KAFKA_SSL_CLIENT_AUTH", "true", "KAFKA_SSL_CLIENT_AUTH has no effect: TLS is not served yet");
+        check_left_out("KAFKA_SSL_CLIENT_AUTH", "true", &format!("KAFKA_SSL_CLIENT_AUTH has no effect: {OF_CLIENT}"));
         let value = |loaded: &Configuration| loaded.layers.by_precedence()[2].1["compression.type"].text.clone();
         let file = "compression.type=gzip";
         assert_eq!(value(&load(file, "KAFKA_COMPRESSION_TYPE", "none").unwrap()), "gzip");

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 
 use crate::broker::BrokerSettings;
-use crate::environment::{Environment, listeners_as_advertised};
+use crate::environment::{Environment, OF_CLIENT, listeners_as_advertised};
 use crate::error::{Error, Errors, Origin};
 use crate::layers::{Layer, Layers, RawValue, View, invalid};
 use crate::load::{Configuration, PropertiesFile};
@@ -12,6 +12,7 @@ use crate::rules::{self, Values};
 use crate::sources::Sources;
 use crate::spec::{Scope, Setting};
 use crate::table::Table;
+use crate::table::prefixed_names::split_listener;
 use crate::table::reasons::NO_SUCH_SETTING;
 use crate::table::retired::retired;
 use crate::value::Value;
@@ -138,6 +139,33 @@ impl Examination {
         refused
     }
 
+    /// Warns of settings of TLS that no listener uses: their operator may believe that connections are encrypted.
+    fn check_tls(&mut self, broker: &BrokerSettings) {
+        let with_tls: Vec<_> = broker.listener_names().into_iter().filter(|name| broker.has_tls(name)).collect();
+        for (name, RawValue { text, origin }) in &self.layers.statics {
+            let is_of_tls = |setting: &&Setting| setting.name.starts_with("ssl.") && setting.without_effect.is_none();
+            let Some(setting) = self.layers.table.broker_or_prefixed(name).filter(is_of_tls) else { continue };
+            let why = match split_listener(name) {
+                _ if with_tls.is_empty() => "no listener has TLS",
+                Some((listener, _)) if !with_tls.contains(&listener.to_uppercase()) => {
+                    "no listener of this name has TLS"
+                }
+                _ => continue,
+            };
+            let is_default = setting.parse(text) == Ok(setting.default_value());
+            let list = if is_default { &mut self.without_loss } else { &mut self.warnings };
+            list.push(Warning::without_effect(name, why, origin.clone()));
+        }
+        // To leave out a misspelt demand for certificates would let everybody in.
+        let is_misspelt = |it: &mut Warning| {
+            !with_tls.is_empty() && it.name == "ssl.client.auth" && it.statement.ends_with(OF_CLIENT)
+        };
+        for Warning { origin, .. } in self.warnings.extract_if(.., is_misspelt) {
+            self.errors
+                .push(Error::Syntax { origin, what: "the value must be required, requested or none".to_owned() });
+        }
+    }
+
     /// Checks the values together. `configured` also has those that are not allowed: what contradicts them is left out, since it may be
     /// gone with the right value. A setting that keeps the node from starting has no warning as well.
     fn resolve(&mut self, configured: &Layers) {
@@ -154,6 +182,7 @@ impl Examination {
                 self.warnings.extend(broker.unasked_bootstrap_server(values));
                 self.warnings.extend(broker.reach_warnings(values));
                 self.warnings.extend(broker.yield_default_admin_port(values));
+                self.check_tls(&broker);
                 self.warnings.retain(|warning| conflicts.iter().all(|conflict| conflict.name != warning.name));
                 self.errors.extend(conflicts.into_iter().map(|conflict| Error::Conflict(conflict.message)));
                 self.broker = Some(broker);
@@ -461,7 +490,7 @@ mod tests {
         assert_eq!(value("listeners"), "PLAINTEXT://0.0.0.0:9093");
         let expected = [
             "server.properties:1: num.partitions has quotes around the value, which are left out",
-            "server.properties:2: ssl.key.password has no effect: TLS is not served yet",
+            "server.properties:2: ssl.key.password has no effect: no listener has TLS",
             "server.properties:3: log.dirs (\"/a\",\"/b\") is taken as it stands, with its quotes, ~, $, \\ or colon: write the path out",
             "KAFKA_ADVERTISED_LISTENERS has quotes around the value, which are left out",
         ];

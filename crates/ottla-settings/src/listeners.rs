@@ -114,7 +114,7 @@ impl BrokerSettings {
         let mut secured = Vec::new();
         for Endpoint { listener, .. } in &self.network.listeners {
             match self.protocol(listener) {
-                Some(SecurityProtocol::Plaintext) => {}
+                Some(SecurityProtocol::Plaintext | SecurityProtocol::Ssl) => {}
                 Some(_) => secured.push(listener.as_str()),
                 None => refuse(format!(
                     "no security protocol is defined for {listener}: add {listener}:PLAINTEXT to \
@@ -124,7 +124,7 @@ impl BrokerSettings {
         }
         if !secured.is_empty() {
             refuse(format!(
-                "TLS and SASL are not served yet, and needed for {}: leave such listeners out, or give them PLAINTEXT in \
+                "SASL is not served yet, and needed for {}: leave such listeners out, or give them PLAINTEXT in \
                  listener.security.protocol.map",
                 secured.join(", ")
             ));
@@ -189,7 +189,7 @@ impl BrokerSettings {
         let others: Vec<Bound<'_>> = self.client_listeners().map(Bound::of_listener).collect();
         let can_be_opened = |listener: &Endpoint| {
             let bound = Bound::of_listener(listener);
-            self.protocol(&listener.listener) == Some(SecurityProtocol::Plaintext)
+            !self.protocol(&listener.listener).is_some_and(SecurityProtocol::has_sasl)
                 && !others.iter().any(|other| bound.takes_address_of(other))
         };
         let left_out: Vec<Endpoint> =
@@ -198,7 +198,7 @@ impl BrokerSettings {
         self.network.listeners.retain(|listener| !left_out.contains(listener));
         let left_out: Vec<String> = left_out.iter().map(ToString::to_string).collect();
         let statement = format!(
-            "has {} for controllers, which is not opened: it needs a port of its own, and neither TLS nor SASL",
+            "has {} for controllers, which is not opened: it needs a port of its own, and no SASL",
             left_out.join(",")
         );
         Some(Warning { name: "listeners".to_owned(), statement, origin })
@@ -304,15 +304,11 @@ mod tests {
     fn a_node_alone_does_without_a_listener_of_controllers() {
         assert_eq!(outcome(&["listeners=PLAINTEXT://:1,CONTROLLER://:2"]), Ok(Vec::new()));
         let expected = "--override: listeners has CONTROLLER://:1 for controllers, which is not opened: it needs a port of its own, and \
-            neither TLS nor SASL";
+            no SASL";
         assert_eq!(outcome(&["listeners=PLAINTEXT://:1,CONTROLLER://:1"]), Ok(vec![expected.to_owned()]));
-        let secured = ["listeners=PLAINTEXT://:1,CONTROLLER://:2", "listener.security.protocol.map=CONTROLLER:SSL"];
-        assert_eq!(outcome(&secured), Ok(vec![expected.replace(":1 for", ":2 for")]));
         let voters = "controller.quorum.voters=1@a:1,2@b:1";
         let refused = outcome(&["listeners=PLAINTEXT://:1,CONTROLLER://:1", voters]).unwrap_err();
         assert!(refused.contains("CONTROLLER://:1 has the port of PLAINTEXT://:1"), "{refused}");
-        let refused = outcome(&[&secured[..], &[voters]].concat()).unwrap_err();
-        assert!(refused.contains("TLS and SASL are not served yet, and needed for CONTROLLER"), "{refused}");
     }
 
     #[test]
@@ -353,16 +349,6 @@ mod tests {
             a container's published port does; if nothing does, set advertised.listeners=A://kafka:9092";
         check_reach("A://:9092", "A://kafka:19092", &[forwarded]);
         check_reach("A://:0", "A://kafka:19092", &[]);
-    }
-
-    #[test]
-    fn a_listener_for_clients_must_be_plaintext() {
-        let map = "listener.security.protocol.map=A:SSL,B:SASL_PLAINTEXT,C:PLAINTEXT,CONTROLLER:SSL";
-        let listeners = "listeners=A://:1,B://:2,C://:3,CONTROLLER://:4";
-        let expected = "--override: listeners: TLS and SASL are not served yet, and needed for A, B: leave such listeners out, or give them \
-            PLAINTEXT in listener.security.protocol.map";
-        assert_eq!(outcome(&[map, listeners]), Err(expected.to_owned()));
-        assert!(outcome(&[map, "listeners=C://:3,CONTROLLER://:4"]).is_ok());
     }
 
     #[test]

@@ -101,7 +101,7 @@ mod tests {
         ];
         let loaded = load_variables("", &variables, &[]).unwrap();
         let expected = [
-            "KAFKA_LISTENER_NAME_INTERNAL_SSL_CLIENT_AUTH has no effect: TLS is not served yet",
+            "KAFKA_LISTENER_NAME_INTERNAL_SSL_CLIENT_AUTH has no effect: no listener has TLS",
             "KAFKA_NUM_IO_THREADS has no effect: threads, buffers and queues are sized by the machine's cores and kernel",
             "KAFKA_PORT_9092_TCP_ADDR has no effect: Apache Kafka's brokers have no such setting",
         ];

@@ -3,6 +3,8 @@
 //! A node that names no other is a cluster of its own, and its own controller. Kafka's rules about clusters ([`crate::rules`]) are for the
 //! others.
 
+use std::collections::BTreeSet;
+
 use crate::broker::BrokerSettings;
 use crate::rules::Values;
 use crate::typed::{ControllerAddress, Endpoint, ProcessRoles};
@@ -41,6 +43,19 @@ impl BrokerSettings {
     /// else the listener that is named like `security.inter.broker.protocol`, or else the first.
     pub fn inter_broker_listener(&self) -> Option<&Endpoint> {
         self.configured_inter_broker_listener().or_else(|| self.client_listeners().next())
+    }
+
+    /// The listener at which this node reaches the controllers: the first of `controller.listener.names`. `None` if it is a quorum by itself
+    /// that nobody can reach.
+    pub fn controller_listener_name(&self) -> Option<String> {
+        let is_alone = self.is_sole_voter() && self.controller_listeners().next().is_none();
+        self.quorum.controller_listener_names.first().filter(|_| !is_alone).map(|name| name.to_uppercase())
+    }
+
+    /// The names of the listeners that this node has or connects to.
+    pub fn listener_names(&self) -> BTreeSet<String> {
+        let own = self.network.listeners.iter().map(|own| own.listener.clone());
+        own.chain(self.controller_listener_name()).collect()
     }
 
     pub(crate) fn configured_inter_broker_listener(&self) -> Option<&Endpoint> {

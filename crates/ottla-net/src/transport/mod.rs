@@ -54,13 +54,19 @@ pub trait Listener: Send + fmt::Debug {
 
 /// One connection. Bytes arrive in order or not at all. An orderly close by the peer reads as end of file, a reset as an error.
 ///
-/// Written bytes are sent at once, and not held back to be sent with later ones.
+/// Written bytes are sent at once, and not held back to be sent with later ones. A stream that [encrypts](Stream::encrypts) keeps
+/// what its socket does not take until it is flushed.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + fmt::Debug {
     /// This side's address.
     fn local_address(&self) -> SocketAddr;
 
     /// The other side's address.
     fn peer_address(&self) -> SocketAddr;
+
+    /// The most bytes that one write takes, if the stream encrypts them. Such a stream must not be given the map of a file.
+    fn encrypts(&self) -> Option<usize> {
+        None
+    }
 
     /// Writes up to `len` bytes of a file without copying them, and returns their number. Errors: `Unsupported` if the stream or the file
     /// cannot do that, and those of a write.

@@ -460,6 +460,18 @@ async fn a_stranger_is_closed_in_time_whatever_it_sends() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stranger_gets_few_replies() {
+    let world = world_with_strangers();
+    let mut stream = world.connect().await;
+    for _ in 0..StrangerLimits::REQUESTS_MAX {
+        send(&mut stream, &request(PRODUCE, 10)).await;
+        receive(&mut stream).await;
+    }
+    send(&mut stream, &request(PRODUCE, 10)).await;
+    assert!(is_over(&mut stream).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stranger_begins_no_large_frame_and_a_known_client_does() {
     let world = world_with_strangers();
     let mut stream = world.connect().await;

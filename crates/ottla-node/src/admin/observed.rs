@@ -14,6 +14,7 @@ use super::role_changes::RoleChanges;
 use crate::cleaner::CleanerFigures;
 use crate::logs::DirectoryLogs;
 use crate::room_watch::RoomWatch;
+use crate::security::Security;
 
 /// The parts of a started node that the pages read. They belong to the node; the pages never change them.
 pub(crate) struct Observed {
@@ -41,6 +42,8 @@ pub(crate) struct Observed {
     pub(crate) cleaner: Arc<CleanerFigures>,
     /// The acceptor of clients' connections.
     pub(crate) acceptor: Acceptor,
+    /// The listeners' TLS.
+    pub(crate) security: Arc<Security>,
     /// The memory that requests share.
     pub(crate) memory: RequestMemory,
     /// The broker, which handles requests.

@@ -1,1 +1,44 @@
-//! TLS: keys, certificates and handshakes.
+//! TLS: keys, certificates and handshakes. The protocol itself is rustls's.
+//!
+//! - `listener.rs`: [`ListenerTls`], the server's side, which can be reloaded. `connector.rs`: [`Connector`], the client's side.
+//! - `sources.rs`: the settings and the files that they name. `config.rs` turns them into rustls's configurations.
+//! - `store/`: PEM, PKCS#12 and JKS. `identity.rs` finds a key's chain in a store, and `trust.rs` checks the other side's.
+//! - `name.rs` and `mapping.rs`: from a certificate to a principal.
+//! - `stream.rs`: one connection. `failure.rs`: its errors in an operator's words.
+
+mod config;
+mod connector;
+mod der;
+mod failure;
+mod identity;
+mod listener;
+mod mapping;
+mod name;
+mod sources;
+mod store;
+mod stream;
+#[cfg(test)]
+mod tls_test;
+mod trust;
+
+pub use connector::Connector;
+pub use listener::{Expiry, Figures, ListenerTls, RequestedName, Usage};
+
+/// Settings or files with which TLS cannot be spoken. The text names the setting, and no secret.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Error(String);
+
+impl Error {
+    fn of(setting: &str, fault: impl std::fmt::Display) -> Error {
+        Error(format!("{setting}: {fault}"))
+    }
+}
+
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, and unlike aws-lc adds little to the build and the binary"
+)]
+fn provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}

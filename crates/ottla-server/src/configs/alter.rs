@@ -18,7 +18,7 @@ use ottla_settings::{Alteration, Operation, Owner};
 
 use super::loggers::alter_loggers;
 use super::request::{Mode, Operations, ResourceRequest, Target};
-use super::{authorize, invalid};
+use super::{authorize, invalid, tls};
 use crate::Broker;
 use crate::audit::settle;
 use crate::decide::decide;
@@ -67,7 +67,11 @@ pub(crate) async fn alter(
         let mut plans = Vec::new();
         for (request, outcome) in requests.iter().zip(&mut outcomes).filter(|(_, outcome)| outcome.is_none()) {
             let allowed = authorize(rights, AclOperation::AlterConfigs, request.type_code, &request.name);
-            match allowed.and_then(|()| begin(broker, actor, request, mode, validate_only)) {
+            let begun = match allowed {
+                Ok(()) => begin(broker, actor, request, mode, validate_only).await,
+                Err(failure) => Err(failure),
+            };
+            match begun {
                 Ok(Some(plan)) => plans.push((plan, outcome)),
                 over => *outcome = Some(over.map(|_| ())),
             }
@@ -103,7 +107,7 @@ fn refuse_repeated(requests: &[ResourceRequest]) -> Vec<Option<Result<(), Failur
 }
 
 /// Does this broker's part, and returns what is left for the controller.
-fn begin(
+async fn begin(
     broker: &Broker,
     actor: &Actor,
     request: &ResourceRequest,
@@ -122,14 +126,19 @@ fn begin(
             Ok(None)
         }
         Target::Metadata(resource) => {
-            let plan = Plan::new(broker, resource, operations, mode)?;
+            let plan = Plan::new(broker, resource, operations, mode).await?;
             Ok(Some(Plan { attempt: attempt(in_words(&plan.resource), plan.alteration.summary.clone()), ..plan }))
         }
     }
 }
 
 impl Plan {
-    fn new(broker: &Broker, resource: ConfigResource, mut operations: Operations, mode: Mode) -> Result<Plan, Failure> {
+    async fn new(
+        broker: &Broker,
+        resource: ConfigResource,
+        mut operations: Operations,
+        mode: Mode,
+    ) -> Result<Plan, Failure> {
         let (image, owner) = (broker.image(), owner(&resource));
         if let (Owner::Group | Owner::Subscription, level @ ..3) = (owner, image.record_level()) {
             // The active controller may be of a version that cannot even read the request.
@@ -143,6 +152,9 @@ impl Plan {
         }
         let alteration = ottla_settings::alter(&broker.layers(), owner, &based_on, &operations)?;
         check_way_back(&image, &alteration)?;
+        if owner == Owner::Broker {
+            tls::check(broker, &Vec::from_iter(operations.into_keys()), &based_on, &alteration).await?;
+        }
         Ok(Plan { resource, based_on, alteration, attempt: None })
     }
 

@@ -8,6 +8,7 @@ mod loggers;
 mod request;
 #[cfg(test)]
 mod stories;
+mod tls;
 
 use ottla_base::BrokerId;
 use ottla_metadata::{AclOperation, ConfigResource, Image};

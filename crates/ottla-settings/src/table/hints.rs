@@ -66,7 +66,9 @@ impl Table {
     /// The broker's setting whose name is nearest to `name`, or which gives the default of the topics' setting with the nearest name.
     fn resembling(&self, name: &str, share: usize) -> Option<&'static str> {
         let of_topics = self.topic_settings().filter(|topic| !topic.synonyms.is_empty());
-        let known = self.broker_settings().chain(of_topics).map(|setting| setting.name);
+        // These names come from librdkafka, which has many similar ones.
+        let of_brokers = self.broker_settings().filter(|setting| !(setting.ours && setting.name.starts_with("ssl.")));
+        let known = of_brokers.chain(of_topics).map(|setting| setting.name);
         let found = nearest(name, known, share)?;
         let topic = self.topic(found).filter(|_| self.broker(found).is_none());
         Some(topic.map_or(found, |topic| topic.synonyms[0].name))
@@ -204,7 +206,7 @@ mod tests {
             "schema.registry.url",
             "security.protocol",
             "session.timeout.ms",
-            "ssl.ca.location",
+            "ssl.crl.location",
             "topic",
             "topic.replication.factor",
             "transaction.timeout.ms",

@@ -16,7 +16,6 @@ pub(super) const NO_SHARE_GROUPS: &str = "share groups are not served yet";
 pub(super) const NO_STREAMS_GROUPS: &str = "groups of Kafka Streams are not served yet";
 pub(crate) const NO_SUCH_SETTING: &str = "Apache Kafka's brokers have no such setting";
 pub(super) const NO_WINDOWS: &str = "a throttle keeps an even rate, without windows";
-pub(crate) const NO_TLS: &str = "TLS is not served yet";
 pub(super) const NO_TRANSACTIONS: &str = "transactions are not served yet";
 pub(super) const OWN_LEVEL: &str = "a batch that is compressed anew gets its codec's own level";
 pub(super) const PROBED: &str = "nodes probe their connections, and give up one that is silent for two seconds";

@@ -61,12 +61,16 @@ pub(super) fn run(check: &Check) -> anyhow::Result<()> {
 
 impl Report {
     fn of(examination: &Examination) -> Report {
+        let errors = match examination.clone().into_configuration() {
+            Ok(loaded) => ottla_node::tls_errors(&loaded.broker, &loaded.layers),
+            Err(_) => examination.errors.iter().map(ToString::to_string).collect(),
+        };
         Report {
-            starts: examination.errors.is_empty(),
+            starts: errors.is_empty(),
             settings: examination.changes().into_iter().map(Setting::of).collect(),
             warnings: Warning::lines(&examination.all_warnings()),
             overridden: Warning::lines(&examination.overridden),
-            errors: examination.errors.iter().map(ToString::to_string).collect(),
+            errors,
         }
     }
 }

@@ -1,0 +1,32 @@
+//! Metrics of the listeners with TLS.
+
+use super::exposition::{Exposition, Kind};
+use crate::security::Security;
+
+pub(super) fn write(text: &mut Exposition, security: &Security) {
+    let listeners = security.figures();
+
+    let help = "Days until the first certificate of a store expires; negative once it has.";
+    let mut family = text.family("ottla_tls_certificate_expiry_days", Kind::Gauge, help);
+    for (listener, figures) in &listeners {
+        for expiry in &figures.expiries {
+            family.sample(
+                &[("listener", listener), ("store", expiry.store)],
+                format_args!("{:.3}", security.days_left(expiry)),
+            );
+        }
+    }
+
+    let help = "1 while changed files or settings cannot be used, and the earlier ones stay in effect.";
+    let mut family = text.family("ottla_tls_reload_failed", Kind::Gauge, help);
+    for (listener, figures) in &listeners {
+        family.sample(&[("listener", listener)], u8::from(figures.reload_error.is_some()));
+    }
+
+    let mut family =
+        text.family("ottla_tls_handshakes_total", Kind::Counter, "Handshakes of clients, by their outcome.");
+    for (listener, figures) in &listeners {
+        family.sample(&[("listener", listener), ("outcome", "accepted")], figures.accepted);
+        family.sample(&[("listener", listener), ("outcome", "refused")], figures.refused);
+    }
+}

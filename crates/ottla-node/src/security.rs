@@ -1,0 +1,202 @@
+//! [`Security`]: the TLS of a node's listeners, and its secured ways to other nodes.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use ottla_base::Lane;
+use ottla_net::transport::{BoxFuture, Endpoint, Listener, Stream, Transport};
+use ottla_net::{Entrance, Handshake, StrangerLimits, TaskScope, offload, timer};
+use ottla_peer::Route;
+use ottla_security::audit::Audit;
+use ottla_security::client::ClientSecurity;
+use ottla_security::tls::{self, Expiry, Figures, ListenerTls, Usage};
+use ottla_settings::{BrokerSettings, Layers, LiveSettings, SecurityProtocol};
+use tokio::sync::Semaphore;
+
+use crate::{Environment, advertise};
+
+/// The time between two looks at the settings and files of TLS.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The number of days before a certificate's end from which on the log has a warning each day.
+const WARNING_DAYS: i64 = 30;
+
+/// The security of a node's connections.
+pub(crate) struct Security {
+    settings: Arc<BrokerSettings>,
+    live_settings: LiveSettings,
+    environment: Environment,
+    /// The listeners with TLS. An error counts when the listener is needed: a node that is alone does without that of controllers.
+    tls: BTreeMap<String, Result<Arc<ListenerTls>, tls::Error>>,
+    /// Lets one reload run at a time, so that older settings never replace newer ones.
+    reloading: Semaphore,
+}
+
+/// The reasons why a node would not start with the TLS of these settings. Waits for the disk.
+pub fn tls_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
+    let needed = Usage::all(settings)
+        .into_iter()
+        .filter(|usage| !(settings.is_sole_voter() && settings.is_controller_listener(&usage.listener)));
+    needed
+        .filter_map(|usage| Some(format!("TLS of listener {}: {}", usage.listener, usage.check_start(layers).err()?)))
+        .collect()
+}
+
+impl Security {
+    /// Reads keys and certificates. Errors: a listener for clients cannot use its own.
+    pub(crate) fn load(
+        live_settings: LiveSettings,
+        environment: &Environment,
+        audit: &Audit,
+    ) -> anyhow::Result<Arc<Security>> {
+        let (settings, layers) = (live_settings.get(), live_settings.layers());
+        let Environment { clock, workers, .. } = environment;
+        let load = |usage: Usage| {
+            (
+                usage.listener.clone(),
+                ListenerTls::new(usage, &layers, clock.clone(), workers.clone(), audit.clone()).map(Arc::new),
+            )
+        };
+        let tls = Usage::all(&settings).into_iter().map(load).collect();
+        let security =
+            Security { settings, live_settings, environment: environment.clone(), tls, reloading: Semaphore::new(1) };
+        security.settings.client_listeners().try_for_each(|own| security.tls(&own.listener).map(drop))?;
+        Ok(Arc::new(security))
+    }
+
+    /// The conditions for the clients of `listener`.
+    pub(crate) fn entrance(&self, listener: &str) -> anyhow::Result<Entrance> {
+        let handshake = self.tls(listener)?.map(|tls| tls as Arc<dyn Handshake>);
+        // After TLS alone a client is known, and another node still has to greet.
+        let has_strangers = self.settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl)
+            || (handshake.is_some() && self.settings.is_controller_listener(listener));
+        Ok(Entrance { handshake, strangers: has_strangers.then_some(StrangerLimits::BEFORE_AUTHENTICATION) })
+    }
+
+    /// The way to the controllers.
+    pub(crate) fn to_controllers(&self) -> anyhow::Result<Route> {
+        let bare = self.environment.transport.clone();
+        let Some(listener) = self.settings.controller_listener_name() else { return Ok(Route::plain(bare)) };
+        let protocol = advertise::protocol(&self.settings, &listener);
+        Ok(Route { transport: self.transport(&listener)?, listener, protocol, bare })
+    }
+
+    /// The way to other brokers.
+    pub(crate) fn to_brokers(&self) -> anyhow::Result<Arc<dyn Transport>> {
+        match self.settings.inter_broker_listener() {
+            Some(own) => self.transport(&own.listener),
+            None => Ok(Arc::new(NoWay("this node is no broker".to_owned()))),
+        }
+    }
+
+    fn transport(&self, listener: &str) -> anyhow::Result<Arc<dyn Transport>> {
+        let properties = self.live_settings.layers().of_listener(listener);
+        let security = self.tls(listener).and_then(|tls| {
+            let security =
+                ClientSecurity::of_node(&self.settings, listener, &properties, tls.and_then(|tls| tls.connector()));
+            security.with_context(|| format!("connections to listener {listener} of other nodes"))
+        });
+        match security {
+            Ok(security) => Ok(security.wrap(self.environment.transport.clone())),
+            // Such a node may never have to reach another.
+            Err(error) if self.settings.is_sole_voter() => Ok(Arc::new(NoWay(format!("{error:#}")))),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn tls(&self, listener: &str) -> anyhow::Result<Option<Arc<ListenerTls>>> {
+        self.tls.get(listener).cloned().transpose().map_err(|error| anyhow!("TLS of listener {listener}: {error}"))
+    }
+
+    /// The figures of each listener with TLS.
+    pub(crate) fn figures(&self) -> Vec<(&str, Figures)> {
+        self.tls.iter().filter_map(|(name, tls)| Some((name.as_str(), tls.as_ref().ok()?.figures()))).collect()
+    }
+
+    /// The days that are left of a certificate.
+    pub(crate) fn days_left(&self, expiry: &Expiry) -> f64 {
+        expiry.days_left(self.environment.clock.wall())
+    }
+
+    /// Keeps the listeners up with their settings and files, and warns of certificates that expire.
+    pub(crate) fn watch(self: &Arc<Self>, scope: &TaskScope) {
+        if self.tls.is_empty() {
+            return;
+        }
+        let security = self.clone();
+        scope.spawn(async move {
+            let mut warned = Vec::new();
+            loop {
+                warned = security.warn_of_expiries(&warned);
+                timer::sleep(RELOAD_INTERVAL).await;
+                security.reload().await;
+            }
+        });
+    }
+
+    /// Puts the present settings and files into effect.
+    pub(crate) async fn reload(&self) {
+        let _turn = self.reloading.acquire().await;
+        for tls in self.tls.values().flatten().cloned() {
+            let layers = self.live_settings.layers();
+            offload(&*self.environment.workers, Lane::Background, move || tls.reload(&layers)).await;
+        }
+    }
+
+    /// Logs the certificates near their end, unless they are among `warned` with the same number of days. Returns them all.
+    fn warn_of_expiries(&self, warned: &[(Expiry, i64)]) -> Vec<(Expiry, i64)> {
+        let mut near = Vec::new();
+        for (listener, figures) in self.figures() {
+            for expiry in figures.expiries {
+                let days = self.days_left(&expiry).ceil() as i64;
+                let found = (expiry, days);
+                if days > WARNING_DAYS || near.contains(&found) {
+                    continue;
+                }
+                if !warned.contains(&found) {
+                    let Expiry { store, subject, .. } = &found.0;
+                    let state = match days {
+                        ..=0 => "has expired".to_owned(),
+                        1 => "expires within a day".to_owned(),
+                        _ => format!("expires within {days} days"),
+                    };
+                    tracing::warn!(
+                        listener,
+                        subject,
+                        "a certificate in the {store} {state}: replace it, which needs no restart"
+                    );
+                }
+                near.push(found);
+            }
+        }
+        near
+    }
+}
+
+/// A transport that opens no connection, for this reason.
+#[derive(Debug)]
+struct NoWay(String);
+
+impl NoWay {
+    fn refuse<T>(&self) -> io::Result<T> {
+        Err(io::Error::new(io::ErrorKind::PermissionDenied, self.0.clone()))
+    }
+}
+
+impl Transport for NoWay {
+    fn bind(&self, _: SocketAddr) -> io::Result<Box<dyn Listener>> {
+        self.refuse()
+    }
+
+    fn connect(&self, _: &Endpoint) -> BoxFuture<io::Result<Box<dyn Stream>>> {
+        Box::pin(std::future::ready(self.refuse()))
+    }
+
+    fn resolve(&self, _: &Endpoint) -> BoxFuture<io::Result<Vec<SocketAddr>>> {
+        Box::pin(std::future::ready(self.refuse()))
+    }
+}

@@ -1,0 +1,40 @@
+//! Tries altered settings of TLS before they are stored, so that their operator hears of a wrong file or password at once.
+
+use std::collections::BTreeMap;
+
+use ottla_base::Lane;
+use ottla_net::offload;
+use ottla_security::tls::Usage;
+use ottla_settings::Alteration;
+
+use super::invalid;
+use crate::Broker;
+use crate::error::Failure;
+
+/// Checks that this broker's listeners can use its `configs` after `alteration`. `names` are those of the request: one that
+/// keeps its value asks for the file to be read again.
+pub(super) async fn check(
+    broker: &Broker,
+    names: &[String],
+    configs: &BTreeMap<String, String>,
+    alteration: &Alteration,
+) -> Result<(), Failure> {
+    let mut configs = configs.clone();
+    for (name, value) in alteration.changes.clone() {
+        match value {
+            Some(value) => configs.insert(name, value),
+            None => configs.remove(&name),
+        };
+    }
+    for usage in Usage::all(broker.settings()) {
+        let listener = usage.listener.clone();
+        let own = format!("listener.name.{}.ssl.", listener.to_lowercase());
+        if !names.iter().any(|name| name.starts_with("ssl.") || name.to_lowercase().starts_with(&own)) {
+            continue;
+        }
+        let (layers, now) = (broker.layers().with_broker_configs(&configs), broker.clock().wall());
+        let checked = offload(&**broker.workers(), Lane::Background, move || usage.check_reload(&layers, now)).await;
+        checked.or_else(|error| invalid(format!("TLS of listener {listener}: {error}")))?;
+    }
+    Ok(())
+}

@@ -119,8 +119,8 @@ impl DelegationToken {
         self.owner == *principal || self.renewers.contains(principal)
     }
 
-    /// Returns true if `principal` is the token's owner, its requester or one of its renewers.
-    pub fn concerns(&self, principal: &Principal) -> bool {
-        self.is_renewable_by(principal) || self.requester == *principal
+    /// The token's owner, its requester and its renewers.
+    pub fn principals(&self) -> impl Iterator<Item = &Principal> {
+        [&self.owner, &self.requester].into_iter().chain(&self.renewers)
     }
 }

@@ -21,6 +21,8 @@ use ottla_peer::{Connections, Follower, Heartbeats, PeerService, ProgressReports
 use ottla_replica::Replicas;
 use ottla_security::acl::Authorizer;
 use ottla_security::audit::Audit;
+use ottla_security::credentials::TokenKey;
+use ottla_security::initial_users;
 use ottla_server::{
     Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, LostLeaders, MoveQueue, PublishedImage, Unserved,
 };
@@ -33,6 +35,7 @@ use crate::admin::{Admin, Directory, Observed, QuorumStatus, RoleChanges};
 use crate::advertise;
 use crate::audit::AuditLog;
 use crate::cleaner::{Cleaner, CleanerFigures};
+use crate::credentials;
 use crate::directory_failures::{self, Outage};
 use crate::housekeeping::{Housekeeping, Intervals};
 use crate::isr::Proposer;
@@ -53,6 +56,7 @@ use crate::{Environment, Node};
 /// Starts a node whose tasks belong to `scope`.
 pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: Configuration) -> anyhow::Result<Node> {
     let settings = own_settings(&environment, loaded.broker)?;
+    let initial_users = initial_users::parse(settings.credentials.initial_users.expose(), &*environment.entropy)?;
     let (settings, layers) = (Arc::new(settings), Arc::new(loaded.layers));
     let directories = LogDirectories::open(&environment.disk, &settings, &*environment.entropy)?;
     let audit_log = AuditLog::start(&settings, &environment, scope)?;
@@ -101,10 +105,14 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
     let room = RoomWatch::start(logs.clone(), starting.replicas.clone(), &starting.environment, scope);
     let listening = starting.listen().await?;
     let quorum = starting.join_quorum().await?;
+    let join = async {
+        let joined = starting.join_cluster(&quorum, &logs, &room, &listening).await?;
+        credentials::add_initial_users(&quorum, &joined.published, initial_users).await.map(|()| joined)
+    };
     let joined = tokio::select! {
         biased;
         failure = quorum.failed() => return Err(failure),
-        joined = starting.join_cluster(&quorum, &logs, &room, &listening) => joined?,
+        joined = join => joined?,
     };
     starting.live_settings.overridden().iter().for_each(|line| tracing::warn!("{line}"));
     warn_about_acls(&starting.settings, &quorum.image());
@@ -406,6 +414,14 @@ impl Starting<'_> {
                 clock: self.environment.clock.clone(),
             };
             proposer.start(self.scope);
+        }
+        if TokenKey::of(&self.settings).is_some() {
+            let interval = self.settings.credentials.token_expiry_check_interval;
+            self.scope.spawn(credentials::remove_expired_tokens(
+                quorum.clone(),
+                self.environment.clock.clone(),
+                interval,
+            ));
         }
         housekeeping
     }

@@ -269,6 +269,14 @@ apis! {
     DescribeLogDirs = 35, DescribeLogDirsRequest => DescribeLogDirsResponse;
     /// Adds partitions to topics.
     CreatePartitions = 37, CreatePartitionsRequest => CreatePartitionsResponse;
+    /// Creates a delegation token (KIP-48).
+    CreateDelegationToken = 38, CreateDelegationTokenRequest => CreateDelegationTokenResponse;
+    /// Puts off the expiry of a delegation token (KIP-48).
+    RenewDelegationToken = 39, RenewDelegationTokenRequest => RenewDelegationTokenResponse;
+    /// Ends a delegation token (KIP-48).
+    ExpireDelegationToken = 40, ExpireDelegationTokenRequest => ExpireDelegationTokenResponse;
+    /// Lists delegation tokens (KIP-48).
+    DescribeDelegationToken = 41, DescribeDelegationTokenRequest => DescribeDelegationTokenResponse;
     /// Deletes groups that have no members.
     DeleteGroups = 42, DeleteGroupsRequest => DeleteGroupsResponse;
     /// Elects leaders: preferred ones, or any for partitions that have none (KIP-183, KIP-460).
@@ -287,6 +295,8 @@ apis! {
     AlterClientQuotas = 49, AlterClientQuotasRequest => AlterClientQuotasResponse;
     /// Lists the users that have SCRAM credentials (KIP-554).
     DescribeUserScramCredentials = 50, DescribeUserScramCredentialsRequest => DescribeUserScramCredentialsResponse;
+    /// Sets and removes SCRAM credentials (KIP-554).
+    AlterUserScramCredentials = 51, AlterUserScramCredentialsRequest => AlterUserScramCredentialsResponse;
     /// Returns the voters of the metadata quorum and their progress (KIP-595).
     DescribeQuorum = 55, DescribeQuorumRequest => DescribeQuorumResponse, without_throttle_time;
     /// Raises the levels of features (KIP-584).

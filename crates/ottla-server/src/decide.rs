@@ -4,12 +4,15 @@
 use std::time::Duration;
 
 use ottla_controller::{Answer, QuorumRequest, QuorumResponse};
-use ottla_metadata::RequestType;
+use ottla_metadata::{Error, RequestType};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 
 use crate::Broker;
 use crate::error::Failure;
+
+/// The time that a decision may take if the request names none.
+const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Has the active controller decide `request`, and waits until this broker has applied the decision, so that a client's next request finds
 /// it in effect. `timeout` bounds both waits together. If it is zero, this waits for the decision without a limit and does not wait for the
@@ -33,6 +36,15 @@ pub(crate) async fn decide<R: RequestType>(
         tracing::debug!(timeout_ms = timeout.as_millis(), "answering before this broker has taken up what was decided");
     }
     Ok(response)
+}
+
+/// [`decide`] for a request that came with level 3 of the metadata and names no timeout. Below that level it is refused here, because the
+/// active controller may be of a version that cannot even read it.
+pub(crate) async fn decide_at_level_3<R: RequestType>(broker: &Broker, request: R) -> Result<R::Response, Failure> {
+    match broker.image().record_level() {
+        level @ ..3 => Err(Error::UpgradeRequired { level, required: 3 }.into()),
+        _ => decide(broker, request, TIMEOUT).await,
+    }
 }
 
 /// Has the active controller carry out a request about the quorum. Errors: REQUEST_TIMED_OUT if there was no answer within `timeout`, after

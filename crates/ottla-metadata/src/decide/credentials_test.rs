@@ -88,7 +88,7 @@ fn owner_and_renewers_renew_a_token_within_its_lifetime() {
     assert_eq!(cluster.submit(&create("a", "alice", 0)), Ok(()));
     let mut set = |user: &str, now, expires_at: Option<i64>| {
         let (principal, now, expires_at) = (Principal::user(user), Timestamp(now), expires_at.map(Timestamp));
-        cluster.submit(&SetTokenExpiry { fingerprint: "a".into(), principal, now, expires_at }).map(|(_, at)| at.0)
+        cluster.submit(&SetTokenExpiry { fingerprint: "a".into(), principal, now, expires_at }).map(|at| at.0)
     };
     assert_eq!(set("carol", 5, Some(20)), Err(Error::NotTokenRenewer));
     assert_eq!(set("carol", 5, None), Err(Error::NotTokenRenewer));

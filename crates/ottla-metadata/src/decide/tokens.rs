@@ -58,11 +58,11 @@ pub struct SetTokenExpiry {
 }
 
 impl Decide for SetTokenExpiry {
-    /// The token's id and its new expiry.
-    type Response = Result<(String, Timestamp), Error>;
+    /// The token's new expiry.
+    type Response = Result<Timestamp, Error>;
 
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
-        let Some(token) = context.image.credentials.tokens().find(|token| token.fingerprint == self.fingerprint) else {
+        let Some(token) = context.image.credentials.token_with(&self.fingerprint) else {
             return Decision::unchanged(Err(Error::UnknownToken));
         };
         if !token.is_renewable_by(&self.principal) {
@@ -75,7 +75,7 @@ impl Decide for SetTokenExpiry {
                 (Record::DelegationToken(Arc::new(DelegationToken { expires_at, ..token.clone() })), expires_at)
             }
         };
-        Decision { records: vec![record], response: Ok((token.token_id.clone(), expires_at)) }
+        Decision { records: vec![record], response: Ok(expires_at) }
     }
 }
 

@@ -43,6 +43,11 @@ impl Credentials {
         self.tokens.get(token_id).map(Arc::as_ref)
     }
 
+    /// The token with this [fingerprint](DelegationToken::fingerprint).
+    pub fn token_with(&self, fingerprint: &[u8]) -> Option<&DelegationToken> {
+        self.tokens().find(|token| token.fingerprint == fingerprint)
+    }
+
     /// All tokens, with the expired ones that have not been removed yet.
     pub fn tokens(&self) -> impl ExactSizeIterator<Item = &DelegationToken> {
         self.tokens.values().map(Arc::as_ref)

@@ -1,17 +1,12 @@
 //! The common part of CreateAcls, DescribeAcls and DeleteAcls.
 
-use std::time::Duration;
-
 use ottla_metadata::{AclFilter, AclOperation, AclPermission, AclResourceType, Error, PatternType, RequestType};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_acls_request::DeleteAclsFilter;
 
 use crate::Broker;
-use crate::decide::decide;
+use crate::decide::decide_at_level_3;
 use crate::error::Failure;
-
-/// The time that a response may take. The requests name none.
-const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The code that matches everything, in each field of a filter.
 const ANY: i8 = 1;
@@ -32,11 +27,7 @@ pub(super) async fn change_acls<T>(
     broker: &Broker,
     request: impl RequestType<Response = Result<T, Error>>,
 ) -> Result<T, Failure> {
-    match broker.image().record_level() {
-        // The active controller may be of a version that cannot even read the request.
-        level @ ..3 => Err(Error::UpgradeRequired { level, required: 3 }.into()),
-        _ => Ok(decide(broker, request, TIMEOUT).await??),
-    }
+    Ok(decide_at_level_3(broker, request).await??)
 }
 
 /// Reads a filter. Errors: INVALID_REQUEST for an unknown code.

@@ -5,11 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use ottla_metadata::{
-    AclOperation, AlterClientQuotas as AlterClientQuotasDecision, EntityName, Error, QuotaAlteration, QuotaEntity,
-    QuotaKind, QuotaValue,
+    AclOperation, AlterClientQuotas as AlterClientQuotasDecision, EntityName, QuotaAlteration, QuotaEntity, QuotaKind,
+    QuotaValue,
 };
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -22,12 +21,9 @@ use super::access::Access;
 use super::by_topic::{TopicChange as Change, outcomes, valid_changes};
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::audit::settle;
-use crate::decide::decide;
+use crate::decide::decide_at_level_3;
 use crate::error::Failure;
 use crate::{Broker, wire};
-
-/// The time that the response may take. The request names none.
-const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The longest name that version 0 of DescribeClientQuotas can tell.
 const NAME_BYTES_MAX: usize = i16::MAX as usize;
@@ -56,12 +52,8 @@ fn handle(
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let decided = match broker.image().record_level() {
-            _ if decision.alterations.is_empty() => Ok(Vec::new()),
-            // The active controller may be of a version that cannot even read the request.
-            level @ ..3 => Err(Error::UpgradeRequired { level, required: 3 }.into()),
-            _ => decide(&broker, decision, TIMEOUT).await,
-        };
+        let decided =
+            if decision.alterations.is_empty() { Ok(Vec::new()) } else { decide_at_level_3(&broker, decision).await };
         let entries = outcomes(changes, decided).zip(attempts).map(|((entity, outcome), attempt)| {
             attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));
             result(entity, outcome.err())

@@ -14,13 +14,15 @@ use ottla_protocol::{ApiKey, Request};
 use super::handler::{Call, Handler, serve};
 use super::{
     add_raft_voter, alter_client_quotas, alter_configs, alter_partition_reassignments, alter_replica_log_dirs,
-    api_versions, create_acls, create_partitions, create_topics, delete_acls, delete_groups, delete_records,
-    delete_topics, describe_acls, describe_client_quotas, describe_cluster, describe_configs, describe_groups,
-    describe_log_dirs, describe_producers, describe_quorum, describe_topic_partitions, describe_user_scram_credentials,
-    elect_leaders, fetch, find_coordinator, get_telemetry_subscriptions, heartbeat, incremental_alter_configs,
-    init_producer_id, join_group, leave_group, list_config_resources, list_groups, list_offsets,
-    list_partition_reassignments, metadata, offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch,
-    produce, push_telemetry, remove_raft_voter, sync_group, unregister_broker, update_features,
+    alter_user_scram_credentials, api_versions, create_acls, create_delegation_token, create_partitions, create_topics,
+    delete_acls, delete_groups, delete_records, delete_topics, describe_acls, describe_client_quotas, describe_cluster,
+    describe_configs, describe_delegation_token, describe_groups, describe_log_dirs, describe_producers,
+    describe_quorum, describe_topic_partitions, describe_user_scram_credentials, elect_leaders,
+    expire_delegation_token, fetch, find_coordinator, get_telemetry_subscriptions, heartbeat,
+    incremental_alter_configs, init_producer_id, join_group, leave_group, list_config_resources, list_groups,
+    list_offsets, list_partition_reassignments, metadata, offset_commit, offset_delete, offset_fetch,
+    offset_for_leader_epoch, produce, push_telemetry, remove_raft_voter, renew_delegation_token, sync_group,
+    unregister_broker, update_features,
 };
 use crate::Broker;
 
@@ -53,6 +55,10 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<alter_replica_log_dirs::AlterReplicaLogDirs>(1..=2),
     Api::new::<describe_log_dirs::DescribeLogDirs>(1..=4),
     Api::new::<create_partitions::CreatePartitions>(0..=3),
+    Api::new::<create_delegation_token::CreateDelegationToken>(1..=3),
+    Api::new::<renew_delegation_token::RenewDelegationToken>(1..=2),
+    Api::new::<expire_delegation_token::ExpireDelegationToken>(1..=2),
+    Api::new::<describe_delegation_token::DescribeDelegationToken>(1..=3),
     Api::new::<delete_groups::DeleteGroups>(0..=2),
     Api::new::<elect_leaders::ElectLeaders>(0..=2),
     Api::new::<incremental_alter_configs::IncrementalAlterConfigs>(0..=1),
@@ -62,6 +68,7 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<describe_client_quotas::DescribeClientQuotas>(0..=1),
     Api::new::<alter_client_quotas::AlterClientQuotas>(0..=1),
     Api::new::<describe_user_scram_credentials::DescribeUserScramCredentials>(0..=0),
+    Api::new::<alter_user_scram_credentials::AlterUserScramCredentials>(0..=0),
     Api::new::<describe_quorum::DescribeQuorum>(0..=2),
     Api::new::<update_features::UpdateFeatures>(0..=2),
     Api::new::<describe_cluster::DescribeCluster>(0..=2),

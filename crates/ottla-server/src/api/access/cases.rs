@@ -8,7 +8,7 @@ use ottla_protocol::messages::*;
 use ottla_protocol::{ApiKey, ErrorCode, Request, ResourceType};
 use ottla_security::acl::Resource;
 
-use super::testing::{GROUP, Right, TOPIC, World, batch, group, message, topic};
+use super::testing::{GROUP, OWNER, Right, TOKEN, TOPIC, World, batch, group, message, topic};
 use crate::wire::{text, topic_name};
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;
@@ -222,5 +222,16 @@ fn of_security() -> Vec<Case> {
             operation = 1; permission_type = 1
         ] }),
         case!([(Describe, CLUSTER)], DescribeUserScramCredentialsRequest {}),
+        case!([(Alter, CLUSTER)], AlterUserScramCredentialsRequest { upsertions [
+            name = text("eve"); mechanism = 1; iterations = 4096; salt = "salt".into(); salted_password = "secret".into()
+        ] }),
+        case!([], CreateDelegationTokenRequest {}),
+        case!([(CreateTokens, OWNER)], CreateDelegationTokenRequest {
+            owner_principal_type = Some(text("User")); owner_principal_name = Some(text("owner"))
+        }).of("for another owner").since(3),
+        case!([], RenewDelegationTokenRequest {}).of("as owner or renewer"),
+        case!([], ExpireDelegationTokenRequest {}).of("as owner or renewer"),
+        case!([(Describe, TOKEN)], DescribeDelegationTokenRequest { owners = None }).of("of others").hiding(TOKEN),
+        case!([(DescribeTokens, OWNER)], DescribeDelegationTokenRequest { owners = None }).of("of others").hiding(TOKEN),
     ]
 }

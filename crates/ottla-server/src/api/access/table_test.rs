@@ -68,6 +68,10 @@ async fn assert_refused(world: &World, case: &Case, version: i16, user: &str, la
     let audited = world.broker.audit().take(Stream::Refusals);
     let is_refused = match refusal(case, lacking) {
         Refusal::LeftOut(name) => !response.contains(name),
+        // No right gives a token to a client that has not logged in.
+        Refusal::Error(_) if case.api == ApiKey::CreateDelegationToken && user == ANONYMOUS => {
+            error_codes(&response) == [ErrorCode::DelegationTokenRequestNotAllowed]
+        }
         // These versions have no place for the error.
         Refusal::Error(_) if case.api == ApiKey::DescribeLogDirs && version < 3 => audited.len() == 1,
         Refusal::Error(code) => error_codes(&response) == [code] && audited.len() == 1,

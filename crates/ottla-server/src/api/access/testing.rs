@@ -4,12 +4,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_base::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Principal, Timestamp};
-use ottla_metadata::{Acl, AclOperation, AclPermission, CreateAcls, PatternType};
+use ottla_metadata::{
+    Acl, AclOperation, AclPermission, CreateAcls, CreateDelegationToken, DelegationToken, PatternType,
+};
 use ottla_net::{Authenticated, Reply, timer};
 use ottla_protocol::messages::{GroupId, OffsetCommitRequest, TopicName, Uuid};
 use ottla_protocol::{Request, Response};
 use ottla_records::BatchBuilder;
 use ottla_security::acl::Resource;
+use ottla_security::credentials::{TokenKey, fingerprint};
 
 use crate::internal_topics::CONSUMER_OFFSETS;
 use crate::testing::{LedPartition, TestBroker, connection_to};
@@ -17,8 +20,11 @@ use crate::wire;
 
 pub(super) const TOPIC: Resource<'_> = Resource::topic("orders");
 pub(super) const GROUP: Resource<'_> = Resource::group("billing");
+pub(super) const TOKEN: Resource<'_> = Resource::token("nightly-job");
+pub(super) const OWNER: Resource<'_> = Resource::user("User:owner");
 pub(super) const SUPER_USER: &str = "root";
 pub(super) const ANONYMOUS: &str = "ANONYMOUS";
+const TOKEN_SECRET: &str = "only for this test";
 
 /// An operation on a resource.
 pub(super) type Right = (AclOperation, Resource<'static>);
@@ -64,7 +70,21 @@ pub(super) fn batch() -> Option<Bytes> {
     Some(batch.build().bytes())
 }
 
-/// A broker that leads [`TOPIC`], and coordinates [`GROUP`], which has an offset of it.
+fn token() -> DelegationToken {
+    DelegationToken {
+        token_id: TOKEN.name.to_owned(),
+        owner: OWNER.name.parse().unwrap(),
+        requester: OWNER.name.parse().unwrap(),
+        renewers: Vec::new(),
+        issued_at: Timestamp(0),
+        expires_at: Timestamp(i64::MAX),
+        expires_at_max: Timestamp(i64::MAX),
+        fingerprint: fingerprint(&TokenKey::new(TOKEN_SECRET).unwrap().hmac(TOKEN.name)),
+        credentials: [].into(),
+    }
+}
+
+/// A broker that leads [`TOPIC`], and coordinates [`GROUP`], which has an offset of it. [`OWNER`] has [`TOKEN`].
 pub(super) struct World {
     pub(super) broker: TestBroker,
     pub(super) topic_id: Uuid,
@@ -77,10 +97,11 @@ impl World {
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "super.users=User:root",
             "audit.log.topic=audit",
-            "delegation.token.secret.key=only for this test",
+            &format!("delegation.token.secret.key={TOKEN_SECRET}"),
         ])
         .await;
         broker.follow_metadata();
+        broker.decide(CreateDelegationToken { token: Box::new(token()) }).await.unwrap();
         let lead = async |name| {
             let topic_id = broker.create_topic(name, 1, &[BrokerId(1)]).await;
             let led = LedPartition::of_topic((name, topic_id), PartitionIndex(0), LeaderEpoch(0));

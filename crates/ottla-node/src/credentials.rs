@@ -1,0 +1,44 @@
+//! A node's part in the cluster's credentials: it adds the initial users of its settings, and has expired delegation tokens removed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::Clock;
+use ottla_metadata::{AddInitialUsers, RemoveExpiredTokens};
+use ottla_net::timer;
+use ottla_security::initial_users::SETTING;
+use ottla_server::PublishedImage;
+
+use crate::quorum::Quorum;
+
+/// Adds the users that the cluster has never had. Returns when they can log in at this node.
+pub(crate) async fn add_initial_users(
+    quorum: &Quorum,
+    published: &PublishedImage,
+    request: AddInitialUsers,
+) -> anyhow::Result<()> {
+    let image = published.get();
+    if request.users.keys().all(|name| image.credentials.has_had_initial_user(name)) {
+        return Ok(());
+    }
+    if quorum.image().record_level() < 3 {
+        tracing::warn!("{SETTING} has no effect yet: run `ottla cluster upgrade`, and start this node again");
+        return Ok(());
+    }
+    let answer = quorum.submit(request).await?;
+    answer.response?.iter().for_each(|user| tracing::info!(user, "added a user of {SETTING}"));
+    published.reaches(answer.metadata_offset).await;
+    Ok(())
+}
+
+/// Has expired tokens removed once in each `interval`. This only frees their memory: a login checks the expiry itself.
+pub(crate) async fn remove_expired_tokens(quorum: Quorum, clock: Arc<dyn Clock>, interval: Duration) {
+    loop {
+        let now = clock.wall();
+        let is_due = quorum.image().credentials.tokens().any(|token| token.is_expired(now));
+        if is_due && let Err(error) = quorum.submissions.submit(RemoveExpiredTokens { now }).await {
+            tracing::debug!(%error, "expired delegation tokens stay until the next check");
+        }
+        timer::sleep(interval).await;
+    }
+}

@@ -140,10 +140,6 @@ impl Plan {
         mode: Mode,
     ) -> Result<Plan, Failure> {
         let (image, owner) = (broker.image(), owner(&resource));
-        if let (Owner::Group | Owner::Subscription, level @ ..3) = (owner, image.record_level()) {
-            // The active controller may be of a version that cannot even read the request.
-            return Err(Error::UpgradeRequired { level, required: 3 }.into());
-        }
         let based_on = BTreeMap::clone(&image.configs(&resource));
         if mode == Mode::Replace {
             for name in based_on.keys().filter(|name| owner != Owner::Cluster || !KEPT.contains(&name.as_str())) {
@@ -151,6 +147,10 @@ impl Plan {
             }
         }
         let alteration = ottla_settings::alter(&broker.layers(), owner, &based_on, &operations)?;
+        if let (Owner::Group | Owner::Subscription, level @ ..3) = (owner, image.record_level()) {
+            // The active controller may be of a version that cannot even read the request.
+            return Err(Error::UpgradeRequired { level, required: 3 }.into());
+        }
         check_way_back(&image, &alteration)?;
         if owner == Owner::Broker {
             tls::check(broker, &Vec::from_iter(operations.into_keys()), &based_on, &alteration).await?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_base::{BrokerId, Lane, PartitionIndex, TopicName};
-use ottla_metadata::{CreateTopics, Error, NewTopic, internal_replication_factor};
+use ottla_metadata::{CreateTopics, Error, NewTopic};
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{Client, ClientOptions, TaskScope, offload, timer};
 use ottla_protocol::ErrorCode;
@@ -87,7 +87,7 @@ impl AuditTopic {
         let topic = NewTopic {
             name: self.name.clone(),
             partitions: 2,
-            replication_factor: internal_replication_factor(&self.broker.image(), 3),
+            replication_factor: -1,
             assignments: Vec::new(),
             configs: configs.map(|(name, value)| (name.to_owned(), value)).into(),
         };

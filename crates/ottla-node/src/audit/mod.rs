@@ -75,7 +75,9 @@ impl AuditLog {
     /// Writes what is left, for `time_max` at the most.
     pub(crate) async fn stop(&self, time_max: Duration) {
         self.audit.sum_up();
-        self.writers.stop(time_max).await;
+        if self.writers.stop(time_max).await > 0 {
+            tracing::warn!("the last lines of the audit log may not be written");
+        }
     }
 
     fn write(&self, stream: Stream, mut sink: Sink) {

@@ -22,7 +22,7 @@ settings! {
         audit_log_dir: Option<PathBuf> = Setting::string("audit.log.dir").ours();
 
         /// Topic to which this broker writes its audit log: changes to partition 0, refusals to partition 1. It is created if need be.
-        audit_log_topic: Option<String> = Setting::string("audit.log.topic").ours();
+        audit_log_topic: Option<String> = Setting::string("audit.log.topic").non_empty().ours();
 
         /// Bytes that the audit log keeps of changes, and again of refusals. A topic gets them as its `retention.bytes` when it is created.
         audit_log_retention_bytes: u64 = Setting::long("audit.log.retention.bytes").default("268435456").at_least(4 << 20).ours();

@@ -100,6 +100,9 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
         broker.request_times().record(H::Request::KEY, connection, broker.clock().now() - arrived_at);
     };
     let request_bytes = body.len();
+    if H::ACCESS.refuses_unread(&call.rights, request_bytes) {
+        return ServiceOutcome::Close;
+    }
     let request = match H::Request::decode(version, body) {
         Ok(request) => request,
         Err(error) => {

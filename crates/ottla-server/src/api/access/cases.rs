@@ -23,7 +23,7 @@ pub(super) struct Case {
     pub(super) remark: &'static str,
     /// The client needs all of these.
     pub(super) needs: Vec<Right>,
-    /// The answer to a client that lacks one; `None` for the error of that right's resource.
+    /// The answer to a client that lacks the last of them, unless it is the error of that right's resource.
     pub(super) refusal: Option<Refusal>,
     pub(super) first_version: i16,
     pub(super) send: Box<SendFn>,

@@ -15,6 +15,9 @@ use ottla_security::acl::{Resource, Rights};
 
 use crate::error::Failure;
 
+/// The largest request, in bytes, that is decoded only to tell its client that all of it is refused.
+const REFUSED_BYTES_MAX: usize = 1 << 20;
+
 /// Makes the response to a request that is refused as a whole, in a version.
 pub(super) type RefuseFn<R> = fn(&R, Failure, i16) -> <R as Request>::Response;
 
@@ -31,6 +34,12 @@ pub(super) enum Access<R: Request> {
 }
 
 impl<R: Request> Access<R> {
+    /// Returns true if a request of so many bytes is refused whatever it says, and is too large to decode for that.
+    pub(super) fn refuses_unread(&self, rights: &Rights, bytes: usize) -> bool {
+        let Access::Cluster(operation, _) = self else { return false };
+        bytes > REFUSED_BYTES_MAX && rights.check(*operation, Resource::CLUSTER).is_err()
+    }
+
     /// The response to `request`, if it is refused as a whole.
     pub(super) fn refusal(&self, rights: &Rights, request: &R, version: i16) -> Option<R::Response> {
         let (operation, resource, refuse) = match self {

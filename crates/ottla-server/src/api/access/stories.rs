@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use ottla_metadata::AclOperation::{All, Create, Read};
 use ottla_metadata::AclPermission::{Allow, Deny};
-use ottla_net::timer;
+use ottla_net::{Reply, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::*;
 use ottla_security::acl::Resource;
@@ -13,7 +13,7 @@ use ottla_security::audit::Stream;
 
 use super::cases::cases;
 use super::testing::{SUPER_USER, TOPIC, World, batch, message, topic};
-use crate::testing::run;
+use crate::testing::{connection_to, run};
 use crate::wire::{text, topic_name};
 
 const REFUSED: i16 = ErrorCode::TopicAuthorizationFailed.code();
@@ -101,5 +101,15 @@ fn a_change_is_audited_even_if_its_client_hangs_up_and_a_trial_is_not() {
         let lines = world.broker.audit().take(Stream::Changes);
         let end = r#""event":"settings_altered","of":"topic orders","changes":"retention.ms=1","outcome":"unknown"}"#;
         assert!(matches!(&*lines, [line] if line.ends_with(end) && line.contains("User:root")), "{lines:?}");
+    });
+}
+
+#[test]
+fn a_large_request_without_the_right_is_not_decoded() {
+    run(async {
+        let world = World::new().await;
+        let large = message!(CreateAclsRequest { creations [host = text("x".repeat(1 << 20))] });
+        assert!(matches!(world.broker.send(&connection_to("127.0.0.1:9092"), 3, large.clone()).await, Reply::Close));
+        assert_eq!(world.call(SUPER_USER, 3, large).await.results[0].error_code, ErrorCode::InvalidRequest.code());
     });
 }

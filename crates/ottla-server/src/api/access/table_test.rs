@@ -98,13 +98,13 @@ async fn served(world: &World, case: &Case, version: i16, user: &str) -> Vec<Err
     error_codes(&response)
 }
 
-fn refusal(case: &Case, (_, resource): Right) -> Refusal {
-    case.refusal.unwrap_or(Refusal::Error(resource.error_code()))
+fn refusal(case: &Case, lacking: Right) -> Refusal {
+    case.refusal.filter(|_| case.needs.last() == Some(&lacking)).unwrap_or(Refusal::Error(lacking.1.error_code()))
 }
 
 /// The different errors anywhere in a response.
 fn error_codes(response: &str) -> Vec<ErrorCode> {
-    let code = |rest: &str| ErrorCode::from_code(rest.split_once(',')?.0.parse().ok()?);
+    let code = |rest: &str| ErrorCode::from_code(rest.split_once([',', ' '])?.0.parse().ok()?);
     let codes = response.split(" error_code: ").skip(1).map(|rest| code(rest).unwrap());
     wire::distinct(codes.filter(|code| *code != ErrorCode::None))
 }

@@ -100,6 +100,7 @@ impl World {
             &format!("delegation.token.secret.key={TOKEN_SECRET}"),
         ])
         .await;
+        broker.upgrade().await;
         broker.follow_metadata();
         broker.decide(CreateDelegationToken { token: Box::new(token()) }).await.unwrap();
         let lead = async |name| {

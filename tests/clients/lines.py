@@ -4,6 +4,8 @@ import base64
 import json
 import sys
 import threading
+import time
+from types import SimpleNamespace
 
 
 def records():
@@ -12,6 +14,19 @@ def records():
         record = json.loads(line)
         headers = [(name, decoded(value)) for name, value in record["headers"]]
         yield decoded(record["key"]), decoded(record["value"]), headers, record["timestamp"]
+
+
+def logins():
+    """Reads the logins from standard input."""
+    return [SimpleNamespace(**json.loads(line)) for line in sys.stdin]
+
+
+def values(login):
+    """Yields the value of a login once, and then again and again for as long as the login says."""
+    yield login.value.encode()
+    end = time.monotonic() + login.millis / 1000
+    while time.monotonic() < end:
+        yield login.value.encode()
 
 
 def print_record(topic, key, value, headers, timestamp):

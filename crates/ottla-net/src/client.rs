@@ -120,7 +120,7 @@ impl Client {
             in_flight_max: options.requests_in_flight_max,
         };
         scope.spawn(async move {
-            let end = poll_fn(|context| driver.poll_end(context)).await;
+            let end = driver.run().await;
             tracing::debug!(peer = %driver.stream.peer_address(), reason = ?end.err(), "client connection over");
         });
         Client { requests, next_correlation_id: Arc::default(), client_id: options.client_id }
@@ -219,15 +219,29 @@ struct Driver {
 }
 
 impl Driver {
-    fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<Result<(), ConnectionFailure>> {
+    async fn run(&mut self) -> Result<(), ConnectionFailure> {
         loop {
-            self.take_requests(context);
+            poll_fn(|context| self.poll_drained(context)).await?;
+            if !self.queue_open {
+                return Ok(());
+            }
+            self.stream.renew().await.map_err(ConnectionFailure::Io)?;
+        }
+    }
+
+    /// Exchanges messages until none is under way and no more may be sent: the clients are gone, or the stream needs renewal.
+    fn poll_drained(&mut self, context: &mut Context<'_>) -> Poll<Result<(), ConnectionFailure>> {
+        loop {
+            let needs_renewal = self.stream.needs_renewal();
+            if !needs_renewal {
+                self.take_requests(context);
+            }
             let mut bytes_max = usize::MAX;
             let sent = match self.outbox.poll_send(context, &mut *self.stream, &mut bytes_max, &|_| None) {
                 Poll::Ready(Err(e)) => return Poll::Ready(Err(ConnectionFailure::Io(e))),
                 sent => sent.is_ready(),
             };
-            if !self.queue_open && sent && self.in_flight.is_empty() {
+            if (needs_renewal || !self.queue_open) && sent && self.in_flight.is_empty() {
                 return Poll::Ready(Ok(()));
             }
             let mut space = self.decoder.space();

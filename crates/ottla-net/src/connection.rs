@@ -475,12 +475,18 @@ impl Connection {
             match reply {
                 Reply::Send(reply) => self.sender.push_late(reply),
                 Reply::Nothing => {}
-                Reply::Close => {
-                    self.ending.get_or_insert(End::ByService);
-                    self.replies = Replies::default();
+                Reply::Last(reply) => {
+                    self.sender.push_late(reply);
+                    self.end_by_service();
                 }
+                Reply::Close => self.end_by_service(),
             }
         }
+    }
+
+    fn end_by_service(&mut self) {
+        self.ending.get_or_insert(End::ByService);
+        self.replies = Replies::default();
     }
 
     fn send(&mut self, context: &mut Context<'_>) -> Result<Poll<()>, End> {

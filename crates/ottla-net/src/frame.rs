@@ -94,9 +94,9 @@ impl FrameSizes {
         FrameSizes { min: 4, records_max: max, plain_max: max }
     }
 
-    /// The same, but no frame is longer than `max`.
+    /// The frames of a stranger: none is longer than `max`, and the shortest is a bare message of SASL, which has no header.
     pub(crate) fn up_to(self, max: usize) -> FrameSizes {
-        FrameSizes { records_max: self.records_max.min(max), plain_max: self.plain_max.min(max), ..self }
+        FrameSizes { min: 4, records_max: self.records_max.min(max), plain_max: self.plain_max.min(max) }
     }
 
     fn max(&self, api_key: i16) -> usize {

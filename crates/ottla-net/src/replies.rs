@@ -114,14 +114,14 @@ impl Replies {
 impl Slot {
     fn held_bytes(&self) -> usize {
         match self {
-            Slot::Ready(Reply::Send(reply)) => Encoded::held_bytes(reply),
+            Slot::Ready(Reply::Send(reply) | Reply::Last(reply)) => Encoded::held_bytes(reply),
             Slot::Ready(Reply::Nothing | Reply::Close) | Slot::Pending(_) => 0,
         }
     }
 
     fn bytes(&self) -> usize {
         match self {
-            Slot::Ready(Reply::Send(reply)) => Encoded::size_in_bytes(reply),
+            Slot::Ready(Reply::Send(reply) | Reply::Last(reply)) => Encoded::size_in_bytes(reply),
             Slot::Ready(Reply::Nothing | Reply::Close) | Slot::Pending(_) => 0,
         }
     }

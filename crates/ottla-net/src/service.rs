@@ -61,6 +61,8 @@ pub enum ServiceOutcome {
 pub enum Reply {
     /// The message to send.
     Send(Encoded),
+    /// The message to send, after which the connection ends.
+    Last(Encoded),
     /// There is no reply: see [`ServiceOutcome::NoReply`].
     Nothing,
     /// The connection ends once the replies to earlier requests are sent.

@@ -50,4 +50,4 @@ pub use listen::ListenError;
 pub use node::{Environment, Node};
 pub use ottla_server::Loggers;
 pub use recover::recover_quorum;
-pub use security::tls_errors;
+pub use security::{sasl_errors, tls_errors};

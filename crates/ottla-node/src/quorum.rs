@@ -17,6 +17,7 @@ use ottla_peer::{
     Route, Submissions, VERSIONS, join_quorum, keep_registered,
 };
 use ottla_security::acl::Authorizer;
+use ottla_security::sasl;
 use ottla_settings::{BrokerSettings, ControllerAddress, Layers, Source, describe_broker};
 use ottla_storage::{LogDirectory, QUORUM_FOLDER};
 use tokio::runtime;
@@ -69,6 +70,7 @@ pub(crate) struct Peers {
 pub(crate) struct Meeting {
     pub(crate) identity: Identity,
     pub(crate) authorizer: Authorizer,
+    pub(crate) sasl: sasl::Server,
     pub(crate) settings: Arc<BrokerSettings>,
     pub(crate) route: Route,
     /// The listeners of the controllers.
@@ -97,7 +99,7 @@ impl Quorum {
     /// Starts a controller that other nodes reach. Returns once there is an active controller and the cluster is founded, however long that
     /// takes. Must be called on the control runtime.
     pub(crate) async fn of_controller(options: Options, seams: Seams, meeting: Meeting) -> anyhow::Result<Quorum> {
-        let Meeting { identity, authorizer, settings, route, listening, start_counter } = meeting;
+        let Meeting { identity, authorizer, sasl, settings, route, listening, start_counter } = meeting;
         let (scope, founding, request_max) = (seams.scope.clone(), options.founding.clone(), options.request_timeout);
         let (defaults, own) = (options.defaults.clone(), (options.node_id, options.directory_id));
         let addresses = advertise::names(&listening);
@@ -121,7 +123,7 @@ impl Quorum {
             feed: None,
             is_sole_voter: settings.is_sole_voter() || has_founded_alone(),
         };
-        scope.spawn(quorum.clone().answer_others(listening, authorizer, scope.clone()));
+        scope.spawn(quorum.clone().answer_others(listening, authorizer, sasl, scope.clone()));
         scope.spawn(quorum.clone().register_controller(settings.clone(), addresses.clone(), start_counter));
         controller.look_after_brokers(Arc::new(connections.clone()));
 
@@ -166,11 +168,11 @@ impl Quorum {
     }
 
     /// Serves other nodes on the control runtime.
-    async fn answer_others(self, listening: Vec<Bound>, authorizer: Authorizer, scope: TaskScope) {
+    async fn answer_others(self, listening: Vec<Bound>, authorizer: Authorizer, sasl: sasl::Server, scope: TaskScope) {
         let Some(Peers { node, .. }) = &self.peers else { return };
         self.may_have_others().await;
-        let (service, memory) =
-            (Arc::new(PeerService::new(node.clone(), authorizer)), RequestMemory::new(MESSAGE_MEMORY));
+        let service = sasl.guard(Arc::new(PeerService::new(node.clone(), authorizer)), self.images());
+        let memory = RequestMemory::new(MESSAGE_MEMORY);
         let acceptor = Acceptor::new(service, ottla_peer::limits(), memory, Arc::new([runtime::Handle::current()]));
         for bound in listening {
             acceptor.serve_through(bound.entrance, bound.name, bound.listener, &scope);

@@ -1,4 +1,4 @@
-//! [`Security`]: the TLS of a node's listeners, and its secured ways to other nodes.
+//! [`Security`]: the TLS and SASL of a node's listeners, and its secured ways to other nodes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,6 +13,7 @@ use ottla_net::{Entrance, Handshake, StrangerLimits, TaskScope, offload, timer};
 use ottla_peer::Route;
 use ottla_security::audit::Audit;
 use ottla_security::client::ClientSecurity;
+use ottla_security::sasl;
 use ottla_security::tls::{self, Expiry, Figures, ListenerTls, Usage};
 use ottla_settings::{BrokerSettings, Layers, LiveSettings, SecurityProtocol};
 use tokio::sync::Semaphore;
@@ -32,6 +33,7 @@ pub(crate) struct Security {
     environment: Environment,
     /// The listeners with TLS. An error counts when the listener is needed: a node that is alone does without that of controllers.
     tls: BTreeMap<String, Result<Arc<ListenerTls>, tls::Error>>,
+    pub(crate) sasl: sasl::Server,
     /// Lets one reload run at a time, so that older settings never replace newer ones.
     reloading: Semaphore,
 }
@@ -44,6 +46,26 @@ pub fn tls_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
     needed
         .filter_map(|usage| Some(format!("TLS of listener {}: {}", usage.listener, usage.check_start(layers).err()?)))
         .collect()
+}
+
+/// The same for SASL.
+pub fn sasl_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
+    let (seams, has_others) = (sasl::Seams::of_system(), !settings.is_sole_voter());
+    let server = sasl::Server::new(settings, layers, seams.clone(), Audit::default());
+    let own = settings.client_listeners().chain(settings.controller_listeners().filter(|_| has_others));
+    let of_own = own.filter_map(|own| Some(server.check(&own.listener).err()?.to_string()));
+    let dialled =
+        [settings.controller_listener_name(), settings.inter_broker_listener().map(|own| own.listener.clone())];
+    let of_dialled = dialled.into_iter().flatten().filter(|_| has_others).filter_map(|name| {
+        let error = ClientSecurity::of_node(settings, &name, &layers.of_listener(&name), None, seams.clone()).err()?;
+        Some(format!("connections to listener {name} of other nodes: {error}"))
+    });
+    of_own.chain(of_dialled).collect()
+}
+
+fn sasl_seams(environment: &Environment) -> sasl::Seams {
+    let Environment { clock, entropy, workers, transport, .. } = environment.clone();
+    sasl::Seams { clock, entropy, workers, transport }
 }
 
 impl Security {
@@ -62,14 +84,22 @@ impl Security {
             )
         };
         let tls = Usage::all(&settings).into_iter().map(load).collect();
-        let security =
-            Security { settings, live_settings, environment: environment.clone(), tls, reloading: Semaphore::new(1) };
-        security.settings.client_listeners().try_for_each(|own| security.tls(&own.listener).map(drop))?;
+        let sasl = sasl::Server::new(&settings, &layers, sasl_seams(environment), audit.clone());
+        let security = Security {
+            settings,
+            live_settings,
+            environment: environment.clone(),
+            tls,
+            sasl,
+            reloading: Semaphore::new(1),
+        };
+        security.settings.client_listeners().try_for_each(|own| security.entrance(&own.listener).map(drop))?;
         Ok(Arc::new(security))
     }
 
     /// The conditions for the clients of `listener`.
     pub(crate) fn entrance(&self, listener: &str) -> anyhow::Result<Entrance> {
+        self.sasl.check(listener)?;
         let handshake = self.tls(listener)?.map(|tls| tls as Arc<dyn Handshake>);
         // After TLS alone a client is known, and another node still has to greet.
         let has_strangers = self.settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl)
@@ -96,8 +126,8 @@ impl Security {
     fn transport(&self, listener: &str) -> anyhow::Result<Arc<dyn Transport>> {
         let properties = self.live_settings.layers().of_listener(listener);
         let security = self.tls(listener).and_then(|tls| {
-            let security =
-                ClientSecurity::of_node(&self.settings, listener, &properties, tls.and_then(|tls| tls.connector()));
+            let (tls, seams) = (tls.and_then(|tls| tls.connector()), sasl_seams(&self.environment));
+            let security = ClientSecurity::of_node(&self.settings, listener, &properties, tls, seams);
             security.with_context(|| format!("connections to listener {listener} of other nodes"))
         });
         match security {
@@ -124,6 +154,7 @@ impl Security {
 
     /// Keeps the listeners up with their settings and files, and warns of certificates that expire.
     pub(crate) fn watch(self: &Arc<Self>, scope: &TaskScope) {
+        self.sasl.follow_keys(scope);
         if self.tls.is_empty() {
             return;
         }

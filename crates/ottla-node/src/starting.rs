@@ -236,9 +236,10 @@ impl Starting<'_> {
         let (workers, (accept, accepted)) = (&environment.workers, oneshot::channel());
         let start_counter = directories.count_on(accepted, workers.clone(), scope);
         let counted = start_counter.clone();
-        let authorizer = self.authorizer.clone();
+        let (authorizer, sasl) = (self.authorizer.clone(), self.security.sasl.clone());
         let route = self.security.to_controllers()?;
-        let meeting = Meeting { identity, authorizer, settings: settings.clone(), route, listening, start_counter };
+        let meeting =
+            Meeting { identity, authorizer, sasl, settings: settings.clone(), route, listening, start_counter };
         let quorum = match settings.node.process_roles.controller {
             true => Quorum::of_controller(options, seams, meeting).await?,
             false => {
@@ -485,6 +486,7 @@ impl Starting<'_> {
             Some(peers) => Arc::new(PeerService::new(peers.node.clone(), self.authorizer.clone()).beside(dispatcher)),
             None => dispatcher,
         };
+        let service = self.security.sasl.guard(service, quorum.images());
         let acceptor = Acceptor::new(service, limits, memory.clone(), data.clone());
         self.scope.spawn(listen::follow_limits(
             acceptor.clone(),

@@ -241,6 +241,8 @@ apis! {
     DescribeGroups = 15, DescribeGroupsRequest => DescribeGroupsResponse;
     /// Lists the groups that a broker coordinates.
     ListGroups = 16, ListGroupsRequest => ListGroupsResponse;
+    /// Chooses the mechanism of an authentication (KIP-43).
+    SaslHandshake = 17, SaslHandshakeRequest => SaslHandshakeResponse, without_throttle_time;
     /// Lists the APIs and versions that a broker serves.
     ApiVersions = 18, ApiVersionsRequest => ApiVersionsResponse;
     /// Creates topics.
@@ -267,6 +269,8 @@ apis! {
     AlterReplicaLogDirs = 34, AlterReplicaLogDirsRequest => AlterReplicaLogDirsResponse;
     /// Lists the log directories of a broker, with the sizes of their replicas (KIP-113).
     DescribeLogDirs = 35, DescribeLogDirsRequest => DescribeLogDirsResponse;
+    /// Carries one step of an authentication (KIP-152).
+    SaslAuthenticate = 36, SaslAuthenticateRequest => SaslAuthenticateResponse, without_throttle_time;
     /// Adds partitions to topics.
     CreatePartitions = 37, CreatePartitionsRequest => CreatePartitionsResponse;
     /// Creates a delegation token (KIP-48).

@@ -13,6 +13,7 @@ use ottla_settings::{BrokerSettings, Properties, SecurityProtocol};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use crate::sasl::{self, Login, Seams};
 use crate::tls::{self, Connector};
 
 /// The most addresses whose names are remembered.
@@ -27,15 +28,16 @@ pub enum Error {
     /// The settings or files of TLS cannot be used.
     #[error(transparent)]
     Tls(#[from] tls::Error),
-    /// The protocol has SASL.
-    #[error("SASL is not served yet")]
-    Sasl,
+    /// The settings or files of SASL cannot be used.
+    #[error(transparent)]
+    Sasl(#[from] sasl::Error),
 }
 
 /// The steps between opening a connection and its first request. The default has none.
 #[derive(Clone, Debug, Default)]
 pub struct ClientSecurity {
     tls: Option<Connector>,
+    login: Option<Login>,
     /// True if a request has to show that the server has accepted this side's certificate.
     confirms: bool,
 }
@@ -45,30 +47,28 @@ impl ClientSecurity {
     pub fn of_client(properties: &Properties) -> Result<ClientSecurity, Error> {
         let name = properties.get("security.protocol").unwrap_or("PLAINTEXT");
         let protocol = SecurityProtocol::by_name(name).ok_or_else(|| Error::Protocol(name.to_owned()))?;
-        if protocol.has_sasl() {
-            return Err(Error::Sasl);
-        }
         let tls = protocol.has_tls().then(|| Connector::of_client(properties)).transpose()?;
-        Ok(ClientSecurity { tls, confirms: protocol == SecurityProtocol::Ssl })
+        let login = protocol.has_sasl().then(|| Login::of_client(properties, Seams::of_system())).transpose()?;
+        Ok(ClientSecurity { tls, login, confirms: protocol == SecurityProtocol::Ssl })
     }
 
     /// The security with which a node connects to the `listener` of others. `properties` and `tls` are that listener's.
     pub fn of_node(
         settings: &BrokerSettings,
         listener: &str,
-        _properties: &Properties,
+        properties: &Properties,
         tls: Option<Connector>,
+        seams: Seams,
     ) -> Result<ClientSecurity, Error> {
-        if settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl) {
-            return Err(Error::Sasl);
-        }
-        Ok(ClientSecurity { tls, confirms: false })
+        let has_sasl = settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl);
+        let login = has_sasl.then(|| Login::of_node(settings, listener, properties, seams)).transpose()?;
+        Ok(ClientSecurity { tls, login, confirms: false })
     }
 
     /// Returns a transport whose connections are secured. Its `connect` has two more errors: `PermissionDenied` if one side refuses the
     /// other, and `ConnectionAborted` if the connection was open and has ended.
     pub fn wrap(&self, transport: Arc<dyn Transport>) -> Arc<dyn Transport> {
-        if self.tls.is_none() {
+        if self.tls.is_none() && self.login.is_none() {
             return transport;
         }
         Arc::new(Secured { security: self.clone(), transport, names: Arc::default() })
@@ -77,6 +77,9 @@ impl ClientSecurity {
     async fn secure(&self, mut stream: Box<dyn Stream>, host: &str) -> io::Result<Box<dyn Stream>> {
         if let Some(tls) = &self.tls {
             stream = tls.connect(stream, host).await?;
+        }
+        if let Some(login) = &self.login {
+            stream = login.authenticate(stream).await?;
         }
         if self.confirms {
             confirm(&mut *stream).await?;

@@ -8,12 +8,10 @@ use crate::api::Api;
 
 /// Kafka's names of APIs that clients use and that are not served, by key. Source: Kafka `ApiKeys`.
 const NOT_SERVED: &[(i16, &str)] = &[
-    (17, "SaslHandshake"),
     (24, "AddPartitionsToTxn"),
     (25, "AddOffsetsToTxn"),
     (26, "EndTxn"),
     (28, "TxnOffsetCommit"),
-    (36, "SaslAuthenticate"),
     (43, "ElectLeaders"),
     (45, "AlterPartitionReassignments"),
     (46, "ListPartitionReassignments"),
@@ -45,12 +43,7 @@ pub(crate) fn refuse_header(connection: &ConnectionInfo, error: &Malformed, mut 
     let client_id = header.as_ref().and_then(|header| header.client_id.as_deref());
     match NOT_SERVED.iter().find(|(known, _)| known == key) {
         Some((_, name)) => {
-            let hint = if name.starts_with("Sasl") { ": set security.protocol=PLAINTEXT" } else { "" };
-            connection.refuse(
-                ("version", name),
-                format_args!("{name} (version {version}) is not served{hint}"),
-                client_id,
-            );
+            connection.refuse(("version", name), format_args!("{name} (version {version}) is not served"), client_id);
         }
         None => {
             let reason = format_args!("the API with key {key} (version {version}) is not served");

@@ -242,6 +242,9 @@ impl Owner {
 
     /// The reason why the owner's setting of this name has no effect; `None` if it has one.
     pub fn without_effect(self, layers: &Layers, name: &str) -> Option<&'static str> {
+        if self.setting(layers, name).is_some_and(|setting| setting.name.starts_with("sasl.")) {
+            return Some("a node takes the settings of SASL from its own configuration, when it starts");
+        }
         match self.setting(layers, name).filter(|setting| setting.name == name) {
             Some(setting) => setting.without_effect,
             None => layers.table.prefixed_name(name).map_or(Some(NO_SUCH_SETTING), |prefixed| prefixed.why),

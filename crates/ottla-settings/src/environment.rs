@@ -97,12 +97,23 @@ impl Environment {
             self.warnings.push(Warning::without_effect(variable, why, origin));
             return;
         }
+        if let Some((name, text)) = value.to_str().filter(|_| variable == "KAFKA_OPTS").and_then(jaas_file_setting) {
+            return self.values.push((name, RawValue { text, origin }));
+        }
         let Some(name) = setting_name(variable) else { return };
         match value.into_string() {
             Err(_) => self.errors.push(Error::Syntax { origin, what: "the value is not UTF-8".to_owned() }),
             Ok(text) => self.values.push((name, RawValue { text, origin })),
         }
     }
+}
+
+/// The name and the value of the setting for the JAAS file, if the options of a JVM in `KAFKA_OPTS` name one.
+pub fn jaas_file_setting(options: &str) -> Option<(String, String)> {
+    const NAME: &str = "java.security.auth.login.config";
+    let mut options = options.split_whitespace().rev().map(|option| option.trim_matches(['"', '\'']));
+    let path = options.find_map(|option| option.strip_prefix("-D")?.strip_prefix(NAME)?.strip_prefix('='))?;
+    Some((NAME.to_owned(), path.trim_start_matches(['=', '"', '\'']).trim_start_matches("file:").to_owned()))
 }
 
 /// Lists that may be empty in a file, and that nobody leaves empty on purpose in a variable: without directories a node does not start, and
@@ -170,6 +181,13 @@ mod tests {
     }
 
     // The expected names are those that KafkaDockerWrapper of Apache Kafka 4.3 derives.
+    #[test]
+    fn the_options_of_the_jvm_name_the_jaas_file() {
+        let options = "-Xmx1G -Djava.security.auth.login.config=/etc/kafka/jaas.conf -Da=b";
+        let layers = crate::load_with_environment(None, [("KAFKA_OPTS".into(), options.into())], &[]).unwrap().layers;
+        assert_eq!(layers.of_listener("A").get("java.security.auth.login.config"), Some("/etc/kafka/jaas.conf"));
+    }
+
     #[test]
     fn variable_names_are_unescaped_as_in_kafkas_image() {
         let check = |variable, expected| assert_eq!(setting_name(variable).as_deref(), expected, "{variable}");

@@ -58,6 +58,7 @@ pub use describe::{
     ConfigEntry, ConfigSynonym, describe_broker, describe_cluster, describe_group, describe_subscription,
     describe_topic,
 };
+pub use environment::jaas_file_setting;
 pub use error::{Error, Errors, Origin};
 pub use examination::{Change, Examination};
 pub use layers::{Layers, Source};
@@ -81,6 +82,7 @@ pub use table::replication::Replication;
 pub use table::storage::Storage;
 pub use table::topic::TopicSettings;
 pub use table::topics::Topics;
+pub use text::decode_text;
 pub use typed::{
     CleanupPolicy, CompressionType, ControllerAddress, Endpoint, HttpEndpoint, Password, ProcessRoles,
     SecurityProtocol, TimestampType,

@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use crate::broker::BrokerSettings;
 use crate::error::Origin;
 use crate::rules::{Conflict, Values};
-use crate::typed::{Endpoint, SecurityProtocol};
+use crate::typed::Endpoint;
 use crate::warning::Warning;
 
 /// The address of the admin pages without `admin.listeners`.
@@ -111,23 +111,13 @@ impl BrokerSettings {
     fn protocol_conflicts(&self, values: Values<'_>) -> Vec<Conflict> {
         let mut conflicts = Vec::new();
         let mut refuse = |fault: String| conflicts.push(values.conflict_within("listeners", fault));
-        let mut secured = Vec::new();
         for Endpoint { listener, .. } in &self.network.listeners {
-            match self.protocol(listener) {
-                Some(SecurityProtocol::Plaintext | SecurityProtocol::Ssl) => {}
-                Some(_) => secured.push(listener.as_str()),
-                None => refuse(format!(
+            if self.protocol(listener).is_none() {
+                refuse(format!(
                     "no security protocol is defined for {listener}: add {listener}:PLAINTEXT to \
                      listener.security.protocol.map"
-                )),
+                ));
             }
-        }
-        if !secured.is_empty() {
-            refuse(format!(
-                "SASL is not served yet, and needed for {}: leave such listeners out, or give them PLAINTEXT in \
-                 listener.security.protocol.map",
-                secured.join(", ")
-            ));
         }
         if self.node.process_roles.broker && self.client_listeners().next().is_none() {
             refuse(
@@ -189,18 +179,15 @@ impl BrokerSettings {
         let others: Vec<Bound<'_>> = self.client_listeners().map(Bound::of_listener).collect();
         let can_be_opened = |listener: &Endpoint| {
             let bound = Bound::of_listener(listener);
-            !self.protocol(&listener.listener).is_some_and(SecurityProtocol::has_sasl)
-                && !others.iter().any(|other| bound.takes_address_of(other))
+            !others.iter().any(|other| bound.takes_address_of(other))
         };
         let left_out: Vec<Endpoint> =
             self.controller_listeners().filter(|listener| !can_be_opened(listener)).cloned().collect();
         let origin = values.configured("listeners").filter(|_| !left_out.is_empty())?.origin.clone();
         self.network.listeners.retain(|listener| !left_out.contains(listener));
         let left_out: Vec<String> = left_out.iter().map(ToString::to_string).collect();
-        let statement = format!(
-            "has {} for controllers, which is not opened: it needs a port of its own, and no SASL",
-            left_out.join(",")
-        );
+        let statement =
+            format!("has {} for controllers, which is not opened: it needs a port of its own", left_out.join(","));
         Some(Warning { name: "listeners".to_owned(), statement, origin })
     }
 
@@ -303,8 +290,7 @@ mod tests {
     #[test]
     fn a_node_alone_does_without_a_listener_of_controllers() {
         assert_eq!(outcome(&["listeners=PLAINTEXT://:1,CONTROLLER://:2"]), Ok(Vec::new()));
-        let expected = "--override: listeners has CONTROLLER://:1 for controllers, which is not opened: it needs a port of its own, and \
-            no SASL";
+        let expected = "--override: listeners has CONTROLLER://:1 for controllers, which is not opened: it needs a port of its own";
         assert_eq!(outcome(&["listeners=PLAINTEXT://:1,CONTROLLER://:1"]), Ok(vec![expected.to_owned()]));
         let voters = "controller.quorum.voters=1@a:1,2@b:1";
         let refused = outcome(&["listeners=PLAINTEXT://:1,CONTROLLER://:1", voters]).unwrap_err();

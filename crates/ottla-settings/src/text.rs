@@ -27,6 +27,11 @@ pub(crate) struct Text {
     pub(crate) guessed_lines: BTreeSet<usize>,
 }
 
+/// The text of a file in any of these encodings; `None` if it is no text.
+pub fn decode_text(bytes: &[u8]) -> Option<String> {
+    Text::decode(bytes).ok().map(|decoded| decoded.text)
+}
+
 impl Text {
     pub(crate) fn decode(bytes: &[u8]) -> Result<Text, NotText> {
         let mut decoded = if let Some(rest) = bytes.strip_prefix(UTF16_LITTLE_ENDIAN_MARK) {

@@ -5,7 +5,7 @@ import sys
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 
-from lines import input_end, pairs, print_line, print_record, records
+from lines import input_end, logins, pairs, print_line, print_record, records, values
 
 
 def produce(bootstrap, *topics):
@@ -97,5 +97,26 @@ def with_metadata(topic, partition, offset, metadata):
         return TopicPartition(topic, partition, offset)
 
 
+def log_in(topic):
+    for login in logins():
+        config = {"bootstrap.servers": login.bootstrap, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": login.mechanism}
+        if login.authority:
+            config |= {"security.protocol": "SASL_SSL", "ssl.ca.location": login.authority}
+        if login.mechanism == "OAUTHBEARER":
+            config |= {
+                "sasl.oauthbearer.method": "oidc",
+                "sasl.oauthbearer.token.endpoint.url": login.endpoint,
+                "sasl.oauthbearer.client.id": login.user,
+                "sasl.oauthbearer.client.secret": login.password,
+            }
+        else:
+            config |= {"sasl.username": login.user, "sasl.password": login.password}
+        producer = Producer(config)
+        for value in values(login):
+            producer.produce(topic, value, on_delivery=raise_on_failure)
+            if producer.flush(30):
+                sys.exit("a record was not acknowledged within 30 s")
+
+
 if __name__ == "__main__":
-    {"produce": produce, "consume": consume, "group": group, "committed": committed}[sys.argv[1]](*sys.argv[2:])
+    {"produce": produce, "consume": consume, "group": group, "committed": committed, "login": log_in}[sys.argv[1]](*sys.argv[2:])

@@ -4,7 +4,12 @@ import sys
 
 from kafka import ConsumerRebalanceListener, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 
-from lines import input_end, pairs, print_line, print_record, records
+try:
+    from kafka.net.sasl.oauth import AbstractTokenProvider
+except ImportError:  # 2.0.2
+    from kafka.oauth import AbstractTokenProvider
+
+from lines import input_end, logins, pairs, print_line, print_record, records, values
 
 
 def produce(bootstrap, *topics):
@@ -88,5 +93,31 @@ def with_metadata(offset, metadata):
     return OffsetAndMetadata(offset, metadata)
 
 
+def log_in(topic):
+    for login in logins():
+        producer = KafkaProducer(
+            bootstrap_servers=login.bootstrap,
+            security_protocol="SASL_SSL" if login.authority else "SASL_PLAINTEXT",
+            ssl_cafile=login.authority,
+            sasl_mechanism=login.mechanism,
+            sasl_plain_username=login.user,
+            sasl_plain_password=login.password,
+            sasl_oauth_token_provider=FixedToken(login.token),
+        )
+        for value in values(login):
+            producer.send(topic, value).get(timeout=30)
+        producer.close()
+
+
+class FixedToken(AbstractTokenProvider):
+    """Provides a token that was issued beforehand."""
+
+    def __init__(self, text):
+        self.text = text
+
+    def token(self):
+        return self.text
+
+
 if __name__ == "__main__":
-    {"produce": produce, "consume": consume, "group": group, "committed": committed}[sys.argv[1]](*sys.argv[2:])
+    {"produce": produce, "consume": consume, "group": group, "committed": committed, "login": log_in}[sys.argv[1]](*sys.argv[2:])

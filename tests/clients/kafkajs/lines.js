@@ -19,6 +19,15 @@ export async function records() {
   return records
 }
 
+// Reads the logins from standard input.
+export async function logins() {
+  const logins = []
+  for await (const line of createInterface({ input: process.stdin })) {
+    logins.push(JSON.parse(line))
+  }
+  return logins
+}
+
 // Prints a record that was consumed.
 export function printRecord(topic, { key, value, headers, timestamp }) {
   print({

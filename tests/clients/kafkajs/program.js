@@ -1,9 +1,11 @@
 // A client program on kafkajs.
 
+import { readFileSync } from 'node:fs'
+
 import kafkajs from 'kafkajs'
 
 import { register, types } from './codecs.js'
-import { inputEnd, pairs, print, printRecord, records } from './lines.js'
+import { inputEnd, logins, pairs, print, printRecord, records } from './lines.js'
 
 const { Kafka, logLevel } = kafkajs
 
@@ -82,7 +84,29 @@ async function committed(kafka, groupId, topic) {
   await admin.disconnect()
 }
 
-const [command, bootstrap, ...rest] = process.argv.slice(2)
-await register()
-const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.ERROR })
-await { produce, consume, group, committed }[command](kafka, ...rest)
+async function logIn(topic) {
+  for (const { bootstrap, authority, mechanism, user, password, token, value, millis } of await logins()) {
+    const producer = new Kafka({
+      brokers: [bootstrap],
+      ssl: authority && { ca: [readFileSync(authority)] },
+      sasl: { mechanism, username: user, password, oauthBearerProvider: async () => ({ value: token }) },
+      logLevel: logLevel.ERROR,
+    }).producer()
+    await producer.connect()
+    const send = () => producer.send({ topic, messages: [{ value }] })
+    await send()
+    for (const end = Date.now() + millis; Date.now() < end; ) {
+      await send()
+    }
+    await producer.disconnect()
+  }
+}
+
+const [command, first, ...rest] = process.argv.slice(2)
+if (command === 'login') {
+  await logIn(first)
+} else {
+  await register()
+  const kafka = new Kafka({ brokers: first.split(','), logLevel: logLevel.ERROR })
+  await { produce, consume, group, committed }[command](kafka, ...rest)
+}

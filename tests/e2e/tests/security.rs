@@ -1,1 +1,3 @@
 //! TLS, SASL and ACLs, as clients and operators meet them.
+#[path = "security/sasl.rs"]
+mod sasl;

@@ -78,6 +78,16 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + fmt::Debug {
     ) -> Poll<io::Result<usize>> {
         Poll::Ready(Err(io::ErrorKind::Unsupported.into()))
     }
+
+    /// Returns true if this side has authenticated for a limited time, and has to [renew](Stream::renew) that before its next request.
+    fn needs_renewal(&self) -> bool {
+        false
+    }
+
+    /// Authenticates again (KIP-368). No request may be under way. After an error the stream is unusable.
+    fn renew(&mut self) -> Pin<Box<dyn Future<Output = io::Result<()>> + Send + '_>> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 /// A place in an open file.

@@ -67,6 +67,8 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::SyncGroup => (encoded(version, sync_group()), 1),
         ApiKey::DescribeGroups => (encoded(version, describe_groups()), 1),
         ApiKey::ListGroups => (encoded(version, list_groups(version)), usize::try_from(version - 3).unwrap_or(0)),
+        ApiKey::SaslHandshake => (encoded(version, SaslHandshakeRequest::default().with_mechanism(text("PLAIN"))), 0),
+        ApiKey::SaslAuthenticate => (encoded(version, SaslAuthenticateRequest::default()), 0),
         ApiKey::ApiVersions => (encoded(version, api_versions(version)), 0),
         ApiKey::CreateTopics => (encoded(version, create_topics()), 4),
         ApiKey::DeleteTopics => (encoded(version, delete_topics(version)), 1),

@@ -140,7 +140,7 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
                     record_time(broker, connection.id);
                     ServiceOutcome::Done(reply)
                 }
-                Reply::Nothing | Reply::Close => ServiceOutcome::Close,
+                Reply::Last(_) | Reply::Nothing | Reply::Close => ServiceOutcome::Close,
             }
         }
         outcome @ Outcome::Later(_) => ServiceOutcome::Later(Box::pin(finish(outcome, exchange))),

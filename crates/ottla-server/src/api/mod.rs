@@ -76,6 +76,7 @@ mod renew_delegation_token;
 mod replica_fetch;
 #[cfg(test)]
 mod replica_fetch_stories;
+mod sasl;
 #[cfg(test)]
 mod stories;
 mod sync_group;

@@ -21,7 +21,7 @@ use super::{
     expire_delegation_token, fetch, find_coordinator, get_telemetry_subscriptions, heartbeat,
     incremental_alter_configs, init_producer_id, join_group, leave_group, list_config_resources, list_groups,
     list_offsets, list_partition_reassignments, metadata, offset_commit, offset_delete, offset_fetch,
-    offset_for_leader_epoch, produce, push_telemetry, remove_raft_voter, renew_delegation_token, sync_group,
+    offset_for_leader_epoch, produce, push_telemetry, remove_raft_voter, renew_delegation_token, sasl, sync_group,
     unregister_broker, update_features,
 };
 use crate::Broker;
@@ -41,6 +41,7 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<sync_group::Sync>(0..=5),
     Api::new::<describe_groups::DescribeGroups>(0..=6),
     Api::new::<list_groups::ListGroups>(0..=5),
+    Api::new::<sasl::SaslHandshake>(0..=1),
     Api::new::<api_versions::ApiVersions>(0..=5),
     Api::new::<create_topics::CreateTopics>(2..=7),
     Api::new::<delete_topics::DeleteTopics>(1..=6),
@@ -54,6 +55,7 @@ pub(crate) const TABLE: &[Api] = &[
     Api::new::<alter_configs::AlterConfigs>(0..=2),
     Api::new::<alter_replica_log_dirs::AlterReplicaLogDirs>(1..=2),
     Api::new::<describe_log_dirs::DescribeLogDirs>(1..=4),
+    Api::new::<sasl::SaslAuthenticate>(0..=2),
     Api::new::<create_partitions::CreatePartitions>(0..=3),
     Api::new::<create_delegation_token::CreateDelegationToken>(1..=3),
     Api::new::<renew_delegation_token::RenewDelegationToken>(1..=2),

@@ -33,9 +33,6 @@ use self::rules::Rules;
 use crate::PublishedImage;
 use crate::api::Call;
 
-/// The principal of a client that has not authenticated.
-const ANONYMOUS: &str = "ANONYMOUS";
-
 /// The quotas of clients, and what each client has used of them on this broker.
 pub struct Quotas {
     rules: Arc<ArcSwap<Rules>>,
@@ -71,7 +68,8 @@ impl Quotas {
     /// The account of the client that makes `call`; `None` if it has no quota of this kind.
     pub(crate) fn account(&self, kind: QuotaKind, call: &Call<'_>) -> Option<Arc<Account>> {
         let client_id = call.client_id.as_deref().unwrap_or_default();
-        Some(self.rules.load().of_client(kind, ANONYMOUS, client_id)?.account(ANONYMOUS, client_id, timer::now()))
+        let user = call.connection.session.principal().name();
+        Some(self.rules.load().of_client(kind, user, client_id)?.account(user, client_id, timer::now()))
     }
 
     /// The most bytes of records for one Fetch of this client: those of one window, so that its pauses are short.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::reasons::{NO_AUTHENTICATION, NOTHING_TO_SWEEP, PROBED, SIZED_BY_MACHINE};
+use super::reasons::{NOTHING_TO_SWEEP, PROBED, SIZED_BY_MACHINE};
 use super::settings;
 use crate::spec::Setting;
 use crate::typed::{Endpoint, HttpEndpoint, SecurityProtocol};
@@ -109,9 +109,8 @@ settings! {
         _ = Setting::int("queued.max.requests").default("500").at_least(1)
             .without_effect("requests are bounded by their bytes, queued.max.request.bytes");
 
-        /// Time after which a connection that failed to authenticate is closed.
-        _ = Setting::int("connection.failed.authentication.delay.ms").default("100").at_least(0)
-            .without_effect("there is no authentication yet");
+        /// Time after which a failed authentication is answered and its connection closed. It hides how long the check took.
+        _ = Setting::int("connection.failed.authentication.delay.ms").default("100").at_least(0);
 
         /// Number of waiting Produce requests after which completed ones are removed.
         _ = Setting::int("producer.purgatory.purge.interval.requests").default("1000")
@@ -126,7 +125,7 @@ settings! {
             .without_effect("the controllers' listeners open early, and all others once the node has the ACLs");
 
         /// Longest session before its client must authenticate again; 0 is no limit.
-        _ = Setting::long("connections.max.reauth.ms").default("0").without_effect(NO_AUTHENTICATION);
+        _ = Setting::long("connections.max.reauth.ms").default("0");
 
         /// Time that a first attempt to connect to another node may take.
         _ = Setting::long("socket.connection.setup.timeout.ms").default("10000").without_effect(PROBED);

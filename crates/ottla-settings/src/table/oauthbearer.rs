@@ -1,28 +1,30 @@
 //! Authentication by OAuth tokens, SASL's mechanism OAUTHBEARER.
 
-use super::reasons::{NO_AUTHENTICATION, NO_JVM};
+use super::reasons::NO_JVM;
 use super::settings;
 use crate::spec::Setting;
 
+const NO_ASSERTIONS: &str = "a node asks for tokens with a secret, or reads them from a file";
+const RETRIED: &str = "the keys are asked for every three seconds until they come";
+
 settings! {
     names {
-        /// Address at which the identity provider issues tokens.
-        _ = Setting::string("sasl.oauthbearer.token.endpoint.url").without_effect(NO_AUTHENTICATION);
+        /// Address at which the identity provider issues this node's tokens, or `file:` and the path of a token.
+        _ = Setting::string("sasl.oauthbearer.token.endpoint.url");
 
-        /// Address of the identity provider's keys, with which tokens are checked.
-        _ = Setting::string("sasl.oauthbearer.jwks.endpoint.url").without_effect(NO_AUTHENTICATION);
+        /// Address of the identity provider's keys, with which tokens are checked. It begins with `https://`, `http://` or `file:`.
+        _ = Setting::string("sasl.oauthbearer.jwks.endpoint.url");
 
         /// Interval at which the identity provider's keys are fetched anew.
-        _ = Setting::long("sasl.oauthbearer.jwks.endpoint.refresh.ms").default("3600000")
-            .without_effect(NO_AUTHENTICATION);
+        _ = Setting::long("sasl.oauthbearer.jwks.endpoint.refresh.ms").default("3600000");
 
         /// Pause after the first failure to fetch the keys.
         _ = Setting::long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms").default("100")
-            .without_effect(NO_AUTHENTICATION);
+            .without_effect(RETRIED);
 
         /// Longest pause after failures to fetch the keys.
         _ = Setting::long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms").default("10000")
-            .without_effect(NO_AUTHENTICATION);
+            .without_effect(RETRIED);
 
         /// A Java class that gets tokens.
         _ = Setting::class("sasl.oauthbearer.jwt.retriever.class")
@@ -33,64 +35,67 @@ settings! {
             .default("org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator").without_effect(NO_JVM);
 
         /// Largest difference between the identity provider's clock and the broker's.
-        _ = Setting::int("sasl.oauthbearer.clock.skew.seconds").default("30").without_effect(NO_AUTHENTICATION);
+        _ = Setting::int("sasl.oauthbearer.clock.skew.seconds").default("30");
 
-        /// Audiences of which a token must name one.
-        _ = Setting::list("sasl.oauthbearer.expected.audience").default("").without_effect(NO_AUTHENTICATION);
+        /// Audiences of which a token must name one. Without any, a token must name none.
+        _ = Setting::list("sasl.oauthbearer.expected.audience").default("");
 
         /// Issuer that a token must name.
-        _ = Setting::string("sasl.oauthbearer.expected.issuer").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.expected.issuer");
+
+        /// Scopes of which a token must have all.
+        _ = Setting::list("sasl.oauthbearer.expected.scope").default("").ours();
 
         /// Scope of the tokens that the node asks for.
-        _ = Setting::string("sasl.oauthbearer.scope").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.scope");
 
         /// Claim of a token that holds its scope.
-        _ = Setting::string("sasl.oauthbearer.scope.claim.name").default("scope").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.scope.claim.name").default("scope");
 
         /// Claim of a token that holds its subject.
-        _ = Setting::string("sasl.oauthbearer.sub.claim.name").default("sub").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.sub.claim.name").default("sub");
 
         /// Id with which the node asks for tokens.
-        _ = Setting::string("sasl.oauthbearer.client.credentials.client.id").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.client.credentials.client.id");
 
         /// Secret of `sasl.oauthbearer.client.credentials.client.id`.
-        _ = Setting::password("sasl.oauthbearer.client.credentials.client.secret").without_effect(NO_AUTHENTICATION);
+        _ = Setting::password("sasl.oauthbearer.client.credentials.client.secret");
 
         /// Algorithm that signs an assertion, with which the node asks for tokens.
         _ = Setting::string("sasl.oauthbearer.assertion.algorithm").default("RS256")
-            .one_of_any_case(&["ES256", "RS256"]).without_effect(NO_AUTHENTICATION);
+            .one_of_any_case(&["ES256", "RS256"]).without_effect(NO_ASSERTIONS);
 
         /// File of the private key that signs assertions, in PEM.
-        _ = Setting::string("sasl.oauthbearer.assertion.private.key.file").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.assertion.private.key.file").without_effect(NO_ASSERTIONS);
 
         /// Password of that private key.
-        _ = Setting::password("sasl.oauthbearer.assertion.private.key.passphrase").without_effect(NO_AUTHENTICATION);
+        _ = Setting::password("sasl.oauthbearer.assertion.private.key.passphrase").without_effect(NO_ASSERTIONS);
 
         /// File of an assertion that is signed already.
-        _ = Setting::string("sasl.oauthbearer.assertion.file").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.assertion.file").without_effect(NO_ASSERTIONS);
 
         /// File of headers and claims that an assertion is made with.
-        _ = Setting::string("sasl.oauthbearer.assertion.template.file").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.assertion.template.file").without_effect(NO_ASSERTIONS);
 
         /// Issuer that the assertion names.
-        _ = Setting::string("sasl.oauthbearer.assertion.claim.iss").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.assertion.claim.iss").without_effect(NO_ASSERTIONS);
 
         /// Subject that the assertion names.
-        _ = Setting::string("sasl.oauthbearer.assertion.claim.sub").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.assertion.claim.sub").without_effect(NO_ASSERTIONS);
 
         /// Audience that the assertion names.
-        _ = Setting::string("sasl.oauthbearer.assertion.claim.aud").without_effect(NO_AUTHENTICATION);
+        _ = Setting::string("sasl.oauthbearer.assertion.claim.aud").without_effect(NO_ASSERTIONS);
 
         /// Time after which an assertion expires.
         _ = Setting::int("sasl.oauthbearer.assertion.claim.exp.seconds").default("300").between(0, 86_400)
-            .without_effect(NO_AUTHENTICATION);
+            .without_effect(NO_ASSERTIONS);
 
         /// Time by which an assertion is valid before it is made.
         _ = Setting::int("sasl.oauthbearer.assertion.claim.nbf.seconds").default("60").between(0, 3600)
-            .without_effect(NO_AUTHENTICATION);
+            .without_effect(NO_ASSERTIONS);
 
         /// Gives each assertion an id of its own.
         _ = Setting::boolean("sasl.oauthbearer.assertion.claim.jti.include").default("false")
-            .without_effect(NO_AUTHENTICATION);
+            .without_effect(NO_ASSERTIONS);
     }
 }

@@ -10,7 +10,8 @@ use crate::spec::Setting;
 const LISTENER_PREFIX: &str = "listener.name.";
 
 /// The beginnings of the settings that [`Layers::of_listener`](crate::Layers::of_listener) is read for.
-const OF_LISTENERS: &[&str] = &["ssl.", "sasl.", "connections.max.reauth.ms"];
+const OF_LISTENERS: &[&str] =
+    &["ssl.", "sasl.", "connections.max.reauth.ms", "connection.failed.authentication.delay.ms"];
 
 /// The prefixes of settings that plug-ins read, each with the reason why it has no effect in Ottla.
 const FOREIGN_PREFIXES: &[(&str, &str)] = &[

@@ -6,7 +6,6 @@ pub(super) const GROWS: &str = "a file's length is what was written, and room is
 pub(super) const INTERNAL: &str = "it steers the insides of Kafka's own broker";
 pub(super) const NOTHING_TO_SWEEP: &str = "a request that waits leaves nothing to sweep";
 pub(super) const NOT_REMOTE: &str = "logs are kept on the broker's own disk";
-pub(super) const NO_AUTHENTICATION: &str = "there is no authentication yet";
 pub(super) const NO_CONSUMER_PROTOCOL: &str = "the group protocol of KIP-848 is not served yet";
 pub(super) const NO_GATHERING: &str = "a coordinator appends each operation's few records at once, as they are";
 pub(super) const NO_JVM: &str = "there is no JVM to load Java classes";

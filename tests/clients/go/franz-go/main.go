@@ -20,7 +20,7 @@ import (
 func main() {
 	command, bootstrap, rest := os.Args[1], os.Args[2], os.Args[3:]
 	commands := map[string]func(string, []string) error{
-		"produce": produce, "consume": consume, "group": group, "committed": committed,
+		"produce": produce, "consume": consume, "group": group, "committed": committed, "login": logIn,
 	}
 	if err := commands[command](bootstrap, rest); err != nil {
 		fmt.Fprintln(os.Stderr, err)

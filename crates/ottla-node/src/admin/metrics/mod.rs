@@ -13,6 +13,7 @@ mod partitions;
 mod process;
 mod quotas;
 mod replication;
+mod sasl;
 mod tls;
 
 use hyper::header::HeaderValue;
@@ -33,6 +34,7 @@ pub(super) fn render(node: &Observed) -> String {
     let info = [("version", version), ("node_id", &node_id), ("cluster_id", &node.cluster_id)];
     text.family("ottla_info", Kind::Gauge, "Who the node is. Always 1.").sample(&info, 1);
     network::write(&mut text, node);
+    sasl::write(&mut text, &node.security.sasl);
     tls::write(&mut text, &node.security);
     partitions::write(&mut text, node);
     compaction::write(&mut text, &node.cleaner);

@@ -192,6 +192,8 @@ fn of_settings() -> Vec<Case> {
 fn of_cluster() -> Vec<Case> {
     vec![
         case!([], ApiVersionsRequest {}),
+        case!([], SaslHandshakeRequest {}),
+        case!([], SaslAuthenticateRequest {}),
         case!([], DescribeClusterRequest {}),
         case!([], GetTelemetrySubscriptionsRequest {}),
         case!([], PushTelemetryRequest {}),

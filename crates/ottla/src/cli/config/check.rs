@@ -62,7 +62,9 @@ pub(super) fn run(check: &Check) -> anyhow::Result<()> {
 impl Report {
     fn of(examination: &Examination) -> Report {
         let errors = match examination.clone().into_configuration() {
-            Ok(loaded) => ottla_node::tls_errors(&loaded.broker, &loaded.layers),
+            Ok(loaded) => [ottla_node::tls_errors, ottla_node::sasl_errors]
+                .map(|find| find(&loaded.broker, &loaded.layers))
+                .concat(),
             Err(_) => examination.errors.iter().map(ToString::to_string).collect(),
         };
         Report {

@@ -12,7 +12,7 @@ use serde::Serialize;
 use self::requests::{Values, alter, describe};
 use super::connect::Connect;
 use super::name_value;
-use super::output::{Output, note};
+use super::output::Output;
 use super::table::Table;
 
 /// The arguments of `ottla quota`.
@@ -156,9 +156,6 @@ fn set(Set { clients, quotas, connect, output }: &Set) -> anyhow::Result<()> {
     }
     let quotas = quotas.iter().map(|(kind, value)| (kind.name().to_owned(), *value)).collect();
     connect.run(async |session| session.retrying(async || alter(session, &entity, &quotas, &[]).await).await)?;
-    if clients.user.as_ref().is_some_and(|user| user != "ANONYMOUS") {
-        note("without authentication every client is the user ANONYMOUS, so this quota applies to nobody");
-    }
     output.show(&Entry::new(&entity, &quotas), &format_args!("set {} for {entity}\n", listed(&quotas)))
 }
 

@@ -56,6 +56,12 @@ final class Lines {
         return records;
     }
 
+    /** Reads the logins from standard input. */
+    static List<Login> logins() {
+        BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+        return input.lines().map(line -> GSON.fromJson(line, Login.class)).toList();
+    }
+
     /** Prints a record that was consumed. */
     static void print(ConsumerRecord<byte[], byte[]> record) {
         JsonArray headers = new JsonArray();

@@ -1,0 +1,19 @@
+//! Metrics of authentications by SASL.
+
+use ottla_security::sasl::{Event, Server};
+
+use super::exposition::{Exposition, Kind};
+
+pub(super) fn write(text: &mut Exposition, sasl: &Server) {
+    for (event, name, help) in [
+        (Event::Authenticated, "ottla_sasl_authentications_total", "Connections that have authenticated."),
+        (Event::Reauthenticated, "ottla_sasl_reauthentications_total", "Sessions that were renewed."),
+        (Event::Failed, "ottla_sasl_failures_total", "Authentications that a mechanism has refused."),
+        (Event::Expired, "ottla_sasl_expired_sessions_total", "Connections closed because their session had ended."),
+    ] {
+        let mut family = text.family(name, Kind::Counter, help);
+        for figure in sasl.figures().filter(|figure| figure.event == event) {
+            family.sample(&[("listener", figure.listener), ("mechanism", figure.mechanism)], figure.count);
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! [`Keys`]: keeps the keys of an identity provider current.
+//!
+//! They are fetched at an interval, and when a token names an unknown one. While the provider is down, the last keys stay in use.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_net::timer;
+use tokio::sync::{Notify, watch};
+
+use super::Jwt;
+use super::key_set::KeySet;
+use super::location::Location;
+use crate::sasl::{Error, Refusal, Seams, Settings, jaas, read_text};
+
+const URL_SETTING: &str = "sasl.oauthbearer.jwks.endpoint.url";
+
+/// The default of `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
+const INTERVAL: Duration = Duration::from_secs(3600);
+
+/// The shortest pause between two fetches. Anybody can send a token that names an unknown key.
+const PAUSE_MIN: Duration = Duration::from_secs(3);
+
+/// The longest time that an authentication waits for a fetch.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// The keys of one listener's identity provider.
+pub(in crate::sasl) struct Keys {
+    location: Location,
+    interval: Duration,
+    /// `None` until a fetch has succeeded.
+    current: watch::Sender<Option<Arc<KeySet>>>,
+    wanted: Notify,
+}
+
+impl Keys {
+    /// A file is read at once. A provider is not asked yet, because a node has to start without it.
+    pub(super) fn new(settings: Settings<'_>, options: &jaas::Options) -> Result<Keys, Error> {
+        let missing = || Error(format!("set {URL_SETTING} to the identity provider's keys: tokens must be signed"));
+        let location = Location::new(settings, URL_SETTING, options)?.ok_or_else(missing)?;
+        let read = |path| KeySet::parse(&read_text(path)?).map(Arc::new);
+        let current = location.path().map(read).transpose().map_err(|error| Error(format!("{location}: {error}")))?;
+        let interval = settings.duration("sasl.oauthbearer.jwks.endpoint.refresh.ms", Duration::from_millis);
+        let current = watch::Sender::new(current);
+        Ok(Keys { location, interval: interval.unwrap_or(INTERVAL), current, wanted: Notify::new() })
+    }
+
+    /// Fetches the keys again and again.
+    pub(in crate::sasl) async fn follow(self: Arc<Keys>, seams: Seams) {
+        let (location, mut last_error) = (&self.location, None);
+        loop {
+            let fetched = location.read(&seams, None).await.and_then(|json| KeySet::parse(&json));
+            let error = fetched.map(|keys| self.current.send_replace(Some(Arc::new(keys)))).err();
+            match &error {
+                _ if error == last_error => {}
+                Some(error) => tracing::warn!(%location, error, "the identity provider's keys cannot be fetched"),
+                None => tracing::info!(%location, "the identity provider's keys can be fetched again"),
+            }
+            timer::sleep(PAUSE_MIN).await;
+            if error.is_none() {
+                let _ = timer::timeout(self.interval.saturating_sub(PAUSE_MIN), self.wanted.notified()).await;
+            }
+            last_error = error;
+        }
+    }
+
+    /// Checks the signature of `token`. The first token with a new key waits for that.
+    pub(super) async fn verify(&self, token: &Jwt<'_>) -> Result<(), Refusal> {
+        let mut current = self.current.subscribe();
+        let is_known = current.borrow().as_ref().is_some_and(|keys| keys.knows_key_of(token));
+        if !is_known {
+            self.wanted.notify_one();
+            timer::timeout(WAIT_MAX, current.changed()).await.map(drop).map_err(|_| Refusal::NoKeys)?;
+        }
+        let keys = current.borrow().clone().ok_or(Refusal::NoKeys)?;
+        keys.has_signed(token).then_some(()).ok_or(Refusal::Invalid("the identity provider has not signed the token"))
+    }
+}

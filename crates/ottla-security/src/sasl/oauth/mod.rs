@@ -1,0 +1,86 @@
+//! OAUTHBEARER (RFC 7628, KIP-768): a client shows a token that an identity provider has signed.
+//!
+//! [`Validator`] checks a token's signature with the provider's keys (`keys.rs`, `key_set.rs`), and then its claims (`claims.rs`).
+//! [`Tokens`] gets the tokens of a client. Both reach the provider through `location.rs`.
+
+mod claims;
+mod key_set;
+mod keys;
+mod location;
+mod tokens;
+
+use std::sync::Arc;
+
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
+use ottla_base::Clock;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use self::claims::Expectations;
+use self::keys::Keys;
+pub(super) use self::tokens::Tokens;
+use super::{Error, Identity, Refusal, Settings, jaas, scram};
+
+const NO_JWT: Refusal = Refusal::Invalid("the token is no signed JWT");
+
+/// Checks the tokens of one listener.
+pub(super) struct Validator {
+    pub(super) keys: Arc<Keys>,
+    expectations: Expectations,
+}
+
+/// A JSON Web Token whose signature is not checked yet (RFC 7515).
+struct Jwt<'a> {
+    header: Header,
+    /// The claims, still encoded.
+    claims: &'a str,
+    /// The header and the claims as they were signed.
+    signed: &'a str,
+    signature: Vec<u8>,
+}
+
+/// The fields of a token's header that count. Those with which a token brings or names its own keys do not.
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
+    kid: Option<String>,
+    /// Extensions that the reader must understand.
+    crit: Option<IgnoredAny>,
+}
+
+impl Validator {
+    pub(super) fn new(settings: Settings<'_>, options: &jaas::Options) -> Result<Validator, Error> {
+        Ok(Validator { keys: Arc::new(Keys::new(settings, options)?), expectations: Expectations::new(settings) })
+    }
+
+    /// Checks a client's message. Its extensions (KIP-342) are ignored.
+    pub(super) async fn check(&self, message: &str, clock: &dyn Clock) -> Result<Identity, Refusal> {
+        let (acts_for, fields) = scram::split_header(message)?;
+        let auth = fields.split('\x01').find_map(|field| field.strip_prefix("auth=")?.split_once(' '));
+        let (_, token) = auth.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).ok_or(Refusal::MALFORMED)?;
+        let token = Jwt::parse(token.trim()).ok_or(NO_JWT)?;
+        self.keys.verify(&token).await?;
+        let identity = self.expectations.check(&token.claims().ok_or(NO_JWT)?, clock.wall())?;
+        if acts_for.is_some_and(|other| other != identity.principal.name()) {
+            return Err(Refusal::ACTS_FOR_OTHER);
+        }
+        Ok(identity)
+    }
+}
+
+impl Jwt<'_> {
+    fn parse(text: &str) -> Option<Jwt<'_>> {
+        let (signed, signature) = text.rsplit_once('.')?;
+        let (header, claims) = signed.split_once('.')?;
+        let (header, signature): (Header, _) = (serde_json::from_slice(&decode(header)?).ok()?, decode(signature)?);
+        (header.crit.is_none() && !signature.is_empty()).then_some(Jwt { header, claims, signed, signature })
+    }
+
+    fn claims(&self) -> Option<serde_json::Value> {
+        serde_json::from_slice(&decode(self.claims)?).ok()
+    }
+}
+
+fn decode(base64: &str) -> Option<Vec<u8>> {
+    BASE64_URL_SAFE_NO_PAD.decode(base64.trim_end_matches('=')).ok()
+}

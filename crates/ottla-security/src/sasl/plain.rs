@@ -1,0 +1,19 @@
+//! The one message of PLAIN (RFC 4616).
+
+use super::Refusal;
+
+/// The client's message.
+pub(super) fn message(user: &str, password: &str) -> String {
+    format!("\0{user}\0{password}")
+}
+
+/// The user and the password in a client's message.
+pub(super) fn parse(message: &str) -> Result<(&str, &str), Refusal> {
+    match message.splitn(4, '\0').collect::<Vec<_>>()[..] {
+        [_, "", _] => Err(Refusal::Invalid("username not specified")),
+        [_, _, ""] => Err(Refusal::Invalid("password not specified")),
+        [acts_for, user, password] if acts_for.is_empty() || acts_for == user => Ok((user, password)),
+        [_, _, _] => Err(Refusal::ACTS_FOR_OTHER),
+        _ => Err(Refusal::MALFORMED),
+    }
+}

@@ -3,8 +3,8 @@
 #   docker build -t ottla . && docker-compose up -d
 #
 # Clients on this machine connect to localhost:9092, localhost:9192 or localhost:9292, and those in other containers of this project to
-# ottla-1:19092, ottla-2:19092 or ottla-3:19092. There is no authentication yet: the ports are open to this machine only.
-# docs/cluster.md tells what to do when a node is lost.
+# ottla-1:19092, ottla-2:19092 or ottla-3:19092. Nobody has to log in, so the ports are open to this machine only.
+# docker-compose.secure.yml has TLS, passwords and ACLs. docs/cluster.md tells what to do when a node is lost.
 
 x-node: &node
   image: ottla

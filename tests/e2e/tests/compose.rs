@@ -1,4 +1,4 @@
-//! The image in compose files: the one that the README starts, and Kafka's own with nothing but the image's name replaced. kcat connects
+//! The image in compose files: the README's two, and Kafka's own with nothing but the image's name replaced. kcat connects
 //! from the host. Of three nodes, one is killed while kcat produces and consumes.
 #![expect(clippy::disallowed_methods, reason = "talks to Docker's engine and its files, outside of any simulation")]
 
@@ -42,6 +42,7 @@ fn compose_files_start_nodes_that_clients_can_use() {
             let Some(engine) = Engine::start() else { return };
             engine.make_image(IMAGE).expect("the image is made");
             serves_alone(&engine, of_kafka("single-node-plaintext.yml"));
+            serves_only_its_admin(&engine);
             for cluster in [
                 Cluster {
                     file: Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docker-compose.yml"),
@@ -71,6 +72,18 @@ fn serves_alone(engine: &Engine, file: PathBuf) {
     kcat.run(&["-P", "-t", "events"], b"one\ntwo\n").expect("kcat produces");
     let read = kcat.run_text(&["-C", "-t", "events", "-e", "-q"], b"").expect("kcat consumes");
     assert_eq!(read, "one\ntwo\n", "{}", services.logs().unwrap_or_default());
+}
+
+fn serves_only_its_admin(engine: &Engine) {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docker-compose.secure.yml");
+    let services = Services::up(engine, file, IMAGE).expect("the services are healthy");
+    let folder = tempfile::tempdir().expect("an empty folder");
+    let commands = "docker-compose run --rm -T init tar -cC / secure/admin | tar -x
+        echo one | timeout 60 kcat -F secure/admin/librdkafka.properties -P -t events
+        timeout 60 kcat -F secure/admin/librdkafka.properties -C -t events -e -q
+        kcat -F secure/admin/librdkafka.properties -X sasl.password=wrong -L -m 2 || echo refused";
+    let output = services.shell(folder.path(), commands).unwrap_or_else(|error| format!("{error:#}"));
+    assert_eq!(output, "one\nrefused\n", "{}", services.logs().unwrap_or_default());
 }
 
 fn survives_the_loss_of_a_node(engine: &Engine, Cluster { file, victim, bootstrap }: Cluster) {

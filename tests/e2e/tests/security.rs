@@ -1,3 +1,7 @@
 //! TLS, SASL and ACLs, as clients and operators meet them.
+#[path = "security/safe_cluster.rs"]
+mod safe_cluster;
 #[path = "security/sasl.rs"]
 mod sasl;
+#[path = "security/users.rs"]
+mod users;

@@ -111,6 +111,11 @@ impl ClientProgram {
         self.program().map(drop)
     }
 
+    /// The command that runs the program. For a client in Python, it is an interpreter that has the client's package.
+    pub fn interpreter(self) -> Result<PathBuf> {
+        Ok(self.program()?.command)
+    }
+
     /// Returns the program, after installing it if necessary.
     fn program(self) -> Result<Program> {
         let installed = match self {

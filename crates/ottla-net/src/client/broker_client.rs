@@ -54,7 +54,8 @@ impl BrokerError {
     /// Returns true if the same request may succeed in a moment, at this broker or at the next leader.
     pub fn is_retriable(&self) -> bool {
         match self {
-            BrokerError::Unreachable { .. } => true,
+            // A certificate or a password that was refused would be refused again.
+            BrokerError::Unreachable { source, .. } => source.kind() != io::ErrorKind::PermissionDenied,
             BrokerError::NotServed { .. } => false,
             BrokerError::Call { source, .. } => match source {
                 CallError::TimedOut { .. } | CallError::Closed => true,

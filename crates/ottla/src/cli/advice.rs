@@ -19,7 +19,12 @@ pub(super) fn advise(error: Error, bootstrap: &[Endpoint]) -> Error {
 }
 
 fn advice_for_all(mut failures: Vec<BrokerError>, bootstrap: &[Endpoint]) -> Error {
-    if failures.len() == 1 {
+    // The other brokers would refuse the same certificate or password.
+    if let Some(refused) = failures.iter().position(is_denied) {
+        return broker_advice(failures.remove(refused), bootstrap);
+    }
+    let is_closed = |failure: &BrokerError| matches!(failure, BrokerError::Call { source: CallError::Closed, .. });
+    if failures.len() == 1 || (!failures.is_empty() && failures.iter().all(is_closed)) {
         return broker_advice(failures.remove(0), bootstrap);
     }
     let refused: Vec<String> = failures.iter().filter_map(refusing_address).collect();
@@ -33,6 +38,7 @@ fn advice_for_all(mut failures: Vec<BrokerError>, bootstrap: &[Endpoint]) -> Err
 
 fn broker_advice(failure: BrokerError, bootstrap: &[Endpoint]) -> Error {
     match failure {
+        BrokerError::Unreachable { endpoint, source } if is_denied(&failure) => anyhow!("{endpoint}: {source}"),
         BrokerError::Unreachable { endpoint, source } if !bootstrap.contains(&endpoint) => {
             anyhow!(
                 "the broker advertises {endpoint}, which cannot be reached ({source}): see its advertised.listeners"
@@ -45,6 +51,11 @@ fn broker_advice(failure: BrokerError, bootstrap: &[Endpoint]) -> Error {
         }
         other @ (BrokerError::Call { .. } | BrokerError::NotServed { .. }) => other.into(),
     }
+}
+
+/// Returns true if a TLS handshake or a login has failed.
+fn is_denied(failure: &BrokerError) -> bool {
+    matches!(failure, BrokerError::Unreachable { source, .. } if source.kind() == io::ErrorKind::PermissionDenied)
 }
 
 fn unreachable(endpoint: &Endpoint, source: &io::Error) -> Error {
@@ -75,11 +86,13 @@ fn no_broker_there(endpoint: &Endpoint, source: &CallError) -> Error {
             anyhow!("{endpoint} takes connections but does not answer: it hangs, or it is no broker")
         }
         CallError::Closed => anyhow!(
-            "{endpoint} closes the connection at the first request: it is no broker, or its listener wants TLS or SASL, \
-             which this command does not speak"
+            "{endpoint} closes the connection at the first request: it is no broker, or its listener wants TLS or a certificate, \
+             which are set in the file of --command-config"
         ),
         CallError::Malformed(_) | CallError::Unencodable(_) => {
-            anyhow!("{endpoint} does not speak Kafka's protocol ({source}): check --bootstrap-server")
+            anyhow!(
+                "{endpoint} does not speak Kafka's protocol ({source}): check --bootstrap-server, or --command-config if it wants TLS"
+            )
         }
     }
 }

@@ -1,6 +1,7 @@
 //! [`Connect`]: the arguments that say how to reach a cluster, and the runtime and client for them.
 
 use std::cell::Cell;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,13 +9,15 @@ use anyhow::{Context, bail};
 use ottla_base::OsEntropy;
 use ottla_net::transport::{Endpoint, TcpTransport};
 use ottla_net::{
-    BrokerClient, BrokerError, ClientOptions, ClusterClient, ClusterClientOptions, ClusterError, CoordinatorError,
-    Retry, TaskScope,
+    BrokerClient, BrokerError, CallError, ClientOptions, ClusterClient, ClusterClientOptions, ClusterError,
+    CoordinatorError, Retry, TaskScope,
 };
-use ottla_protocol::messages::BrokerId;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::{BrokerId, SaslHandshakeRequest};
 use tokio::runtime::Builder;
 
 use super::advice;
+use super::client_settings::ClientSettings;
 use super::refusal::Refusal;
 
 /// Kafka's port, for addresses without one.
@@ -26,12 +29,11 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// The arguments that say how to reach the cluster.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct Connect {
-    /// A broker's address, or several with commas between; the others are found through them
+    /// A broker's address, or several with commas between; the others are found through them [default: localhost:9092]
     #[arg(
         short,
         long,
         value_name = "HOST:PORT",
-        default_value = "localhost:9092",
         value_delimiter = ',',
         value_parser = endpoint
     )]
@@ -40,6 +42,14 @@ pub(super) struct Connect {
     /// How long to try before giving up [default: 30]
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = seconds)]
     timeout: Option<Duration>,
+
+    /// A client's properties, for TLS, SASL and bootstrap.servers [default: $OTTLA_COMMAND_CONFIG]
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<PathBuf>,
+
+    /// The settings that one of Kafka's tools has read, which then stand for the file.
+    #[arg(skip)]
+    pub(super) client_settings: Option<ClientSettings>,
 }
 
 /// A client of a cluster, with the timeout that the user chose.
@@ -49,7 +59,9 @@ pub(super) struct Session {
     /// Time that one operation may take, retries included.
     pub(super) timeout: Duration,
     /// The addresses that the user gave.
-    bootstrap: Vec<Endpoint>,
+    pub(super) bootstrap: Vec<Endpoint>,
+    /// The settings that the user gave.
+    pub(super) settings: ClientSettings,
     /// True once an operation has succeeded.
     has_succeeded: Cell<bool>,
 }
@@ -69,15 +81,30 @@ impl Connect {
         let runtime = Builder::new_current_thread().enable_all().build().context("start the runtime")?;
         let timeout = self.timeout.unwrap_or(timeout);
         let scope = TaskScope::new("command", runtime.handle().clone(), Arc::new(OsEntropy));
+        let read = || ClientSettings::of_client(self.command_config.as_deref(), &[]);
+        let settings = self.client_settings.clone().map_or_else(read, Ok)?;
+        let bootstrap = self.bootstrap(&settings)?;
         let options = ClusterClientOptions {
-            bootstrap: self.bootstrap_server.clone(),
+            bootstrap: bootstrap.clone(),
             client: ClientOptions::default(),
             request_max: timeout,
         };
-        let cluster = ClusterClient::new(Arc::new(TcpTransport), options, scope);
-        let bootstrap = self.bootstrap_server.clone();
-        let session = Session { cluster, timeout, bootstrap, has_succeeded: Cell::new(false) };
-        runtime.block_on(command(&session)).map_err(|error| session.advise(error))
+        let cluster = ClusterClient::new(settings.security()?.wrap(Arc::new(TcpTransport)), options, scope);
+        let session = Session { cluster, timeout, bootstrap, settings, has_succeeded: Cell::new(false) };
+        runtime.block_on(command(&session)).or_else(|error| {
+            runtime.block_on(session.check_for_login(&error))?;
+            Err(session.advise(error))
+        })
+    }
+
+    fn bootstrap(&self, settings: &ClientSettings) -> anyhow::Result<Vec<Endpoint>> {
+        if !self.bootstrap_server.is_empty() {
+            return Ok(self.bootstrap_server.clone());
+        }
+        let addresses = settings.get("bootstrap.servers").unwrap_or("localhost").split_terminator(',');
+        // Kafka's clients ignore a protocol before the address.
+        let addresses = addresses.map(|text| text.split_once("://").map_or(text, |(_, address)| address));
+        addresses.map(|address| endpoint(address.trim()).context("bootstrap.servers")).collect()
     }
 }
 
@@ -122,13 +149,38 @@ impl Session {
         let mut retry = Retry::within(self.timeout);
         loop {
             match operation().await {
-                Err(error) if self.is_transient(&error) && retry.pause().await => {}
+                Err(error) if self.is_transient(&error) && retry.pause().await => self.check_for_login(&error).await?,
                 outcome => {
                     self.has_succeeded.set(self.has_succeeded.get() || outcome.is_ok());
                     return outcome;
                 }
             }
         }
+    }
+
+    /// Finds out if a login is missing, after the first operation has failed with `error`. A listener with SASL closes the connection of such a
+    /// client without a word, but tells its mechanisms when it is asked for one that it does not have.
+    async fn check_for_login(&self, error: &anyhow::Error) -> anyhow::Result<()> {
+        let failure = match error.downcast_ref() {
+            Some(ClusterError::Broker(failure)) => Some(failure),
+            Some(ClusterError::NoBroker(_)) | None => error.downcast_ref(),
+        };
+        let protocol = self.settings.get("security.protocol").unwrap_or("PLAINTEXT").to_uppercase();
+        if let Some(BrokerError::Call { endpoint, source: CallError::Closed, .. }) = failure
+            && !self.has_succeeded.get()
+            && !protocol.starts_with("SASL")
+            && let Ok(response) =
+                self.cluster.call_any(1..=1, &SaslHandshakeRequest::default().with_mechanism("NONE".into())).await
+            && response.error_code == ErrorCode::UnsupportedSaslMechanism.code()
+        {
+            let mechanisms: Vec<_> = response.mechanisms.iter().map(|name| name.as_str()).collect();
+            bail!(
+                "{endpoint} wants a login: give a --command-config with security.protocol=SASL_{protocol}, sasl.mechanism ({}) and \
+                 sasl.jaas.config",
+                mechanisms.join(" or ")
+            );
+        }
+        Ok(())
     }
 
     /// Runs `operation` for each of `names` in turn, and stops after the first network failure.
@@ -164,7 +216,8 @@ pub(super) fn is_network_failure(error: &anyhow::Error) -> bool {
     of_cluster || error.downcast_ref().is_some_and(BrokerError::is_retriable)
 }
 
-fn endpoint(text: &str) -> anyhow::Result<Endpoint> {
+/// Reads `HOST:PORT`, or a host alone.
+pub(super) fn endpoint(text: &str) -> anyhow::Result<Endpoint> {
     let (host, port) = match text.rsplit_once(':') {
         // An IPv6 address without brackets, and so without a port.
         Some((host, _)) if host.contains(':') && !host.starts_with('[') => (text, None),

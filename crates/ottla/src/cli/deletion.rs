@@ -1,4 +1,4 @@
-//! [`Deletion`]: the outcome of deleting a topic or a group, and its output.
+//! [`Deletion`]: the outcome of deleting a topic, a group or a user, and its output.
 
 use anyhow::bail;
 use ottla_protocol::ErrorCode;
@@ -12,6 +12,7 @@ use super::refusal::Refusal;
 pub(super) enum Kind {
     Topic,
     Group,
+    User,
 }
 
 impl Kind {
@@ -19,6 +20,7 @@ impl Kind {
         match self {
             Kind::Topic => "topic",
             Kind::Group => "group",
+            Kind::User => "user",
         }
     }
 
@@ -27,6 +29,7 @@ impl Kind {
         match self {
             Kind::Topic => ErrorCode::UnknownTopicOrPartition,
             Kind::Group => ErrorCode::GroupIdNotFound,
+            Kind::User => ErrorCode::ResourceNotFound,
         }
     }
 }

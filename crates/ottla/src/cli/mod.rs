@@ -3,8 +3,10 @@
 //! There is one file, or folder, for each command. Those that talk to a cluster do so as any client would, with `connect.rs`. `output.rs`
 //! and `table.rs` show results; `refusal.rs` and `advice.rs` explain errors and say what to do about them.
 
+mod acl;
 mod advice;
 mod broker;
+mod client_settings;
 mod cluster;
 mod completion;
 mod config;
@@ -31,12 +33,14 @@ mod quorum;
 mod quota;
 mod record_json;
 mod refusal;
+mod secure;
 mod start;
 mod start_screen;
 mod stop_signal;
 mod table;
 mod time;
 mod topic;
+mod user;
 
 use clap::{Parser, Subcommand};
 
@@ -86,6 +90,12 @@ enum Subcommands {
     Config(config::Config),
     /// List, set and delete the quotas of clients
     Quota(quota::Quota),
+    /// Write the certificates and settings of a cluster with TLS, passwords and ACLs
+    Secure(secure::Secure),
+    /// Add, list and delete the users that log in with a password
+    User(user::User),
+    /// Add, list and delete the rules on who may do what
+    Acl(acl::Acls),
     /// Say whether a node answers: exit code 0 if it does, 1 if not
     Health(health::Health),
     /// Look into the files of a log, without a node
@@ -109,6 +119,9 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Some(Subcommands::Quorum(quorum)) => quorum::run(quorum),
         Some(Subcommands::Config(config)) => config::run(config),
         Some(Subcommands::Quota(quota)) => quota::run(quota),
+        Some(Subcommands::Secure(secure)) => secure::run(secure),
+        Some(Subcommands::User(user)) => user::run(user),
+        Some(Subcommands::Acl(acls)) => acl::run(acls),
         Some(Subcommands::Health(health)) => health::run(&health),
         Some(Subcommands::Log(log)) => log_dump::run(&log),
         Some(Subcommands::Completion(completion)) => completion::run(&completion),

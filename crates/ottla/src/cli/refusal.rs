@@ -91,6 +91,9 @@ fn plain_words(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::InconsistentGroupProtocol => {
             "its members assign partitions in no way that this command knows (range)"
         }
+        ErrorCode::TopicAuthorizationFailed => "the ACLs of the topic do not allow this",
+        ErrorCode::GroupAuthorizationFailed => "the ACLs of the group do not allow this",
+        ErrorCode::ClusterAuthorizationFailed => "the ACLs of the cluster do not allow this",
         ErrorCode::UnsupportedVersion => "the broker is too old for this",
         _ => return None,
     })

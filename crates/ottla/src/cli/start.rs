@@ -9,7 +9,7 @@ use ottla_base::{OsEntropy, SystemClock, ThreadWorkers};
 use ottla_net::timer;
 use ottla_net::transport::TcpTransport;
 use ottla_node::{DataThreads, Environment, ListenError, Node};
-use ottla_settings::{Configuration, Warning};
+use ottla_settings::{Configuration, SecurityProtocol, Warning};
 use ottla_storage::OpenError;
 use ottla_storage::disk::{LockError, OsDisk, raise_open_files_limit, survive_file_length_limit};
 use tokio::runtime::{Builder, Runtime};
@@ -85,6 +85,8 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
     // This comes before the start, so that a signal during the start stops the node once it is up.
     let mut stop = StopSignal::listen()?;
     let controller_listeners: Vec<String> = loaded.broker.controller_listeners().map(ToString::to_string).collect();
+    let is_plaintext = |listener: &str| loaded.broker.protocol(listener) == Some(SecurityProtocol::Plaintext);
+    let is_open = loaded.broker.client_listeners().all(|endpoint| is_plaintext(&endpoint.listener));
     let mut start = Box::pin(Node::start(environment, loaded));
     let node = tokio::select! {
         biased;
@@ -101,7 +103,12 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
         started = &mut start => started?,
     };
     readiness::notify();
-    start_screen::first_steps(node.addresses(), &controller_listeners).iter().for_each(|step| tracing::info!("{step}"));
+    // The first steps would not work with TLS or SASL, and their setting would turn both off.
+    if is_open {
+        start_screen::first_steps(node.addresses(), &controller_listeners)
+            .iter()
+            .for_each(|step| tracing::info!("{step}"));
+    }
     let failure = tokio::select! {
         biased;
         () = stop.received() => None,

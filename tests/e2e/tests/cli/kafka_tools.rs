@@ -207,9 +207,9 @@ fn health_checks_and_scripts_get_their_answers() {
     let expected = "Dynamic configs for topic t are:\n  retention.ms=5 sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:retention.ms=5";
     assert!(configs.starts_with(expected), "{configs}");
 
-    let (code, output, errors) = tools.run("kafka-acls.sh", "--list", "");
+    let (code, output, errors) = tools.run("kafka-transactions.sh", "list", "");
     assert_eq!((code, output.as_str(), errors.lines().count()), (Some(1), "", 1), "{errors}");
-    assert!(errors.starts_with("kafka-acls: this tool of Kafka is not served yet"), "{errors}");
+    assert!(errors.starts_with("kafka-transactions: this tool of Kafka is not served yet"), "{errors}");
 
     // Scripts call a tool to wait for a broker.
     broker.stop().expect("it stops");

@@ -13,6 +13,9 @@ use testkit::wait;
 /// back what it has mounted.
 const RUN: &str = "ip link set lo up; dockerd \"$@\" & read end; kill $!; wait $!";
 
+/// The health of a container. One without a check only prepares the others, and counts as healthy.
+const HEALTH: &str = "{{if .State.Health}}{{.State.Health.Status}}{{else}}healthy{{end}}";
+
 /// A running engine.
 #[derive(Debug)]
 pub(crate) struct Engine {
@@ -92,7 +95,7 @@ impl<'a> Services<'a> {
         run(services.compose().env("IMAGE", image).args(["up", "--detach"]))?;
         let containers = run(services.compose().args(["ps", "--quiet"]))?;
         for container in containers.lines() {
-            let health = || engine.docker(&["inspect", "--format", "{{.State.Health.Status}}", container]);
+            let health = || engine.docker(&["inspect", "--format", HEALTH, container]);
             let is_healthy = wait::for_up_to(wait::TIMEOUT, || (health().ok()?.trim() == "healthy").then_some(()));
             ensure!(is_healthy.is_some(), "a container is {}:\n{}", health()?.trim(), services.logs()?);
         }
@@ -102,6 +105,13 @@ impl<'a> Services<'a> {
     /// Runs a command in the container of `service`.
     pub(crate) fn execute(&self, service: &str, command: &str) -> Result<()> {
         run(self.compose().args(["exec", "-T", service, "sh", "-c", command])).map(drop)
+    }
+
+    /// Runs `commands` in `folder` on the host, where `docker-compose` means these services, and returns their output.
+    pub(crate) fn shell(&self, folder: &Path, commands: &str) -> Result<String> {
+        let mut shell = self.engine.command("sh");
+        shell.env("COMPOSE_PROJECT_NAME", "test").env("COMPOSE_FILE", &self.file);
+        run(shell.current_dir(folder).args(["-ec", commands]))
     }
 
     /// Kills the container of `service`. Its address is gone then, and nothing there refuses a connection.

@@ -3,7 +3,9 @@
 use std::fmt::{self, Display};
 
 use anyhow::ensure;
-use ottla_settings::{Change, Examination, Warning};
+use ottla_base::OsEntropy;
+use ottla_security::initial_users;
+use ottla_settings::{BrokerSettings, Change, Examination, Layers, Warning};
 use serde::Serialize;
 
 use super::sources::Sources;
@@ -62,7 +64,7 @@ pub(super) fn run(check: &Check) -> anyhow::Result<()> {
 impl Report {
     fn of(examination: &Examination) -> Report {
         let errors = match examination.clone().into_configuration() {
-            Ok(loaded) => [ottla_node::tls_errors, ottla_node::sasl_errors]
+            Ok(loaded) => [ottla_node::tls_errors, ottla_node::sasl_errors, initial_user_errors]
                 .map(|find| find(&loaded.broker, &loaded.layers))
                 .concat(),
             Err(_) => examination.errors.iter().map(ToString::to_string).collect(),
@@ -75,6 +77,11 @@ impl Report {
             errors,
         }
     }
+}
+
+fn initial_user_errors(settings: &BrokerSettings, _: &Layers) -> Vec<String> {
+    let users = initial_users::parse(settings.credentials.initial_users.expose(), &OsEntropy);
+    users.err().iter().map(ToString::to_string).collect()
 }
 
 impl Setting {

@@ -92,7 +92,7 @@ pub(super) struct Consume {
     json: bool,
 
     #[command(flatten)]
-    connect: Connect,
+    pub(super) connect: Connect,
 
     /// Set if the command was called as Kafka's console consumer.
     #[arg(skip)]

@@ -2,6 +2,7 @@
 
 mod changes;
 mod quotas;
+mod scram;
 mod settings;
 
 use std::ffi::OsString;
@@ -14,9 +15,8 @@ use self::settings::Kind;
 use super::refused::Refused;
 use super::server::Server;
 use crate::cli::output::write_to_stdout;
-use crate::cli::refusal::Refusal;
 
-/// Describe and alter the settings of topics, brokers and groups, and the quotas of clients.
+/// Describe and alter the settings of topics, brokers and groups, the quotas of clients, and the passwords of users.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-configs", version, infer_long_args = true)]
 pub(super) struct Configs {
@@ -98,9 +98,7 @@ pub(super) fn run(configs: &Configs, line: &[OsString]) -> anyhow::Result<()> {
             (Subject::Quotas(selection), true) => selection.alter(session, &operations).await,
             (Subject::Quotas(selection), false) => selection.describe(session).await,
         };
-        output.map_err(|error| {
-            error.downcast::<Refusal>().map_or_else(|other| other, |refusal| Refused::of(&refusal).into())
-        })
+        output.map_err(Refused::translate)
     })?;
     write_to_stdout(output.as_bytes())
 }

@@ -7,10 +7,10 @@ use anyhow::{bail, ensure};
 use clap::Parser;
 use ottla_net::{Retry, Topics};
 
-use super::client_settings::ClientSettings;
 use super::console_format::Console;
 use super::server::Server;
 use super::tell;
+use crate::cli::client_settings::ClientSettings;
 use crate::cli::config::{Resource, settings};
 use crate::cli::connect::Session;
 use crate::cli::consume::{self, Consume};
@@ -103,7 +103,7 @@ pub(super) fn run(tool: &ConsoleConsumer) -> anyhow::Result<()> {
     let Some(topic) = &tool.topic else { bail!("--include is not served yet: name one topic with --topic") };
     let is_default = |class: &String| class.ends_with("DefaultMessageFormatter");
     ensure!(tool.formatter.as_ref().is_none_or(is_default), "--formatter is not served: the default one is");
-    let client = ClientSettings::read(tool.server.command_config.as_deref(), &tool.command_property)?;
+    let client = ClientSettings::of_client(tool.server.command_config.as_deref(), &tool.command_property)?;
     let properties = ClientSettings::read(tool.formatter_config.as_deref(), &tool.properties())?;
     let idle_max = tool.timeout_ms.map(Duration::from_millis);
     let mut consume = Translated::try_parse_from(tool.translated(topic, &client))?.consume;
@@ -114,6 +114,7 @@ pub(super) fn run(tool: &ConsoleConsumer) -> anyhow::Result<()> {
         }
     })?;
     let console = Console::new(&properties, timestamp_type.as_deref().unwrap_or_default(), idle_max)?;
+    consume.connect.client_settings = Some(client);
     consume.console = Some(Box::new(console));
     let outcome = if timestamp_type.is_some() { consume::run(&consume) } else { Ok(()) };
     let shown = consume.console.map_or(0, |console| console.shown());

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use anyhow::{bail, ensure};
 use clap::Parser;
 
-use super::client_settings::ClientSettings;
 use super::server::Server;
+use crate::cli::client_settings::ClientSettings;
 use crate::cli::name_value;
 use crate::cli::produce::{self, Produce};
 
@@ -89,12 +89,13 @@ struct Translated {
 pub(super) fn run(tool: &ConsoleProducer) -> anyhow::Result<()> {
     let is_default = |class: &String| class.ends_with("LineMessageReader");
     ensure!(tool.line_reader.as_ref().is_none_or(is_default), "--line-reader is not served: the default one is");
-    let client = ClientSettings::read(tool.server.command_config.as_deref(), &tool.command_property)?;
+    let client = ClientSettings::of_client(tool.server.command_config.as_deref(), &tool.command_property)?;
     let reader = ClientSettings::read(tool.reader_config.as_deref(), &tool.reader_property)?;
     let mut produce = Translated::try_parse_from(tool.translated(&client, &reader)?)?.produce;
     // Kafka's tool prints nothing about what it has written.
     produce.is_silent = true;
     tool.server.run_with(&client, async |_| Ok(()))?;
+    produce.connect.client_settings = Some(client);
     produce::run(&produce)
 }
 

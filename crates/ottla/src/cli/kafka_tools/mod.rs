@@ -4,8 +4,8 @@
 //! scripts read of its output. There is one file for each tool; all are built on the commands of `cli`. `server.rs` reaches the cluster,
 //! and `refused.rs` has the errors in Kafka's words.
 
+mod acls;
 mod broker_api_versions;
-mod client_settings;
 mod cluster;
 mod columns;
 mod configs;
@@ -47,6 +47,7 @@ const VERSION: &str = concat!("4.3.1 (ottla ", env!("CARGO_PKG_VERSION"), ")");
 type Run = fn(&[OsString]) -> anyhow::Result<()>;
 
 const TOOLS: &[(&str, Run)] = &[
+    ("kafka-acls", |line| acls::run(&parse(line))),
     ("kafka-broker-api-versions", |line| broker_api_versions::run(&parse(line))),
     ("kafka-cluster", |line| cluster::run(&parse(line))),
     ("kafka-configs", |line| configs::run(&parse(line), line)),
@@ -65,7 +66,6 @@ const TOOLS: &[(&str, Run)] = &[
 
 /// Kafka's other tools, which say that they are not served yet. Any other name is the user's own for the binary.
 const NOT_SERVED: &[&str] = &[
-    "kafka-acls",
     "kafka-dump-log",
     "kafka-groups",
     "kafka-producer-perf-test",
@@ -139,6 +139,7 @@ mod tests {
     #[test]
     fn clap_finds_no_fault_in_the_options() {
         for command in [
+            acls::Acls::command(),
             broker_api_versions::BrokerApiVersions::command(),
             cluster::Cluster::command(),
             configs::Configs::command(),

@@ -44,6 +44,11 @@ impl Refused {
         }
     }
 
+    /// Puts a broker's refusal into these words. Other errors stay as they are.
+    pub(super) fn translate(error: anyhow::Error) -> anyhow::Error {
+        error.downcast::<Refusal>().map_or_else(|other| other, |refusal| Refused::of(&refusal).into())
+    }
+
     /// A refusal that no broker has sent.
     pub(super) fn new(code: ErrorCode, words: String) -> Refused {
         Refused { exception: exception(Some(code)), words }
@@ -73,6 +78,12 @@ fn exception(code: Option<ErrorCode>) -> &'static str {
         Some(ErrorCode::GroupSubscribedToTopic) => "GroupSubscribedToTopicException",
         Some(ErrorCode::PreferredLeaderNotAvailable) => "PreferredLeaderNotAvailableException",
         Some(ErrorCode::EligibleLeadersNotAvailable) => "EligibleLeadersNotAvailableException",
+        Some(ErrorCode::TopicAuthorizationFailed) => "TopicAuthorizationException",
+        Some(ErrorCode::GroupAuthorizationFailed) => "GroupAuthorizationException",
+        Some(ErrorCode::ClusterAuthorizationFailed) => "ClusterAuthorizationException",
+        Some(ErrorCode::SecurityDisabled) => "SecurityDisabledException",
+        Some(ErrorCode::ResourceNotFound) => "ResourceNotFoundException",
+        Some(ErrorCode::UnacceptableCredential) => "UnacceptableCredentialException",
         _ => "ApiException",
     }
 }

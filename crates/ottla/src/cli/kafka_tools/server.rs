@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use clap::Parser;
 use ottla_net::Retry;
 
-use super::client_settings::ClientSettings;
+use crate::cli::client_settings::ClientSettings;
 use crate::cli::connect::{Connect, Session};
 use crate::cli::output::note;
 
@@ -36,7 +36,7 @@ struct Reached {
 impl Server {
     /// Waits until a broker answers, and runs `command` with a client of the cluster.
     pub(super) fn run<T>(&self, command: impl AsyncFnOnce(&Session) -> anyhow::Result<T>) -> anyhow::Result<T> {
-        let settings = ClientSettings::read(self.command_config.as_deref(), &[])?;
+        let settings = ClientSettings::of_client(self.command_config.as_deref(), &[])?;
         self.run_with(&settings, command)
     }
 
@@ -49,7 +49,8 @@ impl Server {
         let timeout = settings.milliseconds("default.api.timeout.ms")?.unwrap_or(TIMEOUT);
         let seconds = timeout.as_secs_f64().to_string();
         let line = ["", "--bootstrap-server", &self.bootstrap_server, "--timeout", &seconds];
-        let reached = Reached::try_parse_from(line).context("--bootstrap-server")?;
+        let mut reached = Reached::try_parse_from(line).context("--bootstrap-server")?;
+        reached.connect.client_settings = Some(settings.clone());
         reached.connect.run(async |session| {
             wait_for_broker(session).await?;
             command(session).await

@@ -75,7 +75,7 @@ pub(super) struct Produce {
     compression: Codec,
 
     #[command(flatten)]
-    connect: Connect,
+    pub(super) connect: Connect,
 
     #[command(flatten)]
     output: Output,

@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 use std::net::IpAddr;
 
 use anyhow::{Context as _, bail, ensure};
-use ottla_metadata::{EntityName, QuotaEntity};
+use ottla_metadata::{EntityName, QuotaEntity, ScramMechanism};
 use ottla_settings::Operation;
 
-use super::Configs;
+use super::{Configs, scram};
 use crate::cli::connect::Session;
 use crate::cli::quota::requests::{self, Values};
 
@@ -24,7 +24,7 @@ pub(super) struct Shortcuts {
     #[arg(long)]
     client_defaults: bool,
 
-    /// A user, for its quotas
+    /// A user, for its quotas and SCRAM credentials
     #[arg(long)]
     user: Option<String>,
 
@@ -64,8 +64,12 @@ impl Selection {
         }
     }
 
-    /// Alters the quotas of one entity, and returns the tool's output.
+    /// Alters the quotas or the credentials of one entity, and returns the tool's output.
     pub(super) async fn alter(&self, session: &Session, operations: &[(String, Operation)]) -> anyhow::Result<String> {
+        if operations.iter().any(|(name, _)| ScramMechanism::from_name(name).is_some()) {
+            let user = self.users().flatten().context("SCRAM credentials are altered for one user with a name")?;
+            return scram::alter(session, user, operations).await;
+        }
         let mut entity = QuotaEntity::default();
         for (plural, name) in &self.0 {
             ensure!(name.is_some(), "An entity-name or default entity must be specified with --alter of {plural}");
@@ -101,7 +105,20 @@ impl Selection {
             let values: Vec<_> = values.iter().map(|(name, value)| format!("{name}={}", java_double(*value))).collect();
             writeln!(output, "Quota configs for {} are {}", parts.join(", "), values.join(", "))?;
         }
+        if let Some(user) = self.users() {
+            output += &scram::describe(session, user).await?;
+        }
         Ok(output)
+    }
+
+    /// `Some` if the selection is of users that can have credentials, with the name unless all are meant.
+    fn users(&self) -> Option<Option<&str>> {
+        match &self.0[..] {
+            [(plural, name)] if plural == "users" && *name != Some(EntityName::Default) => {
+                Some(name.as_ref().and_then(EntityName::get))
+            }
+            _ => None,
+        }
     }
 
     fn has(&self, entity: &QuotaEntity) -> bool {

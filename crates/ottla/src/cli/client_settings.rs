@@ -1,45 +1,61 @@
-//! [`ClientSettings`]: the settings that Kafka's tools pass on to their client, from a file and from options.
+//! [`ClientSettings`]: the settings of the client that a command uses, from a file and from options.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
-use ottla_settings::parse_properties;
+use anyhow::Context as _;
+use ottla_security::client::ClientSecurity;
+use ottla_settings::{Properties, decode_text, parse_properties};
 use ottla_storage::disk::{OsDisk, read_file};
+
+/// The variable that names the file if no option does.
+pub(super) const FILE_VARIABLE: &str = "OTTLA_COMMAND_CONFIG";
 
 /// The largest file that is read, in bytes.
 const FILE_LEN_MAX: u64 = 1 << 20;
 
 /// Settings of a client, by name. Those that no tool asks for have no effect.
-#[derive(Debug, Default)]
-pub(super) struct ClientSettings(BTreeMap<String, String>);
+#[derive(Clone, Debug, Default)]
+pub(super) struct ClientSettings(Properties);
+
+/// The text of a small file.
+pub(super) fn read_text(path: &Path) -> anyhow::Result<String> {
+    let name = path.display();
+    let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
+    decode_text(&content).with_context(|| format!("{name} is no text"))
+}
 
 /// The names and values in a properties file.
 pub(super) fn read_properties(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
-    let name = path.display();
-    let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
-    let properties = parse_properties(&String::from_utf8_lossy(&content)).with_context(|| name.to_string())?;
+    let properties = parse_properties(&read_text(path)?).with_context(|| path.display().to_string())?;
     Ok(properties.into_iter().map(|property| (property.key, property.value.trim().to_owned())).collect())
 }
 
 impl ClientSettings {
-    /// Reads `file`, and then `options`, which win. Errors: the file cannot be read, or the settings ask for TLS or SASL.
+    /// Reads `file`, and then `options`, which win. Errors: the file cannot be read.
     pub(super) fn read(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<ClientSettings> {
         let mut settings = file.map(read_properties).transpose()?.unwrap_or_default();
         settings.extend(options.iter().cloned());
-        let settings = ClientSettings(settings);
-        let protocol = settings.get("security.protocol").unwrap_or("PLAINTEXT");
-        ensure!(
-            protocol.eq_ignore_ascii_case("PLAINTEXT"),
-            "security.protocol={protocol} is not served yet: only PLAINTEXT is"
-        );
-        Ok(settings)
+        Ok(ClientSettings(settings.into_iter().collect()))
+    }
+
+    /// Like [`ClientSettings::read`], with the file that [`FILE_VARIABLE`] names if there is no other.
+    pub(super) fn of_client(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<ClientSettings> {
+        match std::env::var_os(FILE_VARIABLE).filter(|path| file.is_none() && !path.is_empty()) {
+            Some(path) => ClientSettings::read(Some(&PathBuf::from(path)), options).context(FILE_VARIABLE),
+            None => ClientSettings::read(file, options),
+        }
+    }
+
+    /// TLS and SASL as the settings ask for them. Errors: a setting is missing or wrong, or a file that one names.
+    pub(super) fn security(&self) -> anyhow::Result<ClientSecurity> {
+        Ok(ClientSecurity::of_client(&self.0)?)
     }
 
     /// The value of a setting, if it has one.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(String::as_str).filter(|value| !value.is_empty())
+        self.0.get(name)
     }
 
     /// The value of a switch. Errors: it is neither `true` nor `false`.
@@ -63,13 +79,6 @@ mod tests {
     fn of(options: &[(&str, &str)]) -> anyhow::Result<ClientSettings> {
         let options: Vec<_> = options.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         ClientSettings::read(None, &options)
-    }
-
-    #[test]
-    fn encryption_and_authentication_are_refused() {
-        assert!(of(&[("security.protocol", "plaintext")]).is_ok());
-        let refusal = of(&[("security.protocol", "SASL_SSL")]).unwrap_err().to_string();
-        assert_eq!(refusal, "security.protocol=SASL_SSL is not served yet: only PLAINTEXT is");
     }
 
     #[test]

@@ -1,0 +1,137 @@
+//! [`Rights`]: the options that name resources and operations, which `ottla acl` and `kafka-acls.sh` share.
+
+use anyhow::{Context as _, ensure};
+use clap::builder::NonEmptyStringValueParser;
+use ottla_metadata::AclOperation::{self, All, Create, Describe, Read, Write};
+use ottla_metadata::{Acl, AclFilter, AclResourceType, CLUSTER_NAME};
+
+use crate::cli::output::note;
+
+/// Resources, and operations on them.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct Rights {
+    /// A topic, or '*' for all
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+    topic: Vec<String>,
+
+    /// A consumer group, or '*' for all
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+    group: Vec<String>,
+
+    /// The cluster itself
+    #[arg(long)]
+    cluster: bool,
+
+    /// A transactional id
+    #[arg(long, value_name = "ID")]
+    transactional_id: Vec<String>,
+
+    /// A delegation token
+    #[arg(long, value_name = "ID")]
+    delegation_token: Vec<String>,
+
+    /// The delegation tokens of a user, such as User:alice
+    #[arg(long, value_name = "PRINCIPAL")]
+    user_principal: Vec<String>,
+
+    /// Such as read, write, create, delete, alter, describe, describe-configs, alter-configs or all
+    #[arg(long, value_delimiter = ',', value_parser = operation, conflicts_with_all = ["producer", "consumer"])]
+    operation: Vec<AclOperation>,
+
+    /// The operations of a producer: write, describe and create the topics
+    #[arg(long, requires = "topic")]
+    producer: bool,
+
+    /// The operations of a consumer: read and describe the topics, and read the groups
+    #[arg(long, requires = "topic")]
+    consumer: bool,
+}
+
+impl Rights {
+    /// A filter for each operation on each resource, which leaves open what the options do not name. Errors: a resource does not have an
+    /// operation.
+    pub(in crate::cli) fn filters(&self) -> anyhow::Result<Vec<AclFilter>> {
+        let mut filters = Vec::new();
+        for (resource_type, name) in or_any(&self.resources()).into_iter().map(Option::unzip) {
+            let operations = resource_type.map_or(Ok(self.operation.clone()), |it| self.operations_on(it))?;
+            if operations.is_empty() && (self.producer || self.consumer) {
+                note(format_args!("{} is left out: such a client needs no right on it", name.unwrap_or_default()));
+                continue;
+            }
+            let resource = AclFilter { resource_type, resource_name: name.map(str::to_owned), ..AclFilter::default() };
+            filters
+                .extend(or_any(&operations).into_iter().map(|operation| AclFilter { operation, ..resource.clone() }));
+        }
+        Ok(filters)
+    }
+
+    fn resources(&self) -> Vec<(AclResourceType, &str)> {
+        let named = [
+            (AclResourceType::Topic, &self.topic),
+            (AclResourceType::Group, &self.group),
+            (AclResourceType::TransactionalId, &self.transactional_id),
+            (AclResourceType::DelegationToken, &self.delegation_token),
+            (AclResourceType::User, &self.user_principal),
+        ];
+        let named = named.into_iter().flat_map(|(kind, names)| names.iter().map(move |name| (kind, name.trim())));
+        named.chain(self.cluster.then_some((AclResourceType::Cluster, CLUSTER_NAME))).collect()
+    }
+
+    /// Source of the shortcuts: Kafka `AclCommand`.
+    fn operations_on(&self, resource_type: AclResourceType) -> anyhow::Result<Vec<AclOperation>> {
+        let (resource, known) = (word(resource_type.name()), resource_type.operations());
+        ensure!(
+            self.operation.iter().all(|operation| *operation == All || known.contains(operation)),
+            "the operations on a {resource} are {} and all",
+            listed(known)
+        );
+        let (of_producer, of_consumer): (&[_], &[_]) = match resource_type {
+            AclResourceType::Topic => (&[Write, Describe, Create], &[Read, Describe]),
+            AclResourceType::Group => (&[], &[Read]),
+            AclResourceType::TransactionalId => (&[Write, Describe], &[]),
+            AclResourceType::Cluster | AclResourceType::DelegationToken | AclResourceType::User => (&[], &[]),
+        };
+        let mut operations = self.operation.clone();
+        operations.extend(of_producer.iter().filter(|_| self.producer));
+        operations.extend(of_consumer.iter().filter(|_| self.consumer));
+        Ok(operations)
+    }
+}
+
+/// The values of a filter's field: each of `values`, or any if there are none.
+pub(in crate::cli) fn or_any<T: Clone>(values: &[T]) -> Vec<Option<T>> {
+    if values.is_empty() { vec![None] } else { values.iter().cloned().map(Some).collect() }
+}
+
+/// The one ACL that `filter` selects. Errors: it leaves something open.
+pub(in crate::cli) fn exactly(filter: AclFilter) -> anyhow::Result<Acl> {
+    let resource = filter.resource_type.zip(filter.resource_name);
+    let (resource_type, resource_name) = resource.context("name a resource: --topic, --group or --cluster")?;
+    let (principal, permission) = filter.principal.zip(filter.permission).context("name a principal")?;
+    Ok(Acl {
+        resource_type,
+        resource_name,
+        pattern_type: filter.pattern_type.context("a new ACL is either literal or prefixed")?,
+        principal: principal.parse()?,
+        host: filter.host.unwrap_or_else(|| Acl::WILDCARD.to_owned()),
+        operation: filter.operation.context("name the operations: --producer, --consumer or --operation")?,
+        permission,
+    })
+}
+
+/// One of Kafka's names as it is typed: `describe-configs`.
+pub(super) fn word(name: &str) -> String {
+    name.to_lowercase().replace('_', "-")
+}
+
+/// Operations as they are typed, with commas between.
+pub(super) fn listed(operations: &[AclOperation]) -> String {
+    operations.iter().map(|operation| word(operation.name())).collect::<Vec<_>>().join(", ")
+}
+
+/// Reads `describe-configs`, `DescribeConfigs` or `DESCRIBE_CONFIGS`.
+fn operation(text: &str) -> anyhow::Result<AclOperation> {
+    let letters = |name: &str| word(name.trim()).replace('-', "");
+    let found = AclOperation::ALL.iter().copied().find(|operation| letters(operation.name()) == letters(text));
+    found.with_context(|| format!("the operations are {}", listed(AclOperation::ALL)))
+}

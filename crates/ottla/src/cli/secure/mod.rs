@@ -1,0 +1,231 @@
+//! `ottla secure`: writes the certificates and settings of a cluster with TLS, SASL and ACLs. It talks to no node.
+//!
+//! ```text
+//! secure/ca/       ca.pem  ca.key  plan.json              stays with the operator
+//!        node-1/   ca.pem  node.pem  server.properties    goes to the node
+//!        admin/    ca.pem and the files of `client_files.rs`
+//! ```
+
+mod authority;
+pub(super) mod client_files;
+mod plan;
+pub(super) mod private_files;
+
+use std::fmt::Write as _;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, ensure};
+use ottla_base::OsEntropy;
+use ottla_metadata::{ScramCredential, ScramMechanism};
+use ottla_net::transport::Endpoint;
+use ottla_security::credentials::{SaltedPassword, random_salt};
+use ottla_security::initial_users;
+
+use self::authority::Authority;
+use self::client_files::{Client, plain_name};
+use self::plan::{Layout, Node, Plan};
+use self::private_files::NewFiles;
+use super::client_settings::{FILE_VARIABLE, read_text};
+use super::connect::endpoint;
+use super::output::write_to_stdout;
+use super::user::random_password;
+
+const CA_CERTIFICATE: &str = "ca/ca.pem";
+const CA_KEY: &str = "ca/ca.key";
+const PLAN: &str = "ca/plan.json";
+
+/// The arguments of `ottla secure`.
+#[derive(Debug, clap::Args)]
+pub(super) struct Secure {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// Write a CA, each node's certificate and settings, and the files with which clients connect as a first admin
+    Init(Init),
+    /// Write the certificate and settings of one more broker
+    AddNode(AddNode),
+    /// Replace the keys and certificates of nodes
+    Renew(Renew),
+}
+
+/// The arguments of `ottla secure init`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Each node also takes the two ports after its own, for the other nodes. No file is ever overwritten.
+
+Examples:
+    ottla secure init localhost:9092 localhost:9192 localhost:9292
+    ottla secure init a.example.com b.example.com c.example.com --node-dir /etc/ottla --log-dirs /var/lib/ottla"
+)]
+struct Init {
+    /// The addresses at which clients reach the nodes, which get the ids from 1 on
+    #[arg(value_name = "HOST[:PORT]", required = true, value_delimiter = ',', value_parser = endpoint)]
+    nodes: Vec<Endpoint>,
+
+    /// The name of the first user, who may do everything
+    #[arg(long, value_name = "NAME", default_value = "admin", value_parser = plain_name)]
+    admin: String,
+
+    #[command(flatten)]
+    layout: Layout,
+
+    #[command(flatten)]
+    folder: Folder,
+}
+
+/// The arguments of `ottla secure add-node`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "The other nodes need no change.
+
+Example:
+    ottla secure add-node d.example.com")]
+struct AddNode {
+    /// The address at which clients reach the node, which gets the next id
+    #[arg(value_name = "HOST[:PORT]", value_parser = endpoint)]
+    node: Endpoint,
+
+    #[command(flatten)]
+    folder: Folder,
+}
+
+/// The arguments of `ottla secure renew`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:
+    ottla secure renew --days 90")]
+struct Renew {
+    /// The nodes; all if none is named
+    #[arg(value_name = "ID")]
+    nodes: Vec<usize>,
+
+    #[command(flatten)]
+    folder: Folder,
+}
+
+/// The options that all three commands have.
+#[derive(Debug, clap::Args)]
+struct Folder {
+    /// The folder with the cluster's files
+    #[arg(long, value_name = "FOLDER", default_value = "secure")]
+    dir: PathBuf,
+
+    /// How long the certificates of nodes are valid
+    #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=i64::from(authority::DAYS)))]
+    days: u32,
+}
+
+pub(super) fn run(secure: Secure) -> anyhow::Result<()> {
+    let report = match secure.action {
+        Action::Init(arguments) => init(arguments),
+        Action::AddNode(arguments) => add_node(&arguments),
+        Action::Renew(arguments) => renew(&arguments),
+    };
+    write_to_stdout(report?.as_bytes())
+}
+
+fn init(Init { nodes, admin, layout, folder }: Init) -> anyhow::Result<String> {
+    let dir = &folder.dir;
+    ensure!(
+        !dir.join(PLAN).exists(),
+        "{} has the files of a cluster: name another --dir, or use `ottla secure add-node` or `ottla secure renew`",
+        dir.display()
+    );
+    let plan = Plan::new(&nodes, admin, layout)?;
+    let (authority, password) = (Authority::new()?, random_password());
+    let salted = |it| SaltedPassword::new(it, &password, random_salt(&OsEntropy), ScramCredential::ITERATIONS_DEFAULT);
+    let users = ScramMechanism::ALL.map(|mechanism| initial_users::entry(&plan.admin, &salted(mechanism)));
+
+    let mut files = NewFiles::default();
+    files.add(dir.join(CA_CERTIFICATE), &authority.certificate);
+    files.add(dir.join(CA_KEY), &authority.key());
+    plan.nodes().iter().try_for_each(|node| folder.add_node(&mut files, &plan, &authority, node, &users))?;
+    let client = Client { bootstrap: &nodes, ca: &authority.certificate, user: &plan.admin, password: &password };
+    client.add_files(&mut files, &dir.join("admin"))?;
+    files.add(dir.join(PLAN), &serde_json::to_string_pretty(&plan)?);
+    files.write()?;
+
+    let (ca, admin) = (dir.join("ca"), std::path::absolute(dir.join("admin"))?);
+    Ok(format!(
+        "Wrote {}. Keep {} to yourself: its key lets anybody in.\n\n{}\nThen connect as {}:\n    export {FILE_VARIABLE}={}\n    \
+         ottla cluster describe\n",
+        dir.display(),
+        ca.display(),
+        folder.start_advice(&plan, plan.nodes())?,
+        plan.admin,
+        admin.join(client_files::JAVA).display(),
+    ))
+}
+
+fn add_node(AddNode { node, folder }: &AddNode) -> anyhow::Result<String> {
+    let (mut plan, authority) = folder.open()?;
+    let (node, mut files) = (plan.add(node)?, NewFiles::default());
+    folder.add_node(&mut files, &plan, &authority, &node, &[])?;
+    files.write()?;
+    private_files::replace(&folder.dir.join(PLAN), &serde_json::to_string_pretty(&plan)?)?;
+    folder.start_advice(&plan, &[node])
+}
+
+fn renew(Renew { nodes, folder }: &Renew) -> anyhow::Result<String> {
+    let (plan, authority) = folder.open()?;
+    let count = plan.nodes().len();
+    ensure!(nodes.iter().all(|id| (1..=count).contains(id)), "the ids of the nodes are 1 to {count}");
+    let mut report = String::new();
+    for node in plan.nodes().iter().filter(|node| nodes.is_empty() || nodes.contains(&node.node_id)) {
+        let path = folder.of(node).join(plan::KEYSTORE);
+        private_files::replace(&path, &authority.issue(plan.names(node), folder.days)?)?;
+        writeln!(report, "renewed {} for {}", path.display(), node.host)?;
+    }
+    Ok(report + "A node needs no restart: it reads its file again when that changes.\n")
+}
+
+impl Folder {
+    /// Reads the files that `init` has written for later.
+    fn open(&self) -> anyhow::Result<(Plan, Authority)> {
+        let read =
+            |name| read_text(&self.dir.join(name)).context("--dir must be a folder that `ottla secure init` wrote");
+        let plan = serde_json::from_str(&read(PLAN)?).with_context(|| format!("read {PLAN}"))?;
+        Ok((plan, Authority::of(read(CA_CERTIFICATE)?, &read(CA_KEY)?).context("read the CA")?))
+    }
+
+    /// The folder with the files of `node`.
+    fn of(&self, node: &Node) -> PathBuf {
+        self.dir.join(format!("node-{}", node.node_id))
+    }
+
+    fn add_node(
+        &self,
+        files: &mut NewFiles,
+        plan: &Plan,
+        authority: &Authority,
+        node: &Node,
+        initial_users: &[String],
+    ) -> anyhow::Result<()> {
+        let folder = self.of(node);
+        files.add(folder.join(plan::TRUSTSTORE), &authority.certificate);
+        files.add(folder.join(plan::KEYSTORE), &authority.issue(plan.names(node), self.days)?);
+        files.add(folder.join(plan::SETTINGS), &plan.settings(node, &std::path::absolute(&folder)?, initial_users));
+        Ok(())
+    }
+
+    /// The words that tell how to start `nodes`.
+    fn start_advice(&self, plan: &Plan, nodes: &[Node]) -> anyhow::Result<String> {
+        let mut advice = String::new();
+        for node in nodes {
+            let (own, host) = (self.of(node), &node.host);
+            match &plan.layout.node_dir {
+                Some(there) => {
+                    write!(advice, "Copy the files in {} to {} on {host}, and start", own.display(), there.display())
+                }
+                None if node.is_local() => write!(advice, "Start"),
+                None => {
+                    write!(advice, "With {} at the same path on {host}, start", std::path::absolute(&own)?.display())
+                }
+            }?;
+            let settings = plan.layout.node_dir.as_ref().unwrap_or(&own).join(plan::SETTINGS);
+            writeln!(advice, " node {}:\n    ottla start {}", node.node_id, settings.display())?;
+        }
+        Ok(advice)
+    }
+}

@@ -1,0 +1,201 @@
+//! [`Plan`]: the nodes of a secured cluster, and their settings. **This shapes `plan.json`**, which later versions must be able to read.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+use anyhow::ensure;
+use ottla_net::transport::Endpoint;
+use ottla_security::initial_users;
+use ottla_settings::DEFAULT_ADMIN_PORT;
+use serde::{Deserialize, Serialize};
+
+use super::authority::NODE_NAME;
+use super::client_files::escaped;
+
+/// The file with a node's key and certificate.
+pub(super) const KEYSTORE: &str = "node.pem";
+
+/// The file with the CA's certificate.
+pub(super) const TRUSTSTORE: &str = "ca.pem";
+
+/// The file with a node's settings.
+pub(super) const SETTINGS: &str = "server.properties";
+
+/// The listeners of a node, each with the distance of its port from the one that the user names.
+const CLIENTS: (&str, u16) = ("CLIENTS", 0);
+const CONTROLLER: (&str, u16) = ("CONTROLLER", 1);
+const BROKERS: (&str, u16) = ("BROKERS", 2);
+
+/// The number of controllers that is enough for most clusters. Further nodes are brokers only.
+const CONTROLLERS_MAX: usize = 3;
+
+/// A cluster's nodes and what they have in common.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Plan {
+    /// The name of the first user.
+    pub(super) admin: String,
+    pub(super) layout: Layout,
+    /// The number of nodes, from the first on, that are controllers too.
+    controllers: usize,
+    nodes: Vec<Node>,
+}
+
+/// The options that hold for all nodes, also for later ones.
+#[derive(Debug, Default, clap::Args, Serialize, Deserialize)]
+pub(super) struct Layout {
+    /// The folder to which you copy each node's files on its machine [default: they stay where they are]
+    #[arg(long, value_name = "FOLDER")]
+    pub(super) node_dir: Option<PathBuf>,
+
+    /// The log.dirs of each node [default: ./data/node-ID]
+    #[arg(long, value_name = "FOLDERS")]
+    log_dirs: Option<String>,
+
+    /// More names or addresses for every node's certificate, such as a load balancer's
+    #[arg(long, value_name = "HOST", value_delimiter = ',')]
+    also_named: Vec<String>,
+}
+
+/// One node, with the address at which clients reach it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Node {
+    pub(super) node_id: usize,
+    pub(super) host: String,
+    port: u16,
+}
+
+impl Plan {
+    /// The plan of a new cluster. Errors: those of [`Plan::add`].
+    pub(super) fn new(addresses: &[Endpoint], admin: String, layout: Layout) -> anyhow::Result<Plan> {
+        layout.also_named.iter().try_for_each(|name| check_host(name.strip_prefix("*.").unwrap_or(name)))?;
+        let mut plan = Plan { admin, layout, controllers: addresses.len().min(CONTROLLERS_MAX), nodes: Vec::new() };
+        addresses.iter().try_for_each(|address| plan.add(address).map(drop))?;
+        Ok(plan)
+    }
+
+    /// Adds a node. Errors: no node can be reached at `address`, or its ports are another node's.
+    pub(super) fn add(&mut self, address: &Endpoint) -> anyhow::Result<Node> {
+        let node = Node { node_id: self.nodes.len() + 1, host: address.host.to_lowercase(), port: address.port };
+        check_host(&node.host)?;
+        ensure!((1..=u16::MAX - BROKERS.1).contains(&node.port), "{address}: give a port from 1 to 65533");
+        for other in self.earlier_neighbours(&node) {
+            ensure!(
+                other.port.abs_diff(node.port) > BROKERS.1,
+                "{address} collides with node {}: each node takes three ports, so give those of one host ports like 9092 and 9192",
+                other.node_id
+            );
+        }
+        self.nodes.push(node.clone());
+        Ok(node)
+    }
+
+    /// The nodes, in the order of their ids.
+    pub(super) fn nodes(&self) -> &[Node] {
+        &self.nodes
+    }
+
+    /// The names in the certificate of `node`. Commands on its own machine reach it as localhost.
+    pub(super) fn names(&self, node: &Node) -> Vec<String> {
+        let own = [&node.host, "localhost", "127.0.0.1", "::1"].map(str::to_owned);
+        own.into_iter().chain(self.layout.also_named.clone()).collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    /// The `server.properties` of `node`, whose files are written to `folder`.
+    pub(super) fn settings(&self, node: &Node, folder: &Path, initial_users: &[String]) -> String {
+        let (roles, own): (_, &[_]) = match node.node_id <= self.controllers {
+            true => ("broker,controller", &[CLIENTS, CONTROLLER, BROKERS]),
+            false => ("broker", &[CLIENTS, BROKERS]),
+        };
+        let listeners = |host: &str| {
+            let listener =
+                |(name, distance): &(&str, u16)| format!("{name}://{}", Endpoint::new(host, node.port + distance));
+            own.iter().map(listener).collect::<Vec<_>>().join(",")
+        };
+        let voter = |it: &Node| format!("{}@{}", it.node_id, Endpoint::new(&it.host, it.port + CONTROLLER.1));
+        let path = |name| escaped(&self.layout.node_dir.as_deref().unwrap_or(folder).join(name).to_string_lossy());
+        let mut settings = format!(
+            include_str!("templates/server.properties"),
+            node_id = node.node_id,
+            roles = roles,
+            voters = self.nodes.iter().take(self.controllers).map(voter).collect::<Vec<_>>().join(","),
+            log_dirs = self.layout.log_dirs.as_deref().map_or_else(|| format!("./data/node-{}", node.node_id), escaped),
+            admin_port = usize::from(DEFAULT_ADMIN_PORT) + self.earlier_neighbours(node).count(),
+            listeners = listeners(if node.is_local() { &node.host } else { "" }),
+            advertised = listeners(&node.host),
+            keystore = path(KEYSTORE),
+            truststore = path(TRUSTSTORE),
+            admin = self.admin,
+            node_name = NODE_NAME,
+        );
+        if !initial_users.is_empty() {
+            settings +=
+                "\n# The first start adds this user. After it, these lines have no effect and can be deleted.\n";
+            settings += &format!("{}=\\\n  {}\n", initial_users::SETTING, initial_users.join(",\\\n  "));
+        }
+        settings
+    }
+
+    /// The nodes with lower ids on the machine of `node`.
+    fn earlier_neighbours(&self, node: &Node) -> impl Iterator<Item = &Node> {
+        let is_neighbour = |other: &&Node| other.host == node.host || (other.is_local() && node.is_local());
+        self.nodes.iter().filter(|other| other.node_id < node.node_id).filter(is_neighbour)
+    }
+}
+
+impl Node {
+    /// Returns true if only its own machine reaches the node.
+    pub(super) fn is_local(&self) -> bool {
+        self.host == "localhost" || self.host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
+    }
+}
+
+fn check_host(host: &str) -> anyhow::Result<()> {
+    let is_label =
+        |label: &str| !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+    let is_name = host.split('.').all(is_label) && host.contains(|c: char| c.is_ascii_alphabetic());
+    let is_host = host.parse().map_or(is_name, |address: IpAddr| !address.is_unspecified());
+    ensure!(is_host, "{host:?} is no name or address at which clients can reach a node");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_settings::{PropertiesFile, load};
+
+    use super::*;
+    use crate::cli::connect::endpoint;
+
+    fn plan(addresses: &str) -> anyhow::Result<Plan> {
+        let addresses: Vec<_> = addresses.split(' ').map(|address| endpoint(address).unwrap()).collect();
+        Plan::new(&addresses, "admin".to_owned(), Layout::default())
+    }
+
+    #[test]
+    fn every_node_takes_its_settings_without_a_warning() {
+        for addresses in ["localhost", "a.example.com", "a b", "a 192.0.2.1 [2001:db8::1]:9192 a:9095"] {
+            let plan = plan(addresses).unwrap();
+            for node in plan.nodes() {
+                let settings = plan.settings(node, Path::new("/secure"), &[]);
+                let file = PropertiesFile { name: SETTINGS, content: settings.as_bytes() };
+                let loaded = load(Some(file), &[]).unwrap_or_else(|errors| panic!("{errors}\n{settings}"));
+                assert_eq!(loaded.warnings, [], "{settings}");
+                assert_eq!(loaded.broker.node.process_roles.controller, node.node_id <= 3);
+            }
+        }
+    }
+
+    #[test]
+    fn addresses_that_cannot_work_are_refused() {
+        for (addresses, words) in [
+            ("a A", "collides with node 1"),
+            ("localhost:9092 127.0.0.1:9094", "collides with node 1"),
+            ("a:65534", "give a port"),
+            ("0.0.0.0", "no name or address"),
+            ("3", "no name or address"),
+            ("SSL://a:9092", "no name or address"),
+        ] {
+            assert!(plan(addresses).unwrap_err().to_string().contains(words), "{addresses}");
+        }
+    }
+}

@@ -1,0 +1,224 @@
+//! `ottla user`: adds, lists and deletes the users that log in with a password.
+
+pub(super) mod requests;
+
+use std::collections::BTreeMap;
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use ottla_base::{Entropy as _, OsEntropy};
+use ottla_metadata::{ScramCredential, ScramMechanism};
+use ottla_protocol::ErrorCode;
+use serde::Serialize;
+
+use super::client_settings::read_text;
+use super::confirm::can_ask;
+use super::connect::{Connect, Session};
+use super::deletion::{self, Deletion, Kind};
+use super::output::Output;
+use super::refusal::Refusal;
+use super::secure::client_files::{Client, plain_name};
+use super::secure::private_files::NewFiles;
+use super::table::Table;
+
+/// The length of the longest password that is read.
+const PASSWORD_BYTES_MAX: usize = 4096;
+
+/// The arguments of `ottla user`.
+#[derive(Debug, clap::Args)]
+pub(super) struct User {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// Add a user, or give one another password
+    Add(Add),
+    /// List all users
+    List(List),
+    /// Delete users and their delegation tokens
+    Delete(Delete),
+}
+
+/// The arguments of `ottla user add`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "The password works with SCRAM-SHA-256 and SCRAM-SHA-512. Unless you give one, it is random and shown only now.
+
+Examples:
+    ottla user add billing --write secure/billing
+    ottla user add billing --replace --password-stdin < password.txt"
+)]
+struct Add {
+    /// The user's name; in ACLs it is User:NAME
+    name: String,
+
+    /// Read the password from standard input
+    #[arg(long)]
+    password_stdin: bool,
+
+    /// Write the files with which clients connect as this user, instead of showing the password
+    #[arg(long, value_name = "FOLDER", conflicts_with = "password_stdin")]
+    write: Option<PathBuf>,
+
+    /// Replace the password if the user exists
+    #[arg(long)]
+    replace: bool,
+
+    /// The rounds in which the password is salted
+    #[arg(long, default_value_t = ScramCredential::ITERATIONS_DEFAULT, value_parser = requests::parse_iterations)]
+    iterations: u32,
+
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The arguments of `ottla user list`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:
+    ottla user list --json")]
+struct List {
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The arguments of `ottla user delete`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "A user's ACLs stay, and so do its open connections until they have to log in again.
+
+Example:
+    ottla user delete billing && ottla acl delete --user billing --yes")]
+struct Delete {
+    /// The users' names
+    #[arg(required = true, value_name = "NAME")]
+    names: Vec<String>,
+
+    /// Do nothing where there is no such user
+    #[arg(long)]
+    if_exists: bool,
+
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The output of `add`.
+#[derive(Serialize)]
+struct Addition<'a> {
+    user: &'a str,
+    replaced: bool,
+    /// The password, if the caller has no other way to know it.
+    password: Option<&'a str>,
+}
+
+/// The output of `list` for one user.
+#[derive(Debug, Serialize)]
+struct Entry<'a> {
+    user: &'a str,
+    /// The iterations of each mechanism's credential.
+    mechanisms: BTreeMap<&'static str, i32>,
+}
+
+pub(super) fn run(user: User) -> anyhow::Result<()> {
+    match user.action {
+        Action::Add(arguments) => add(&arguments),
+        Action::List(arguments) => list(&arguments),
+        Action::Delete(arguments) => delete(&arguments),
+    }
+}
+
+/// A password of 128 random bits, which needs no quotes in any file.
+pub(super) fn random_password() -> String {
+    format!("{:016x}{:016x}", OsEntropy.next_u64(), OsEntropy.next_u64())
+}
+
+fn add(add: &Add) -> anyhow::Result<()> {
+    let user = &add.name;
+    ensure!(!user.starts_with("User:"), "give the name without User:");
+    let password = if add.password_stdin { read_password()? } else { random_password() };
+    let replaced = add.connect.run(async |session| {
+        let files = add.write.as_ref().map(|folder| client_files(session, folder, user, &password)).transpose()?;
+        let exists = requests::describe(session).await?.contains_key(user);
+        ensure!(add.replace || !exists, "user {user} exists: add --replace to give it another password");
+        // The files come first, so that an admin who replaces its own password cannot end up without the new one.
+        files.as_ref().map_or(Ok(()), NewFiles::write)?;
+        for mechanism in ScramMechanism::ALL {
+            requests::set(session, user, mechanism, &password, add.iterations).await?;
+        }
+        Ok(exists)
+    })?;
+    let password = (!add.password_stdin && add.write.is_none()).then_some(password.as_str());
+    let mut human = format!("{} user {user}\n", if replaced { "replaced the password of" } else { "added" });
+    human.extend(password.map(|password| format!("password: {password}\n")));
+    human
+        .extend(add.write.iter().map(|folder| format!("its clients connect with the files in {}\n", folder.display())));
+    add.output.show(&Addition { user, replaced, password }, &human)
+}
+
+fn read_password() -> anyhow::Result<String> {
+    ensure!(!can_ask(), "--password-stdin reads from a pipe or a file: a terminal would show the password");
+    let mut text = String::new();
+    io::stdin().take(2 * PASSWORD_BYTES_MAX as u64).read_to_string(&mut text).context("read the password")?;
+    let password = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+    let is_one_line = (1..=PASSWORD_BYTES_MAX).contains(&password.len()) && !password.contains(['\n', '\0']);
+    ensure!(is_one_line, "standard input must be one line with the password, of at most {PASSWORD_BYTES_MAX} bytes");
+    Ok(password.to_owned())
+}
+
+/// The files for a client that reaches the cluster as this command does.
+fn client_files(session: &Session, folder: &Path, user: &str, password: &str) -> anyhow::Result<NewFiles> {
+    let settings = &session.settings;
+    let is = |name, value| settings.get(name).is_some_and(|set| set.eq_ignore_ascii_case(value));
+    let truststore = settings.get("ssl.truststore.location").filter(|_| is("ssl.truststore.type", "PEM"));
+    let ca = truststore.or(settings.get("ssl.ca.location")).filter(|_| is("security.protocol", "SASL_SSL"));
+    let ca =
+        read_text(ca.context("--write needs a --command-config with SASL_SSL and the CA in a PEM file")?.as_ref())?;
+    ensure!(!ca.contains("PRIVATE KEY"), "--write would copy the CA's file, which has a private key too");
+    let mut files = NewFiles::default();
+    Client { bootstrap: &session.bootstrap, ca: &ca, user: &plain_name(user)?, password }
+        .add_files(&mut files, folder)?;
+    Ok(files)
+}
+
+fn list(List { connect, output }: &List) -> anyhow::Result<()> {
+    let users = connect.run(requests::describe)?;
+    let (mut entries, mut table) = (Vec::new(), Table::new(["user", "mechanisms"]));
+    for (user, iterations) in &users {
+        table.row([user.clone(), iterations.keys().map(|it| it.name()).collect::<Vec<_>>().join(", ")]);
+        entries.push(Entry { user, mechanisms: iterations.iter().map(|(it, count)| (it.name(), *count)).collect() });
+    }
+    match entries.is_empty() {
+        true => output.show(&entries, &"there are no users: `ottla user add NAME` adds one\n"),
+        false => output.show(&entries, &table),
+    }
+}
+
+fn delete(Delete { names, if_exists, connect, output }: &Delete) -> anyhow::Result<()> {
+    connect.run(async |session| {
+        let (mut users, mut deletions) = (requests::describe(session).await?, Vec::new());
+        for name in names {
+            let mechanisms = users.remove(name).unwrap_or_default();
+            for mechanism in mechanisms.keys() {
+                requests::remove(session, name, *mechanism).await.with_context(|| format!("user {name}"))?;
+            }
+            let missing = Refusal::of(ErrorCode::ResourceNotFound.code(), Some(&"there is no such user".into()));
+            deletions.push(Deletion::new(
+                Kind::User,
+                name.clone(),
+                missing.filter(|_| mechanisms.is_empty()),
+                *if_exists,
+            ));
+        }
+        deletion::show(&deletions, *output)
+    })
+}

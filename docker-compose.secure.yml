@@ -1,0 +1,75 @@
+# The three nodes of docker-compose.yml with TLS, passwords and ACLs. The second line copies the files with which clients connect as admin:
+#
+#   docker build -t ottla . && docker-compose -f docker-compose.secure.yml up -d
+#   docker-compose -f docker-compose.secure.yml run --rm -T init tar -cC / secure/admin | tar -x
+#   kcat -F secure/admin/librdkafka.properties -L
+#
+# Clients in other containers of this project connect to ottla-1:19092, ottla-2:19092 or ottla-3:19092. docs/security.md tells how to add
+# users. The nodes' certificates are valid for a year, and each `up` renews them.
+
+x-node: &node
+  image: ottla
+  restart: unless-stopped
+  depends_on:
+    init: {condition: service_completed_successfully}
+
+# The variables win over the addresses in each node's server.properties.
+x-environment: &environment
+  KAFKA_CONTROLLER_QUORUM_VOTERS: 1@ottla-1:9093,2@ottla-2:9093,3@ottla-3:9093
+  KAFKA_LISTENERS: CLIENTS://:19092,HOST://:9092,CONTROLLER://:9093,BROKERS://:9094
+  KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CLIENTS:SASL_SSL,HOST:SASL_SSL,CONTROLLER:SSL,BROKERS:SSL
+  KAFKA_ADMIN_LISTENERS: http://localhost:9644
+
+services:
+  # Only this container sees the key of the CA and the admin's password.
+  init:
+    image: ottla
+    user: root
+    network_mode: none
+    healthcheck: {disable: true}
+    volumes: ["secure:/secure", "config-1:/secure/node-1", "config-2:/secure/node-2", "config-3:/secure/node-3"]
+    command:
+      - sh
+      - -ec
+      - |
+        if [ -e /secure/ca/plan.json ]; then
+          ottla secure renew --dir /secure
+        else
+          ottla secure init localhost:9092 localhost:9192 localhost:9292 --also-named ottla-1,ottla-2,ottla-3 \
+            --dir /secure --node-dir /mnt/shared/config --log-dirs /var/lib/kafka/data > /dev/null
+        fi
+        sed -i 's|=/secure/|=secure/|' /secure/admin/*.properties
+        chown -R 1000:1000 /secure/node-*
+
+  ottla-1:
+    <<: *node
+    ports: ["127.0.0.1:9092:9092"]
+    volumes: ["secured-data-1:/var/lib/kafka/data", "config-1:/mnt/shared/config:ro,nocopy"]
+    environment:
+      <<: *environment
+      KAFKA_ADVERTISED_LISTENERS: CLIENTS://ottla-1:19092,HOST://localhost:9092,BROKERS://ottla-1:9094
+
+  ottla-2:
+    <<: *node
+    ports: ["127.0.0.1:9192:9092"]
+    volumes: ["secured-data-2:/var/lib/kafka/data", "config-2:/mnt/shared/config:ro,nocopy"]
+    environment:
+      <<: *environment
+      KAFKA_ADVERTISED_LISTENERS: CLIENTS://ottla-2:19092,HOST://localhost:9192,BROKERS://ottla-2:9094
+
+  ottla-3:
+    <<: *node
+    ports: ["127.0.0.1:9292:9092"]
+    volumes: ["secured-data-3:/var/lib/kafka/data", "config-3:/mnt/shared/config:ro,nocopy"]
+    environment:
+      <<: *environment
+      KAFKA_ADVERTISED_LISTENERS: CLIENTS://ottla-3:19092,HOST://localhost:9292,BROKERS://ottla-3:9094
+
+volumes:
+  secure:
+  config-1:
+  config-2:
+  config-3:
+  secured-data-1:
+  secured-data-2:
+  secured-data-3:

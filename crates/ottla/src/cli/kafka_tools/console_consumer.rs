@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{bail, ensure};
 use clap::Parser;
 use ottla_net::{Retry, Topics};
+use ottla_protocol::ErrorCode;
 
 use super::console_format::Console;
 use super::server::Server;
@@ -109,7 +110,8 @@ pub(super) fn run(tool: &ConsoleConsumer) -> anyhow::Result<()> {
     let mut consume = Translated::try_parse_from(tool.translated(topic, &client))?.consume;
     let timestamp_type = tool.server.run_with(&client, async |session| {
         match wait_for_topic(session, topic, idle_max.unwrap_or(TOPIC_MAX)).await? {
-            true => timestamp_type(session, topic).await.map(Some),
+            true if properties.is_on("print.timestamp")? => timestamp_type(session, topic).await.map(Some),
+            true => Ok(Some(String::new())),
             false => Ok(None),
         }
     })?;
@@ -171,9 +173,14 @@ async fn wait_for_topic(session: &Session, topic: &str, max: Duration) -> anyhow
     }
 }
 
-/// The name that Kafka's tool prints before timestamps of the topic.
+/// The name that Kafka's tool prints before timestamps of the topic. It is the default's for a consumer that may not see the settings.
 async fn timestamp_type(session: &Session, topic: &str) -> anyhow::Result<String> {
-    let settings = settings(session, &Resource::Topic(topic.to_owned())).await?;
+    let settings = match settings(session, &Resource::Topic(topic.to_owned())).await {
+        Err(error) if error.downcast_ref().and_then(Refusal::code) == Some(ErrorCode::TopicAuthorizationFailed) => {
+            Vec::new()
+        }
+        settings => settings?,
+    };
     let found = settings.into_iter().find(|setting| setting.name == "message.timestamp.type");
     Ok(found.and_then(|setting| setting.value).unwrap_or_else(|| "CreateTime".to_owned()))
 }

@@ -1,4 +1,7 @@
 //! TLS, SASL and ACLs, as clients and operators meet them.
+
+#[path = "security/acls.rs"]
+mod acls;
 #[path = "security/safe_cluster.rs"]
 mod safe_cluster;
 #[path = "security/sasl.rs"]

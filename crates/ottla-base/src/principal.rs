@@ -37,6 +37,11 @@ impl Principal {
         const { &Principal { kind: Cow::Borrowed(Principal::USER), name: Cow::Borrowed("ANONYMOUS") } }
     }
 
+    /// Stands for every client in an ACL: `User:*`.
+    pub fn everybody() -> &'static Principal {
+        const { &Principal { kind: Cow::Borrowed(Principal::USER), name: Cow::Borrowed("*") } }
+    }
+
     /// The type.
     pub fn kind(&self) -> &str {
         &self.kind

@@ -1,7 +1,7 @@
 //! [`Rules`]: the meaning of ACLs. Source: Kafka `StandardAuthorizerData`, `Authorizer.authorizeByResourceType`.
 
 use std::net::IpAddr;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use ottla_base::Principal;
 use ottla_metadata::AclOperation::{self, All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
@@ -9,8 +9,6 @@ use ottla_metadata::AclPermission::{Allow, Deny};
 use ottla_metadata::{Acl, AclResourceType, Acls, PatternType};
 
 use super::Resource;
-
-static EVERYBODY: LazyLock<Principal> = LazyLock::new(|| Principal::user(Acl::WILDCARD));
 
 /// The ACLs as they apply to one client that is no super user.
 pub(super) struct Rules<'a> {
@@ -39,7 +37,7 @@ impl Rules<'_> {
             PatternType::Literal => self.allow(operation, Resource { resource_type, name: &acl.resource_name }),
             PatternType::Prefixed => is_allowed_behind(&acl.resource_name),
         };
-        let own = self.acls.of_principal(self.principal).chain(self.acls.of_principal(&EVERYBODY));
+        let own = self.acls.of_principal(self.principal).chain(self.acls.of_principal(Principal::everybody()));
         let mut grants = own.filter(|acl| {
             acl.resource_type == resource_type && acl.permission == Allow && self.applies(acl, operation)
         });
@@ -51,7 +49,7 @@ impl Rules<'_> {
         let (mut is_covered, mut is_allowed) = (false, false);
         for acls in patterns {
             is_covered = true;
-            let own = of_principal(acls, self.principal).chain(of_principal(acls, &EVERYBODY));
+            let own = of_principal(acls, self.principal).chain(of_principal(acls, Principal::everybody()));
             for acl in own.filter(|acl| self.applies(acl, operation)) {
                 match acl.permission {
                     Deny => return false,

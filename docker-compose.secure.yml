@@ -36,7 +36,7 @@ services:
           ottla secure renew --dir /secure
         else
           ottla secure init localhost:9092 localhost:9192 localhost:9292 --also-named ottla-1,ottla-2,ottla-3 \
-            --dir /secure --node-dir /mnt/shared/config --log-dirs /var/lib/kafka/data > /dev/null
+            --dir /secure --node-dir /etc/ottla --log-dirs /var/lib/kafka/data > /dev/null
         fi
         sed -i 's|=/secure/|=secure/|' /secure/admin/*.properties
         chown -R 1000:1000 /secure/node-*
@@ -44,7 +44,7 @@ services:
   ottla-1:
     <<: *node
     ports: ["127.0.0.1:9092:9092"]
-    volumes: ["secured-data-1:/var/lib/kafka/data", "config-1:/mnt/shared/config:ro,nocopy"]
+    volumes: ["secured-data-1:/var/lib/kafka/data", "config-1:/etc/ottla:ro,nocopy"]
     environment:
       <<: *environment
       KAFKA_ADVERTISED_LISTENERS: CLIENTS://ottla-1:19092,HOST://localhost:9092,BROKERS://ottla-1:9094
@@ -52,7 +52,7 @@ services:
   ottla-2:
     <<: *node
     ports: ["127.0.0.1:9192:9092"]
-    volumes: ["secured-data-2:/var/lib/kafka/data", "config-2:/mnt/shared/config:ro,nocopy"]
+    volumes: ["secured-data-2:/var/lib/kafka/data", "config-2:/etc/ottla:ro,nocopy"]
     environment:
       <<: *environment
       KAFKA_ADVERTISED_LISTENERS: CLIENTS://ottla-2:19092,HOST://localhost:9192,BROKERS://ottla-2:9094
@@ -60,7 +60,7 @@ services:
   ottla-3:
     <<: *node
     ports: ["127.0.0.1:9292:9092"]
-    volumes: ["secured-data-3:/var/lib/kafka/data", "config-3:/mnt/shared/config:ro,nocopy"]
+    volumes: ["secured-data-3:/var/lib/kafka/data", "config-3:/etc/ottla:ro,nocopy"]
     environment:
       <<: *environment
       KAFKA_ADVERTISED_LISTENERS: CLIENTS://ottla-3:19092,HOST://localhost:9292,BROKERS://ottla-3:9094

@@ -158,8 +158,8 @@ impl Session {
         }
     }
 
-    /// Finds out if a login is missing, after the first operation has failed with `error`. A listener with SASL closes the connection of such a
-    /// client without a word, but tells its mechanisms when it is asked for one that it does not have.
+    /// Finds out if a login is missing, after the first operation has failed with `error`. A listener with SASL closes the connection of
+    /// such a client without a word, but tells its mechanisms when it is asked for one that it does not have.
     async fn check_for_login(&self, error: &anyhow::Error) -> anyhow::Result<()> {
         let failure = match error.downcast_ref() {
             Some(ClusterError::Broker(failure)) => Some(failure),

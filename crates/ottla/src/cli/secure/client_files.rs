@@ -65,7 +65,7 @@ mod tests {
 
     #[test]
     fn any_path_is_read_back_from_a_properties_file() {
-        let path = "/home/Zoë's files\\new\n/🔑";
+        let path = "/Zoë's files\\new\n/🔑";
         assert_eq!(ottla_settings::parse_properties(&format!("path={}", escaped(path))).unwrap()[0].value, path);
     }
 }

@@ -145,7 +145,7 @@ impl Gate {
             }
             Some(_) => (ErrorCode::IllegalSaslState, "it sends a SaslHandshake out of turn".to_owned()),
             None => {
-                let reason = format!("its mechanism {:.20} is none of {}", &*request.mechanism, names.join(", "));
+                let reason = format!("its mechanism \"{:.20}\" is not among {}", &*request.mechanism, names.join(", "));
                 (ErrorCode::UnsupportedSaslMechanism, reason)
             }
         };

@@ -18,7 +18,7 @@ use crate::sasl::{Error, Seams, Settings, jaas, read_text};
 use crate::tls;
 
 /// The longest time of one request, with its connection.
-const REQUEST_MAX: Duration = Duration::from_secs(10);
+pub(super) const REQUEST_MAX: Duration = Duration::from_secs(10);
 
 /// The longest response, in bytes.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;

@@ -10,7 +10,7 @@ use ottla_net::transport::BoxFuture;
 use serde_json::Value;
 use tokio::sync::Mutex;
 
-use super::location::{Form, Location};
+use super::location::{Form, Location, REQUEST_MAX};
 use super::{Jwt, claims};
 use crate::sasl::{Error, Seams, Settings, jaas};
 
@@ -26,7 +26,12 @@ pub(in crate::sasl) struct Tokens {
     extensions: String,
     current: parking_lot::Mutex<Option<Token>>,
     /// The request for the next token. It outlasts a caller that gives up, so that a slow provider still gets to answer.
-    request: Mutex<Option<BoxFuture<Result<Token, String>>>>,
+    request: Mutex<Option<Request>>,
+}
+
+struct Request {
+    began_at: timer::Instant,
+    response: BoxFuture<Result<Token, String>>,
 }
 
 struct Source {
@@ -75,7 +80,10 @@ impl Tokens {
         if let Some(token) = self.current.lock().clone().filter(|token| seams.clock.wall() < token.renew_at) {
             return Ok(token);
         }
-        let fetched = request.get_or_insert_with(|| Box::pin(self.source.clone().fetch(seams.clone()))).await;
+        // A request that nobody has taken up in time would only end in a timeout.
+        request.take_if(|request| request.began_at + REQUEST_MAX <= timer::now());
+        let begin = || Request { began_at: timer::now(), response: Box::pin(self.source.clone().fetch(seams.clone())) };
+        let fetched = request.get_or_insert_with(begin).response.as_mut().await;
         *request = None;
         Ok(self.current.lock().insert(fetched?).clone())
     }

@@ -35,7 +35,10 @@ pub(super) fn read_properties(path: &Path) -> anyhow::Result<BTreeMap<String, St
 impl ClientSettings {
     /// Reads `file`, and then `options`, which win. Errors: the file cannot be read.
     pub(super) fn read(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<ClientSettings> {
-        let mut settings = file.map(read_properties).transpose()?.unwrap_or_default();
+        let jaas_file =
+            std::env::var("KAFKA_OPTS").ok().and_then(|options| ottla_settings::jaas_file_setting(&options));
+        let mut settings = Vec::from_iter(jaas_file);
+        settings.extend(file.map(read_properties).transpose()?.unwrap_or_default());
         settings.extend(options.iter().cloned());
         Ok(ClientSettings(settings.into_iter().collect()))
     }

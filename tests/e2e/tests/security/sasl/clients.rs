@@ -106,3 +106,16 @@ fn kafkas_console_tools_log_in() -> Result<()> {
     assert_eq!(printed, expected);
     Ok(())
 }
+
+#[test]
+fn a_quota_counts_for_the_user_that_has_logged_in() -> Result<()> {
+    let site = Site::start()?;
+    let (anonymous, alice) = (OttlaCli::new(site.broker.bootstrap()), OttlaCli::new(site.bare.to_string()));
+    anonymous.run(&["topic", "create", "t"], b"")?;
+    anonymous.run(&["quota", "set", "--user", "alice", "producer_byte_rate=1000000"], b"")?;
+    anonymous.run(&["produce", "t"], &[b'x'; 5000])?;
+    let login = site.provider.write("client", &site.java(Way { address: site.bare, mechanism: "PLAIN" }))?;
+    alice.run(&["produce", "t", "--command-config", &login], &[b'x'; 1000])?;
+    assert!((1000..2000).contains(&metric(&site.broker, "ottla_quota_used_total")));
+    Ok(())
+}

@@ -172,8 +172,8 @@ impl Security {
     /// Puts the present settings and files into effect.
     pub(crate) async fn reload(&self) {
         let _turn = self.reloading.acquire().await;
-        for tls in self.tls.values().flatten().cloned() {
-            let layers = self.live_settings.layers();
+        for tls in self.tls.values().flatten() {
+            let (tls, layers) = (tls.clone(), self.live_settings.layers());
             offload(&*self.environment.workers, Lane::Background, move || tls.reload(&layers)).await;
         }
     }

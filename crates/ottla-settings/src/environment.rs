@@ -180,7 +180,6 @@ mod tests {
         Environment::read(variables.iter().map(|(name, value)| (name.into(), value.into())))
     }
 
-    // The expected names are those that KafkaDockerWrapper of Apache Kafka 4.3 derives.
     #[test]
     fn the_options_of_the_jvm_name_the_jaas_file() {
         let options = "-Xmx1G -Djava.security.auth.login.config=/etc/kafka/jaas.conf -Da=b";
@@ -188,6 +187,14 @@ mod tests {
         assert_eq!(layers.of_listener("A").get("java.security.auth.login.config"), Some("/etc/kafka/jaas.conf"));
     }
 
+    #[test]
+    fn a_misspelt_demand_for_certificates_stops_a_node_with_tls() {
+        let variables = [("KAFKA_SSL_CLIENT_AUTH".into(), "true".into())];
+        let refused = crate::load_with_environment(None, variables, &["listeners=SSL://:1".to_owned()]).unwrap_err();
+        assert_eq!(refused.to_string(), "KAFKA_SSL_CLIENT_AUTH: the value must be required, requested or none");
+    }
+
+    // The expected names are those that KafkaDockerWrapper of Apache Kafka 4.3 derives.
     #[test]
     fn variable_names_are_unescaped_as_in_kafkas_image() {
         let check = |variable, expected| assert_eq!(setting_name(variable).as_deref(), expected, "{variable}");

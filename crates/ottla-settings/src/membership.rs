@@ -45,8 +45,8 @@ impl BrokerSettings {
         self.configured_inter_broker_listener().or_else(|| self.client_listeners().next())
     }
 
-    /// The listener at which this node reaches the controllers: the first of `controller.listener.names`. `None` if it is a quorum by itself
-    /// that nobody can reach.
+    /// The listener at which this node reaches the controllers: the first of `controller.listener.names`. `None` if it is a quorum by
+    /// itself that nobody can reach.
     pub fn controller_listener_name(&self) -> Option<String> {
         let is_alone = self.is_sole_voter() && self.controller_listeners().next().is_none();
         self.quorum.controller_listener_names.first().filter(|_| !is_alone).map(|name| name.to_uppercase())

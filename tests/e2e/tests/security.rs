@@ -6,5 +6,7 @@ mod acls;
 mod safe_cluster;
 #[path = "security/sasl.rs"]
 mod sasl;
+#[path = "security/tls/mod.rs"]
+mod tls;
 #[path = "security/users.rs"]
 mod users;

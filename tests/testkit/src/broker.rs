@@ -1,5 +1,6 @@
 //! [`Broker`]: the real binary as a process.
 
+use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
@@ -7,6 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -357,8 +359,18 @@ pub(crate) fn target_dir() -> PathBuf {
 /// test.
 #[expect(clippy::disallowed_types, reason = "asks the kernel for a port; no simulation runs it")]
 pub fn free_port() -> Result<u16> {
-    let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("find a free port")?;
-    Ok(listener.local_addr()?.port())
+    // The kernel may offer a port again before its broker has started.
+    static RECENT: Mutex<VecDeque<u16>> = Mutex::new(VecDeque::new());
+    let mut recent = RECENT.lock().expect("nobody panics holding it");
+    recent.truncate(256);
+    loop {
+        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("find a free port")?;
+        let port = listener.local_addr()?.port();
+        if !recent.contains(&port) {
+            recent.push_front(port);
+            return Ok(port);
+        }
+    }
 }
 
 #[expect(clippy::disallowed_methods, reason = "the process under test writes to a file that the test reads")]

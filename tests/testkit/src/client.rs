@@ -1,4 +1,4 @@
-//! [`Client`]: Kafka's protocol over one plain, blocking socket.
+//! [`Client`]: Kafka's protocol over one blocking socket, with or without TLS.
 //!
 //! The client does not retry, validate or follow metadata. It sends exactly what a test gives it, and returns exactly what the broker
 //! sends.
@@ -12,9 +12,10 @@ use anyhow::{Context as _, Result, bail, ensure};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use ottla_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use ottla_protocol::{Request, Response as _};
+use rustls::{ClientConnection, Stream};
 
-use crate::requests;
 use crate::wait::TIMEOUT;
+use crate::{TlsClient, requests};
 
 /// Larger than any response that a test requests.
 const FRAME_BYTES_MAX: usize = 256 << 20;
@@ -34,6 +35,7 @@ pub enum Reply {
 #[derive(Debug)]
 pub struct Client {
     stream: TcpStream,
+    tls: Option<Box<ClientConnection>>,
     correlation_id: i32,
     /// The longest wait for a response.
     limit: Duration,
@@ -51,7 +53,14 @@ impl Client {
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(limit))?;
         stream.set_write_timeout(Some(limit))?;
-        Ok(Self { stream, correlation_id: 0, limit })
+        Ok(Self { stream, tls: None, correlation_id: 0, limit })
+    }
+
+    /// Connects to `address`, and does the client's part of the handshake.
+    pub fn over_tls(address: SocketAddr, tls: &TlsClient) -> Result<Self> {
+        let (mut client, mut session) = (Self::connect(address)?, Box::new(tls.begin(address)?));
+        session.complete_io(&mut client.stream)?;
+        Ok(Self { tls: Some(session), ..client })
     }
 
     /// Sends `request` and waits for its response.
@@ -92,7 +101,21 @@ impl Client {
 
     /// Sends `bytes` unchanged.
     pub fn send_bytes(&mut self, bytes: &[u8]) -> Result<()> {
-        self.stream.write_all(bytes).context("send to the broker")
+        let sent = match &mut self.tls {
+            Some(tls) => {
+                let mut stream = Stream::new(&mut **tls, &mut self.stream);
+                stream.write_all(bytes).and_then(|()| stream.flush())
+            }
+            None => self.stream.write_all(bytes),
+        };
+        sent.context("send to the broker")
+    }
+
+    fn read_exact(&mut self, into: &mut [u8]) -> std::io::Result<()> {
+        match &mut self.tls {
+            Some(tls) => Stream::new(&mut **tls, &mut self.stream).read_exact(into),
+            None => self.stream.read_exact(into),
+        }
     }
 
     /// Sets the time limit for later sends. After a send has timed out, the connection is unusable.
@@ -114,7 +137,7 @@ impl Client {
     pub fn read_reply_for(&mut self, limit: Duration) -> Result<Reply> {
         self.stream.set_read_timeout(Some(limit))?;
         let mut length = [0; 4];
-        match self.stream.read_exact(&mut length) {
+        match self.read_exact(&mut length) {
             Ok(()) => {}
             Err(error) => return reply_without_frame(&error).context("read from the broker"),
         }
@@ -122,7 +145,7 @@ impl Client {
         let length = usize::try_from(i32::from_be_bytes(length)).context("a negative frame length")?;
         ensure!(length <= FRAME_BYTES_MAX, "a frame of {length} bytes");
         let mut frame = vec![0; length];
-        self.stream.read_exact(&mut frame).context("read a frame from the broker")?;
+        self.read_exact(&mut frame).context("read a frame from the broker")?;
         Ok(Reply::Frame(frame.into()))
     }
 
@@ -136,6 +159,6 @@ fn reply_without_frame(error: &std::io::Error) -> Result<Reply> {
     match error.kind() {
         ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => Ok(Reply::Closed),
         ErrorKind::WouldBlock | ErrorKind::TimedOut => Ok(Reply::Timeout),
-        kind => bail!("{kind}"),
+        _ => bail!("{error}"),
     }
 }

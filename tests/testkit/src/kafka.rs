@@ -33,6 +33,11 @@ impl Kafka {
         Ok(Kafka::start_cluster(tools, 1)?.remove(0))
     }
 
+    /// The same with the lines of `properties`. One that begins with `listeners+=` adds listeners.
+    pub fn start_with(tools: &KafkaTools, properties: &str) -> Result<Kafka> {
+        Ok(Kafka::launch(tools, 1, &SERVER, properties)?.remove(0))
+    }
+
     /// Starts a cluster of so many nodes, with the ids from 1 on, and waits until each answers ApiVersions.
     pub fn start_cluster(tools: &KafkaTools, nodes: u8) -> Result<Vec<Kafka>> {
         Kafka::launch(tools, nodes, &SERVER, "")
@@ -69,16 +74,17 @@ impl Kafka {
         let folder = tempfile::tempdir().context("make a folder for Kafka")?;
         let (port, controller_port) = (free_port()?, controllers[&node_id]);
         let settings = folder.path().join("server.properties");
+        let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}");
         let lines = [
             "process.roles=broker,controller".to_owned(),
             format!("node.id={node_id}"),
-            format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}"),
+            listeners.clone(),
             "controller.listener.names=CONTROLLER".to_owned(),
             format!("controller.quorum.bootstrap.servers={}", servers.join(",")),
             format!("log.dirs={}", folder.path().join("data").display()),
             // A single node cannot hold more replicas.
             "offsets.topic.replication.factor=1".to_owned(),
-            properties.to_owned(),
+            properties.replace("listeners+=", &format!("{listeners},")),
         ];
         write_file(&settings, &lines.join("\n"))?;
         let format = [

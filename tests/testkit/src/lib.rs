@@ -3,7 +3,7 @@
 //! - [`Broker`]: the real binary as a process with a folder of its own. It can be stopped, killed and started again.
 //! - [`Cluster`]: several of them that form one cluster. [`network`]: hosts for them, and connections that can be cut.
 //! - [`Client`]: Kafka's protocol over a plain socket, request by request or byte by byte. [`requests`] builds the common requests.
-//! - [`certificates`]: keys and certificates for TLS.
+//! - [`certificates`]: keys and certificates for TLS. [`TlsClient`]: a [`Client`]'s use of them.
 //! - [`Page`]: the response of an admin page.
 //! - [`OttlaCli`]: the binary's command line. [`Kcat`], [`KafkaTools`]: other command-line clients. [`Kafka`]: Apache Kafka's broker.
 //! - [`KafkaApplication`]: MirrorMaker, Connect, or a program on Kafka Streams.
@@ -34,6 +34,7 @@ pub mod page_cache;
 mod process_figures;
 pub mod proof;
 pub mod requests;
+mod tls_client;
 mod tmpfs;
 pub mod wait;
 
@@ -50,4 +51,5 @@ pub use kafka_tools::KafkaTools;
 pub use kcat::Kcat;
 pub use ottla_cli::{CommandOutput, OttlaCli, RunningCommand};
 pub use process_figures::ProcessFigures;
+pub use tls_client::TlsClient;
 pub use tmpfs::Tmpfs;

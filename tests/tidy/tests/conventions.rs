@@ -18,6 +18,9 @@ const STATICS: &[&str] = &[
     "crates/ottla-controller/src/raft",
     "crates/ottla-records/src/validate/mod.rs",
     "crates/ottla-storage/src/disk/os/map.rs",
+    // A thread's buffers for TLS, which carry nothing from one call to the next.
+    "crates/ottla-net/src/gather.rs",
+    "crates/ottla-security/src/tls/stream.rs",
 ];
 
 /// The maximum number of lines of a file without its tests. A longer file usually has two subjects.

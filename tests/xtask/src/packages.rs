@@ -19,6 +19,11 @@ const REQUIRED: &[RequiredPackage] = &[
         purpose: "builds librdkafka for the rdkafka client",
         probe: &["cmake", "--version"],
     },
+    RequiredPackage {
+        package: "openssl",
+        purpose: "makes key stores, and speaks old TLS",
+        probe: &["openssl", "version"],
+    },
     RequiredPackage { package: "pkg-config", purpose: "builds librdkafka", probe: &["pkg-config", "--version"] },
     RequiredPackage { package: "zlib1g-dev", purpose: "builds librdkafka", probe: &["pkg-config", "--exists", "zlib"] },
     RequiredPackage {

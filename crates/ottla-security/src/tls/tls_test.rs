@@ -1,1 +1,155 @@
-//! Handshakes.
+//! Handshakes and traffic between [`ListenerTls`] and [`Connector`]. Other implementations of TLS meet them in `tests/e2e`.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use ottla_base::{SystemClock, ThreadWorkers};
+use ottla_net::transport::{self, Stream, TcpTransport, Transport};
+use ottla_net::{ConnectionId, ConnectionInfo, Handshake};
+use ottla_settings::Properties;
+use proptest::prelude::*;
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, IsCa, KeyPair};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::store::{Passwords, Store};
+use super::*;
+
+struct Authority(CertifiedIssuer<'static, KeyPair>);
+
+impl Authority {
+    fn new() -> Authority {
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        Authority(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+    }
+
+    fn trust_settings(&self) -> Vec<String> {
+        vec![format!("ssl.truststore.certificates={}", self.0.pem())]
+    }
+
+    /// The settings of a key and of its certificate.
+    fn issue(&self, name: &str, hosts: &[&str], until_year: i32) -> [String; 2] {
+        let mut params = CertificateParams::new(Vec::from_iter(hosts.iter().map(ToString::to_string))).unwrap();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.not_after = rcgen::date_time_ymd(until_year, 1, 1);
+        let key = KeyPair::generate().unwrap();
+        let certificate = params.signed_by(&key, &self.0).unwrap().pem();
+        [format!("ssl.keystore.key={}", key.serialize_pem()), format!("ssl.keystore.certificate.chain={certificate}")]
+    }
+}
+
+fn listener(settings: &[String]) -> Result<Arc<ListenerTls>, Error> {
+    let loaded = ottla_settings::load(None, &[settings, &["listeners=SSL://:0".to_owned()]].concat()).unwrap();
+    let (usage, workers) = (Usage::all(&loaded.broker).remove(0), Arc::new(ThreadWorkers::new(1)));
+    ListenerTls::new(usage, &loaded.layers, Arc::new(SystemClock::new()), workers, Default::default()).map(Arc::new)
+}
+
+/// Returns the client's and the server's end.
+async fn connect(server: &[String], client: &[String], host: &str) -> io::Result<[Box<dyn Stream>; 2]> {
+    let mut socket = TcpTransport.bind(SocketAddr::from(([127, 0, 0, 1], 0)))?;
+    let near = TcpTransport.connect(&socket.local_address().into()).await?;
+    let far = transport::accept(&mut *socket).await?;
+    let connection = ConnectionInfo {
+        id: ConnectionId(0),
+        listener: "SSL".into(),
+        peer_address: far.peer_address(),
+        local_address: far.local_address(),
+        client: Default::default(),
+        session: Default::default(),
+    };
+    let properties: Properties = client.iter().map(|line| line.split_once('=').unwrap()).collect();
+    let connector = Connector::of_client(&properties).unwrap();
+    let (near, far) = tokio::join!(connector.connect(near, host), listener(server).unwrap().accept(far, connection));
+    Ok([near?, far?])
+}
+
+#[tokio::test]
+async fn bytes_arrive_whatever_the_sizes_of_writes_and_reads_are() {
+    let authority = Authority::new();
+    let sent: Vec<u8> = (0..1_500_000_u32).map(|at| (at % 251) as u8).collect();
+    for (write_bytes, read_bytes) in [(100, 200_000), (1 << 20, 7), (16_385, 4096), (333, 100), (1 << 20, 1 << 20)] {
+        let [mut client, mut server] =
+            connect(&authority.issue("localhost", &[], 3000), &authority.trust_settings(), "localhost").await.unwrap();
+        let write = async {
+            for part in sent.chunks(write_bytes) {
+                server.write_all(part).await.unwrap();
+            }
+            server.shutdown().await.unwrap();
+        };
+        let (mut received, mut buffer) = (Vec::new(), vec![0; read_bytes]);
+        let read = async {
+            while let len @ 1.. = client.read(&mut buffer).await.unwrap() {
+                received.extend_from_slice(&buffer[..len]);
+            }
+        };
+        tokio::join!(write, read);
+        assert!(received == sent, "writes of {write_bytes} and reads of {read_bytes} bytes");
+    }
+}
+
+#[tokio::test]
+async fn a_client_checks_the_servers_issuer_dates_and_name() {
+    let (authority, other) = (Authority::new(), Authority::new());
+    let trust = authority.trust_settings();
+    let any_name = [trust.clone(), vec!["ssl.endpoint.identification.algorithm=".to_owned()]].concat();
+    for (own, client, refusal) in [
+        (authority.issue("a", &["kafka.test"], 3000), &trust, ""),
+        (authority.issue("*.test", &[], 3000), &trust, ""),
+        (authority.issue("b", &[], 3000), &any_name, ""),
+        (authority.issue("c", &[], 3000), &trust, "for other hosts"),
+        (authority.issue("kafka.test", &["other.test"], 3000), &trust, "for other hosts"),
+        (authority.issue("d", &["kafka.test"], 2000), &trust, "has expired"),
+        (other.issue("e", &["kafka.test"], 3000), &any_name, "from no authority"),
+        (authority.issue("f", &["kafka.test"], 3000), &Vec::new(), "from no authority"),
+    ] {
+        let error = connect(&own, client, "kafka.test").await.err().map(|error| error.to_string());
+        assert!(
+            error.as_ref().map_or(refusal.is_empty(), |it| !refusal.is_empty() && it.contains(refusal)),
+            "{refusal:?}: {error:?}"
+        );
+    }
+}
+
+#[test]
+fn unusable_settings_are_named() {
+    let authority = Authority::new();
+    let (own, other) = (authority.issue("own", &[], 3000), authority.issue("other", &[], 3000));
+    for (setting, expected) in [
+        (other[0].as_str(), "ssl.keystore.key: the certificate is for another key"),
+        ("ssl.keystore.key=", "it has no private key"),
+        ("ssl.keystore.certificate.chain=", "the key has no certificate"),
+        ("ssl.ca.location=/", "ssl.ca.location=/: it is not a regular file"),
+        ("ssl.ca.location=-----BEGIN secret", "ssl.ca.location: it takes the path of a file"),
+        ("ssl.key.credentials=secret", "ssl.key.credentials: No such file"),
+        ("ssl.keystore.key=secret", "ssl.keystore.key: it is not PEM"),
+        ("ssl.client.auth=requested", "name the authority of the clients"),
+        ("ssl.enabled.protocols=TLSv1.1", "it must have TLSv1.2 or TLSv1.3"),
+        ("ssl.cipher.suites=TLS_RSA_WITH_RC4_128_SHA", "it must have one of TLS_AES_"),
+    ] {
+        let error = listener(&[&own[..], &[setting.to_owned()]].concat()).err().expect(setting).to_string();
+        assert!(error.contains(expected) && !error.contains("secret"), "{error}");
+    }
+}
+
+#[test]
+fn a_subject_is_spelt_as_java_does() {
+    let mut params = CertificateParams::default();
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::StateOrProvinceName, "Zürich");
+    params.distinguished_name.push(DnType::OrganizationName, r#" a,b=c+d#e;"<>\ f "#);
+    params.distinguished_name.push(DnType::CommonName, "ann");
+    params.distinguished_name.push(DnType::CustomDnType(vec![1, 2, 840, 113_549, 1, 9, 1]), "a@b");
+    let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+    let expected = r#"1.2.840.113549.1.9.1=#0c03614062,CN=ann,O=\ a\,b\=c\+d\#e\;\"\<\>\\ f\ ,ST=Zürich"#;
+    assert_eq!(name::spell(der::certificate(certificate.der()).unwrap().subject()), expected);
+}
+
+proptest! {
+    #[test]
+    fn noise_after_the_beginning_of_a_store_gives_no_key(format in 0..3_usize, noise: Vec<u8>) {
+        let beginnings: [&[u8]; 3] = [b"\xfe\xed\xfe\xed\0\0\0\x02\xff\0\0\0\0\0\0\x01\0\0", b"\x30\x81", b"-----BEGIN PRIVATE KEY-----"];
+        let store = Store::parse(&[beginnings[format], &noise].concat(), Passwords { store: None, key: Some("") });
+        prop_assert!(store.is_err());
+    }
+}

@@ -8,8 +8,8 @@ const ANY_NAMES: &str = "a new certificate may always have other names";
 
 settings! {
     names {
-        /// Certificates of clients: they must show one (`required`), may (`requested`), or are not asked (`none`). On a SASL_SSL listener it
-        /// counts only with the listener's prefix.
+        /// Certificates of clients: they must show one (`required`), may (`requested`), or are not asked (`none`). On a SASL_SSL listener
+        /// it counts only with the listener's prefix.
         _ = Setting::string("ssl.client.auth").default("none").one_of(&["required", "requested", "none"]).per_broker();
 
         /// Versions of TLS that are spoken.

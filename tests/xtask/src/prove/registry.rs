@@ -240,6 +240,33 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "tls-cost",
+        shows: "Over TLS, a GB that is produced in batches of 1 MB, or fetched in slices of 4 MB, costs the node at most 0.7 of Apache \
+                Kafka's CPU time.",
+        method: Method::RealBinaryAlone { file: "security", module: "tls::cost::" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "strangers",
+        shows: "A connection that has not authenticated holds at most 64 KiB and ten seconds. 5,000 new connections a second, or 300 \
+                with TLS, at most double the p99 of a producer with `acks=all`.",
+        method: Method::RealBinaryAlone { file: "security", module: "tls::strangers::" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "rolling-security",
+        shows: "Three nodes under load change from plaintext to TLS with SASL, between brokers and controllers too, without a failed \
+                delivery; a case is the whole change.",
+        method: Method::RealBinaryAlone { file: "security", module: "tls::rolling::" },
+        counted: "cases",
+        goal: 5,
+        round: 1,
+    },
+    Proof {
         name: "compaction-cost",
         shows: "5 GB of records of 1 KiB over a million keys are compacted with less than 200 MB of memory and less CPU time than Apache \
                 Kafka takes. Ten million commits of a thousand groups leave no more in `__consumer_offsets` than five million.",

@@ -1,0 +1,54 @@
+//! New certificates without a restart, and the end of old ones.
+
+use std::fs;
+
+use testkit::certificates::Authority;
+use testkit::{KafkaTools, TlsClient, wait};
+
+use super::{Node, wait_for_line};
+
+const DAYS: &str = r#"ottla_tls_certificate_expiry_days{listener="SSL",store="keystore"}"#;
+const FAILED: &str = r#"ottla_tls_reload_failed{listener="SSL"}"#;
+
+#[test]
+fn a_changed_file_is_taken_unless_it_is_bad() {
+    let (node, next) = (Node::start(&["SSL"], ""), Authority::new());
+    let (old, new) = (TlsClient::new(&node.authority, None), TlsClient::new(&next, None));
+    let mut lasting = node.connect("SSL", &old).unwrap();
+
+    let file = node.authority.issue_for("node", &["127.0.0.1"], -1).keystore;
+    wait_for_line(&node.broker, "TLS goes on with the earlier certificates: the certificate is valid only");
+    fs::write(&file, "-----BEGIN CERTIFICATE-----\nMII").unwrap();
+    wait_for_line(&node.broker, "node.pem: it is cut off or damaged");
+    assert!(node.connect("SSL", &old).is_ok());
+    assert_eq!((node.metric(FAILED), node.metric(DAYS).round()), (1.0, 365.0));
+
+    fs::copy(next.issue_for("node", &["127.0.0.1"], 30).keystore, &file).unwrap();
+    wait_for_line(&node.broker, "a certificate in the keystore expires within 30 days");
+    assert_eq!((node.metric(FAILED), node.metric(DAYS).round()), (0.0, 30.0));
+    assert!(node.connect("SSL", &new).is_ok() && node.connect("SSL", &old).is_err());
+    assert!(lasting.api_versions().is_ok());
+}
+
+#[test]
+fn kafka_configs_names_another_file_which_outlasts_a_restart() {
+    let (mut node, next) = (Node::start(&["SSL"], ""), Authority::new());
+    let properties = node.authority.path().with_file_name("client.properties");
+    fs::write(&properties, node.authority.trust_settings().join("\n") + "\nsecurity.protocol=SSL").unwrap();
+    let alter = |file: &std::path::Path| {
+        let (address, properties, file) = (node.addresses["SSL"], properties.display(), file.display());
+        let line = format!(
+            "--bootstrap-server {address} --command-config {properties} --broker 1 --alter \
+                            --add-config listener.name.ssl.ssl.keystore.location={file}"
+        );
+        KafkaTools::get()?.run_class("kafka.admin.ConfigCommand", &line.split(' ').collect::<Vec<_>>(), b"")
+    };
+    let own = next.issue("node");
+    let refused = alter(&own.certificate).unwrap_err().to_string();
+    assert!(refused.contains("node.crt: it has no private key"), "{refused}");
+    alter(&own.keystore).unwrap();
+    let new = TlsClient::new(&next, None);
+    wait::until("the new certificate is shown", || node.connect("SSL", &new).ok());
+    node.broker.stop().and_then(|()| node.broker.start()).unwrap();
+    assert!(node.connect("SSL", &new).is_ok());
+}

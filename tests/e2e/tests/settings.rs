@@ -71,7 +71,27 @@ fn the_recorded_list_of_kafkas_settings_is_current() {
 #[test]
 fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
     let broker = Broker::start_default().expect("the broker starts");
-    let ours = ["admin.listeners", "cluster.id", "log.write.caching", "max.decompressed.message.bytes"];
+    let ours = [
+        "admin.listeners",
+        "audit.log.dir",
+        "audit.log.retention.bytes",
+        "audit.log.topic",
+        "cluster.id",
+        "java.security.auth.login.config",
+        "log.dir.min.free.bytes",
+        "log.write.caching",
+        "max.decompressed.message.bytes",
+        "sasl.oauthbearer.expected.scope",
+        "sasl.scram.initial.users",
+        "ssl.ca.location",
+        "ssl.certificate.location",
+        "ssl.key.credentials",
+        "ssl.key.location",
+        "ssl.keystore.credentials",
+        "ssl.keystore.filename",
+        "ssl.truststore.credentials",
+        "ssl.truststore.filename",
+    ];
     compare(&describe(&broker, BROKER, "1"), "broker", &ours);
     requests::make_topic(&mut broker.client().expect("the broker listens"), "t", 1, &[]);
     compare(&describe(&broker, TOPIC, "t"), "topic", &["write.caching"]);

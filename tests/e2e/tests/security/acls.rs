@@ -1,5 +1,7 @@
 //! ACLs and the audit log, with Kafka's own `kafka-acls.sh` and librdkafka.
 
+#![expect(clippy::disallowed_methods, reason = "the tests use real files")]
+
 use std::collections::BTreeSet;
 use std::fs;
 

@@ -83,6 +83,10 @@ fn of_certificate(error: &CertificateError) -> (&'static str, String) {
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
             ("name", "its certificate is for other hosts: use one of their names, also in advertised.listeners".into())
         }
+        CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => (
+            "usage",
+            "its certificate is for another usage: it needs digitalSignature, and serverAuth or clientAuth".into(),
+        ),
         other => ("certificate", format!("its certificate is not accepted: {other}")),
     }
 }

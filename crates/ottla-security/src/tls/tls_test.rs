@@ -9,7 +9,9 @@ use ottla_net::transport::{self, Stream, TcpTransport, Transport};
 use ottla_net::{ConnectionId, ConnectionInfo, Handshake};
 use ottla_settings::Properties;
 use proptest::prelude::*;
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, IsCa, KeyPair};
+use rcgen::KeyUsagePurpose::{self, DigitalSignature, KeyCertSign, KeyEncipherment};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType};
+use rcgen::{ExtendedKeyUsagePurpose, IsCa, KeyPair};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::store::{Passwords, Store};
@@ -33,6 +35,10 @@ impl Authority {
         let mut params = CertificateParams::new(Vec::from_iter(hosts.iter().map(ToString::to_string))).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
         params.not_after = rcgen::date_time_ymd(until_year, 1, 1);
+        self.sign(&params)
+    }
+
+    fn sign(&self, params: &CertificateParams) -> [String; 2] {
         let key = KeyPair::generate().unwrap();
         let certificate = params.signed_by(&key, &self.0).unwrap().pem();
         [format!("ssl.keystore.key={}", key.serialize_pem()), format!("ssl.keystore.certificate.chain={certificate}")]
@@ -108,6 +114,59 @@ async fn a_client_checks_the_servers_issuer_dates_and_name() {
             error.as_ref().map_or(refusal.is_empty(), |it| !refusal.is_empty() && it.contains(refusal)),
             "{refusal:?}: {error:?}"
         );
+    }
+}
+
+/// A certificate for `name`, and for `usages` of its key if there are any.
+fn named(name: &str, is_ca: bool, usages: &[KeyUsagePurpose]) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, name);
+    params.is_ca = if is_ca { IsCa::Ca(BasicConstraints::Unconstrained) } else { IsCa::ExplicitNoCa };
+    params.key_usages = usages.to_vec();
+    params
+}
+
+/// The reason why a listener that trusts `trusted` refuses a client with the certificates of `own`.
+async fn refusal_of_client(trusted: &Authority, own: &[String]) -> Option<String> {
+    let authority = Authority::new();
+    let demand = ["ssl.client.auth=required".to_owned()];
+    let server = [&authority.issue("localhost", &[], 3000)[..], &trusted.trust_settings(), &demand].concat();
+    let client = [own, &authority.trust_settings()].concat();
+    connect(&server, &client, "localhost").await.err().map(|error| error.to_string())
+}
+
+#[tokio::test]
+async fn only_an_authority_whose_key_is_for_that_signs_others() {
+    let root = Authority::new();
+    for (is_ca, usage, may_sign) in
+        [(true, KeyCertSign, true), (true, DigitalSignature, false), (false, KeyCertSign, false)]
+    {
+        let signed =
+            CertifiedIssuer::signed_by(named("middle", is_ca, &[usage]), KeyPair::generate().unwrap(), &root.0);
+        let middle = Authority(signed.unwrap());
+        let [key, certificate] = middle.issue("admin", &[], 3000);
+        let own = [key, certificate + &middle.0.pem()];
+        for trusted in [&root, &middle] {
+            assert_eq!(refusal_of_client(trusted, &own).await.is_none(), may_sign, "{is_ca} {usage:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_certificate_for_another_usage_is_refused() {
+    let (authority, mut of_server) = (Authority::new(), named("a", false, &[]));
+    of_server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    assert_eq!(refusal_of_client(&authority, &authority.sign(&named("a", false, &[DigitalSignature]))).await, None);
+    for params in [of_server, named("a", false, &[KeyEncipherment])] {
+        assert!(refusal_of_client(&authority, &authority.sign(&params)).await.unwrap().contains("another usage"));
+    }
+}
+
+#[test]
+fn pem_in_a_setting_may_have_its_lines_joined_in_any_way() {
+    let own = Authority::new().issue("own", &[], 3000);
+    for joint in [" ", "", "\\n", " \\\n"] {
+        assert!(listener(&own.clone().map(|line| line.replace('\n', joint))).is_ok(), "{joint:?}");
     }
 }
 

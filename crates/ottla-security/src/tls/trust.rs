@@ -1,6 +1,6 @@
 //! [`Trust`]: checks the other side's certificate.
 //!
-//! Chains are checked by webpki. Java accepts three more things, and Kafka's tutorials lead to all of them:
+//! Chains are checked by webpki, and the usage of their keys here. Java accepts three more things, and Kafka's tutorials lead to all:
 //!
 //! - a certificate that is itself in the trust store;
 //! - one of X.509 version 1, which `openssl x509 -req` makes, here only if an authority of the trust store has signed it directly;
@@ -17,7 +17,7 @@ use rustls::pki_types::{CertificateDer, ServerName, SignatureVerificationAlgorit
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
-use x509_parser::prelude::{GeneralName, X509Certificate, X509Version};
+use x509_parser::prelude::{GeneralName, KeyUsage, X509Certificate, X509Version};
 
 use super::der;
 
@@ -33,8 +33,7 @@ pub(super) struct Trust {
 impl Trust {
     pub(super) fn of_store(listed: &[CertificateDer<'static>]) -> Trust {
         // A client whose own certificate is listed must not be able to sign others.
-        let authorities = listed.iter().filter(|bytes| der::certificate(bytes).is_some_and(|it| is_authority(&it)));
-        Trust::new(listed.to_vec(), authorities.cloned().collect())
+        Trust::new(listed.to_vec(), authorities_among(listed))
     }
 
     /// Reads the system's authorities. Waits for the disk.
@@ -49,17 +48,22 @@ impl Trust {
         Trust { listed, authorities: Arc::new(store), algorithms }
     }
 
-    /// Checks a certificate. `check_chain` decides on all that are neither listed nor of version 1.
+    /// Checks a certificate. `check_chain` decides on all that are neither listed nor of version 1, with those of `intermediates` that may
+    /// sign others.
     fn check(
         &self,
         bytes: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
-        check_chain: impl FnOnce() -> Result<(), Error>,
+        check_chain: impl FnOnce(&[CertificateDer<'_>]) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let certificate = parse(bytes)?;
         if !self.listed.iter().any(|listed| listed == bytes) {
+            if !allows(&certificate, KeyUsage::digital_signature) {
+                return Err(CertificateError::InvalidPurpose.into());
+            }
             if certificate.version() != X509Version::V1 {
-                return check_chain();
+                return check_chain(&authorities_among(intermediates));
             }
             self.check_version_1(bytes, &certificate)?;
         }
@@ -126,10 +130,19 @@ fn parse(bytes: &[u8]) -> Result<X509Certificate<'_>, Error> {
     der::certificate(bytes).ok_or(CertificateError::BadEncoding.into())
 }
 
+fn authorities_among<'a>(all: &[CertificateDer<'a>]) -> Vec<CertificateDer<'a>> {
+    all.iter().filter(|bytes| der::certificate(bytes).is_some_and(|it| is_authority(&it))).cloned().collect()
+}
+
 /// Version 1 cannot say that it is an authority's. Like Java, this takes one that has signed itself for that.
 fn is_authority(certificate: &X509Certificate<'_>) -> bool {
-    certificate.is_ca()
+    (certificate.is_ca() && allows(certificate, KeyUsage::key_cert_sign))
         || (certificate.version() == X509Version::V1 && certificate.subject().as_raw() == certificate.issuer().as_raw())
+}
+
+/// A certificate that names no usage of its key allows any.
+fn allows(certificate: &X509Certificate<'_>, usage: fn(&KeyUsage) -> bool) -> bool {
+    certificate.key_usage().is_ok_and(|named| named.is_none_or(|it| usage(it.value)))
 }
 
 fn is_signed(
@@ -197,8 +210,8 @@ impl ServerCertVerifier for OfServers {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let Trust { authorities, algorithms, .. } = &self.trust;
-        self.trust.check(own, now, || {
-            verify_server_cert_signed_by_trust_anchor(&own.try_into()?, authorities, intermediates, now, algorithms.all)
+        self.trust.check(own, intermediates, now, |issuers| {
+            verify_server_cert_signed_by_trust_anchor(&own.try_into()?, authorities, issuers, now, algorithms.all)
         })?;
         if self.checks_name {
             self.check_name(own, host, intermediates)?;
@@ -269,7 +282,7 @@ impl ClientCertVerifier for OfClients {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let chains = self.chains.as_ref().ok_or(CertificateError::UnknownIssuer);
-        self.trust.check(own, now, || chains?.verify_client_cert(own, intermediates, now).map(drop))?;
+        self.trust.check(own, intermediates, now, |issuers| chains?.verify_client_cert(own, issuers, now).map(drop))?;
         Ok(ClientCertVerified::assertion())
     }
 

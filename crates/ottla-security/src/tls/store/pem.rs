@@ -1,4 +1,4 @@
-//! PEM, also as it stands in a setting: there its lines are joined by blanks, by `\n` or by nothing.
+//! PEM, also as it stands in a setting: there its lines are joined by blanks, by `\n`, by a backslash or by nothing.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use pkcs8::EncryptedPrivateKeyInfoRef;
@@ -10,7 +10,7 @@ const BEGIN: &str = "-----BEGIN ";
 
 pub(super) fn parse(text: &str, key_password: Option<&str>) -> Result<Store, Fault> {
     // Windows' shell saves UTF-16, in which every other byte of such a text is 0.
-    let text = text.replace('\0', "").replace("\\n", " ").replace("\\r", " ");
+    let text = text.replace('\0', "").replace("\\n", " ").replace("\\r", " ").replace('\\', " ");
     if !text.contains(BEGIN) {
         return Err(Fault::UnknownFormat);
     }

@@ -15,6 +15,7 @@ use crate::table::Table;
 use crate::table::prefixed_names::split_listener;
 use crate::table::reasons::NO_SUCH_SETTING;
 use crate::table::retired::retired;
+use crate::typed::SecurityProtocol;
 use crate::value::Value;
 use crate::warning::Warning;
 
@@ -139,22 +140,31 @@ impl Examination {
         refused
     }
 
-    /// Warns of settings of TLS that no listener uses: their operator may believe that connections are encrypted.
-    fn check_tls(&mut self, broker: &BrokerSettings) {
-        let with_tls: Vec<_> = broker.listener_names().into_iter().filter(|name| broker.has_tls(name)).collect();
+    /// Warns of settings of TLS or SASL that no listener uses: their operator may believe that connections are protected.
+    fn check_security(&mut self, broker: &BrokerSettings) {
+        let with = |has: fn(SecurityProtocol) -> bool| -> Vec<_> {
+            broker.listener_names().into_iter().filter(|name| broker.protocol(name).is_some_and(has)).collect()
+        };
+        let (with_tls, with_sasl) = (with(SecurityProtocol::has_tls), with(SecurityProtocol::has_sasl));
         for (name, RawValue { text, origin }) in &self.layers.statics {
-            let is_of_tls = |setting: &&Setting| setting.name.starts_with("ssl.") && setting.without_effect.is_none();
-            let Some(setting) = self.layers.table.broker_or_prefixed(name).filter(is_of_tls) else { continue };
+            let setting = self.layers.table.broker_or_prefixed(name);
+            let Some(setting) = setting.filter(|setting| setting.without_effect.is_none()) else { continue };
+            let (kind, listeners) = match setting.name.split_once('.') {
+                Some(("ssl", _)) => ("TLS", &with_tls),
+                // Users are added to the cluster, whatever this node's listeners are.
+                Some(("sasl", rest)) if rest != "scram.initial.users" => ("SASL", &with_sasl),
+                _ => continue,
+            };
             let why = match split_listener(name) {
-                _ if with_tls.is_empty() => "no listener has TLS",
-                Some((listener, _)) if !with_tls.contains(&listener.to_uppercase()) => {
-                    "no listener of this name has TLS"
+                _ if listeners.is_empty() => format!("no listener has {kind}"),
+                Some((listener, _)) if !listeners.contains(&listener.to_uppercase()) => {
+                    format!("no listener of this name has {kind}")
                 }
                 _ => continue,
             };
             let is_default = setting.parse(text) == Ok(setting.default_value());
             let list = if is_default { &mut self.without_loss } else { &mut self.warnings };
-            list.push(Warning::without_effect(name, why, origin.clone()));
+            list.push(Warning::without_effect(name, &why, origin.clone()));
         }
         // To leave out a misspelt demand for certificates would let everybody in.
         let is_misspelt = |it: &mut Warning| {
@@ -182,7 +192,7 @@ impl Examination {
                 self.warnings.extend(broker.unasked_bootstrap_server(values));
                 self.warnings.extend(broker.reach_warnings(values));
                 self.warnings.extend(broker.yield_default_admin_port(values));
-                self.check_tls(&broker);
+                self.check_security(&broker);
                 self.warnings.retain(|warning| conflicts.iter().all(|conflict| conflict.name != warning.name));
                 self.errors.extend(conflicts.into_iter().map(|conflict| Error::Conflict(conflict.message)));
                 self.broker = Some(broker);
@@ -470,6 +480,15 @@ mod tests {
     fn a_setting_without_effect_at_its_default_is_no_warning() {
         let examination = examine("num.io.threads=8\nnum.network.threads=4", &[], &[]);
         assert_eq!((examination.warnings.len(), examination.all_warnings().len()), (1, 2));
+    }
+
+    #[test]
+    fn a_setting_of_sasl_that_no_listener_uses_warns() {
+        let expected = "server.properties:1: sasl.enabled.mechanisms has no effect: no listener has SASL";
+        assert_eq!(warnings("sasl.enabled.mechanisms=PLAIN\nsasl.scram.initial.users=x", &[]), [expected]);
+        let file = "listener.name.a.plain.sasl.jaas.config=x\nlisteners=SASL_PLAINTEXT://localhost:1";
+        let expected = "listener.name.a.plain.sasl.jaas.config has no effect: no listener of this name has SASL";
+        assert!(warnings(file, &[]).iter().any(|warning| warning.ends_with(expected)));
     }
 
     #[test]

@@ -83,4 +83,11 @@ mod tests {
         assert_eq!(layers.of_listener("B").get("ssl.key.password"), Some("common"));
         assert_eq!(format!("{:?}", layers.of_listener("B")), r#"{"ssl.key.password"}"#);
     }
+
+    #[test]
+    fn an_empty_variable_turns_off_a_listeners_check_of_names() {
+        let variables = [("KAFKA_LISTENER_NAME_A_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM".into(), "".into())];
+        let layers = crate::load_with_environment(None, variables, &[]).unwrap().layers;
+        assert_eq!(layers.of_listener("A").text("ssl.endpoint.identification.algorithm"), Some(""));
+    }
 }

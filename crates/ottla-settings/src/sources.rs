@@ -14,6 +14,9 @@ use crate::warning::Warning;
 /// The settings whose values are paths, in which a quote is a character like any other. Without it, another folder would be opened.
 const PATHS: &[&str] = &["log.dir", "log.dirs", "metadata.log.dir"];
 
+/// The end of the one setting of a listener whose empty value has a meaning.
+const NAME_CHECK_OF_LISTENER: &str = ".ssl.endpoint.identification.algorithm";
+
 /// The strongest value of each name, and the values that it wins over.
 #[derive(Debug)]
 pub(crate) struct Sources<'a> {
@@ -101,7 +104,7 @@ impl Sources<'_> {
             match self.table.broker(&name).map(|setting| reason_to_leave_out(self.table, setting, &value.text)) {
                 Some(Some(why)) => self.warnings.push(Warning::without_effect(&name, why, value.origin)),
                 // An empty variable of another program, or for a setting of old, asks for nothing.
-                None if value.text.trim().is_empty() => {}
+                None if value.text.trim().is_empty() && !name.ends_with(NAME_CHECK_OF_LISTENER) => {}
                 _ => self.set(name, value),
             }
         }

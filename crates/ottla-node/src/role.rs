@@ -91,8 +91,10 @@ fn assignment(
         broker_id: *id,
         broker_epoch: image.brokers.get(*id).map_or(BrokerEpoch(-1), |broker| broker.broker_epoch),
         is_in_sync: partition.isr.contains(id),
+        is_eligible: partition.elr.contains(id),
         is_active: image.is_active(*id, *directory),
         may_join: image.may_join(*id, *directory),
+        is_added: partition.adding.contains(id),
     };
     Assignment {
         broker_id,

@@ -106,8 +106,10 @@ fn assign(broker: &Broker, broker_id: i32, clock: &SimClock) {
         broker_id: BrokerId(id),
         broker_epoch: BrokerEpoch(id.into()),
         is_in_sync: true,
+        is_eligible: false,
         is_active: true,
         may_join: true,
+        is_added: false,
     };
     let assignment = Assignment {
         broker_id: BrokerId(broker_id),

@@ -40,16 +40,25 @@ pub struct AssignedReplica {
     pub broker_epoch: BrokerEpoch,
     /// True if the replica is in the ISR.
     pub is_in_sync: bool,
+    /// True if the replica is out of the ISR and may still be elected (KIP-966).
+    pub is_eligible: bool,
     /// True if the replica may stay in the ISR: its broker is unfenced, and its log directory online.
     pub is_active: bool,
     /// True if the replica may join the ISR: it is active, and its broker is not about to stop.
     pub may_join: bool,
+    /// True while a reassignment adds the replica.
+    pub is_added: bool,
 }
 
 impl Assignment {
     /// The number of replicas in the ISR.
     pub(crate) fn in_sync_count(&self) -> usize {
         self.replicas.iter().filter(|replica| replica.is_in_sync).count()
+    }
+
+    /// True if the replica on `broker_id` may be elected cleanly. Its log then has the leader's history.
+    pub(crate) fn may_lead(&self, broker_id: BrokerId) -> bool {
+        self.replicas.iter().any(|it| it.broker_id == broker_id && (it.is_in_sync || it.is_eligible))
     }
 
     /// The replica of this node. Panics if it has none.

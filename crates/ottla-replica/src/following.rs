@@ -16,6 +16,7 @@ use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, Timestamp, Wait};
 use ottla_storage::Log;
 
+use crate::copying::Preparation;
 use crate::partition::{Duty, State};
 use crate::{Error, Partition};
 
@@ -130,13 +131,16 @@ impl Partition {
     }
 
     /// True if [`Partition::append_fetched`] is expected to wait neither for a sync nor for a lock, so that it needs no worker.
-    pub fn takes_at_once(&self, fetched: &Fetched, now: Timestamp) -> bool {
+    pub fn takes_at_once(&self, position: &FetchPosition, fetched: &Fetched, now: Timestamp) -> bool {
         !self.is_folder_locked()
-            && self.try_lock().is_some_and(|mut state| state.log.takes_without_sync(&fetched.records, now))
+            && self.try_lock().is_some_and(|mut state| {
+                state.preparation(position, fetched) == Preparation::Nothing
+                    && state.log.takes_without_sync(&fetched.records, now)
+            })
     }
 
     /// Appends the batches that were fetched from `position`, and takes over the leader's high watermark and log start as far as this log
-    /// has the records. May block.
+    /// has the records. A compacted log may begin anew instead (`copying.rs`). May block.
     ///
     /// Errors: `Deleted`, and those of [`Log::append_replicated`]. The batches before a refused one have been appended.
     pub fn append_fetched(
@@ -146,12 +150,23 @@ impl Partition {
         now: Timestamp,
     ) -> Result<(), Error> {
         let room = self.check_room(fetched.records.len(), now);
-        let records = if room.is_ok() { fetched.records } else { Bytes::new() };
-        let _folder = self.lock_folder()?;
+        let folder = self.lock_folder()?;
         let mut state = self.lock();
+        let preparation = state.preparation(position, &fetched);
+        if preparation == Preparation::BeginAnew {
+            drop((state, folder));
+            return self.restart_at(position, fetched.log_start_offset, now);
+        }
+        let records = if room.is_ok() { fetched.records } else { Bytes::new() };
         let Some((log, following)) = state.following_from(position) else { return Ok(()) };
         following.is_aligned = true;
-        let appended = log.truncate_to_whole(now).and_then(|()| append(log, records, now));
+        let appended = log.truncate_to_whole(now).and_then(|()| {
+            if let Preparation::NoteEpoch(epoch) = preparation {
+                log.set_copy_epoch(epoch)?;
+            }
+            // The records are fetched again once the checkpoint has the lower log start.
+            if log.has_stale_log_start() { Ok(()) } else { append(log, records, now) }
+        });
         self.bound_high_watermark(&mut state);
         state.learn_high_watermark(fetched.high_watermark);
         let State { log, high_watermark, .. } = &mut *state;

@@ -25,8 +25,10 @@ fn assignment(partition_epoch: i32, isr: &[i32], min_in_sync_replicas: usize, ac
         broker_id: BrokerId(id),
         broker_epoch: BrokerEpoch(7),
         is_in_sync: isr.contains(&id),
+        is_eligible: false,
         is_active: true,
         may_join: true,
+        is_added: false,
     };
     Assignment {
         broker_id: BrokerId(1),

@@ -60,15 +60,16 @@ impl Partition {
         let leader = state.leader().ok_or(Error::NotLeader)?;
         let epoch_start = leader.epoch_start();
         let is_aligned = leader.is_aligned((broker_id, broker_epoch), position.generation);
+        let is_known = is_aligned || leader.assignment().may_lead(broker_id);
         let log = &state.log;
         let (log_start_offset, end, generation) = (log.log_start_offset(), log.log_end_offset(), log.generation());
         let is_at_start = position.offset == log_start_offset;
         let is_of_other_history = match position.last_epoch {
             // All records of the follower are deleted here, so that only an earlier Fetch can tell if they were the same.
             Some(_) => is_at_start && !is_aligned,
-            // It has deleted its records, and they were others than those here: an unclean election has given them up. Once this log is as
-            // long, the follower would seem to be in sync.
-            None => !is_at_start && position.offset > epoch_start,
+            // It has deleted its records, and they may have been others than those here, which an unclean election has given up. It would
+            // seem to be in sync without the records here, and pass its log start on to all replicas if it led.
+            None => !is_at_start && (position.offset > epoch_start || !is_known),
         };
         if is_of_other_history {
             return Err(Error::OffsetOutOfRange { requested: position.offset, log_start: log_start_offset, end });

@@ -8,8 +8,8 @@
 //! - `home.rs`: the log directory that a partition is in. `moving.rs`: its move to another one.
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
 //! - `leading.rs`: serving followers. `leader.rs`, `follower.rs`: the decisions on high watermark and ISR, without I/O.
-//! - `following.rs`: following another node's leader. `hindrance.rs`: a replica with a full disk or a damaged log.
-//! - `throttle.rs`: the rate at which replicas catch up.
+//! - `following.rs`: following another node's leader. `copying.rs`: filling a compacted log from its beginning.
+//! - `hindrance.rs`: a replica with a full disk or a damaged log. `throttle.rs`: the rate at which replicas catch up.
 //! - `replicas.rs`: [`Replicas`], the partitions that this node has. `traffic.rs`: counts of the bytes and records appended and read.
 //!
 //! **Architecture invariant:** this crate does not know sockets, wire messages or groups, and never calls the crates above it. A
@@ -18,6 +18,7 @@
 mod assignment;
 mod compact;
 mod config;
+mod copying;
 mod error;
 mod follower;
 mod following;

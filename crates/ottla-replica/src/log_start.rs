@@ -51,24 +51,34 @@ impl Partition {
         self.log().log_start_offset().min(self.checkpointed_log_start())
     }
 
-    /// The log start to write to the checkpoint now. It does not pass the durable offset: after a power cut the log may end there, and the
-    /// checkpoint would hide the records that are appended next.
+    /// The log start to write to the checkpoint now. Takes the partition's lock.
     pub fn log_start_to_checkpoint(&self) -> Offset {
-        self.log().log_start_offset().min(self.log().durable_offset().max(self.checkpointed_log_start()))
+        let mut state = self.lock();
+        let offset = self.safe_log_start();
+        state.log.begin_log_start_checkpoint(offset);
+        offset
     }
 
     /// Notes that the checkpoint durably has `offset`. Returns true if it had another one before.
     pub fn on_log_start_checkpointed(&self, offset: Offset) -> bool {
+        let mut state = self.lock();
+        state.log.on_log_start_checkpointed(offset);
         let has_moved = self.checkpointed_log_start.swap(offset.0, Ordering::AcqRel) != offset.0;
         if has_moved {
-            self.publish_progress(self.lock());
+            self.publish_progress(state);
         }
         has_moved
     }
 
     /// True if the checkpoint should have another log start.
     pub(crate) fn is_log_start_unsaved(&self) -> bool {
-        self.log_start_to_checkpoint() != self.checkpointed_log_start()
+        self.safe_log_start() != self.checkpointed_log_start()
+    }
+
+    /// The log start, but not past the durable offset: after a power cut the log may end there, and the checkpoint would hide the records
+    /// that are appended next.
+    fn safe_log_start(&self) -> Offset {
+        self.log().log_start_offset().min(self.log().durable_offset().max(self.checkpointed_log_start()))
     }
 
     fn checkpointed_log_start(&self) -> Offset {

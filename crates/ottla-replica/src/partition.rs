@@ -122,6 +122,8 @@ pub(crate) struct State {
     pub(crate) assigned_ack_level: AckLevel,
     /// The ack level in force, which is stricter while acks are about to become durable.
     pub(crate) ack_level: AckLevel,
+    /// True while a reassignment adds this replica.
+    pub(crate) is_added: bool,
     /// True while a copy in another directory takes the place of the log. Appends wait for the lock of the folder meanwhile.
     pub(crate) is_switching: bool,
 }
@@ -172,7 +174,7 @@ impl Partition {
             role: ArcSwap::from_pointee(Role::NotLeader),
             high_watermark: ArcSwap::from_pointee(OffsetWatch::new(high_watermark)),
             last_stable_offset: AtomicI64::new(high_watermark.0),
-            checkpointed_log_start: AtomicI64::new(log.log_start_offset().0),
+            checkpointed_log_start: AtomicI64::new(log.log_start_offset().max(log.checkpointed_log_start_max()).0),
             traffic: TrafficCounters::default(),
             unsynced: Unsynced::default(),
             has_reported_damage: AtomicBool::new(false),
@@ -181,6 +183,7 @@ impl Partition {
             state: Mutex::new(State {
                 log,
                 duty: Duty::None,
+                is_added: false,
                 is_switching: false,
                 high_watermark,
                 partition_epoch: PartitionEpoch(0),
@@ -327,7 +330,8 @@ impl Partition {
         let mut state = self.lock_for_append(may_block)?;
         let current = self.leader_epoch()?;
         let State { log, duty: Duty::Lead(leader), .. } = &mut *state else { return Err(Error::NotLeader) };
-        if in_epoch.is_some_and(|epoch| epoch != current) {
+        // A stale log start is replaced within moments, and the producer tries again.
+        if in_epoch.is_some_and(|epoch| epoch != current) || log.has_stale_log_start() {
             return Err(Error::NotLeader);
         }
         if acks == RequiredAcks::InSyncReplicas {

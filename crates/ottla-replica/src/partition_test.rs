@@ -93,8 +93,10 @@ fn replica(broker_id: i32) -> AssignedReplica {
         broker_id: BrokerId(broker_id),
         broker_epoch: BrokerEpoch(0),
         is_in_sync: true,
+        is_eligible: false,
         is_active: true,
         may_join: true,
+        is_added: false,
     }
 }
 

@@ -155,8 +155,9 @@ impl Fetcher {
         }
         let (now, turn_ends_at) = (self.follower.clock.wall(), timer::now() + TURN_MAX);
         for work in consequences.work {
+            let Work { partition, position, answer, .. } = &work;
             let is_quick =
-                matches!(&work.answer, Answer::Fetched(fetched) if work.partition.takes_at_once(fetched, now));
+                matches!(answer, Answer::Fetched(fetched) if partition.takes_at_once(position, fetched, now));
             if is_quick && !self.follower.has_several_disks && timer::now() < turn_ends_at {
                 let applied = carry_out(work, now);
                 self.schedule.lock().on_applied(applied, timer::now());

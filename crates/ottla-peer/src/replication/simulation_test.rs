@@ -304,8 +304,10 @@ impl World {
             broker_id: broker_id(broker),
             broker_epoch: BrokerEpoch(broker as i64),
             is_in_sync: broker == leader,
+            is_eligible: false,
             is_active: true,
             may_join: false,
+            is_added: false,
         };
         let first = self.entropy.below(BROKERS as u64) as usize;
         for broker in (first..first + BROKERS).map(|at| at % BROKERS) {

@@ -456,6 +456,7 @@ impl Cluster {
                 let workers = &self.nodes[at].running.as_ref().expect("it was started").workers;
                 (0..workers.completions_waiting()).for_each(|_| workers.complete());
                 workers.run_all();
+                self.nodes[at].checkpoint();
                 self.fetch(at);
                 self.propose_isr(at);
                 while let Some(envelope) = self.messages.pop() {

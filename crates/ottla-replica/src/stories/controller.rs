@@ -212,8 +212,10 @@ impl Controller {
             broker_id: *id,
             broker_epoch: image.brokers.get(*id).expect("it is registered").broker_epoch,
             is_in_sync: partition.isr.contains(id),
+            is_eligible: partition.elr.contains(id),
             is_active: image.is_active(*id, directory_of(*id)),
             may_join: image.may_join(*id, directory_of(*id)),
+            is_added: partition.adding.contains(id),
         };
         Some(Assignment {
             broker_id,

@@ -77,7 +77,11 @@ impl Judge {
         let before = self.replicas.remove(&node.broker_id).filter(|before| before.start == node.starts);
         if let Some(before) = &before {
             let was_unclean = |epoch: &LeaderEpoch| *epoch > before.learned_in && *epoch <= assignment.leader_epoch;
-            if !controller.unclean_epochs.iter().any(was_unclean) {
+            // A leader cannot tell the history of an empty replica that may not lead, and has it begin at its own log start.
+            let members = controller.partition();
+            let may_lead = members.isr.contains(&node.broker_id) || members.elr.contains(&node.broker_id);
+            let has_begun_anew = !may_lead && before.batches.is_empty() && log_start < before.log_start;
+            if !has_begun_anew && !controller.unclean_epochs.iter().any(was_unclean) {
                 let known = before.high_watermark;
                 assert!(high_watermark >= known, "the high watermark went back from {known} to {high_watermark}");
             }

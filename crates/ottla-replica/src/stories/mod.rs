@@ -7,6 +7,7 @@ mod cluster;
 mod controller;
 mod judge;
 mod node;
+mod scripted;
 
 use std::ops::Range;
 use std::panic::{catch_unwind, resume_unwind};

@@ -108,7 +108,8 @@ impl Node {
     pub(super) fn checkpoint(&mut self) {
         let Some(Running { partition, .. }) = &self.running else { return };
         let point = partition.recovery_point();
-        self.checkpoint = (point.offset, partition.log().log_start_offset(), partition.high_watermark());
+        self.checkpoint = (point.offset, partition.log_start_to_checkpoint(), partition.high_watermark());
+        partition.on_log_start_checkpointed(self.checkpoint.1);
         partition.on_checkpointed(point).unwrap();
     }
 

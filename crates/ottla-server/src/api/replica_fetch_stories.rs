@@ -113,8 +113,10 @@ fn assignment(follower_epoch: BrokerEpoch) -> Assignment {
         broker_id,
         broker_epoch,
         is_in_sync: true,
+        is_eligible: false,
         is_active: true,
         may_join: true,
+        is_added: false,
     };
     Assignment {
         broker_id: LEADER,

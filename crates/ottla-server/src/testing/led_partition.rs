@@ -77,8 +77,10 @@ impl LedPartition {
             broker_id: BrokerId(1),
             broker_epoch: BrokerEpoch(0),
             is_in_sync: true,
+            is_eligible: false,
             is_active: true,
             may_join: true,
+            is_added: false,
         };
         let assignment = Assignment {
             broker_id: BrokerId(1),

@@ -66,7 +66,8 @@ impl Log {
     pub fn on_in_sync(&mut self) -> Result<bool> {
         self.first_gap = None;
         self.condition = Condition::Sound;
-        let Some(topic_id) = self.topic_id.filter(|_| self.is_marked_lacking) else { return Ok(false) };
+        let was_copying = self.forget_copy_epoch()?;
+        let Some(topic_id) = self.topic_id.filter(|_| self.is_marked_lacking) else { return Ok(was_copying) };
         let path = partition_metadata::remove_mark(self.disk(), &self.directory, topic_id)?;
         self.dirty_files.add_file(path);
         self.is_marked_lacking = false;

@@ -65,11 +65,12 @@ impl FutureLog {
         Ok(handover::mark(self.log.disk(), &self.folder, source)?)
     }
 
-    /// Takes over what the batches of `original`, which ends at the same offset, do not tell: the producers of deleted ones, and how far
-    /// they are compacted.
+    /// Takes over what the batches of `original`, which ends at the same offset, do not tell: the producers of deleted ones, how far
+    /// they are compacted, and the copy epoch.
     pub fn take_state(&mut self, original: &Log) {
         self.log.producers.clone_from(&original.producers);
         self.log.compacted = original.compacted;
+        self.log.copy_epoch = original.copy_epoch;
     }
 
     /// Closes the marked and complete copy, gives it the partition's name, durably, and opens it under that name. The directory's
@@ -79,6 +80,9 @@ impl FutureLog {
             // Only closed segments count as compacted.
             self.log.roll(now)?;
             self.log.compacted.write(self.log.disk(), &self.folder)?;
+        }
+        if let Some(epoch) = self.log.copy_epoch {
+            self.log.set_copy_epoch(epoch)?;
         }
         self.log.close()?;
         // Closing keeps a snapshot that the copy has at its end, which lacks the producers that were taken over.

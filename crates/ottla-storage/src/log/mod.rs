@@ -12,15 +12,18 @@
 //! - `append.rs`: appending and rolling. `durability.rs`: the files to sync, and the durable offset. `closing.rs`: a clean stop.
 //! - `truncate.rs`: removing records at the end. `clean/retention.rs`: deleting segments at the beginning. `recovery.rs`: opening a log.
 //! - `condition.rs`: lost records. `damage.rs`: damaged ones, which another replica has whole. `compact.rs`: the log's part in compaction.
-//! - `future.rs`: the copy of a log that moves to another directory.
+//! - `future.rs`: the copy of a log that moves to another directory. `copy_epoch.rs`: the mark of a log that a follower still fills.
+//! - `start_checkpoint.rs`: a checkpointed log start that is above that of the log.
 
 mod append;
 mod closing;
 mod compact;
 mod condition;
+mod copy_epoch;
 mod damage;
 mod durability;
 mod future;
+mod start_checkpoint;
 #[cfg(test)]
 mod stories;
 mod truncate;
@@ -110,7 +113,9 @@ pub struct Log {
     truncated_to: Option<Offset>,
     /// No recovery after a crash has a recovery point below this offset, unless it has none at all.
     checkpointed: Offset,
+    checkpointed_log_start_max: Offset,
     compacted: Progress,
+    copy_epoch: Option<LeaderEpoch>,
     rot: Option<Rot>,
     /// The offset of the first missing record that has others behind it.
     first_gap: Option<Offset>,
@@ -204,6 +209,7 @@ impl Log {
             checks: Checks::new(end_offset, restored.epochs.clone()),
         });
         let compacted = Progress::read(disk, &directory)?;
+        let copy_epoch = copy_epoch::read(disk, &directory)?;
         let mut log = Log {
             environment: environment.clone(),
             directory,
@@ -225,7 +231,9 @@ impl Log {
             failed_roll_offset: None,
             truncated_to: restored.truncated_to,
             checkpointed: recovery_point.min(durable_offset),
+            checkpointed_log_start_max: options.log_start_offset,
             compacted,
+            copy_epoch,
             rot: recovered.rot.map(|at| Rot { at, recovery_point }),
             first_gap: recovered.missing.first().map(|gap| gap.start),
             condition: Condition::of(&recovered, is_lacking),

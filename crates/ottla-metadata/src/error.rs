@@ -77,6 +77,15 @@ pub enum Error {
         /// The number of registered brokers.
         registered: usize,
     },
+    /// More replicas than brokers that are not cordoned.
+    #[error(
+        "Unable to replicate the partition: Too few brokers take new replicas, because broker {broker_id} is cordoned. Deleting its \
+         setting cordoned.log.dirs undoes that."
+    )]
+    TooFewUncordoned {
+        /// The first of the cordoned brokers.
+        broker_id: BrokerId,
+    },
     /// No broker can lead: all are fenced.
     #[error("Unable to replicate the partition: All brokers are currently fenced.")]
     AllBrokersFenced,
@@ -95,6 +104,11 @@ pub enum Error {
     /// The request would create, delete or search too many ACLs.
     #[error("too many ACLs for one request, which changes at most 10,000: send fewer, or narrower filters")]
     TooManyAcls,
+    /// The groups have as many settings as they may have.
+    #[error(
+        "there are too many settings of groups (10,000 groups or 4 MiB at most): delete those that are no longer used"
+    )]
+    TooManyGroupConfigs,
     /// The broker is not registered.
     #[error("Broker ID {broker_id} is not currently registered")]
     UnknownBroker {

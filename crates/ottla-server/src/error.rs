@@ -194,11 +194,12 @@ impl From<ottla_metadata::Error> for Failure {
             Error::UnknownTopic { .. } | Error::UnknownPartition { .. } => ErrorCode::UnknownTopicOrPartition,
             Error::UnknownTopicId { .. } => ErrorCode::UnknownTopicId,
             Error::InvalidPartitionCount { .. } | Error::NoIncrease { .. } => ErrorCode::InvalidPartitions,
-            Error::InvalidReplicationFactor { .. } | Error::TooFewBrokers { .. } | Error::AllBrokersFenced => {
-                ErrorCode::InvalidReplicationFactor
-            }
+            Error::InvalidReplicationFactor { .. }
+            | Error::TooFewBrokers { .. }
+            | Error::TooFewUncordoned { .. }
+            | Error::AllBrokersFenced => ErrorCode::InvalidReplicationFactor,
             Error::InvalidAssignment { .. } => ErrorCode::InvalidReplicaAssignment,
-            Error::TooLarge | Error::TooManyAcls => ErrorCode::PolicyViolation,
+            Error::TooLarge | Error::TooManyAcls | Error::TooManyGroupConfigs => ErrorCode::PolicyViolation,
             Error::UnknownBroker { .. } => ErrorCode::BrokerIdNotRegistered,
             Error::StaleBrokerEpoch { .. } | Error::SupersededStart { .. } => ErrorCode::StaleBrokerEpoch,
             Error::DuplicateBroker { .. } => ErrorCode::DuplicateBrokerRegistration,

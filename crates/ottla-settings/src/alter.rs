@@ -87,9 +87,9 @@ pub fn alter(
         return Err(conflict);
     }
     let mut warnings = brought(current, &altered, |configs| owner.consequences(layers, configs));
-    let set = changes.keys().filter(|name| altered.contains_key(*name));
-    warnings
-        .extend(set.filter_map(|name| Some(format!("{name} has no effect: {}", owner.without_effect(layers, name)?))));
+    warnings.extend(changes.iter().filter_map(|(name, value)| {
+        Some(format!("{name} has no effect: {}", owner.without_effect(layers, name, value.as_ref()?)?))
+    }));
     let summary: Vec<_> = changes.iter().map(|(name, value)| owner.show(layers, name, value.as_deref())).collect();
     Ok(Alteration { changes, summary: summary.join(", "), warnings })
 }
@@ -240,8 +240,12 @@ impl Owner {
         warnings.iter().map(ToString::to_string).collect()
     }
 
-    /// The reason why the owner's setting of this name has no effect; `None` if it has one.
-    pub fn without_effect(self, layers: &Layers, name: &str) -> Option<&'static str> {
+    /// The reason why altering the owner's setting of this name to `text` has no effect; `None` if it has one.
+    pub fn without_effect(self, layers: &Layers, name: &str, text: &str) -> Option<&'static str> {
+        // The controller reads this one from the metadata.
+        if name == "cordoned.log.dirs" && matches!(text.trim(), "*" | "") {
+            return None;
+        }
         if self.setting(layers, name).is_some_and(|setting| setting.name.starts_with("sasl.")) {
             return Some("a node takes the settings of SASL from its own configuration, when it starts");
         }

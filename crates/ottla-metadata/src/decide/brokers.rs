@@ -6,7 +6,7 @@ use ottla_base::{BrokerEpoch, BrokerId, DirectoryId, Incarnation};
 use serde::{Deserialize, Serialize};
 
 use super::election::change_partitions_of;
-use super::{Context, Decide, Decision, require_level_2};
+use super::{Context, Decide, Decision, cordons, require_level_2};
 use crate::{
     Broker, BrokerRegistrationChangeRecord, Error, LevelRanges, Listener, Partition, Record, RegisterBrokerRecord,
     RegisterControllerRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
@@ -181,7 +181,9 @@ impl Decide for UnregisterBroker {
         if let Err(error) = require_level_2(context) {
             return refuse(error);
         }
-        let mut records = vec![Record::UnregisterBroker(UnregisterBrokerRecord { broker_id })];
+        // A later node with this id is there to be filled.
+        let mut records = Vec::from_iter(cordons::lift(context.image, broker_id));
+        records.push(Record::UnregisterBroker(UnregisterBrokerRecord { broker_id }));
         let after = context.image.apply(&records, context.image.metadata_offset);
         records.extend(change_partitions_of(context, &after, broker_id, |_, _, _, change| change.leave_isr(broker_id)));
         let after = context.image.apply(&records, context.image.metadata_offset);

@@ -3,6 +3,7 @@
 use ottla_base::TopicId;
 use serde::{Deserialize, Serialize};
 
+use super::cordons::is_cordoned;
 use super::election::Change;
 use super::placement::Placer;
 use super::reassignments::assign;
@@ -19,7 +20,7 @@ impl AddMissingReplicas {
     pub fn is_due(image: &Image) -> bool {
         let mut incomplete = image.topics.iter().filter(|topic| topic.wanted_replicas.is_some()).peekable();
         incomplete.peek().is_some() && {
-            let brokers = image.brokers.iter().filter(|broker| broker.may_lead()).count();
+            let brokers = image.brokers.iter().filter(|it| it.may_lead() && !is_cordoned(image, it.broker_id)).count();
             incomplete.any(|topic| topic.partitions.iter().any(|p| can_grow(p, next_factor(topic, brokers))))
         }
     }

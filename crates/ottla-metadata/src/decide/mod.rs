@@ -6,6 +6,7 @@
 mod acls;
 mod brokers;
 mod configs;
+mod cordons;
 mod directories;
 mod election;
 mod elections;

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use ottla_base::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIndex, TopicId};
 
-use super::Context;
+use super::{Context, cordons};
 use crate::{Error, Image, InvalidAssignment, LeaderRecoveryState, PartitionRecord};
 
-/// Places the replicas of new partitions one partition after the other, and picks the log directory of each replica.
+/// Places the replicas of new partitions one partition after the other, and picks the log directory of each replica. It leaves out
+/// the brokers that are cordoned.
 pub(super) struct Placer<'a> {
     image: &'a Image,
     /// The brokers that can lead.
@@ -26,7 +27,8 @@ pub(super) struct Placer<'a> {
 
 impl<'a> Placer<'a> {
     pub(super) fn new(context: &Context<'a>) -> Placer<'a> {
-        let with = |able: bool| context.image.brokers.iter().filter(move |b| b.may_lead() == able).map(|b| b.broker_id);
+        let open = || context.image.brokers.iter().filter(|b| !cordons::is_cordoned(context.image, b.broker_id));
+        let with = |able: bool| open().filter(move |b| b.may_lead() == able).map(|b| b.broker_id);
         let (unfenced, fenced): (Vec<_>, Vec<_>) = (with(true).collect(), with(false).collect());
         let draw = |bound: usize| context.entropy.below(bound.max(1) as u64) as usize;
         let (start, shift) = (draw(unfenced.len()), draw(unfenced.len()));
@@ -45,14 +47,18 @@ impl<'a> Placer<'a> {
         self.unfenced.len() + self.fenced.len()
     }
 
-    /// Checks that `factor` replicas can be placed. Errors: `TooFewBrokers`, `AllBrokersFenced`. Source: Kafka
+    /// Checks that `factor` replicas can be placed. Errors: `TooFewBrokers`, `AllBrokersFenced`, `TooFewUncordoned`. Source: Kafka
     /// `StripedReplicaPlacer.place`.
     pub(super) fn check(&self, factor: usize) -> Result<(), Error> {
         let registered = self.registered();
-        if factor > registered {
-            return Err(Error::TooFewBrokers { factor, registered });
-        }
-        if self.unfenced.is_empty() { Err(Error::AllBrokersFenced) } else { Ok(()) }
+        let error = if factor > registered {
+            Error::TooFewBrokers { factor, registered }
+        } else if self.unfenced.is_empty() {
+            Error::AllBrokersFenced
+        } else {
+            return Ok(());
+        };
+        Err(cordons::blame(self.image).unwrap_or(error))
     }
 
     /// The replicas of the partition `index`. Leaders go round the unfenced brokers. Each follower is in the rack that has the fewest

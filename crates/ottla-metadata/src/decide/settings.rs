@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use super::cordons::cordoned;
 use crate::{ConfigResource, Image, Partition, Topic};
 
 /// The settings of the controller's own configuration that decisions depend on, by their names on brokers. What the configuration leaves
@@ -82,6 +83,7 @@ pub(super) fn replication_factor(image: &Image, defaults: &Defaults) -> i16 {
 /// all groups would end with that node.
 pub fn internal_replication_factor(image: &Image, configured: i16) -> i16 {
     let brokers = if image.metadata_level() < 2 { image.brokers.len() } else { image.expected_brokers() };
+    let brokers = brokers - cordoned(image).count();
     let usual = brokers.min(REPLICATION_FACTOR_MAX) as i16;
     configured.max(usual).min(i16::try_from(brokers).unwrap_or(i16::MAX)).max(1)
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::missing_replicas::wanted_replicas;
 use super::placement::{Placer, check_assignment};
 use super::settings::{num_partitions, replication_factor, write_caching};
-use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
+use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, cordons};
 use crate::image::metric_name;
 use crate::{
     ConfigRecord, ConfigResource, Defaults, Error, Image, InvalidAssignment, Record, RemoveTopicRecord, Topic,
@@ -219,14 +219,15 @@ fn assignments(
 }
 
 /// The number of replicas that a topic without an assignment shall have. Errors: `InvalidReplicationFactor`; `TooFewBrokers` if its creator
-/// names more than the cluster has brokers.
+/// names more than the cluster has brokers, `TooFewUncordoned` if more than take new replicas.
 fn wanted_factor(image: &Image, defaults: &Defaults, topic: &NewTopic) -> Result<usize, Error> {
     let is_named = topic.replication_factor != -1;
     let factor = if is_named { topic.replication_factor } else { replication_factor(image, defaults) };
     let factor = usize::try_from(factor).ok().filter(|n| *n > 0);
     let factor = factor.ok_or(Error::InvalidReplicationFactor { factor: topic.replication_factor })?;
-    match image.expected_brokers() {
-        registered if is_named && factor > registered => Err(Error::TooFewBrokers { factor, registered }),
+    match (image.expected_brokers(), cordons::blame(image)) {
+        (registered, _) if is_named && factor > registered => Err(Error::TooFewBrokers { factor, registered }),
+        (registered, Some(error)) if is_named && factor > registered - cordons::cordoned(image).count() => Err(error),
         _ => Ok(factor),
     }
 }

@@ -83,9 +83,10 @@ settings! {
         _ = Setting::list("log.dir").default("./data")
             .kafka_has(Some("/tmp/kafka-logs"), "data in /tmp is gone after a restart of the machine");
 
-        /// Directories that get no new partitions.
+        /// Directories that get no new partitions. A broker for which it is altered to `*` gets no new replicas;
+        /// `ottla broker drain` does that.
         _ = Setting::list("cordoned.log.dirs").default("").per_broker()
-            .without_effect("directories are not cordoned yet");
+            .without_effect("single directories are not cordoned, and * counts only as an altered value");
 
         /// Share of the memory for keys that compaction fills.
         _ = Setting::double("log.cleaner.io.buffer.load.factor").default("0.9").cluster_wide()

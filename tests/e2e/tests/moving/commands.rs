@@ -45,6 +45,7 @@ fn a_cluster_grows_from_one_node_and_then_does_without_it() {
     let mut notes =
         BufReader::new(decommission.stderr()).lines().map_while(Result::ok).inspect(|note| println!("{note}"));
     assert!(notes.any(|note| note.contains("stop it now")));
+    refuses("topic create late --replication-factor 3", "broker 1 is cordoned");
     cluster.node(1).stop().expect("it stops");
     notes.for_each(drop);
     assert!(succeed(decommission).ends_with("unregistered broker 1\n"));

@@ -28,6 +28,11 @@ fn brokers_are_drained_and_filled_while_nodes_are_killed() {
             assert!(drained >= partitions * 3 / 4, "{drained}");
             move_with_kills(cluster, load, &drain, [node(1), node(0)]);
             proof::report("partitions drained", drained as u128);
+            assert_eq!(
+                json(cluster, "cluster rebalance --dry-run")["brokers"][usize::from(node(0) - 1)]["after"]["replicas"],
+                0
+            );
+            ottla(cluster, &format!("config alter --broker {} --delete cordoned.log.dirs", node(0)));
             move_with_kills(cluster, load, "cluster rebalance", [node(2), node(0)]);
 
             ottla(cluster, &format!("topic alter {TOPIC} --replication-factor {BROKERS} --yes"));

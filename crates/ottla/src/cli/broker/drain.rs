@@ -12,8 +12,9 @@ use crate::cli::table::list;
 #[command(
     after_help = "Shows what would move, asks, and follows the moves to their end. If it is interrupted, they go on: run it again.
 
-The broker need not run, as long as its partitions have other replicas. It stays in the cluster, so that new topics and
-`ottla cluster rebalance` use it again.
+The broker stays in the cluster, and is cordoned: neither new topics nor `ottla cluster rebalance` use it, until
+`ottla config alter --broker 4 --delete cordoned.log.dirs`. A broker that does not run cannot be cordoned, but it can be drained if its
+partitions have other replicas.
 
 Examples:
     ottla broker drain 4 --throttle 50M
@@ -46,7 +47,7 @@ pub(super) async fn drain(
     sequel: Option<&str>,
     output: Output,
 ) -> anyhow::Result<()> {
-    let survey = Survey::take(session).await?;
+    let survey = Survey::take_for_plan(session).await?;
     let known = Vec::from_iter(survey.brokers.keys().copied());
     for node in nodes {
         ensure!(

@@ -40,7 +40,7 @@ pub(super) struct Rebalance {
 pub(super) fn run(command: &Rebalance) -> anyhow::Result<()> {
     let Rebalance { min_replication_factor, moving, connect, output } = command;
     connect.run(async |session| {
-        let survey = Survey::take(session).await?;
+        let survey = Survey::take_for_plan(session).await?;
         let factor_min = match min_replication_factor {
             Some(factor) => usize::from(*factor),
             None => offer_replicas(&survey, !moving.yes && !moving.dry_run && can_ask())?,
@@ -53,7 +53,7 @@ pub(super) fn run(command: &Rebalance) -> anyhow::Result<()> {
 fn offer_replicas(survey: &Survey, may_ask: bool) -> anyhow::Result<usize> {
     let single = survey.partitions.iter().filter(|(_, partition)| partition.target().len() == 1);
     let topics = Vec::from_iter(single.map(|(name, _)| &name.topic).collect::<BTreeSet<_>>());
-    let factor = survey.running().count().min(USUAL_FACTOR);
+    let factor = survey.brokers.values().filter(|broker| broker.is_open()).count().min(USUAL_FACTOR);
     if topics.is_empty() || factor < 2 {
         return Ok(1);
     }

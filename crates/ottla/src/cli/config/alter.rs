@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use anyhow::ensure;
-use ottla_settings::{Layers, Operation, Owner};
+use ottla_settings::Operation;
 use serde::Serialize;
 
 use super::setting::NOT_SET;
 use super::{Choice, Resource, Setting, settings};
 use crate::cli::connect::{Connect, Session};
 use crate::cli::name_value;
-use crate::cli::output::{Output, note};
+use crate::cli::output::Output;
 
 /// The output of `--dry-run`.
 pub(in crate::cli) const ALLOWED: &str = "this is allowed; nothing was changed\n";
@@ -102,7 +102,6 @@ impl Changes {
         }
         let mut before = settings(session, resource).await?;
         resource.alter(session, &operations, dry_run).await?;
-        note_without_effect(resource, &operations);
         if dry_run {
             return Ok(Vec::new());
         }
@@ -122,22 +121,6 @@ impl Changes {
         let subtract = self.subtract.iter().cloned().map(|(name, value)| (name, Operation::Subtract(value)));
         let delete = self.delete.iter().cloned().map(|name| (name, Operation::Delete));
         set.chain(append).chain(subtract).chain(delete).collect()
-    }
-}
-
-/// Names the settings that a node accepts and ignores. Its response has no place for that.
-fn note_without_effect(resource: &Resource, operations: &[(String, Operation)]) {
-    let owner = match resource {
-        Resource::Topic(_) => Owner::Topic,
-        Resource::Broker(_) | Resource::Cluster => Owner::Broker,
-        Resource::Group(_) => Owner::Group,
-        Resource::ClientMetrics(_) | Resource::Loggers(_) => return,
-    };
-    let layers = Layers::default();
-    for (name, _) in operations.iter().filter(|(_, operation)| *operation != Operation::Delete) {
-        if let Some(why) = owner.without_effect(&layers, name) {
-            note(format_args!("{name} has no effect in Ottla: {why}"));
-        }
     }
 }
 

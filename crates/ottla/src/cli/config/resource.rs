@@ -9,9 +9,10 @@ use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use ottla_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use ottla_protocol::messages::{BrokerId, DescribeConfigsRequest, IncrementalAlterConfigsRequest, StrBytes};
-use ottla_settings::Operation;
+use ottla_settings::{Layers, Operation, Owner};
 
 use crate::cli::connect::Session;
+use crate::cli::output::note;
 use crate::cli::refusal::Refusal;
 
 /// Begins with the first version whose response has the source of each value.
@@ -77,7 +78,27 @@ impl Resource {
                 broker.call(ALTER_VERSIONS, &request).await?.responses.pop().context("the broker tells nothing")?;
             Ok(Refusal::check(result.error_code, result.error_message.as_ref())?)
         };
-        session.retrying(alter).await
+        session.retrying(alter).await?;
+        self.note_without_effect(operations);
+        Ok(())
+    }
+
+    /// Names the settings that a node accepts and ignores. Its response has no place for that.
+    fn note_without_effect(&self, operations: &[(String, Operation)]) {
+        let owner = match self {
+            Resource::Topic(_) => Owner::Topic,
+            Resource::Broker(_) | Resource::Cluster => Owner::Broker,
+            Resource::Group(_) => Owner::Group,
+            Resource::ClientMetrics(_) | Resource::Loggers(_) => return,
+        };
+        let layers = Layers::default();
+        for (name, operation) in operations {
+            if let Operation::Set(text) | Operation::Append(text) | Operation::Subtract(text) = operation
+                && let Some(why) = owner.without_effect(&layers, name, text)
+            {
+                note(format_args!("{name} has no effect in Ottla: {why}"));
+            }
+        }
     }
 
     fn resource_type(&self) -> ResourceType {

@@ -1,12 +1,14 @@
 //! The work that all commands share which move many partitions.
 //!
 //! ```text
-//!   survey.rs, sizes.rs ──► plan/ ──► summary.rs, ask ──► throttle.rs ──► reassign ──► progress.rs ──► leaders, throttle.rs
+//!   survey.rs, sizes.rs ──► plan/ ──► summary.rs, ask ──► cordon.rs, throttle.rs ──► reassign
+//!                                                                          ──► progress.rs ──► leaders, throttle.rs
 //! ```
 //!
 //! The cluster gets all moves at once and carries them out by itself. A command keeps no state: run again, it plans from the replicas that
 //! moving partitions will have, so that it finds nothing new to move and follows what is under way.
 
+mod cordon;
 mod plan;
 mod progress;
 mod sizes;
@@ -92,6 +94,9 @@ impl Moving {
         let steps: Vec<&str> = moving.as_deref().into_iter().chain(sequel).collect();
         if !self.yes && !steps.is_empty() {
             confirm(&format!("This {}", steps.join(", and ")))?;
+        }
+        if let Goal::Drain(brokers) = goal {
+            cordon::set(session, survey, brokers).await;
         }
         let outcomes = begin(session, survey, &moves, self.throttle).await?;
         let refused: Vec<_> = outcomes.iter().filter_map(|(name, refusal)| Some((name, refusal.as_ref()?))).collect();

@@ -12,8 +12,8 @@ use crate::cli::connect::Session;
 use crate::cli::log_dirs::log_dirs;
 use crate::cli::partition::Name;
 
-/// The time for a broker's answer. Moves do not depend on sizes, so they do not wait for a broker that has just died.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
+/// The time for an answer that a plan can do without, so that it does not wait for a broker that has just died.
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(5);
 
 /// The sizes that the brokers have told.
 #[derive(Debug, Default)]

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
+use futures_util::future::join_all;
 use ottla_net::Topics;
 use ottla_protocol::messages::BrokerId;
 
-use super::Move;
 use super::plan::Broker;
+use super::{Move, cordon};
 use crate::cli::cluster::describe_cluster;
 use crate::cli::connect::Session;
 use crate::cli::partition::{Name, Reassignment, reassignments_at};
@@ -37,10 +38,19 @@ impl Survey {
         session.retrying(async || Survey::ask(session).await).await
     }
 
+    /// Also finds the brokers that are cordoned, which takes a request to each, and names them.
+    pub(in crate::cli) async fn take_for_plan(session: &Session) -> anyhow::Result<Survey> {
+        let mut survey = Survey::take(session).await?;
+        let running = survey.brokers.iter_mut().filter(|(_, broker)| broker.is_running);
+        join_all(running.map(async |(id, broker)| broker.is_cordoned = cordon::is_set(session, *id).await)).await;
+        survey.brokers.iter().filter(|(_, broker)| broker.is_cordoned).for_each(|(id, _)| cordon::announce(*id));
+        Ok(survey)
+    }
+
     async fn ask(session: &Session) -> anyhow::Result<Survey> {
         let brokers = describe_cluster(session).await?.brokers.into_iter().map(|broker| {
             let rack = broker.rack.map(|rack| rack.to_string());
-            (broker.broker_id.0, Broker { rack, is_running: !broker.is_fenced })
+            (broker.broker_id.0, Broker { rack, is_running: !broker.is_fenced, is_cordoned: false })
         });
         // The metadata has the old and the new replicas of a moving partition in one list. The same broker is asked for the moves before
         // and afterwards, so that none is missed that ends or begins in between.

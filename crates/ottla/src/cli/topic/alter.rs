@@ -65,7 +65,7 @@ pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
         return alter.connect.run(async |session| {
             find(session, topic).await?;
             let goal = Goal::Replicate { topic: topic.to_owned(), factor: factor.into() };
-            alter.moving.reach(session, &Survey::take(session).await?, &goal, None, alter.output).await
+            alter.moving.reach(session, &Survey::take_for_plan(session).await?, &goal, None, alter.output).await
         });
     }
     ensure!(alter.moving.throttle.is_none(), "--throttle is for --replication-factor");

@@ -31,6 +31,15 @@ pub(in crate::cli) struct Broker {
     /// Brokers without a rack count as one rack.
     pub(in crate::cli) rack: Option<String>,
     pub(in crate::cli) is_running: bool,
+    /// True if it is known to take no new replicas. Those that it has stay.
+    pub(in crate::cli) is_cordoned: bool,
+}
+
+impl Broker {
+    /// True if it can get new replicas.
+    pub(in crate::cli) fn is_open(&self) -> bool {
+        self.is_running && !self.is_cordoned
+    }
 }
 
 /// A partition and its brokers.
@@ -69,9 +78,9 @@ pub(super) fn plan(
     partitions: &[Placement],
     goal: &Goal,
 ) -> anyhow::Result<Vec<Vec<i32>>> {
-    let running = brokers.iter().filter(|(_, broker)| broker.is_running).map(|(id, _)| *id);
-    let open: Vec<i32> = running.filter(|id| !goal.drains(*id)).collect();
-    partitions.iter().try_for_each(|partition| goal.check(partition, &open))?;
+    let open = brokers.iter().filter(|(id, broker)| broker.is_open() && !goal.drains(**id));
+    let open: Vec<i32> = open.map(|(id, _)| *id).collect();
+    partitions.iter().try_for_each(|partition| goal.check(partition, brokers, &open))?;
     let mut drafts = Vec::new();
     for (topic, partitions) in partitions.chunk_by(|one, other| one.name.topic == other.name.topic).enumerate() {
         drafts.extend(partitions.iter().map(|before| Draft { before, topic, replicas: before.replicas.clone() }));
@@ -109,9 +118,10 @@ impl Goal {
     }
 
     /// Checks that `partition` can reach the goal if only the `open` brokers get new replicas.
-    fn check(&self, partition: &Placement, open: &[i32]) -> anyhow::Result<()> {
+    fn check(&self, partition: &Placement, brokers: &BTreeMap<i32, Broker>, open: &[i32]) -> anyhow::Result<()> {
         let away: Vec<_> = partition.replicas.iter().filter(|id| !open.contains(id) && !self.drains(**id)).collect();
-        if let (true, Some(id)) = (self.is_rebalance(), away.first()) {
+        let stopped = away.iter().find(|id| !brokers.get(**id).is_some_and(|broker| broker.is_running));
+        if let (true, Some(id)) = (self.is_rebalance(), stopped) {
             bail!("broker {id} has replicas and does not run: start it, or move them with `ottla broker drain {id}`");
         }
         let (topic, factor, possible) = (&partition.name.topic, self.factor(partition), open.len() + away.len());

@@ -19,7 +19,8 @@ struct Cluster {
 impl Cluster {
     /// Brokers from 0 on in these racks, and topics `t0`, `t1` and so on with the replicas and the size of each partition.
     fn new(racks: &[u8], topics: Vec<Vec<(Vec<i32>, u64)>>) -> Cluster {
-        let brokers = racks.iter().map(|rack| Broker { rack: Some(rack.to_string()), is_running: true });
+        let brokers =
+            racks.iter().map(|rack| Broker { rack: Some(rack.to_string()), is_running: true, is_cordoned: false });
         let partitions = topics.into_iter().enumerate().flat_map(|(topic, partitions)| {
             (0..).zip(partitions).map(move |(index, (replicas, bytes))| Placement {
                 name: Name::new(format!("t{topic}"), index),
@@ -120,6 +121,16 @@ proptest! {
         let left = after.racks(after.brokers.keys().skip(1));
         for (new, old) in after.partitions.iter().zip(&before.partitions) {
             prop_assert!(after.racks(&new.replicas) >= before.racks(&old.replicas).min(left));
+        }
+    }
+
+    #[test]
+    fn a_cordoned_broker_gets_no_replica(mut before in clusters(3)) {
+        before.brokers.get_mut(&0).unwrap().is_cordoned = true;
+        for goal in [Goal::Rebalance { factor_min: 2 }, Goal::Replicate { topic: "t0".to_owned(), factor: 3 }] {
+            for (new, old) in before.after(&goal).partitions.iter().zip(&before.partitions) {
+                prop_assert!(!new.replicas.contains(&0) || old.replicas.contains(&0));
+            }
         }
     }
 

@@ -8,7 +8,12 @@ use super::election::Change;
 use super::levels::require_level_3;
 use super::settings::write_caching;
 use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
-use crate::{ConfigRecord, ConfigResource, Error, Record, Topic};
+use crate::{ConfigRecord, ConfigResource, Error, Image, Record, Topic};
+
+/// The most groups that have settings, and the most bytes of all their settings. A group need not exist to have some, and keeps them when
+/// it is deleted, so nothing else bounds them.
+const GROUPS_MAX: usize = 10_000;
+const GROUP_BYTES_MAX: usize = 4 << 20;
 
 /// Changes dynamic settings. Each resource succeeds or fails by itself. The caller has validated names and values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,10 +52,14 @@ impl Decide for AlterConfigs {
     /// The same entry marks partitions whose acks become cached, and updates the eligible leader replicas for a new `min.insync.replicas`.
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
         let mut records = Vec::new();
+        let mut of_groups = None;
         let alter = |resource: &ResourceChange| {
             let changed = alter_resource(context, resource)?;
             if records.len() + changed.len() > RECORDS_PER_REQUEST_MAX {
                 return Err(Error::TooLarge);
+            }
+            if let ConfigResource::Group(group) = &resource.resource {
+                of_groups.get_or_insert_with(|| GroupUsage::of(context.image)).count(context.image, group, resource)?;
             }
             records.extend(changed);
             Ok(())
@@ -88,6 +97,46 @@ fn alter_resource(context: &Context<'_>, change: &ResourceChange) -> Result<Vec<
     Ok(change.changes.iter().filter(differs).map(record).collect())
 }
 
+/// The room that the settings of groups take.
+#[derive(Clone, Copy)]
+struct GroupUsage {
+    groups: usize,
+    bytes: usize,
+}
+
+impl GroupUsage {
+    fn of(image: &Image) -> GroupUsage {
+        let bytes = image.group_configs.iter().map(|(group, configs)| GroupUsage::of_one(group, configs).bytes);
+        GroupUsage { groups: image.group_configs.len(), bytes: bytes.sum() }
+    }
+
+    /// Each record of a setting repeats the group's id.
+    fn of_one(group: &str, configs: &BTreeMap<String, String>) -> GroupUsage {
+        let bytes = configs.iter().map(|(name, value)| group.len() + name.len() + value.len());
+        GroupUsage { groups: usize::from(!configs.is_empty()), bytes: bytes.sum() }
+    }
+
+    /// Counts the `change` of one group. Errors: it needs more room, and there is none.
+    fn count(&mut self, image: &Image, group: &str, change: &ResourceChange) -> Result<(), Error> {
+        let mut configs = BTreeMap::clone(&image.configs(&change.resource));
+        let before = GroupUsage::of_one(group, &configs);
+        for ConfigChange { name, value } in change.changes.iter().cloned() {
+            match value {
+                Some(value) => configs.insert(name, value),
+                None => configs.remove(&name),
+            };
+        }
+        let after = GroupUsage::of_one(group, &configs);
+        let groups = (self.groups + after.groups).saturating_sub(before.groups);
+        let bytes = (self.bytes + after.bytes).saturating_sub(before.bytes);
+        if groups > GROUPS_MAX.max(self.groups) || bytes > GROUP_BYTES_MAX.max(self.bytes) {
+            return Err(Error::TooManyGroupConfigs);
+        }
+        *self = GroupUsage { groups, bytes };
+        Ok(())
+    }
+}
+
 /// The changes of partitions that follow from the new settings.
 fn partition_changes(context: &Context<'_>, settings: &[Record]) -> Vec<Record> {
     let after = context.image.apply(settings, context.image.metadata_offset);
@@ -111,4 +160,37 @@ fn partition_changes(context: &Context<'_>, settings: &[Record]) -> Vec<Record> 
         }
     }
     records
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::Cluster;
+
+    fn change(group: usize, value: Option<&str>) -> ResourceChange {
+        let changes = vec![ConfigChange { name: "n".to_owned(), value: value.map(str::to_owned) }];
+        ResourceChange { resource: ConfigResource::Group(group.to_string()), changes, based_on: None }
+    }
+
+    fn alter(cluster: &mut Cluster, resources: impl IntoIterator<Item = ResourceChange>) -> Vec<Result<(), Error>> {
+        cluster.submit(&AlterConfigs { resources: Vec::from_iter(resources), validate_only: false })
+    }
+
+    #[test]
+    fn the_number_of_groups_with_settings_is_limited() {
+        let mut cluster = Cluster::of(1);
+        assert!(alter(&mut cluster, (1..GROUPS_MAX).map(|group| change(group, Some("1")))).iter().all(Result::is_ok));
+        let outcomes =
+            alter(&mut cluster, [change(0, Some("1")), change(GROUPS_MAX, Some("1")), change(1, Some("22"))]);
+        assert_eq!(outcomes, [Ok(()), Err(Error::TooManyGroupConfigs), Ok(())]);
+        assert_eq!(alter(&mut cluster, [change(0, None), change(GROUPS_MAX, Some("1"))]), [Ok(()), Ok(())]);
+    }
+
+    #[test]
+    fn the_bytes_of_the_settings_of_groups_are_limited() {
+        let half = "1".repeat(GROUP_BYTES_MAX / 2);
+        let outcomes =
+            alter(&mut Cluster::of(1), [change(0, Some(&half)), change(1, Some(&half)), change(2, Some("1"))]);
+        assert_eq!(outcomes, [Ok(()), Err(Error::TooManyGroupConfigs), Ok(())]);
+    }
 }

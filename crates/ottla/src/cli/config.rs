@@ -70,7 +70,7 @@ struct Choice {
     #[arg(long, value_name = "ID")]
     loggers: Option<i32>,
 
-    /// The settings of a group
+    /// The settings of a group; they are for group protocols that are not served yet, and have no effect
     #[arg(long)]
     group: Option<String>,
 

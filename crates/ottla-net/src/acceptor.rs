@@ -19,7 +19,7 @@ use crate::reply_memory::{HeldReplies, ReplyMemory};
 use crate::timer::{self, Instant};
 use crate::traffic::Traffic;
 use crate::transport::{Listener, Stream};
-use crate::{ConnectionId, ConnectionInfo, Limits, RequestMemory, Service, Session, TaskScope};
+use crate::{ConnectionId, ConnectionInfo, ExemptListener, Limits, RequestMemory, Service, Session, TaskScope};
 
 /// The pause in accepting after an error such as having no descriptors left.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -81,6 +81,7 @@ struct OpenConnections {
     by_runtime: Vec<usize>,
     /// The limits in effect, which begin as those of [`Limits`].
     connections_max: usize,
+    exempt: Option<ExemptListener>,
     connections_per_ip_max: usize,
 }
 
@@ -116,6 +117,7 @@ impl Acceptor {
         assert!(!runtimes.is_empty(), "connections need a runtime to be served on");
         let limits = Limits { idle_max: limits.idle_max.clamp(IDLE_MIN, IDLE_MAX), ..limits };
         let Limits { connections_max, connections_per_ip_max, .. } = limits;
+        let exempt = limits.exempt.clone();
         let shared = Shared {
             service,
             reply_memory: ReplyMemory::new(limits.held_reply_bytes_max),
@@ -126,6 +128,7 @@ impl Acceptor {
                 by_address: BTreeMap::new(),
                 by_runtime: vec![0; runtimes.len()],
                 connections_max,
+                exempt,
                 connections_per_ip_max,
             }),
             traffic: runtimes.iter().map(|_| Arc::default()).collect(),
@@ -154,6 +157,7 @@ impl Acceptor {
     pub fn limit_connections(&self, limits: &Limits) {
         let mut open = self.shared.open.lock();
         open.connections_max = limits.connections_max;
+        open.exempt.clone_from(&limits.exempt);
         open.connections_per_ip_max = limits.connections_per_ip_max;
     }
 
@@ -233,7 +237,7 @@ impl Shared {
     ) {
         let (peer_address, local_address) = (stream.peer_address(), stream.local_address());
         let client = ClientName::new(self.refusals.clone());
-        let slot = match self.take_slot(peer_address.ip(), runtime) {
+        let slot = match self.take_slot(listener, peer_address.ip(), runtime) {
             Ok(slot) => slot,
             Err(limit) => {
                 self.refused.fetch_add(1, Ordering::Relaxed);
@@ -278,13 +282,19 @@ impl Shared {
     }
 
     /// Counts one more connection. Errors: the limit that it would exceed.
-    fn take_slot(self: &Arc<Self>, address: IpAddr, runtime: usize) -> Result<ConnectionSlot, ConnectionLimit> {
+    fn take_slot(
+        self: &Arc<Self>,
+        listener: &str,
+        address: IpAddr,
+        runtime: usize,
+    ) -> Result<ConnectionSlot, ConnectionLimit> {
         // An IPv6 socket shows an IPv4 client by a mapped address; both forms count as one address.
         let address = address.to_canonical();
         let mut open = self.open.lock();
         let total: usize = open.by_runtime.iter().sum();
         let of_address = open.by_address.get(&address).copied().unwrap_or(0);
-        if total >= open.connections_max {
+        let exempt = open.exempt.as_ref().filter(|exempt| exempt.name == listener);
+        if total >= exempt.map_or(open.connections_max, |exempt| exempt.connections_max) {
             return Err(ConnectionLimit::Total(total));
         }
         if of_address >= open.connections_per_ip_max {

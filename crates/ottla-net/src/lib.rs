@@ -38,7 +38,7 @@ pub use client::{
 };
 pub use entrance::{Entrance, Handshake};
 pub use frame::{FrameDecoder, FrameError, FrameHead, FrameSizes};
-pub use limits::{Limits, MemoryPermit, RequestMemory, StrangerLimits};
+pub use limits::{ExemptListener, Limits, MemoryPermit, RequestMemory, StrangerLimits};
 pub use offload::offload;
 pub use refusals::ClientName;
 pub use reply_sender::PIECE_BYTES;

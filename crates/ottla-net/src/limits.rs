@@ -28,10 +28,21 @@ pub struct Limits {
     pub frame_transfer_max: Duration,
     /// The most connections that a listener has at a time (`max.connections`).
     pub connections_max: usize,
+    /// The listener that is exempt from `connections_max`, so that the clients of the others cannot lock followers out.
+    pub exempt: Option<ExemptListener>,
     /// The most connections from one IP address (`max.connections.per.ip`).
     pub connections_per_ip_max: usize,
     /// Further limits on clients that are not [admitted](crate::Session::admit) yet; `None` if clients need not be.
     pub strangers: Option<StrangerLimits>,
+}
+
+/// A listener with a limit of its own on connections. Source: Kafka `ConnectionQuotas.protectedListener`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExemptListener {
+    /// The listener's name.
+    pub name: String,
+    /// The number of connections, over all listeners, from which on this one takes no more either.
+    pub connections_max: usize,
 }
 
 /// The limits on a client that is not admitted yet.
@@ -64,6 +75,7 @@ impl Default for Limits {
             idle_max: Duration::from_secs(600),
             frame_transfer_max: Duration::from_secs(30),
             connections_max: 10_000,
+            exempt: None,
             connections_per_ip_max: 10_000,
             strangers: None,
         }

@@ -33,7 +33,7 @@ use crate::member::SILENCE_MIN;
 const MESSAGE_MEMORY: usize = 256 << 20;
 
 /// The level of the metadata from which on a cluster can have several nodes.
-const LEVEL_OF_SEVERAL: i16 = 2;
+pub(crate) const LEVEL_OF_SEVERAL: i16 = 2;
 
 /// Pause after a request was refused because the active controller's disk is full, or that controller stops.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);

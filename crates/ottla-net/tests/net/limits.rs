@@ -530,6 +530,22 @@ async fn connections_are_limited_in_total_and_by_address() {
     receive(&mut next).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_exempt_listener_takes_connections_when_the_others_are_full() {
+    let exempt = Some(ottla_net::ExemptListener { name: "BROKERS".to_owned(), connections_max: 2 });
+    let world = World::new(Limits { connections_max: 1, exempt, ..Limits::default() }, echo_after_delay);
+    let listener = world.broker.bind((BROKER, PORT + 1).into()).expect("free");
+    world.acceptor.serve("BROKERS", listener, &world.scope);
+    let _client = world.connect().await;
+    assert!(is_over(&mut world.connect().await).await, "a second client");
+
+    let endpoint = Endpoint::new("broker", PORT + 1);
+    let mut follower = world.client.connect(&endpoint).await.expect("taken");
+    send(&mut follower, &numbered(0, 0)).await;
+    receive(&mut follower).await;
+    assert!(is_over(&mut world.client.connect(&endpoint).await.expect("taken")).await, "beyond its own limit");
+}
+
 /// A listener whose first accepts fail for want of descriptors.
 #[derive(Debug)]
 struct ExhaustedListener {

@@ -52,7 +52,8 @@ settings! {
         /// Time after which a silent connection is closed; -1 keeps it.
         connections_max_idle: Option<Duration> = Setting::long("connections.max.idle.ms").default("600000");
 
-        /// Largest number of connections to the node; further ones are closed at once.
+        /// Largest number of connections to the node; further ones are closed at once. In a cluster, the listener for
+        /// other brokers is exempt if clients have another.
         max_connections: usize = Setting::int("max.connections").default("2147483647").at_least(0).cluster_wide();
 
         /// Largest number of connections from one address; further ones are closed at once.

@@ -86,8 +86,8 @@ fn no_broker_there(endpoint: &Endpoint, source: &CallError) -> Error {
             anyhow!("{endpoint} takes connections but does not answer: it hangs, or it is no broker")
         }
         CallError::Closed => anyhow!(
-            "{endpoint} closes the connection at the first request: it is no broker, or its listener wants TLS or a certificate, \
-             which are set in the file of --command-config"
+            "{endpoint} closes the connection at the first request: it is no broker, it has reached max.connections, or its \
+             listener wants TLS or a certificate, which are set in the file of --command-config"
         ),
         CallError::Malformed(_) | CallError::Unencodable(_) => {
             anyhow!(

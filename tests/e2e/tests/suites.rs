@@ -27,7 +27,7 @@ fn assert_all_but_the_listed_pass(suite: ClientSuite, passing: usize) {
 
 #[test]
 fn kafka_python() {
-    assert_all_but_the_listed_pass(ClientSuite::KafkaPython, 53);
+    assert_all_but_the_listed_pass(ClientSuite::KafkaPython, 64);
 }
 
 // CI has no time for these, since each builds librdkafka first. A proof runs them all.

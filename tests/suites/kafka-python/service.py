@@ -20,4 +20,4 @@ class ExternalService:
 
 
 class SpawnedService:
-    """Not implemented, because no test that must pass starts a broker."""
+    """Not implemented: own_brokers.py starts the brokers of the tests that want their own."""

@@ -1,10 +1,12 @@
 //! The suite of kafka-python. Its source distribution contains integration tests, which pytest runs.
 
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
 
 use super::{ClientSuite, Outcomes, limited};
+use crate::binary;
 use crate::home::{Home, make_folder, read_file, run as run_to_end, text_files, write_file};
 
 const PACKAGE: &str = "kafka-python==3.0.12";
@@ -19,6 +21,10 @@ const TEST_LIMIT_SECONDS: &str = "60";
 /// The common prefix of the tests' names.
 const COMMON: &str = "test/integration/";
 
+/// The tests that start brokers of their own, and skip themselves or fail if they are given one.
+const WITH_OWN_BROKERS: [&str; 2] =
+    ["test/integration/test_sasl_integration.py", "test/integration/test_ssl_integration.py"];
+
 /// Attempts after a failure, because of a race in the client. If a consumer without a group subscribes while a metadata response about no
 /// topic is on its way, it takes that response for one about its topic, does not ask again, and reads nothing. A defect of the broker would
 /// show in every attempt.
@@ -29,15 +35,24 @@ pub(super) fn run(suite: ClientSuite, bootstrap: &str) -> Result<Outcomes> {
     install(suite, &home)?;
     let written = home.path.join("outcomes");
     write_file(&written, "")?;
+    let mut others = pytest(suite, &home, &written);
+    others.arg(COMMON).args(WITH_OWN_BROKERS.iter().flat_map(|file| ["--ignore", file]));
+    suite.run_tests(others.env("KAFKA_URI", format!("kafka://{bootstrap}")))?;
+    let mut secured = pytest(suite, &home, &written);
+    suite.run_tests(secured.args(WITH_OWN_BROKERS).args(["-p", "own_brokers"]).env("OTTLA_BIN", binary()))?;
+    parse(&read_file(&written).context("read the outcomes")?)
+}
+
+/// A run of pytest that adds its outcomes to the file `written`.
+fn pytest(suite: ClientSuite, home: &Home, written: &Path) -> Command {
     let mut pytest = limited(home.path.join("venv/bin/pytest"));
-    pytest.args([COMMON, "-p", "outcomes", "-p", "no:cacheprovider", "-q", "--tb=short", "--show-capture=no"]);
+    pytest.args(["-p", "outcomes", "-p", "no:cacheprovider", "-q", "--tb=short", "--show-capture=no"]);
     pytest.args(["--reruns", RERUNS_MAX, "--rerun-except", "IncompatibleBrokerVersion"]);
     pytest.args(["--timeout", TEST_LIMIT_SECONDS, "--timeout-method=signal"]).current_dir(home.path.join(FOLDER));
-    pytest.env("PYTHONPATH", suite.sources()).env("PYTHONDONTWRITEBYTECODE", "1").env("OUTCOMES", &written);
-    // The tests would look here for a Kafka to start if `KAFKA_URI` did not name a running broker.
+    pytest.env("PYTHONPATH", suite.sources()).env("PYTHONDONTWRITEBYTECODE", "1").env("OUTCOMES", written);
+    // The tests demand a folder of Kafka's, although nothing in it is run.
     pytest.env("KAFKA_ROOT", home.path.join("no-kafka")).env("KAFKA_VERSION", KAFKA_VERSION);
-    suite.run_tests(pytest.env("KAFKA_URI", format!("kafka://{bootstrap}")))?;
-    parse(&read_file(&written).context("read the outcomes")?)
+    pytest
 }
 
 /// Parses lines of `OUTCOME TEST`, several for each test.

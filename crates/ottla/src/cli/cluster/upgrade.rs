@@ -28,7 +28,7 @@ Example:
     ottla cluster upgrade --yes")]
 pub(super) struct Upgrade {
     /// Do not ask
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
 
     #[command(flatten)]

@@ -27,7 +27,7 @@ pub(super) struct Recover {
     sources: Sources,
 
     /// Do not ask
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
 }
 

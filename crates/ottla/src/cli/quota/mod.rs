@@ -11,6 +11,7 @@ use serde::Serialize;
 
 use self::requests::{Values, alter, describe};
 use super::connect::Connect;
+use super::moves::throttle;
 use super::name_value;
 use super::output::Output;
 use super::table::Table;
@@ -47,7 +48,7 @@ struct List {
 /// The arguments of `ottla quota set`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Quotas of users and client ids, on each broker:
-    producer_byte_rate        bytes written per second
+    producer_byte_rate        bytes written per second: 1000000, 50M, 1GiB
     consumer_byte_rate        bytes read per second
     request_percentage        percent of one thread's time
     controller_mutation_rate  partitions created or deleted per second
@@ -200,6 +201,25 @@ fn parse_kind(name: &str) -> Result<QuotaKind, String> {
 
 fn parse_quota(text: &str) -> Result<(QuotaKind, f64), String> {
     let (name, value) = name_value::parse(text)?;
-    let number = value.parse().ok().filter(|number| *number > 0.0);
-    Ok((parse_kind(&name)?, number.ok_or("the value is a number above 0, without a unit")?))
+    let kind = parse_kind(&name)?;
+    match value.parse() {
+        Ok(number) if number > 0.0 => Ok((kind, number)),
+        Err(_) if name.ends_with("_byte_rate") => {
+            Ok((kind, throttle::rate(&value).map_err(|error| error.to_string())? as f64))
+        }
+        _ => Err("the value is a number above 0; only rates of bytes take a unit".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_rates_of_bytes_take_a_unit() {
+        let value = |text| parse_quota(text).map(|(_, value)| value.to_string()).ok();
+        assert_eq!(value("producer_byte_rate=2MiB").as_deref(), Some("2097152"));
+        assert_eq!(value("request_percentage=1.5").as_deref(), Some("1.5"));
+        assert_eq!(["producer_byte_rate=0", "request_percentage=2M"].map(value), [None, None]);
+    }
 }

@@ -46,7 +46,7 @@ pub(super) struct DeleteRecords {
     partition: Vec<i32>,
 
     /// Do not ask
-    #[arg(long)]
+    #[arg(short, long)]
     yes: bool,
 
     #[command(flatten)]

@@ -72,7 +72,12 @@ fn settings_are_altered_and_described() {
         log.cleanup.policy=compact,delete sensitive=false synonyms={DYNAMIC_DEFAULT_BROKER_CONFIG:log.cleanup.policy=compact,delete}\n";
     assert_eq!(configs("--describe --entity-type brokers"), expected);
 
-    configs("--alter --group g --add-config share.auto.offset.reset=earliest");
+    let (code, _, errors) = tools.run("kafka-configs.sh", "--describe --entity-type topics --entity-default", "");
+    assert!(code == Some(1) && errors.contains("must not be specified with --describe of topics"), "{errors}");
+
+    let (code, _, notes) =
+        tools.run("kafka-configs.sh", "--alter --group g --add-config share.auto.offset.reset=earliest", "");
+    assert!(code == Some(0) && notes.contains("has no effect"), "{notes}");
     let groups = configs("--describe --entity-type groups");
     assert!(groups.starts_with("Dynamic configs for group g are:\n  share.auto.offset.reset=earliest "), "{groups}");
     let (code, _, errors) = tools.run("kafka-configs.sh", "--alter --broker 1 --add-config log.dirs=/a", "");

@@ -114,8 +114,10 @@ impl Configs {
             ("client-metrics", self.client_metrics.as_deref()),
         ];
         let (entity_name, is_default) = (self.entity_name.first().map(String::as_str), self.entity_default > 0);
+        let names = [&self.topic, &self.broker, &self.broker_logger, &self.group, &self.client_metrics];
+        let is_unnamed = names.iter().any(|name| name.as_deref() == Some(""));
         // An unset variable in a script must not turn a change of one broker into one of all.
-        ensure!(![entity_name, self.broker.as_deref()].contains(&Some("")), "An entity's name cannot be empty");
+        ensure!(entity_name != Some("") && !is_unnamed, "An entity's name cannot be empty");
         let (entity_type, name) = match (named.into_iter().find(|(_, name)| name.is_some()), self.entity_type.first()) {
             (Some(_), _) if is_default || entity_name.is_some() => {
                 bail!("--entity-{{type,name,default}} should not be used in conjunction with specific entity flags")
@@ -125,7 +127,11 @@ impl Configs {
             (None, None) => bail!("At least one entity type must be specified"),
         };
         let kind = Kind::of(entity_type)?;
-        ensure!(name != Some("") || entity_type == "brokers", "{entity_type} have no default entity");
+        let action = if self.alter { "--alter" } else { "--describe" };
+        ensure!(
+            name != Some("") || entity_type == "brokers",
+            "--entity-default must not be specified with {action} of {entity_type}"
+        );
         Ok((kind, name))
     }
 }

@@ -105,7 +105,8 @@ impl TestBroker {
         let lost_leaders = watch::Sender::default();
         let settings = Arc::new(settings);
         let live_settings = LiveSettings::new(settings.clone(), Arc::new(layers));
-        let audit = Audit::new(NODE, clock.clone());
+        let is_audited = settings.authorization.audit_log_topic.is_some();
+        let audit = if is_audited { Audit::new(NODE, clock.clone()) } else { Audit::default() };
         let broker = Broker::new(BrokerParts {
             broker_id: NODE,
             authorizer: Authorizer::new(&settings.authorization, audit.clone()),

@@ -88,7 +88,7 @@ impl AuditLog {
             loop {
                 tokio::select! {
                     biased;
-                    () = audit.has_lines(stream) => sink.append_all(&audit.take(stream)).await,
+                    () = audit.has_lines(stream) => audit.write(stream, |lines| sink.append_all(lines)).await,
                     () = scope.stopping() => return,
                 }
             }
@@ -97,7 +97,7 @@ impl AuditLog {
 }
 
 impl Sink {
-    async fn append_all(&mut self, lines: &[String]) {
+    async fn append_all(&mut self, lines: Vec<String>) {
         let mut bytes = 0;
         let fills_write = |line: &String| {
             bytes = if bytes >= WRITE_BYTES { line.len() } else { bytes + line.len() };

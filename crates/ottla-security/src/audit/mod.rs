@@ -1,4 +1,4 @@
-//! [`Audit`]: turns refusals and changes into JSON lines, which wait in memory until the node writes them. Nobody who reports one waits.
+//! [`Audit`]: turns refusals and changes into JSON lines, which wait in memory until the node writes them.
 //!
 //! Anybody can cause refusals. So they are limited (`window.rs`), and have a [`Stream`] of their own from here to the disk, in which they
 //! push out no change.
@@ -16,13 +16,16 @@ use ottla_net::timer;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::Value;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 pub use event::{Actor, Change, Refusal};
 use window::Window;
 
 /// The time for which repetitions of a refusal are counted before they get a line.
 const WINDOW: Duration = Duration::from_secs(60);
+
+/// The longest time that a response waits for its lines. Changes must stay possible without the log: one of them may repair it.
+const WRITE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The most bytes of lines that wait in one stream.
 const QUEUE_BYTES_MAX: usize = 16 << 20;
@@ -64,6 +67,8 @@ struct Queue {
     bytes: usize,
     /// The lines after `lines` that had no room.
     lost: u64,
+    /// Dropped when `lines` are written.
+    unwritten: watch::Sender<()>,
 }
 
 #[derive(Serialize)]
@@ -95,7 +100,7 @@ enum Gap {
 }
 
 impl Audit {
-    /// An audit log that is switched on. The node [takes](Audit::take) its lines, and runs [`Audit::sum_up_each_minute`].
+    /// An audit log that is switched on. The node [writes](Audit::write) its lines, and runs [`Audit::sum_up_each_minute`].
     pub fn new(node_id: BrokerId, clock: Arc<dyn Clock>) -> Audit {
         let (window, refused, queues, lost) = Default::default();
         Audit(Some(Arc::new(Shared { node_id, clock, window, refused, queues, lost })))
@@ -116,18 +121,32 @@ impl Audit {
         Attempt(self.0.clone().map(|shared| (shared, actor.clone(), change)))
     }
 
+    /// Waits until the changes that were reported so far are on disk, but at most two seconds. Handlers call it before they respond.
+    pub async fn written(&self) {
+        let Some(shared) = &self.0 else { return };
+        let (queue, has_lines) = &shared.queues[Stream::Changes as usize];
+        let mut unwritten = queue.lock().unwritten.subscribe();
+        // The queue may be empty because its lines are being written. It gets its turn after them.
+        has_lines.notify_one();
+        let _ = timer::timeout(WRITE_WAIT_MAX, unwritten.changed()).await;
+    }
+
     /// Waits until `stream` may have lines.
     pub async fn has_lines(&self, stream: Stream) {
         let Some(shared) = &self.0 else { return std::future::pending().await };
         shared.queues[stream as usize].1.notified().await;
     }
 
-    /// Takes the lines that wait in `stream`. They have no line ends.
+    /// Hands the lines that wait in `stream` to `write`, which returns when they are on disk. A stream has one write at a time.
+    pub async fn write<F: Future<Output = ()>>(&self, stream: Stream, write: impl FnOnce(Vec<String>) -> F) {
+        let Some(shared) = &self.0 else { return };
+        let (lines, _unwritten) = shared.take(stream);
+        write(lines).await;
+    }
+
+    /// Takes the lines that wait in `stream`, for tests. They have no line ends.
     pub fn take(&self, stream: Stream) -> Vec<String> {
-        let Some(shared) = &self.0 else { return Vec::new() };
-        let Queue { mut lines, lost, .. } = mem::take(&mut *shared.queues[stream as usize].0.lock());
-        lines.extend((lost > 0).then(|| shared.line(None, Gap::LinesLost, End::Count(lost))));
-        lines
+        self.0.as_ref().map(|shared| shared.take(stream).0).unwrap_or_default()
     }
 
     /// The number of lines that were not taken in time.
@@ -161,6 +180,12 @@ impl Audit {
 }
 
 impl Shared {
+    fn take(&self, stream: Stream) -> (Vec<String>, watch::Sender<()>) {
+        let Queue { mut lines, lost, unwritten, .. } = mem::take(&mut *self.queues[stream as usize].0.lock());
+        lines.extend((lost > 0).then(|| self.line(None, Gap::LinesLost, End::Count(lost))));
+        (lines, unwritten)
+    }
+
     fn push(&self, stream: Stream, actor: Option<&Actor>, event: impl Serialize, end: End) {
         let (line, (queue, has_lines)) = (self.line(actor, event, end), &self.queues[stream as usize]);
         let mut queue = queue.lock();
@@ -298,6 +323,28 @@ mod tests {
             end(audit.attempt(&client(1), change("a")));
         }
         assert_eq!(take(&audit, Stream::Changes, "outcome"), ["done", "unknown"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_change_waits_for_the_write_that_has_its_line_but_not_for_ever() {
+        for write_time in [WRITE_WAIT_MAX / 4, WINDOW] {
+            let (audit, began_at) = (audit(), timer::now());
+            audit.attempt(&client(1), change("a")).done();
+            let writer = async {
+                loop {
+                    audit.has_lines(Stream::Changes).await;
+                    let write =
+                        |lines: Vec<_>| timer::sleep(if lines.is_empty() { Duration::ZERO } else { write_time });
+                    audit.write(Stream::Changes, write).await;
+                }
+            };
+            tokio::select! {
+                biased;
+                () = writer => (),
+                () = audit.written() => (),
+            }
+            assert_eq!(began_at.elapsed(), write_time.min(WRITE_WAIT_MAX));
+        }
     }
 
     #[test]

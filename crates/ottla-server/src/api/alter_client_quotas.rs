@@ -58,7 +58,9 @@ fn handle(
             attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));
             result(entity, outcome.err())
         });
-        AlterClientQuotasResponse::default().with_entries(entries.collect())
+        let response = AlterClientQuotasResponse::default().with_entries(entries.collect());
+        broker.audit().written().await;
+        response
     })
 }
 

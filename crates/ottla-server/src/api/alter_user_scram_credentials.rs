@@ -53,7 +53,9 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: Request) -> Outcome<Res
             attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));
             result(&user, outcome.err())
         });
-        Response::default().with_results(results.collect())
+        let response = Response::default().with_results(results.collect());
+        broker.audit().written().await;
+        response
     })
 }
 

@@ -54,6 +54,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateAclsRequest) -> O
         let attempts: Vec<_> = acls.iter().cloned().map(attempt).collect();
         let created = change_acls(&broker, CreateAclsDecision { acls }).await;
         attempts.into_iter().for_each(|attempt| settle(attempt, &created));
+        broker.audit().written().await;
         let results = read.into_iter().map(|acl| result(acl.and_then(|_| created.clone())));
         CreateAclsResponse::default().with_results(results.collect())
     })

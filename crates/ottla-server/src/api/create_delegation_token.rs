@@ -57,6 +57,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: Request) -> Outcome<Res
     Outcome::LaterAlone(Box::pin(async move {
         let outcome = store(&broker, token.clone(), hmac.clone()).await;
         settle(attempt, &outcome);
+        broker.audit().written().await;
         match outcome {
             Ok(()) => response
                 .with_issue_timestamp_ms(token.issued_at.0)

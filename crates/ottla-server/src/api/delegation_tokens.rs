@@ -62,6 +62,7 @@ pub(super) fn set_expiry(
         let (request, attempt) = admitted?;
         let outcome = decide_at_level_3(&broker, request).await.and_then(|decided| decided.map_err(Failure::from));
         settle(attempt, &outcome);
+        broker.audit().written().await;
         outcome
     };
     async { decided.await.map_or_else(|failure| (failure.code, Timestamp::NONE), |expiry| (ErrorCode::None, expiry)) }

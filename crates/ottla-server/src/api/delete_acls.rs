@@ -63,6 +63,7 @@ async fn delete(broker: &Broker, actor: &Actor, filters: Vec<AclFilter>) -> Resu
         }
         Err(_) => attempts.into_iter().for_each(|attempt| settle(attempt, &deleted)),
     }
+    broker.audit().written().await;
     deleted
 }
 

@@ -91,6 +91,7 @@ pub(crate) async fn alter(
             }
         }
     }
+    broker.audit().written().await;
     outcomes.into_iter().map(|outcome| outcome.unwrap_or_else(|| Err(Error::StaleConfigs.into()))).collect()
 }
 

@@ -90,6 +90,24 @@ impl Rights {
             .is_none_or(|limited| limited.rules().is_some_and(|rules| rules.allow_on_any(operation, resource_type)))
     }
 
+    /// Returns false if the client has been given no right at all. The node does no costly work for such a one.
+    pub fn has_any(&self) -> bool {
+        self.0.as_ref().is_none_or(|limited| limited.rules().is_some_and(|rules| rules.grant_anything()))
+    }
+
+    /// Like [`Rights::has_any`], before a request of so many bytes is decoded. A refusal goes to the audit log and the node's log.
+    pub fn admits_large(&self, bytes: usize) -> bool {
+        let Some(Limited { policy, connection, api, .. }) = self.0.as_deref().filter(|_| !self.has_any()) else {
+            return true;
+        };
+        let principal = connection.session.principal();
+        let reason =
+            format_args!("{principal} has no right at all, so its request of {bytes} bytes is not read ({api})");
+        connection.refuse(("authorization", api), reason, None);
+        policy.audit.refused(&Actor::of(connection), Refusal::RequestUnread { api });
+        false
+    }
+
     /// The allowed operations on `resource`, as a bit for the code of each (KIP-430).
     pub fn operations(&self, resource: Resource<'_>) -> i32 {
         if resource == Resource::CLUSTER && !self.allows(Describe, resource) {
@@ -111,12 +129,16 @@ impl Limited {
     }
 
     fn allows(&self, operation: AclOperation, resource: Resource<'_>) -> bool {
-        let Some(rules) = self.rules() else { return false };
-        // Otherwise a right on all topics would be enough to forge or erase the audit log.
-        if self.is_audit_topic(resource) && !matches!(operation, Read | Describe | DescribeConfigs) {
-            return rules.allow(ClusterAction, Resource::CLUSTER);
+        let (operation, resource) = self.needed_for(operation, resource);
+        self.rules().is_some_and(|rules| rules.allow(operation, resource))
+    }
+
+    /// The right that an operation needs. A right on all topics must not be enough to forge or erase the audit log.
+    fn needed_for<'a>(&self, operation: AclOperation, resource: Resource<'a>) -> (AclOperation, Resource<'a>) {
+        match self.is_audit_topic(resource) && !matches!(operation, Read | Describe | DescribeConfigs) {
+            true => (ClusterAction, Resource::CLUSTER),
+            false => (operation, resource),
         }
-        rules.allow(operation, resource)
     }
 
     fn is_audit_topic(&self, resource: Resource<'_>) -> bool {
@@ -127,7 +149,8 @@ impl Limited {
         let Limited { policy, connection, api, .. } = self;
         let earlier = self.refusals.fetch_add(1, Ordering::Relaxed);
         if earlier == 0 {
-            let principal = connection.session.principal();
+            let (principal, (operation, resource)) =
+                (connection.session.principal(), self.needed_for(operation, resource));
             let reason = format_args!("{principal} lacks the right {operation} on {resource} ({api})");
             connection.refuse(("authorization", api), reason, None);
         }

@@ -37,11 +37,19 @@ impl Rules<'_> {
             PatternType::Literal => self.allow(operation, Resource { resource_type, name: &acl.resource_name }),
             PatternType::Prefixed => is_allowed_behind(&acl.resource_name),
         };
-        let own = self.acls.of_principal(self.principal).chain(self.acls.of_principal(Principal::everybody()));
-        let mut grants = own.filter(|acl| {
-            acl.resource_type == resource_type && acl.permission == Allow && self.applies(acl, operation)
-        });
+        let mut grants = self.grants().filter(|acl| acl.resource_type == resource_type && self.applies(acl, operation));
         is_allowed_behind("") || grants.any(is_effective)
+    }
+
+    /// Returns false if nothing speaks for the client, so that every operation is refused. Denials are not looked at.
+    pub(super) fn grant_anything(&self) -> bool {
+        self.allows_without_acls || self.grants().any(|acl| self.applies(acl, acl.operation))
+    }
+
+    /// The ACLs that allow the principal something, at whichever host.
+    fn grants(&self) -> impl Iterator<Item = &Acl> {
+        let own = self.acls.of_principal(self.principal).chain(self.acls.of_principal(Principal::everybody()));
+        own.filter(|acl| acl.permission == Allow)
     }
 
     /// Decides by the ACLs of some patterns, which are sorted by principal.
@@ -145,6 +153,7 @@ mod tests {
                     on_any |= expected;
                 }
                 prop_assert_eq!(rules.allow_on_any(operation, Topic), on_any, "{}", operation);
+                prop_assert!(rules.grant_anything() || !on_any);
             }
         }
     }

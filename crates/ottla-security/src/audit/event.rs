@@ -51,6 +51,8 @@ pub enum Refusal {
         resource_type: AclResourceType,
         resource_name: String,
     },
+    /// The client has no right at all, and its request is too large to be read for a refusal.
+    RequestUnread { api: &'static str },
 }
 
 impl Refusal {
@@ -65,6 +67,7 @@ impl Refusal {
                 [mechanism, reason].into_iter().chain(user).for_each(cut)
             }
             Refusal::AuthorizationFailed { resource_name, .. } => cut(resource_name),
+            Refusal::RequestUnread { .. } => {}
         }
     }
 }

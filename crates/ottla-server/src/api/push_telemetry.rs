@@ -1,7 +1,7 @@
 //! PushTelemetry (key 72): takes the metrics of a client (KIP-714).
 //!
-//! Version 0. The metrics of a client that no subscription asks for any are dropped. Source of the checks and their order: Kafka
-//! `ClientMetricsManager.validatePushRequest`.
+//! Version 0. The metrics of a client that no subscription asks for any are dropped, and so are those of a client without any right, before
+//! they are decompressed. Source of the checks and their order: Kafka `ClientMetricsManager.validatePushRequest`.
 
 use std::sync::Arc;
 
@@ -56,7 +56,7 @@ fn check(broker: &Broker, call: &Call<'_>, request: PushTelemetryRequest) -> Res
         return Err(ErrorCode::TelemetryTooLarge);
     }
     let client_id = call.client_id.as_deref().unwrap_or_default().to_owned();
-    let is_wanted = !metrics.is_empty() && !terms.metrics.is_empty();
+    let is_wanted = !metrics.is_empty() && !terms.metrics.is_empty() && call.rights.has_any();
     Ok(is_wanted.then_some(Push { instance_id, client_id, compression, metrics }))
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Entropy, Instant, Principal};
+use ottla_metadata::{AclOperation, AclResourceType};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::FetchRequest;
 use ottla_security::acl::Rights;
@@ -80,7 +81,9 @@ impl FetchSessions {
                 if request.session_id != 0 && own_session().is_some() {
                     self.end(request.session_id);
                 }
-                let begins = request.session_epoch == INITIAL_EPOCH;
+                // A client that may read nothing must not take the room of those that may.
+                let begins = request.session_epoch == INITIAL_EPOCH
+                    && rights.allows_on_any(AclOperation::Read, AclResourceType::Topic);
                 let begun = if begins { self.begin(version, request, principal.clone(), now) } else { None };
                 let Some(begun) = begun else { return Ok(None) };
                 begun

@@ -36,8 +36,12 @@ pub(super) enum Access<R: Request> {
 impl<R: Request> Access<R> {
     /// Returns true if a request of so many bytes is refused whatever it says, and is too large to decode for that.
     pub(super) fn refuses_unread(&self, rights: &Rights, bytes: usize) -> bool {
-        let Access::Cluster(operation, _) = self else { return false };
-        bytes > REFUSED_BYTES_MAX && rights.check(*operation, Resource::CLUSTER).is_err()
+        match self {
+            // Records are not decoded with their request, and a producer would send them again and again.
+            _ if bytes <= REFUSED_BYTES_MAX || R::KEY.carries_records() => false,
+            Access::Cluster(operation, _) => rights.check(*operation, Resource::CLUSTER).is_err(),
+            Access::Open | Access::Group(..) | Access::ByHandler => !rights.admits_large(bytes),
+        }
     }
 
     /// The response to `request`, if it is refused as a whole.

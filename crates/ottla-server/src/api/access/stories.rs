@@ -12,7 +12,7 @@ use ottla_security::acl::Resource;
 use ottla_security::audit::Stream;
 
 use super::cases::cases;
-use super::testing::{SUPER_USER, TOPIC, World, batch, message, topic};
+use super::testing::{ANONYMOUS, SUPER_USER, TOPIC, World, batch, message, topic};
 use crate::testing::{connection_to, run};
 use crate::wire::{text, topic_name};
 
@@ -112,4 +112,59 @@ fn a_large_request_without_the_right_is_not_decoded() {
         assert!(matches!(world.broker.send(&connection_to("127.0.0.1:9092"), 3, large.clone()).await, Reply::Close));
         assert_eq!(world.call(SUPER_USER, 3, large).await.results[0].error_code, ErrorCode::InvalidRequest.code());
     });
+}
+
+#[test]
+fn a_client_without_any_right_has_no_large_request_decoded_and_gets_no_fetch_session() {
+    run(async {
+        let world = World::new().await;
+        let large = message!(ListOffsetsRequest { topics [name = topic_name("x".repeat(1 << 20)); partitions []] });
+        assert!(matches!(world.broker.send(&connection_to("127.0.0.1:9092"), 7, large.clone()).await, Reply::Close));
+        let lines = world.broker.audit().take(Stream::Refusals);
+        assert!(matches!(&*lines, [line] if line.contains(r#""request_unread","api":"ListOffsets""#)), "{lines:?}");
+
+        let records = Some(vec![0; 2 << 20].into());
+        let produce =
+            message!(ProduceRequest { acks = 1; topic_data [name = topic(); partition_data [records = records]] });
+        assert_eq!(world.call(ANONYMOUS, 9, produce).await.responses[0].partition_responses[0].error_code, REFUSED);
+        let fetched = world.call(ANONYMOUS, 12, fetch(0)).await;
+        assert_eq!((fetched.session_id, fetched.responses[0].partitions[0].error_code), (0, REFUSED));
+
+        world.set(Allow, ANONYMOUS, &[(Read, TOPIC)]).await;
+        assert_eq!(world.call(ANONYMOUS, 7, large).await.topics[0].partitions[0].error_code, REFUSED);
+    });
+}
+
+#[test]
+fn the_metrics_of_a_client_without_any_right_are_not_decompressed() {
+    run(async {
+        let world = World::new().await;
+        let subscription = message!(IncrementalAlterConfigsRequest {
+            resources [resource_type = 16; resource_name = text("all"); configs [name = text("metrics"); value = Some(text("*"))]]
+        });
+        world.call(SUPER_USER, 1, subscription).await;
+        world.set(Allow, "alice", &[(Read, TOPIC)]).await;
+        for (user, error) in [("eve", ErrorCode::None), ("alice", ErrorCode::InvalidRecord)] {
+            let terms = world.call(user, 0, GetTelemetrySubscriptionsRequest::default()).await;
+            let push = message!(PushTelemetryRequest {
+                client_instance_id = terms.client_instance_id; subscription_id = terms.subscription_id;
+                compression_type = 4; metrics = "no zstd".into()
+            });
+            assert_eq!(world.call(user, 0, push).await.error_code, error.code(), "{user}");
+        }
+    });
+}
+
+/// Nothing writes the audit log here, so a response that waits for it takes seconds.
+#[test]
+fn every_response_to_a_change_waits_for_the_audit_log() {
+    for case in cases() {
+        run(async {
+            let (world, began_at) = (World::new().await, timer::now());
+            world.set(Allow, "allowed", &case.needs).await;
+            (case.send)(&world, "allowed", *crate::api::table::served_versions(case.api).end()).await;
+            let has_changed = !world.broker.audit().take(Stream::Changes).is_empty();
+            assert!(!has_changed || began_at.elapsed() >= Duration::from_secs(2), "{} {}", case.api, case.remark);
+        });
+    }
 }

@@ -27,6 +27,12 @@ pub trait Service: Send + Sync {
     /// buffer from being reused: copy small ones.
     fn call(&self, connection: &ConnectionInfo, frame: Frame) -> ServiceOutcome;
 
+    /// Counts a connection that begins to log in, which a service in front of this one sees to. Returns false if the connection must end;
+    /// one that has to wait is [muted](Session::mute).
+    fn count_login(&self, _connection: &ConnectionInfo) -> bool {
+        true
+    }
+
     /// Brings `records`, the record data that is sent next, into memory, so that sending it does not wait for the disk. `None` if it is
     /// there. The service has done so for the first [`PIECE_BYTES`](crate::PIECE_BYTES) of a reply when it returns the reply. Errors end
     /// the connection.

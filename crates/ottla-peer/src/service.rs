@@ -326,6 +326,10 @@ impl Service for Beside {
         }
     }
 
+    fn count_login(&self, connection: &ConnectionInfo) -> bool {
+        self.clients.count_login(connection)
+    }
+
     fn load(&self, records: &[Bytes]) -> Option<BoxFuture<io::Result<()>>> {
         self.clients.load(records)
     }

@@ -9,7 +9,7 @@ use ottla_net::{ConnectionInfo, Frame, Service, ServiceOutcome};
 use ottla_protocol::{ApiKey, RequestHeader};
 
 use crate::api::{self, Call};
-use crate::{Broker, refusals};
+use crate::{Broker, quotas, refusals};
 
 /// Hands each request to the handler of its API.
 #[derive(Clone, Debug)]
@@ -54,6 +54,10 @@ impl Service for Dispatcher {
                 ServiceOutcome::Close
             }
         }
+    }
+
+    fn count_login(&self, connection: &ConnectionInfo) -> bool {
+        quotas::admit_login(&self.broker, connection)
     }
 
     fn load(&self, records: &[Bytes]) -> Option<BoxFuture<io::Result<()>>> {

@@ -2,6 +2,9 @@
 //!
 //! A connection counts with its first request, and not when it is accepted as in Kafka. Only then is it known to be a client's: other nodes
 //! come by the same listeners, and a storm of clients must not keep followers from their leader.
+//!
+//! A login counts before its password is looked at, or guesses would have no limit. A node's cannot be told from a guess by then. But
+//! clients ask for versions first and nodes do not, so at the listener between brokers such logins have the rates to themselves.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,8 +21,15 @@ use crate::Broker;
 /// The value of `max.connection.creation.rate` that means no limit.
 const UNLIMITED: u32 = i32::MAX as u32;
 
-/// The bucket of each listener, and with the key `None` that of the broker.
-pub(super) type ListenerBuckets = Mutex<BTreeMap<Option<Arc<str>>, Bucket>>;
+/// The buckets of each listener, and with the key `None` those of the broker.
+pub(super) type ListenerBuckets = Mutex<BTreeMap<(Option<Arc<str>>, Queue), Bucket>>;
+
+/// The connections that wait for each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Queue {
+    Clients,
+    MaybeNodes,
+}
 
 /// Says that a connection has had its first request.
 struct Counted;
@@ -38,10 +48,27 @@ pub(crate) fn admit_connection(
     }
     connection.session.begin(Counted);
     if !is_exempt() {
-        count_for_address(broker, connection)?;
-        count_for_listener(broker, connection)?;
+        count(broker, connection, Queue::Clients)?;
     }
     Ok(connection.session.muted_until())
+}
+
+/// Counts `connection` if its login is its first request, and mutes it until its turn. Returns false if that is too far off.
+pub(crate) fn admit_login(broker: &Broker, connection: &ConnectionInfo) -> bool {
+    if !connection.session.begin(Counted) {
+        return true;
+    }
+    let settings = broker.live_settings().get();
+    let is_of_brokers = settings.inter_broker_listener().is_some_and(|own| own.listener == *connection.listener);
+    let queue = if is_of_brokers { Queue::MaybeNodes } else { Queue::Clients };
+    let Err(limit) = count(broker, connection, queue) else { return true };
+    connection.refuse((limit, ""), format_args!("there are more new connections than {limit} allows"), None);
+    false
+}
+
+fn count(broker: &Broker, connection: &ConnectionInfo, queue: Queue) -> Result<(), &'static str> {
+    count_for_address(broker, connection)?;
+    count_for_listener(broker, connection, queue)
 }
 
 fn count_for_address(broker: &Broker, connection: &ConnectionInfo) -> Result<(), &'static str> {
@@ -57,14 +84,14 @@ fn count_for_address(broker: &Broker, connection: &ConnectionInfo) -> Result<(),
     Ok(())
 }
 
-fn count_for_listener(broker: &Broker, connection: &ConnectionInfo) -> Result<(), &'static str> {
+fn count_for_listener(broker: &Broker, connection: &ConnectionInfo, queue: Queue) -> Result<(), &'static str> {
     let (settings, listener, now) = (broker.live_settings().get(), &connection.listener, timer::now());
     let of_listener = settings.listener_connection_rates.get(&listener.to_uppercase()).copied().unwrap_or(UNLIMITED);
     let limits = [(Some(listener.clone()), of_listener), (None, settings.network.max_connection_creation_rate)];
     let capacity = windows(QuotaKind::ConnectionCreationRate, &settings.quotas).all;
     for (key, rate) in limits.into_iter().filter(|(_, rate)| *rate != UNLIMITED) {
         let mut buckets = broker.quotas().listeners.lock();
-        let bucket = buckets.entry(key).or_insert_with(|| Bucket::new(capacity, capacity, now));
+        let bucket = buckets.entry((key, queue)).or_insert_with(|| Bucket::new(capacity, capacity, now));
         if bucket.debt(now) >= capacity {
             return Err("max.connection.creation.rate");
         }

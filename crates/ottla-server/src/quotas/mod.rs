@@ -23,7 +23,7 @@ use arc_swap::ArcSwap;
 use ottla_metadata::QuotaKind;
 use ottla_net::timer;
 
-pub(crate) use connections::admit_connection;
+pub(crate) use connections::{admit_connection, admit_login};
 pub(crate) use meter::Meter;
 pub use rule::QuotaFigures;
 pub(crate) use rule::{Account, Receipt};

@@ -63,6 +63,11 @@ impl fmt::Debug for SaltedPassword {
     }
 }
 
+/// Returns true if `password` is a `${…}` for a config provider or a template to fill in. Taken as it stands, anybody could guess it.
+pub(crate) fn is_placeholder(password: &str) -> bool {
+    password.starts_with("${") && password.ends_with('}')
+}
+
 /// Draws a salt.
 pub fn random_salt(entropy: &dyn Entropy) -> Vec<u8> {
     let mut random = [0; SALT_BYTES];

@@ -10,7 +10,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ottla_base::Entropy;
 use ottla_metadata::{AddInitialUsers, ScramCredential, ScramCredentials, ScramMechanism};
 
-use crate::credentials::{SaltedPassword, hash, random_salt};
+use crate::credentials::{SaltedPassword, hash, is_placeholder, random_salt};
 
 /// The name of the setting.
 pub const SETTING: &str = "sasl.scram.initial.users";
@@ -90,6 +90,9 @@ fn salted_password(
     };
     match (decoded("salt")?, decoded("saltedpassword")?, fields.remove("password")) {
         _ if !fields.is_empty() => Err("it may have only name, password, iterations, salt and saltedpassword"),
+        (_, _, Some(password)) if is_placeholder(password) => {
+            Err("its password is a placeholder, ${…}, which nothing fills in: write it out")
+        }
         (salt, None, Some(password)) => {
             Ok(SaltedPassword::new(mechanism, password, salt.unwrap_or_else(|| random_salt(entropy)), iterations))
         }
@@ -127,6 +130,7 @@ mod tests {
             ("SCRAM-SHA-256=[name=a,password=x,hunter2=y]", "may have only"),
             ("SCRAM-SHA-256=[password=hunter2]", "needs a name"),
             ("SCRAM-SHA-256=[name=a]", "needs either"),
+            ("SCRAM-SHA-256=[name=a,password=${env:hunter2}]", "is a placeholder"),
             ("SCRAM-SHA-256=[name=a,password=hunter2,iterations=1]", "from 4096"),
             ("SCRAM-SHA-256=[name=a,salt=c2FsdA==,saltedpassword=hunter22]", "not one of its mechanism"),
         ] {

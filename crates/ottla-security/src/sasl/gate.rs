@@ -14,15 +14,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_net::timer::{self, Instant};
 use ottla_net::transport::{BoxFuture, FilePosition};
-use ottla_net::{Authenticated, ConnectionInfo, Frame, Reply, Service, ServiceOutcome};
+use ottla_net::{Authenticated, ConnectionInfo, Frame, Reply, Service, ServiceOutcome, timer};
 use ottla_protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
 use ottla_protocol::{ApiKey, Encoded, ErrorCode, Request, RequestHeader, Response};
 use parking_lot::{Mutex, MutexGuard};
 
+use super::lease::{Lease, Stored};
 use super::listener::{Listener, Offer, Step};
 use super::scram::Challenge;
 use super::server::Context;
@@ -54,7 +54,7 @@ enum Access {
     Stranger,
     Granted {
         offer: Arc<Offer>,
-        until: Option<Instant>,
+        lease: Lease,
     },
     /// The connection is about to end, but more of its requests may have arrived.
     Refused,
@@ -87,6 +87,7 @@ impl Service for Gate {
         let outcome = match self.route(connection, &frame.bytes) {
             Route::Service => return self.service.call(connection, frame),
             Route::Close => return ServiceOutcome::Close,
+            Route::Handshake if !self.service.count_login(connection) => return ServiceOutcome::Close,
             _ if frame.bytes.len() > MESSAGE_BYTES_MAX => None,
             Route::Handshake => self.handshake(listener, connection, frame.bytes),
             Route::Conversation(conversation) => self.converse(conversation, connection, frame.bytes),
@@ -113,13 +114,13 @@ impl Gate {
         if let Some(due) = state.conversation.take_if(|it| it.is_bare || api == Some(ApiKey::SaslAuthenticate)) {
             return Route::Conversation(due);
         }
-        let (cause, reason) = match (&state.access, api) {
+        let (cause, reason) = match (&mut state.access, api) {
             (Access::Refused, _) => return Route::Close,
             (_, Some(ApiKey::SaslHandshake)) => return Route::Handshake,
-            (Access::Granted { until, .. }, _) if until.is_none_or(|end| timer::now() < end) => return Route::Service,
-            (Access::Granted { offer, .. }, _) => {
+            (Access::Granted { offer, lease }, _) => {
+                let Err(end) = lease.check() else { return Route::Service };
                 offer.count(Event::Expired);
-                ("SASL expiry", "its session has expired, and it has not authenticated again")
+                ("SASL expiry", end)
             }
             (Access::Stranger, Some(ApiKey::ApiVersions)) => return Route::Service,
             (Access::Stranger, _) => {
@@ -214,8 +215,9 @@ fn grant(
     offer: Arc<Offer>,
     context: &Context,
     connection: &ConnectionInfo,
-    Identity { principal, by_token, expires_at }: Identity,
+    Identity { principal, stored, expires_at }: Identity,
 ) -> Result<Option<Duration>, Refusal> {
+    let by_token = matches!(stored, Some(Stored::Token { .. }));
     let authenticated = Authenticated { principal, mechanism: offer.mechanism.name(), by_token };
     let is_first = connection.session.begin(authenticated.clone());
     if connection.session.get() != Some(&authenticated) {
@@ -225,7 +227,7 @@ fn grant(
     let of_credential = expires_at.map(|end| time_left(context.seams.clock.wall(), end));
     let lifetime = of_credential.into_iter().chain(offer.session_max).min().map(|time| time.min(SESSION_MAX));
     tracing::debug!(connection = %connection.id, ?authenticated, ?lifetime, "client has authenticated");
-    state(connection).access = Access::Granted { offer, until: lifetime.map(|time| timer::now() + time) };
+    state(connection).access = Access::Granted { offer, lease: Lease::new(lifetime, stored, &context.images) };
     connection.session.admit();
     Ok(lifetime)
 }

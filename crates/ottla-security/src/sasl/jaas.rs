@@ -11,6 +11,9 @@
 use std::collections::BTreeMap;
 
 use super::{Error, Mechanism, Settings, read_text};
+use crate::credentials::is_placeholder;
+
+const LINE_SETTING: &str = "sasl.jaas.config";
 
 /// The setting for the file. It has the name of Java's property, which `KAFKA_OPTS` sets.
 const FILE_SETTING: &str = "java.security.auth.login.config";
@@ -26,16 +29,36 @@ struct Entry {
 
 /// The options for a mechanism of `listener`, or of a client if that is `None`. They are empty if nothing is configured.
 pub(super) fn options(settings: Settings<'_>, listener: Option<&str>) -> Result<Options, Error> {
-    let entries = match (settings.get("sasl.jaas.config"), settings.get(FILE_SETTING)) {
-        (Some(line), _) => parse_line(line).map_err(|error| Error(format!("sasl.jaas.config: {error}")))?,
-        (None, Some(path)) => read_section(path, listener).map_err(|error| Error(format!("{path}: {error}")))?,
-        (None, None) => Vec::new(),
-    };
-    let module = module(settings.mechanism);
+    let entries = entries(settings, listener)?;
+    let options: Options = entries.into_iter().rev().flat_map(|entry| entry.options).collect();
+    let is_secret = |name: &str| name == "password" || name.starts_with("user_");
+    if listener.is_some() && options.iter().any(|(name, value)| is_secret(name) && is_placeholder(value)) {
+        return Err(Error(
+            "a password in JAAS is a placeholder, ${…}, which nothing fills in: write it out".to_owned(),
+        ));
+    }
+    Ok(options)
+}
+
+fn entries(settings: Settings<'_>, listener: Option<&str>) -> Result<Vec<Entry>, Error> {
+    let of_line = |line| parse_line(line).map_err(|error| Error(format!("{LINE_SETTING}: {error}")));
     // Where mechanisms share a line or a section, the module says whose users are meant.
-    let is_only = entries.len() == 1 && (listener.is_none() || settings.of_mechanism("sasl.jaas.config").is_some());
-    let fitting = entries.into_iter().filter(|entry| is_only || entry.module.rsplit('.').next() == Some(module));
-    Ok(fitting.rev().flat_map(|entry| entry.options).collect())
+    let fitting = |mut entries: Vec<Entry>| {
+        entries.retain(|entry| entry.module.rsplit('.').next() == Some(module(settings.mechanism)));
+        entries
+    };
+    let line = settings.get(LINE_SETTING);
+    if let Some(own) = line.filter(|_| listener.is_none() || settings.of_mechanism(LINE_SETTING).is_some()) {
+        return of_line(own).map(|entries| if entries.len() == 1 { entries } else { fitting(entries) });
+    }
+    // The file comes before a line without the mechanism's prefix. Kafka ignores such a line, so many have one that is wrong.
+    if let Some(path) = settings.get(FILE_SETTING) {
+        let of_file = fitting(read_section(path, listener).map_err(|error| Error(format!("{path}: {error}")))?);
+        if !of_file.is_empty() {
+            return Ok(of_file);
+        }
+    }
+    Ok(fitting(line.map(of_line).transpose()?.unwrap_or_default()))
 }
 
 /// The name of a mechanism's login module. Its package may be any, or left out.
@@ -60,6 +83,9 @@ fn read_section(path: &str, listener: Option<&str>) -> Result<Vec<Entry>, String
 }
 
 fn parse_line(text: &str) -> Result<Vec<Entry>, String> {
+    // Kafka's image writes its variables to a properties file, which takes the backslashes off quotes that all have one.
+    let are_escaped = text.matches('"').count() == text.matches("\\\"").count();
+    let text = &if are_escaped { text.replace("\\\"", "\"") } else { text.to_owned() };
     let (mut parser, mut entries) = (Parser { text, rest: text }, Vec::new());
     while !parser.is_at_end() {
         entries.push(parser.entry()?);
@@ -107,7 +133,7 @@ impl Parser<'_> {
         if let Some(quote) = ['"', '\''].into_iter().find(|quote| self.skip(*quote)) {
             return self.quoted(quote).ok_or_else(|| self.expected("a quote that ends this value"));
         }
-        let end = self.rest.find(|c: char| c.is_whitespace() || "{};=\"'".contains(c));
+        let end = self.rest.find(|c: char| c.is_whitespace() || "{};=\"'\\".contains(c));
         let (word, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
         self.rest = rest;
         if word.is_empty() { Err(self.expected(what)) } else { Ok(word.to_owned()) }
@@ -190,6 +216,11 @@ mod tests {
         let line = r#"a.B Required \
             a = "x;y // z" b='it"s' c=bare-1 d="\"\\\t\101" "user_e@f"="";"#;
         assert_eq!(values(&parse_line(line).unwrap()), ["a=x;y // z", "b=it\"s", "c=bare-1", "d=\"\\\tA", "user_e@f="]);
+    }
+
+    #[test]
+    fn a_line_may_have_the_escapes_of_a_properties_file() {
+        assert_eq!(values(&parse_line("a.B required\\\n a=\\\"x y\\\" b=z\\\n;").unwrap()), ["a=x y", "b=z"]);
     }
 
     #[test]

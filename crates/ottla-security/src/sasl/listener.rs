@@ -93,6 +93,10 @@ impl Listener {
         Ok(Listener { offers: enabled.into_iter().map(offer).collect::<Result<_, _>>()? })
     }
 
+    pub(super) fn takes_tokens(&self) -> bool {
+        self.offers.iter().any(|offer| offer.mechanism == Mechanism::OAuthBearer)
+    }
+
     pub(super) fn follow_keys(&self, seams: &Seams, scope: &TaskScope) {
         for offer in &self.offers {
             if let Verifier::OAuthBearer(validator) = &offer.verifier {

@@ -1,13 +1,14 @@
 //! SASL: the mechanisms, and the conversation that carries them.
 //!
 //! - `server.rs`: [`Server`], the SASL of a node. `listener.rs` has the settings and mechanisms of one listener.
-//! - `gate.rs`: the conversation with a client, in front of the listener's service.
+//! - `gate.rs`: the conversation with a client, in front of the listener's service. `lease.rs` ends its session.
 //! - `plain.rs`, `scram.rs`, `oauth/`: both sides of each mechanism. `users.rs` finds the users that have passwords.
 //! - `login/`: [`Login`], the client's side, for the command line and between nodes.
 //! - `jaas.rs`: Java's syntax for credentials.
 
 mod gate;
 mod jaas;
+mod lease;
 mod listener;
 mod login;
 mod oauth;
@@ -25,6 +26,7 @@ use ottla_base::{Principal, Timestamp};
 use ottla_metadata::ScramMechanism;
 use ottla_settings::Properties;
 
+use self::lease::Stored;
 pub use self::listener::{Event, Figure};
 pub use self::login::Login;
 pub use self::server::{Seams, Server};
@@ -49,8 +51,8 @@ enum Mechanism {
 #[derive(Debug, PartialEq, Eq)]
 struct Identity {
     principal: Principal,
-    /// True if the credential is a delegation token.
-    by_token: bool,
+    /// The credential, if it is one of the metadata.
+    stored: Option<Stored>,
     /// The end of the credential, if it has one.
     expires_at: Option<Timestamp>,
 }
@@ -98,7 +100,11 @@ impl fmt::Display for Mechanism {
 
 impl Identity {
     fn of_user(name: &str) -> Identity {
-        Identity { principal: Principal::user(name), by_token: false, expires_at: None }
+        Identity { principal: Principal::user(name), stored: None, expires_at: None }
+    }
+
+    fn of_stored_user(name: &str) -> Identity {
+        Identity { stored: Some(Stored::User(name.to_owned())), ..Identity::of_user(name) }
     }
 }
 

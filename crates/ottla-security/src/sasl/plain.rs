@@ -2,6 +2,9 @@
 
 use super::Refusal;
 
+/// The longest name of a user, in bytes. A refusal keeps it for a while.
+const USER_BYTES_MAX: usize = 2048;
+
 /// The client's message.
 pub(super) fn message(user: &str, password: &str) -> String {
     format!("\0{user}\0{password}")
@@ -12,6 +15,7 @@ pub(super) fn parse(message: &str) -> Result<(&str, &str), Refusal> {
     match message.splitn(4, '\0').collect::<Vec<_>>()[..] {
         [_, "", _] => Err(Refusal::Invalid("username not specified")),
         [_, _, ""] => Err(Refusal::Invalid("password not specified")),
+        [_, user, _] if user.len() > USER_BYTES_MAX => Err(Refusal::MALFORMED),
         [acts_for, user, password] if acts_for.is_empty() || acts_for == user => Ok((user, password)),
         [_, _, _] => Err(Refusal::ACTS_FOR_OTHER),
         _ => Err(Refusal::MALFORMED),

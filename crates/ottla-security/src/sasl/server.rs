@@ -47,7 +47,7 @@ pub(super) struct Context {
     pub(super) token_key: Option<TokenKey>,
     /// The secret behind decoys while there is no metadata.
     pub(super) own_secret: [u8; 32],
-    images: watch::Receiver<Arc<Image>>,
+    pub(super) images: watch::Receiver<Arc<Image>>,
     /// The turn to salt a password. Strangers get one core at most, and a connection that ends leaves no job in a queue.
     turn: Arc<Semaphore>,
 }
@@ -79,6 +79,11 @@ impl Server {
     /// Errors: the settings of `listener` cannot be used, so that it would admit nobody.
     pub fn check(&self, listener: &str) -> Result<(), Error> {
         self.listeners.get(listener).cloned().transpose().map(drop)
+    }
+
+    /// Returns true if `listener` takes the tokens of an identity provider, which are longer than any other login.
+    pub fn takes_tokens(&self, listener: &str) -> bool {
+        self.listeners.get(listener).is_some_and(|it| it.as_ref().is_ok_and(Listener::takes_tokens))
     }
 
     /// Keeps the keys of identity providers current, in tasks of `scope`.

@@ -1,19 +1,23 @@
 //! Whole conversations over the simulated network, in paused time.
 
-use std::io;
+use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine as _};
 use bytes::Bytes;
 use ottla_base::testing::{HandClock, InlineWorkers};
 use ottla_base::{Offset, Principal, SeededEntropy, Timestamp};
-use ottla_metadata::{DelegationToken, FOUNDING_FEATURE, Image, Record, ScramMechanism, UserScramCredentialRecord};
+use ottla_metadata::{DelegationToken, FOUNDING_FEATURE, Image, Record, ScramMechanism};
+use ottla_metadata::{RemoveDelegationTokenRecord, UserScramCredentialRecord};
 use ottla_net::transport::{SimNetwork, SimOptions, Stream, Transport};
 use ottla_net::{Acceptor, Client, ConnectionInfo, Frame, RequestMemory, Service, ServiceOutcome, TaskScope, timer};
 use ottla_protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
 use ottla_protocol::{ApiKey, ErrorCode};
+use ring::signature::{Ed25519KeyPair, KeyPair as _};
+use serde_json::json;
+use tempfile::NamedTempFile;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -86,6 +90,23 @@ impl World {
         }));
     }
 
+    /// Gives bob a delegation token, and returns its id and HMAC as options of JAAS.
+    fn set_token(&self, expires_at: i64) -> String {
+        let hmac = TokenKey::new("key").unwrap().hmac("t");
+        self.apply(Record::DelegationToken(Arc::new(DelegationToken {
+            token_id: "t".to_owned(),
+            owner: Principal::user("bob"),
+            requester: Principal::user("alice"),
+            renewers: Vec::new(),
+            issued_at: Timestamp(0),
+            expires_at: Timestamp(expires_at),
+            expires_at_max: Timestamp(i64::MAX),
+            fingerprint: fingerprint(&hmac),
+            credentials: token_credentials(&hmac, &*self.seams.entropy),
+        })));
+        format!("username=t password={:?}", BASE64_STANDARD.encode(hmac))
+    }
+
     async fn stream(&self) -> Box<dyn Stream> {
         self.seams.transport.connect(&self.address.into()).await.unwrap()
     }
@@ -118,9 +139,10 @@ async fn handshake(client: &Client, mechanism: &'static str) -> i16 {
     client.call(1, &SaslHandshakeRequest::default().with_mechanism(mechanism.into()), MINUTE).await.unwrap().error_code
 }
 
-async fn begin(client: &Client, mechanism: &'static str, message: &'static str) -> SaslAuthenticateResponse {
+async fn begin(client: &Client, mechanism: &'static str, message: &str) -> SaslAuthenticateResponse {
     assert_eq!(handshake(client, mechanism).await, 0);
-    client.call(2, &SaslAuthenticateRequest::default().with_auth_bytes(message.into()), MINUTE).await.unwrap()
+    let request = SaslAuthenticateRequest::default().with_auth_bytes(message.to_owned().into());
+    client.call(2, &request, MINUTE).await.unwrap()
 }
 
 #[tokio::test(start_paused = true)]
@@ -169,9 +191,34 @@ async fn a_user_of_the_metadata_is_admitted_until_it_is_deleted() {
         let client = world.log_in(mechanism, "username=alice password=right").await.unwrap();
         assert_eq!(name(&client).await.unwrap(), "alice");
         assert!(!world.admits(mechanism, "alice", "wrong").await && !world.admits(mechanism, "bob", "right").await);
+        world.set_alice(Some("new"));
+        assert_eq!(name(&client).await.unwrap(), "alice", "a new password ends no connection");
         world.set_alice(None);
-        assert!(!world.admits(mechanism, "alice", "right").await);
+        assert!(!world.admits(mechanism, "alice", "new").await);
+        assert_eq!((name(&client).await, world.count(Event::Expired)), (None, 1));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_listed_user_outlasts_its_namesake_in_the_metadata() {
+    let line = "sasl.jaas.config=PlainLoginModule required user_alice=own; ScramLoginModule required user_alice=own;";
+    for mechanism in ["PLAIN", SCRAM] {
+        let world = World::new(&[line]).unwrap();
+        let client = world.log_in(mechanism, "username=alice password=own").await.unwrap();
+        world.set_alice(None);
+        assert_eq!(name(&client).await.unwrap(), "alice");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_wins_over_a_line_without_a_mechanism_and_not_over_one_with_it() {
+    let mut file = NamedTempFile::new().unwrap();
+    file.write_all(b"KafkaServer { PlainLoginModule required user_a=file; };").unwrap();
+    let path = format!("java.security.auth.login.config={}", file.path().display());
+    let shared = "sasl.jaas.config=PlainLoginModule required user_a=line; ScramLoginModule required user_a=line;";
+    let world = World::new(&[&path, shared]).unwrap();
+    assert!(world.admits("PLAIN", "a", "file").await && world.admits(SCRAM, "a", "line").await);
+    assert!(World::new(&[&path, LIST]).unwrap().admits("PLAIN", "a", "1").await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -199,7 +246,7 @@ async fn a_nodes_own_login_counts_only_where_nodes_use_it() {
 #[tokio::test(start_paused = true)]
 async fn an_unknown_user_has_a_salt_of_its_own_that_looks_real_and_stays() {
     let world = World::new(&[]).unwrap();
-    let salt = async |message| {
+    let salt = async |message: &str| {
         let challenge = begin(&world.stranger().await, SCRAM, message).await.auth_bytes;
         str::from_utf8(&challenge).unwrap().split_once(',').unwrap().1.to_owned()
     };
@@ -245,19 +292,7 @@ async fn a_login_renews_its_session_whether_it_is_busy_or_silent() {
 #[tokio::test(start_paused = true)]
 async fn a_delegation_token_stands_for_its_owner_until_it_expires() {
     let world = World::new(&["delegation.token.secret.key=key"]).unwrap();
-    let hmac = TokenKey::new("key").unwrap().hmac("t");
-    world.apply(Record::DelegationToken(Arc::new(DelegationToken {
-        token_id: "t".to_owned(),
-        owner: Principal::user("bob"),
-        requester: Principal::user("alice"),
-        renewers: Vec::new(),
-        issued_at: Timestamp(0),
-        expires_at: Timestamp(59_000),
-        expires_at_max: Timestamp(i64::MAX),
-        fingerprint: fingerprint(&hmac),
-        credentials: token_credentials(&hmac, &*world.seams.entropy),
-    })));
-    let token = format!("username=t password={:?}", BASE64_STANDARD.encode(hmac));
+    let token = world.set_token(59_000);
     assert!(world.log_in(SCRAM, &token).await.is_err());
     assert!(world.log_in(SCRAM, "username=alice password=right tokenauth=true").await.is_err());
     let client = world.log_in(SCRAM, &format!("{token} tokenauth=true")).await.unwrap();
@@ -265,6 +300,42 @@ async fn a_delegation_token_stands_for_its_owner_until_it_expires() {
     world.clock.advance(MINUTE);
     timer::sleep(MINUTE).await;
     assert_eq!(name(&client).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_delegation_token_that_is_ended_early_ends_its_connections() {
+    let world = World::new(&["delegation.token.secret.key=key"]).unwrap();
+    let token = format!("{} tokenauth=true", world.set_token(60_000));
+    let client = world.log_in(SCRAM, &token).await.unwrap();
+    world.set_token(90_000);
+    assert_eq!(name(&client).await.unwrap(), "bob", "it is renewed");
+    world.set_token(30_000);
+    assert_eq!(name(&client).await, None);
+    let client = world.log_in(SCRAM, &token).await.unwrap();
+    world.apply(Record::RemoveDelegationToken(RemoveDelegationTokenRecord { token_id: "t".to_owned() }));
+    assert_eq!(name(&client).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_key_with_the_old_id_is_fetched_after_a_refusal() {
+    let encode = |bytes: &[u8]| BASE64_URL_SAFE_NO_PAD.encode(bytes);
+    let [old, new] = [1, 2].map(|seed| Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap());
+    let file = NamedTempFile::new().unwrap();
+    let publish = |key: &Ed25519KeyPair| {
+        let key = json!({"kty": "OKP", "crv": "Ed25519", "kid": "k", "x": encode(key.public_key().as_ref())});
+        write!(file.reopen().unwrap(), "{}", json!({"keys": [key]})).unwrap();
+    };
+    publish(&old);
+    let url = format!("sasl.oauthbearer.jwks.endpoint.url=file:{}", file.path().display());
+    let world = World::new(&["sasl.enabled.mechanisms=OAUTHBEARER", &url]).unwrap();
+    world.server.follow_keys(&world.scope);
+    timer::sleep(MINUTE).await;
+    publish(&new);
+    let signed = [encode(br#"{"alg":"EdDSA","kid":"k"}"#), encode(br#"{"sub":"a","exp":1e12}"#)].join(".");
+    let message = format!("n,,\x01auth=Bearer {signed}.{}\x01\x01", encode(new.sign(signed.as_bytes()).as_ref()));
+    for expected in [ErrorCode::SaslAuthenticationFailed, ErrorCode::None] {
+        assert_eq!(begin(&world.stranger().await, "OAUTHBEARER", &message).await.error_code, expected.code());
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -288,6 +359,7 @@ async fn settings_that_cannot_be_honoured_stop_the_start() {
         ("sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512", "add it to sasl.enabled.mechanisms"),
         ("sasl.server.callback.handler.class=com.example.Ldap", "no JVM to load com.example.Ldap"),
         ("sasl.jaas.config=M required", "sasl.jaas.config: line 1, column 11"),
+        ("sasl.jaas.config=PlainLoginModule required user_a=\"${env:A}\";", "is a placeholder"),
         ("java.security.auth.login.config=/no/such/file", "/no/such/file: No such file"),
     ] {
         let error = World::new(&[setting]).err().unwrap().to_string();

@@ -9,6 +9,7 @@ use ottla_metadata::{Image, ScramCredential, ScramMechanism};
 use parking_lot::Mutex;
 use subtle::ConstantTimeEq;
 
+use super::lease::Stored;
 use super::scram::{self, Challenge, ClientFirst};
 use super::server::Context;
 use super::{Identity, Refusal, jaas};
@@ -51,8 +52,11 @@ impl Users {
         let hashed = |password: &str| hash(ScramMechanism::Sha256, password.as_bytes());
         let listed = self.listed.get(user).map(|listed| listed.password.as_str());
         let is_listed = bool::from(hashed(password).ct_eq(&hashed(listed.unwrap_or_default()))) && listed.is_some();
-        match is_listed || (!self.has_list && is_stored(context, user, password).await && listed.is_none()) {
-            true => Ok(Identity::of_user(user)),
+        if is_listed {
+            return Ok(Identity::of_user(user));
+        }
+        match !self.has_list && is_stored(context, user, password).await && listed.is_none() {
+            true => Ok(Identity::of_stored_user(user)),
             false => Err(Refusal::Credentials { user: user.to_owned() }),
         }
     }
@@ -86,8 +90,10 @@ impl Users {
         if first.is_token {
             return find_token(context, &image, mechanism, user).unwrap_or((decoy, Identity::of_user(user)));
         }
-        let stored = image.credentials.scram(user, mechanism).filter(|_| !self.listed.contains_key(user));
-        (stored.unwrap_or(&decoy).clone(), Identity::of_user(user))
+        if self.listed.contains_key(user) {
+            return (decoy, Identity::of_user(user));
+        }
+        (image.credentials.scram(user, mechanism).unwrap_or(&decoy).clone(), Identity::of_stored_user(user))
     }
 }
 
@@ -124,7 +130,8 @@ fn find_token(
 ) -> Option<(ScramCredential, Identity)> {
     let token = image.credentials.token(token_id).filter(|token| !token.is_expired(context.seams.clock.wall()))?;
     let credential = context.token_key.as_ref()?.credential(token, mechanism)?.clone();
-    Some((credential, Identity { principal: token.owner.clone(), by_token: true, expires_at: Some(token.expires_at) }))
+    let stored = Some(Stored::Token { token_id: token_id.to_owned(), expires_at: token.expires_at });
+    Some((credential, Identity { principal: token.owner.clone(), stored, expires_at: Some(token.expires_at) }))
 }
 
 /// The decoy for `name`. Like a real salt, its salt is the same on every node and after a restart.

@@ -1,6 +1,6 @@
 //! [`Keys`]: keeps the keys of an identity provider current.
 //!
-//! They are fetched at an interval, and when a token names an unknown one. While the provider is down, the last keys stay in use.
+//! They are fetched at an interval, and when a token fits none. While the provider is down, the last keys stay in use.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -73,6 +73,11 @@ impl Keys {
             timer::timeout(WAIT_MAX, current.changed()).await.map(drop).map_err(|_| Refusal::NoKeys)?;
         }
         let keys = current.borrow().clone().ok_or(Refusal::NoKeys)?;
-        keys.has_signed(token).then_some(()).ok_or(Refusal::Invalid("the identity provider has not signed the token"))
+        if keys.has_signed(token) {
+            return Ok(());
+        }
+        // Some providers give a new key the old one's id, or none.
+        self.wanted.notify_one();
+        Err(Refusal::Invalid("the identity provider has not signed the token"))
     }
 }

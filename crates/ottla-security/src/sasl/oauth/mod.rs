@@ -23,6 +23,9 @@ use super::{Error, Identity, Refusal, Settings, jaas, scram};
 
 const NO_JWT: Refusal = Refusal::Invalid("the token is no signed JWT");
 
+/// The most bytes of a token's signature, algorithm and key id together. They are kept for a stranger while the keys are fetched.
+const SEAL_BYTES_MAX: usize = 2048;
+
 /// Checks the tokens of one listener.
 pub(super) struct Validator {
     pub(super) keys: Arc<Keys>,
@@ -73,7 +76,9 @@ impl Jwt<'_> {
         let (signed, signature) = text.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
         let (header, signature): (Header, _) = (serde_json::from_slice(&decode(header)?).ok()?, decode(signature)?);
-        (header.crit.is_none() && !signature.is_empty()).then_some(Jwt { header, claims, signed, signature })
+        let seal_bytes = signature.len() + header.alg.len() + header.kid.as_ref().map_or(0, String::len);
+        let is_readable = header.crit.is_none() && !signature.is_empty() && seal_bytes <= SEAL_BYTES_MAX;
+        is_readable.then_some(Jwt { header, claims, signed, signature })
     }
 
     fn claims(&self) -> Option<serde_json::Value> {

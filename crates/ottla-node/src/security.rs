@@ -26,6 +26,11 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of days before a certificate's end from which on the log has a warning each day.
 const WARNING_DAYS: i64 = 30;
 
+/// The longest frame of a stranger, in bytes, at a listener that takes the tokens of an identity provider. It is as much as the rest of the
+/// connection leaves of 64 KiB, where TLS takes 32 KiB for a record. With the four bytes of its length it fills a size of the allocator.
+const TOKEN_FRAME_BYTES_MAX: usize = 48 * 1024 - 4;
+const TOKEN_FRAME_BYTES_MAX_WITH_TLS: usize = 24 * 1024 - 4;
+
 /// The security of a node's connections.
 pub(crate) struct Security {
     settings: Arc<BrokerSettings>,
@@ -104,7 +109,12 @@ impl Security {
         // After TLS alone a client is known, and another node still has to greet.
         let has_strangers = self.settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl)
             || (handshake.is_some() && self.settings.is_controller_listener(listener));
-        Ok(Entrance { handshake, strangers: has_strangers.then_some(StrangerLimits::BEFORE_AUTHENTICATION) })
+        let mut limits = StrangerLimits::BEFORE_AUTHENTICATION;
+        if self.sasl.takes_tokens(listener) {
+            limits.frame_bytes_max =
+                if handshake.is_some() { TOKEN_FRAME_BYTES_MAX_WITH_TLS } else { TOKEN_FRAME_BYTES_MAX };
+        }
+        Ok(Entrance { handshake, strangers: has_strangers.then_some(limits) })
     }
 
     /// The way to the controllers.

@@ -30,9 +30,10 @@ settings! {
         _ = Setting::class("sasl.oauthbearer.jwt.retriever.class")
             .default("org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever").without_effect(NO_JVM);
 
-        /// A Java class that checks tokens.
+        /// Java class that checks tokens. The checks of Kafka's own classes are built in. A listener with SASL does not open with any
+        /// other.
         _ = Setting::class("sasl.oauthbearer.jwt.validator.class")
-            .default("org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator").without_effect(NO_JVM);
+            .default("org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator");
 
         /// Largest difference between the identity provider's clock and the broker's.
         _ = Setting::int("sasl.oauthbearer.clock.skew.seconds").default("30");

@@ -28,7 +28,7 @@ settings! {
 
         /// Largest request, in bytes, that is read from a client that has not authenticated.
         _ = Setting::int("sasl.server.max.receive.size").default("524288")
-            .without_effect("a client that has not authenticated may send requests of 16 KiB");
+            .without_effect("a client that has not authenticated may send requests of 16 KiB, and longer tokens");
 
         /// Java class that checks the credentials of clients. The checks of Kafka's own classes are built in. A listener with SASL does not
         /// open with any other.

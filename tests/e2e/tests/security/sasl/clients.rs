@@ -30,7 +30,7 @@ fn logs_in(program: ClientProgram, renews: bool) -> Result<()> {
         written.lines().map(str::to_owned).collect::<BTreeSet<_>>(),
         ways.iter().map(|way| way.name()).collect()
     );
-    assert_eq!(metric(&site.broker, "ottla_sasl_failures_total"), 0);
+    site.check_that_all_ways_were_taken();
     assert_eq!(metric(&site.broker, "ottla_sasl_reauthentications_total") > 0, renews);
     Ok(())
 }
@@ -91,6 +91,7 @@ fn ottla_logs_in_with_the_properties_of_java_and_of_librdkafka() -> Result<()> {
         cli.run(&["produce", &topic, "--command-config", &java], b"hello\n")?;
         assert_eq!(cli.run(&["consume", &topic, "-n1", "--command-config", &librdkafka], b"")?, "hello\n");
     }
+    site.check_that_all_ways_were_taken();
     Ok(())
 }
 
@@ -104,6 +105,7 @@ fn kafkas_console_tools_log_in() -> Result<()> {
     let printed = KafkaTools::get()?.run_class(&source, &[&lines, &site.provider.token_url()], b"")?;
     let expected: String = site.ways().iter().map(|way| format!("Created topic {0}.\n{0}\n", way.name())).collect();
     assert_eq!(printed, expected);
+    site.check_that_all_ways_were_taken();
     Ok(())
 }
 

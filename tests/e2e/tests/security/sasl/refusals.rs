@@ -4,11 +4,13 @@ use std::net::SocketAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Result;
-use ottla_protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
+use ottla_protocol::messages::{
+    ApiVersionsRequest, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
+};
 use serde_json::{Value, json};
-use testkit::{Client, OttlaCli, wait};
+use testkit::{Client, Launcher, OttlaCli, ProcessFigures, TlsClient, free_port, wait};
 
-use super::support::{PASSWORD, Site, Way, metric};
+use super::support::{PASSWORD, Site, Way, local, metric};
 
 fn begin(address: SocketAddr, mechanism: &'static str) -> Result<Client> {
     let mut client = Client::connect(address)?;
@@ -60,6 +62,56 @@ fn a_token_that_is_wrong_is_refused_with_the_reason() -> Result<()> {
         assert!(response.error_message.as_ref().is_some_and(|it| it.contains(reason)), "{reason}: {response:?}");
         assert!(client.api_versions().is_err() && !site.broker.stderr().contains(&token));
     }
+    Ok(())
+}
+
+#[test]
+fn a_long_token_fits_into_the_64_kib_of_a_stranger() -> Result<()> {
+    const STRANGERS: u64 = 200;
+    for (has_tls, frame_bytes) in [(true, 24 * 1024 - 4), (false, 48 * 1024 - 4)] {
+        let site = Site::start()?;
+        let tls = TlsClient::new(&site.provider.authority, None);
+        let connect = || if has_tls { Client::over_tls(site.tls, &tls) } else { Client::connect(site.bare) };
+        let log_in = |token_bytes: usize| {
+            let token = site.provider.token(&json!({"claims": {"groups": "g".repeat(token_bytes / 4 * 3)}}))?;
+            let mut client = connect()?;
+            client.call(1, &SaslHandshakeRequest::default().with_mechanism("OAUTHBEARER".into()))?;
+            send(&mut client, format!("n,,\x01auth=Bearer {token}\x01\x01")).map(|response| response.error_code)
+        };
+        assert_eq!([log_in(frame_bytes - 1024).ok(), log_in(frame_bytes).ok()], [Some(0), None]);
+
+        let memory = || ProcessFigures::of(site.broker.pid()).expect("the node runs").anonymous_bytes;
+        let received = || metric(&site.broker, "ottla_network_received_bytes_total");
+        let all_but_a_byte = [&(frame_bytes as u32).to_be_bytes()[..], &[0, 36], &vec![0; frame_bytes - 3]].concat();
+        let (expected, before) = (received() + STRANGERS * all_but_a_byte.len() as u64, memory());
+        let stall = |_| connect().and_then(|mut stranger| stranger.send_bytes(&all_but_a_byte).map(|()| stranger));
+        let _strangers = (0..STRANGERS).map(stall).collect::<Result<Vec<_>>>()?;
+        wait::until("the node to read", || (received() >= expected).then_some(()));
+        let each = memory().saturating_sub(before) / STRANGERS;
+        println!("{each} bytes for a stranger with a frame of {frame_bytes}");
+        assert!(each <= 64 << 10);
+    }
+    Ok(())
+}
+
+#[test]
+fn a_login_without_api_versions_counts_for_the_rate_of_connections() -> Result<()> {
+    let [open, address, quorum] = [free_port()?, free_port()?, free_port()?].map(local);
+    let broker = Launcher::default()
+        .listen_at(open)
+        .setting("listeners", format!("PLAINTEXT://{open},SASL_PLAINTEXT://{address},CONTROLLER://{quorum}"))
+        .settings(["inter.broker.listener.name=SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN"])
+        .settings(["listener.name.sasl_plaintext.max.connection.creation.rate=1", "quota.window.num=1"])
+        .start()?;
+    let mut storm = Vec::new();
+    wait::until("a storm of clients to be refused", || {
+        storm.push(Client::connect(address).expect("the node listens"));
+        storm.last_mut()?.send(0, &ApiVersionsRequest::default()).ok()?;
+        broker.stderr().contains("more new connections than").then_some(())
+    });
+    // Nodes begin in this way too, so the first are not held up by the storm.
+    let begun = (0..50).take_while(|_| begin(address, "PLAIN").is_ok()).count();
+    assert!((2..50).contains(&begun), "{begun}");
     Ok(())
 }
 

@@ -106,6 +106,16 @@ impl Site {
         [self.bare, self.tls].map(|address| MECHANISMS.map(|mechanism| Way { address, mechanism })).concat()
     }
 
+    /// Checks that the node has seen a login in each way and no failure, so that no client has used another mechanism than it was told.
+    pub(super) fn check_that_all_ways_were_taken(&self) {
+        for Way { address, mechanism } in self.ways() {
+            let listener = if address == self.tls { "TLS" } else { "BARE" };
+            let series = format!("ottla_sasl_authentications_total{{listener={listener:?},mechanism={mechanism:?}");
+            assert!(metric(&self.broker, &series) > 0, "{series}");
+        }
+        assert_eq!(metric(&self.broker, "ottla_sasl_failures_total"), 0);
+    }
+
     /// The properties of Java's client for `way`.
     pub(super) fn java(&self, way: Way) -> Vec<String> {
         let mut lines = [self.common(way), self.provider.authority.trust_settings()].concat();
@@ -162,6 +172,6 @@ pub(super) fn metric(broker: &Broker, prefix: &str) -> u64 {
     values.reduce(|sum, value| sum + value).unwrap_or_else(|| panic!("there is no {prefix}"))
 }
 
-fn local(port: u16) -> SocketAddr {
+pub(super) fn local(port: u16) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, port).into()
 }

@@ -108,7 +108,9 @@ fn node(image: &Image, member: &QuorumMember) -> Node {
         let (name, host) = (wire::text(&listener.name), wire::text(&listener.host));
         Listener::default().with_name(name).with_host(host).with_port(listener.port)
     };
+    // A listener that is bound to IPv4 and IPv6 is registered twice. In the response its name is a key.
+    let listeners = wire::distinct_by(listeners, |listener| listener.name.clone());
     Node::default()
         .with_node_id(messages::BrokerId(member.node_id.0))
-        .with_listeners(listeners.iter().map(listener).collect())
+        .with_listeners(listeners.into_iter().map(listener).collect())
 }

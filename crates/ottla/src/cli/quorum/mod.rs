@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use anyhow::Context as _;
+use ottla_net::transport::Endpoint;
 use ottla_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use ottla_protocol::messages::describe_quorum_response::{Node, ReplicaState};
 use ottla_protocol::messages::{DescribeQuorumRequest, Uuid};
@@ -117,7 +118,10 @@ pub(super) async fn describe_quorum(session: &Session) -> anyhow::Result<Descrip
 
 fn addresses(node: &Node) -> (i32, Vec<String>) {
     let listeners = node.listeners.iter();
-    (node.node_id.0, listeners.map(|it| format!("{}://{}:{}", it.name, it.host, it.port)).collect())
+    (
+        node.node_id.0,
+        listeners.map(|it| format!("{}://{}", it.name, Endpoint::new(it.host.as_str(), it.port))).collect(),
+    )
 }
 
 fn controller(member: &ReplicaState, voter: bool, active: Option<&ReplicaState>, addresses: Vec<String>) -> Controller {

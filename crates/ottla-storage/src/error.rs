@@ -111,7 +111,7 @@ pub enum Error {
     /// dropped.
     #[error("sync failed: {0}")]
     Sync(disk::Error),
-    /// The removal of all records has stopped halfway. Only a recovery makes the log usable again.
+    /// A truncation has stopped halfway. Only a recovery makes the log usable again.
     #[error("the log is half removed: {0}")]
     HalfRemoved(disk::Error),
 }

@@ -45,8 +45,7 @@ impl Log {
     /// Producer state, leader epochs, indexes and last stable offset are afterwards as if the removed records had never been appended. A
     /// log with rot at or above `offset` accepts appends again.
     ///
-    /// Errors: `Disk`. If [`Error::is_no_space`], nothing was removed. After any other error the log must not be used any more, and the
-    /// owner takes the log directory offline.
+    /// Errors: `Disk`, which leaves the records as they were, and `HalfRemoved`.
     pub fn truncate_to(&mut self, offset: Offset, now: Timestamp) -> Result<bool> {
         if offset >= self.log_end_offset() && self.rot.is_none() {
             return Ok(false);
@@ -64,10 +63,16 @@ impl Log {
         self.forget_compaction_above(last.base_offset())?;
         let before = self.hide_from_readers(&segments[..kept], &cut);
         if self.shared.mapped_end.get() <= cut.end_offset {
-            self.truncate_in_place(last, cut.position)?;
+            self.truncate_in_place(last, cut.position).map_err(half_removed)?;
         } else {
-            self.replace_with_copy(last, &cut).inspect_err(|error| self.restore_if_no_space(before, error))?;
+            self.replace_with_copy(last, &cut).inspect_err(|_| self.show_to_readers(before))?;
         }
+        self.finish_cut(&segments, kept, &cut).map(|()| true).map_err(half_removed)
+    }
+
+    /// Removes the segments behind the first `kept`, the last of which is cut already, and all that was derived from the removed records.
+    fn finish_cut(&mut self, segments: &[Arc<Segment>], kept: usize, cut: &CutPoint) -> Result<()> {
+        let last = &segments[kept - 1];
         self.dirty_files.forget_from(last.base_offset());
         for segment in segments[kept..].iter().rev() {
             self.remove_files(segment)?;
@@ -79,14 +84,14 @@ impl Log {
         self.disk().sync_dir(&self.directory)?;
         self.epochs.truncate_from_end(cut.end_offset);
         self.persist_epochs()?;
-        self.reopen_after_cut(&segments[..kept], &cut)?;
+        self.reopen_after_cut(&segments[..kept], cut)?;
         self.first_gap = self.first_gap.filter(|gap| *gap < cut.end_offset);
         self.forget_damage(cut.end_offset..);
         if !self.dirty_files.has_segments() {
             self.shared.durable_offset.set(cut.end_offset);
         }
         self.check_invariants();
-        Ok(true)
+        Ok(())
     }
 
     /// Removes all segments and continues at `offset` with an empty log, durably. A follower does this if its leader's log starts above the
@@ -100,10 +105,7 @@ impl Log {
         // makes recovery treat none of them as durable.
         self.void_recovery_point(offset.min(segments[0].base_offset()))?;
         self.forget_compaction_above(Offset::ZERO)?;
-        self.start_anew(&segments, offset, now).map_err(|error| match error {
-            Error::Disk(error) => Error::HalfRemoved(error),
-            other => other,
-        })
+        self.start_anew(&segments, offset, now).map_err(half_removed)
     }
 
     fn start_anew(&mut self, segments: &[Arc<Segment>], offset: Offset, now: Timestamp) -> Result<()> {
@@ -193,11 +195,8 @@ impl Log {
         before
     }
 
-    /// Undoes [`Log::hide_from_readers`] if the disk had no space for a copy: no file has changed then.
-    fn restore_if_no_space(&mut self, before: ReaderState, error: &Error) {
-        if !error.is_no_space() {
-            return;
-        }
+    /// Undoes [`Log::hide_from_readers`] after a copy has failed: no file has changed then.
+    fn show_to_readers(&mut self, before: ReaderState) {
         self.active.publish(before.published);
         self.publish_segments(before.segments.to_vec());
         self.shared.log_end_offset.set(before.log_end_offset);
@@ -275,5 +274,13 @@ impl Log {
         self.publish_segments(segments);
         self.first_timestamp = None;
         Ok(())
+    }
+}
+
+/// Marks the error of a step after files have changed. The log's state no longer fits them, even if the cause passes, as a full disk does.
+fn half_removed(error: Error) -> Error {
+    match error {
+        Error::Disk(error) => Error::HalfRemoved(error),
+        other => other,
     }
 }

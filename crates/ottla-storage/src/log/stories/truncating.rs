@@ -138,6 +138,53 @@ fn truncating_below_the_first_segment_empties_the_log() {
     append(&mut log, &["51"]);
 }
 
+#[test]
+fn a_truncation_that_fails_changes_nothing_or_says_that_the_log_is_half_removed() {
+    let cuts: [fn(&mut Log) -> Result<(), Error>; 3] = [
+        |log| log.truncate_fully_and_start_at(Offset(100), NOW),
+        |log| log.truncate_to(Offset(9), NOW).map(drop),
+        |log| {
+            read_mapped(&log.reader(), 19, i64::MAX).unwrap();
+            log.truncate_to(Offset(9), NOW).map(drop)
+        },
+    ];
+    for cut in cuts {
+        let mut half_removals = 0;
+        for io in 0.. {
+            let fixture = Fixture::with_small_segments(500);
+            let mut log = fixture.create();
+            append_numbers(&mut log, 20);
+            fixture.flush(&mut log);
+            fixture.disk.fail_io_at(fixture.disk.io_count() + io);
+            match cut(&mut log) {
+                Ok(()) => break,
+                Err(Error::HalfRemoved(_)) => half_removals += 1,
+                Err(error) => assert_eq!(read_all(&log.reader()), numbers(0..20), "I/O {io}: {error}"),
+            }
+            let (log, recovered) = fixture.after_kill().recover(20);
+            let (start, end) = (log.log_start_offset().0, log.log_end_offset().0);
+            assert_eq!((recovered.rot, read_all(&log.reader())), (None, numbers(start..end)), "I/O {io}");
+        }
+        assert!(half_removals > 0);
+    }
+}
+
+/// The log would go on with the producers of the removed batches, and take their next attempts for duplicates.
+#[test]
+fn a_lack_of_descriptors_in_the_midst_of_a_truncation_takes_the_directory_offline() {
+    for offset in [0, 1] {
+        let fixture = Fixture::new();
+        let mut log = fixture.create();
+        append_numbers(&mut log, 2);
+        fixture.disk.fail_next_open();
+        let cut = match offset {
+            0 => log.truncate_fully_and_start_at(Offset(offset), NOW),
+            _ => log.truncate_to(Offset(offset), NOW).map(drop),
+        };
+        assert!(cut.unwrap_err().directory_failure().is_some());
+    }
+}
+
 fn check_empty_at(log: &mut Log, offset: i64) {
     assert_eq!((log.log_start_offset(), log.log_end_offset()), (Offset(offset), Offset(offset)));
     assert_eq!(append(log, &["x"]), offset);

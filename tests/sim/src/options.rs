@@ -55,7 +55,7 @@ pub enum Promise {
     Durable,
     /// Like `Durable`, but only until the next power cut (`write.caching=true`).
     Cached,
-    /// Like `Durable`, but only until retention deletes the records.
+    /// Like `Durable`, but only until retention or DeleteRecords deletes the records.
     Trimmed,
 }
 

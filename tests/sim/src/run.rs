@@ -17,7 +17,7 @@ use ottla_base::SeededEntropy;
 use ottla_net::timer;
 use tokio::sync::watch;
 
-use crate::client::{Admin, ClientContext, Consumer, MisbehavingClient, Phase, Producer, drain, topics};
+use crate::client::{Admin, ClientContext, Consumer, MisbehavingClient, Operator, Phase, Producer, drain, topics};
 use crate::group_finale::Finale;
 use crate::group_run::GroupRun;
 use crate::invariants::{Monitor, PartitionContents, epochs, leaders, offsets, promised_records};
@@ -79,6 +79,8 @@ pub fn record_panics() {
 pub enum Kind {
     /// Producers, consumers, and clients that create and delete topics, under a minute of faults.
     Records,
+    /// The same, while partitions move between nodes and disks, and records are deleted. It needs three nodes or more.
+    Moves,
     /// Groups and their committed offsets, with only a few records.
     Groups,
     /// All nodes lose their power under load, and return, often one of them late.
@@ -103,6 +105,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
         let entropy = SeededEntropy::new(seed);
         let options = match workload.kind {
             Kind::Records => Options::draw(&entropy, workload.nodes),
+            Kind::Moves => Operator::draw_options(&entropy, workload.nodes),
             Kind::Groups => Options::draw_with_groups(&entropy, workload.nodes),
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
@@ -138,7 +141,7 @@ impl Run {
         let mut nemesis = Nemesis::new(world, addresses);
         let until = world.elapsed() + world.options.fault_duration;
         match self.kind {
-            Kind::Records | Kind::Groups => Box::pin(nemesis.inject_faults(world, until)).await,
+            Kind::Records | Kind::Moves | Kind::Groups => Box::pin(nemesis.inject_faults(world, until)).await,
             Kind::PowerCut | Kind::PowerCutWithLoss => {
                 Box::pin(power_cut::inject(world, &mut nemesis, self.kind)).await
             }
@@ -217,6 +220,11 @@ impl Run {
                 phase.subscribe(),
             ));
             clients.push((format!("misbehaving-{number}"), client.address(), world.clients.spawn(client.run())));
+        }
+        if self.kind == Kind::Moves {
+            let name = "operator".to_owned();
+            let operator = Operator::new(ClientContext::new(world, name.clone(), &self.monitor, phase.subscribe()));
+            clients.push((name, operator.address(), world.clients.spawn(operator.run())));
         }
         if let Some(groups) = &self.groups {
             clients.extend(groups.start_clients(world, phase));

@@ -28,6 +28,7 @@ pub(crate) async fn drain(context: &mut ClientContext) -> BTreeMap<PartitionId, 
                 None => context.cluster.back_off().await,
             }
         };
+        context.monitor.check_log_start(partition, log_start_offset);
         context.journal.event(process, Event::Assigned { keys: vec![key] });
         context.journal.event(process, Event::PollBegun);
         let records = views.iter().flat_map(|view| view.records_from(log_start_offset));

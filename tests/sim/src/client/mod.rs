@@ -9,6 +9,7 @@ pub(crate) mod drain;
 pub(crate) mod group;
 pub(crate) mod messages;
 mod misbehaving;
+mod operator;
 mod producer;
 mod reading;
 pub(crate) mod topics;
@@ -30,6 +31,7 @@ pub use reading::{BatchView, View};
 pub(crate) use admin::Admin;
 pub(crate) use consumer::Consumer;
 pub(crate) use misbehaving::MisbehavingClient;
+pub(crate) use operator::Operator;
 pub(crate) use producer::Producer;
 
 use cluster::{ClusterClient, Leadership};

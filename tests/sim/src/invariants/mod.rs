@@ -8,11 +8,13 @@
 //! | leader epochs never decrease along a log | [`epochs`] | each Fetch, each drain |
 //! | acknowledged records and records that were read are in the log | [`promised_records`] | at the end |
 //! | replicas are equal on disk below the high watermark, and so are their leader epochs | [`history::replicas`] | at the end |
+//! | the log start is where DeleteRecords has put it | [`deletions`] | each drain |
 //! | a producer id is assigned once | [`producer_ids`] | each InitProducerId |
 //!
 //! [`crate::client`]'s `Admin` checks that the data of a deleted topic do not come back, and the producers check that a promised sequence
 //! is never broken.
 
+pub(crate) mod deletions;
 pub(crate) mod epochs;
 pub(crate) mod leaders;
 pub(crate) mod offsets;
@@ -32,6 +34,7 @@ use crate::client::messages::Position;
 use crate::client::{BatchView, View};
 use crate::journal::{Journal, PartitionId};
 use crate::options::Promise;
+use deletions::Deletion;
 use producer_ids::ProducerIds;
 use watermarks::Ends;
 
@@ -62,6 +65,7 @@ struct Observations {
     /// The newest leader epoch of each partition, and its highest offsets.
     ends_of_epoch: BTreeMap<PartitionId, (i32, Ends)>,
     producer_ids: ProducerIds,
+    deletions: BTreeMap<PartitionId, Deletion>,
 }
 
 /// The known offsets at the time of a request. Its response must not show lower ones.
@@ -114,6 +118,18 @@ impl Monitor {
     /// The highest high watermark that any client has seen.
     pub(crate) fn high_watermark(&self, partition: PartitionId) -> Option<i64> {
         self.seen.lock().ends.get(&partition).map(|ends| ends.high_watermark)
+    }
+
+    /// Has `note` record a step of a DeleteRecords.
+    pub(crate) fn with_deletion(&self, partition: PartitionId, note: impl FnOnce(&mut Deletion)) {
+        note(self.seen.lock().deletions.entry(partition).or_default());
+    }
+
+    /// Checks the log start of `partition` after the last DeleteRecords.
+    pub(crate) fn check_log_start(&self, partition: PartitionId, offset: i64) {
+        if let Some(Err(what)) = self.seen.lock().deletions.get(&partition).map(|deletion| deletion.check(offset)) {
+            self.journal.violation(format_args!("{partition}: {what}"));
+        }
     }
 
     /// Checks a newly assigned producer id.

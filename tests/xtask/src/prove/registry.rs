@@ -98,6 +98,15 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 50,
     },
     Proof {
+        name: "world-moves",
+        shows: "Four simulated nodes under the same faults, whose partitions move between nodes and disks at changing rates, lose no record, \
+                and bring back none whose deletion was confirmed; a case is one seed.",
+        method: Method::Test { file: "world_moves" },
+        counted: "cases",
+        goal: 1_000,
+        round: 50,
+    },
+    Proof {
         name: "power-cut",
         shows: "Three simulated nodes that lose power at once lose no acknowledged record and have a leader for every partition again, \
                 also if one never returns. With `write.caching=true` they have leaders and equal replicas once all are back; a case is \

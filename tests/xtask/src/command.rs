@@ -16,8 +16,17 @@ pub(crate) fn command(program: &str, arguments: &[&str]) -> Command {
 }
 
 /// The `cargo` that built this program, with `arguments`.
+///
+/// It does not get the variables that describe this package. The build script of ring watches them, so half of the workspace would be
+/// built anew at each change between `cargo xtask` and `cargo`.
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
-    command(&std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments)
+    let mut cargo = command(&std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments);
+    for name in std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
+        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
+            cargo.env_remove(name);
+        }
+    }
+    cargo
 }
 
 /// The command as it would be typed.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use ottla_metadata::AclOperation::{self, ClusterAction, Describe, DescribeConfigs, Read};
+use ottla_metadata::AclOperation::{self, ClusterAction, Describe, DescribeConfigs, IdempotentWrite, Read};
 use ottla_metadata::{AclResourceType, Acls};
 use ottla_net::ConnectionInfo;
 use ottla_protocol::ErrorCode;
@@ -151,7 +151,9 @@ impl Limited {
         if earlier == 0 {
             let (principal, (operation, resource)) =
                 (connection.session.principal(), self.needed_for(operation, resource));
-            let reason = format_args!("{principal} lacks the right {operation} on {resource} ({api})");
+            // This is the first refusal that a producer meets, and the right on the cluster is not the one to give it.
+            let other = if operation == IdempotentWrite { "WRITE on any topic, or " } else { "" };
+            let reason = format_args!("{principal} lacks the right {other}{operation} on {resource} ({api})");
             connection.refuse(("authorization", api), reason, None);
         }
         if earlier < REPORTS_MAX {

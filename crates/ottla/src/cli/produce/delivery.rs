@@ -291,7 +291,10 @@ async fn init_producer_id(session: &Session) -> anyhow::Result<Producer> {
         .with_producer_id(wire::ProducerId(-1))
         .with_producer_epoch(-1);
     let response = session.cluster.call_any(INIT_PRODUCER_ID_VERSIONS, &request).await?;
-    Refusal::check(response.error_code, None)?;
+    // The code speaks of the cluster, but the right to write to any topic would do.
+    let is_unauthorized = response.error_code == ErrorCode::ClusterAuthorizationFailed.code();
+    let words = is_unauthorized.then(|| "the ACLs allow this user to write to no topic".into());
+    Refusal::check(response.error_code, words.as_ref())?;
     Ok(Producer { id: ProducerId(response.producer_id.0), epoch: ProducerEpoch(response.producer_epoch) })
 }
 

@@ -63,6 +63,7 @@ fn the_way_to_a_safe_cluster_works_as_written() {
         let operator = Operator(folder.path());
         operator.check("echo open: $(find secure -perm /077).", 0, "open: .");
         operator.check("ottla secure init localhost", 1, "secure has the files of a cluster");
+        operator.check("ottla quorum describe", 0, "  CONTROLLER://localhost:9093\n");
         clients_use_the_files(&operator);
         mistakes_are_explained(&operator);
         rights_are_listed_and_deleted(&operator);
@@ -109,6 +110,14 @@ fn mistakes_are_explained(operator: &Operator<'_>) {
     let as_shop = "--timeout 600 --command-config secure/shop/client.properties";
     operator.check(&format!("ottla consume orders --from beginning --exit {as_shop}"), 1, "TOPIC_AUTHORIZATION_FAILED");
     operator.check(&format!("ottla user add friend {as_shop}"), 1, "CLUSTER_AUTHORIZATION_FAILED");
+    let as_billing = "--command-config secure/billing/client.properties";
+    let look_only = "ottla acl add --user billing --cluster --operation describe";
+    let add =
+        format!("until ottla user list {as_billing}; do :; done; ottla user add friend --write friend {as_billing}");
+    operator.check(&format!("{look_only}; {add} || echo left: $(ls friend)."), 0, "left: .");
+    operator.check(&format!("echo lost | ottla produce orders {as_billing}"), 1, "to write to no topic");
+    operator.check("ottla user add '*'", 2, "stands for all users");
+    operator.check("ottla user delete admin", 1, "add --yes");
 }
 
 fn rights_are_listed_and_deleted(operator: &Operator<'_>) {

@@ -14,7 +14,7 @@ use serde_json::json;
 use self::rights::{Rights, exactly, listed, or_any, word};
 use super::confirm::confirm;
 use super::connect::Connect;
-use super::output::{Output, counted};
+use super::output::{Output, counted, note};
 use super::table::Table;
 
 /// The arguments of `ottla acl`.
@@ -94,15 +94,36 @@ pub(super) fn run(acls: Acls) -> anyhow::Result<()> {
 
 fn add(selection: &Selection) -> anyhow::Result<()> {
     let acls = selection.filters()?.into_iter().map(exactly).collect::<anyhow::Result<BTreeSet<_>>>()?;
-    for Acl { resource_name: name, .. } in &acls {
-        let is_glob = name.ends_with('*') && (name != Acl::WILDCARD || selection.prefixed);
-        ensure!(
-            !is_glob,
-            "{name} would be taken letter by letter: give '*' alone, or the beginning of names with --prefixed"
-        );
-    }
+    acls.iter().try_for_each(check_meaning)?;
     selection.connect.run(async |session| requests::create(session, &acls).await)?;
+    if selection.rights.is_consumer_without_group() && !selection.deny {
+        note("a consumer in a group also needs a right on that: add --group NAME");
+    }
     selection.show(&acls, &format!("added {}\n{}", counted(acls.len(), "ACL", "ACLs"), table(&acls)))
+}
+
+/// Refuses an ACL that brokers would take, and that would not do what its user means. A denial would then protect nothing.
+fn check_meaning(acl: &Acl) -> anyhow::Result<()> {
+    let (name, user) = (&acl.resource_name, acl.principal.name());
+    let is_glob = |name: &str| name.ends_with('*') && name != Acl::WILDCARD;
+    ensure!(!is_glob(user), "{user} would be taken letter by letter: give '*' alone, or --user once for each user");
+    ensure!(
+        !is_glob(name) && (name != Acl::WILDCARD || acl.pattern_type == PatternType::Literal),
+        "{name} would be taken letter by letter: give '*' alone, or the beginning of names with --prefixed"
+    );
+    match acl.resource_type {
+        _ if name == Acl::WILDCARD => {}
+        AclResourceType::Topic => ensure!(
+            name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c)),
+            "{name} fits no topic, whose names have only letters, digits and . _ -: give --topic once for each"
+        ),
+        AclResourceType::User => ensure!(name.starts_with("User:"), "give --user-principal as User:{name}"),
+        AclResourceType::Group
+        | AclResourceType::Cluster
+        | AclResourceType::TransactionalId
+        | AclResourceType::DelegationToken => {}
+    }
+    Ok(())
 }
 
 fn list(selection: &Selection) -> anyhow::Result<()> {
@@ -126,7 +147,7 @@ fn delete(selection: &Selection, is_confirmed: bool) -> anyhow::Result<()> {
     ensure!(filters.iter().all(is_narrow), "name a --user, or a resource such as a --topic");
     selection.connect.run(async |session| {
         let acls = requests::describe(session, &filters).await?;
-        ensure!(!acls.is_empty(), "there are no such ACLs: `ottla acl list` shows all");
+        ensure!(!acls.is_empty(), "there are no such ACLs: `ottla acl list` shows all, and denials need --deny");
         let (count, table) = (counted(acls.len(), "ACL", "ACLs"), table(&acls));
         if !is_confirmed {
             confirm(&format!("the options select\n{table}This deletes {count}"))?;
@@ -192,4 +213,33 @@ fn principal(text: &str) -> anyhow::Result<String> {
     let name = text.strip_prefix("User:").unwrap_or(text);
     ensure!(!name.is_empty(), "give a user's name");
     Ok(Principal::user(name).to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args as _, FromArgMatches as _};
+
+    use super::*;
+
+    fn check(options: &str) -> anyhow::Result<()> {
+        let command = Selection::augment_args(clap::Command::new("add").no_binary_name(true));
+        let selection = Selection::from_arg_matches(&command.try_get_matches_from(options.split(' '))?)?;
+        selection.filters()?.into_iter().try_for_each(|filter| check_meaning(&exactly(filter)?))
+    }
+
+    #[test]
+    fn an_acl_that_would_apply_to_nothing_is_refused() {
+        check("--operation all --user * --user CN=a,O=b --topic * --group a,b --user-principal User:a").unwrap();
+        for (options, words) in [
+            ("--user team-* --topic a", "--user once for each"),
+            ("--user a --topic a,b", "--topic once for each"),
+            ("--user a --topic *.logs", "fits no topic"),
+            ("--user a --group a*", "--prefixed"),
+            ("--user a --topic * --prefixed", "'*' alone"),
+            ("--user a --user-principal b", "User:b"),
+        ] {
+            let message = check(&format!("--operation all {options}")).unwrap_err().to_string();
+            assert!(message.contains(words), "{options}: {message}");
+        }
+    }
 }

@@ -65,6 +65,11 @@ impl Rights {
         Ok(filters)
     }
 
+    /// Returns true if the options are those of a consumer, and name no group.
+    pub(super) fn is_consumer_without_group(&self) -> bool {
+        self.consumer && self.group.is_empty()
+    }
+
     fn resources(&self) -> Vec<(AclResourceType, &str)> {
         let named = [
             (AclResourceType::Topic, &self.topic),

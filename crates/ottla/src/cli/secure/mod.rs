@@ -12,7 +12,7 @@ mod plan;
 pub(super) mod private_files;
 
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use ottla_base::OsEntropy;
@@ -154,7 +154,7 @@ fn init(Init { nodes, admin, layout, folder }: Init) -> anyhow::Result<String> {
         ca.display(),
         folder.start_advice(&plan, plan.nodes())?,
         plan.admin,
-        admin.join(client_files::JAVA).display(),
+        for_shell(&admin.join(client_files::JAVA)),
     ))
 }
 
@@ -164,7 +164,9 @@ fn add_node(AddNode { node, folder }: &AddNode) -> anyhow::Result<String> {
     folder.add_node(&mut files, &plan, &authority, &node, &[])?;
     files.write()?;
     private_files::replace(&folder.dir.join(PLAN), &serde_json::to_string_pretty(&plan)?)?;
-    folder.start_advice(&plan, &[node])
+    // A single node does not answer others before that.
+    let first = if node.node_id == 2 { "Let node 1 take others in:\n    ottla cluster upgrade\n" } else { "" };
+    Ok(first.to_owned() + &folder.start_advice(&plan, &[node])?)
 }
 
 fn renew(Renew { nodes, folder }: &Renew) -> anyhow::Result<String> {
@@ -224,8 +226,17 @@ impl Folder {
                 }
             }?;
             let settings = plan.layout.node_dir.as_ref().unwrap_or(&own).join(plan::SETTINGS);
-            writeln!(advice, " node {}:\n    ottla start {}", node.node_id, settings.display())?;
+            writeln!(advice, " node {}:\n    ottla start {}", node.node_id, for_shell(&settings))?;
         }
         Ok(advice)
+    }
+}
+
+/// `path` as one word of a command that the user copies.
+fn for_shell(path: &Path) -> String {
+    let path = path.to_string_lossy();
+    match path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+        true => path.into_owned(),
+        false => format!("'{}'", path.replace('\'', r"'\''")),
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use ottla_net::transport::Endpoint;
 use ottla_security::initial_users;
 use ottla_settings::DEFAULT_ADMIN_PORT;
@@ -74,11 +74,19 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Adds a node. Errors: no node can be reached at `address`, or its ports are another node's.
+    /// Adds a node. Errors: clients or other nodes cannot reach a node at `address`, or its ports are another node's.
     pub(super) fn add(&mut self, address: &Endpoint) -> anyhow::Result<Node> {
         let node = Node { node_id: self.nodes.len() + 1, host: address.host.to_lowercase(), port: address.port };
         check_host(&node.host)?;
         ensure!((1..=u16::MAX - BROKERS.1).contains(&node.port), "{address}: give a port from 1 to 65533");
+        if let Some(first) = self.nodes.first().filter(|first| first.is_local() != node.is_local()) {
+            let (local, other) = if node.is_local() { (&node, first) } else { (first, &node) };
+            bail!(
+                "{} cannot reach a node at {}: a cluster on several machines needs the name or address of each",
+                other.host,
+                local.host
+            );
+        }
         for other in self.earlier_neighbours(&node) {
             ensure!(
                 other.port.abs_diff(node.port) > BROKERS.1,
@@ -190,6 +198,8 @@ mod tests {
         for (addresses, words) in [
             ("a A", "collides with node 1"),
             ("localhost:9092 127.0.0.1:9094", "collides with node 1"),
+            ("localhost b", "b cannot reach a node at localhost"),
+            ("a ::1", "a cannot reach a node at ::1"),
             ("a:65534", "give a port"),
             ("0.0.0.0", "no name or address"),
             ("3", "no name or address"),

@@ -42,6 +42,11 @@ impl NewFiles {
         }
         Ok(())
     }
+
+    /// Removes the files again, after they were written.
+    pub(in crate::cli) fn discard(&self) {
+        self.0.iter().for_each(|(path, _)| discard(path));
+    }
 }
 
 /// Replaces a file in one step. It keeps its owner and permissions, so that a node that could read it still can.

@@ -7,13 +7,13 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use ottla_base::{Entropy as _, OsEntropy};
+use ottla_base::{Entropy as _, OsEntropy, Principal};
 use ottla_metadata::{ScramCredential, ScramMechanism};
 use ottla_protocol::ErrorCode;
 use serde::Serialize;
 
-use super::client_settings::read_text;
-use super::confirm::can_ask;
+use super::client_settings::{ClientSettings, read_text};
+use super::confirm::{can_ask, confirm};
 use super::connect::{Connect, Session};
 use super::deletion::{self, Deletion, Kind};
 use super::output::Output;
@@ -53,6 +53,7 @@ Examples:
 )]
 struct Add {
     /// The user's name; in ACLs it is User:NAME
+    #[arg(value_parser = new_name)]
     name: String,
 
     /// Read the password from standard input
@@ -92,7 +93,7 @@ struct List {
 
 /// The arguments of `ottla user delete`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "A user's ACLs stay, and so do its open connections until they have to log in again.
+#[command(after_help = "A user's ACLs stay. Its open connections end at their next request.
 
 Example:
     ottla user delete billing && ottla acl delete --user billing --yes")]
@@ -104,6 +105,10 @@ struct Delete {
     /// Do nothing where there is no such user
     #[arg(long)]
     if_exists: bool,
+
+    /// Do not ask before deleting the user as which this command logs in
+    #[arg(long)]
+    yes: bool,
 
     #[command(flatten)]
     connect: Connect,
@@ -144,7 +149,6 @@ pub(super) fn random_password() -> String {
 
 fn add(add: &Add) -> anyhow::Result<()> {
     let user = &add.name;
-    ensure!(!user.starts_with("User:"), "give the name without User:");
     let password = if add.password_stdin { read_password()? } else { random_password() };
     let replaced = add.connect.run(async |session| {
         let files = add.write.as_ref().map(|folder| client_files(session, folder, user, &password)).transpose()?;
@@ -152,8 +156,13 @@ fn add(add: &Add) -> anyhow::Result<()> {
         ensure!(add.replace || !exists, "user {user} exists: add --replace to give it another password");
         // The files come first, so that an admin who replaces its own password cannot end up without the new one.
         files.as_ref().map_or(Ok(()), NewFiles::write)?;
-        for mechanism in ScramMechanism::ALL {
-            requests::set(session, user, mechanism, &password, add.iterations).await?;
+        for (earlier, mechanism) in ScramMechanism::ALL.into_iter().enumerate() {
+            let set = requests::set(session, user, mechanism, &password, add.iterations).await;
+            // Files with a password that the cluster has certainly not taken would be in the way of the next try.
+            if earlier == 0 && set.as_ref().is_err_and(is_refused_for_good) {
+                files.iter().for_each(NewFiles::discard);
+            }
+            set?;
         }
         Ok(exists)
     })?;
@@ -163,6 +172,21 @@ fn add(add: &Add) -> anyhow::Result<()> {
     human
         .extend(add.write.iter().map(|folder| format!("its clients connect with the files in {}\n", folder.display())));
     add.output.show(&Addition { user, replaced, password }, &human)
+}
+
+fn is_refused_for_good(error: &anyhow::Error) -> bool {
+    use ErrorCode::{ClusterAuthorizationFailed, UnacceptableCredential, UnsupportedVersion};
+    let code = error.downcast_ref().and_then(Refusal::code);
+    matches!(code, Some(ClusterAuthorizationFailed | UnacceptableCredential | UnsupportedVersion))
+}
+
+/// Checks that the name of a new user stands for nobody else in ACLs.
+fn new_name(name: &str) -> anyhow::Result<String> {
+    ensure!(!name.starts_with("User:"), "give the name without User:");
+    ensure!(!name.is_empty() && name.trim() == name, "give a name, without spaces around it");
+    ensure!(name != Principal::everybody().name(), "in ACLs it stands for all users");
+    ensure!(name != Principal::anonymous().name(), "it is the name of clients that have not logged in");
+    Ok(name.to_owned())
 }
 
 fn read_password() -> anyhow::Result<String> {
@@ -203,8 +227,11 @@ fn list(List { connect, output }: &List) -> anyhow::Result<()> {
     }
 }
 
-fn delete(Delete { names, if_exists, connect, output }: &Delete) -> anyhow::Result<()> {
+fn delete(Delete { names, if_exists, yes, connect, output }: &Delete) -> anyhow::Result<()> {
     connect.run(async |session| {
+        if let Some(own) = names.iter().find(|name| !yes && logs_in_as(&session.settings, name)) {
+            confirm(&format!("this command logs in as {own}, and will not be able to any more"))?;
+        }
         let (mut users, mut deletions) = (requests::describe(session).await?, Vec::new());
         for name in names {
             let mechanisms = users.remove(name).unwrap_or_default();
@@ -221,4 +248,12 @@ fn delete(Delete { names, if_exists, connect, output }: &Delete) -> anyhow::Resu
         }
         deletion::show(&deletions, *output)
     })
+}
+
+/// Returns true if `settings` name `user` in one of the usual ways.
+fn logs_in_as(settings: &ClientSettings, user: &str) -> bool {
+    let mut options = settings.get("sasl.jaas.config").unwrap_or_default().split([' ', ';']);
+    let names_user =
+        |option: &str| option.strip_prefix("username=").is_some_and(|it| it.trim_matches(['"', '\'']) == user);
+    settings.get("sasl.username") == Some(user) || options.any(names_user)
 }

@@ -140,7 +140,8 @@ fn truncating_below_the_first_segment_empties_the_log() {
 
 #[test]
 fn a_truncation_that_fails_changes_nothing_or_says_that_the_log_is_half_removed() {
-    let cuts: [fn(&mut Log) -> Result<(), Error>; 3] = [
+    type Cut = fn(&mut Log) -> Result<(), Error>;
+    let cuts: [Cut; 3] = [
         |log| log.truncate_fully_and_start_at(Offset(100), NOW),
         |log| log.truncate_to(Offset(9), NOW).map(drop),
         |log| {

@@ -11,7 +11,7 @@ use ottla_protocol::messages::{
 };
 use testkit::{Broker, Client, Launcher, requests, wait};
 
-use crate::{MIB, assert_bound, peak_during};
+use crate::{MIB, anonymous_bytes, assert_bound, peak_during};
 
 /// The last version that joins without being assigned a member id first.
 const JOIN_GROUP_VERSION: i16 = 3;
@@ -65,7 +65,12 @@ fn what_members_say_of_themselves_holds_128_mib_together() {
     };
     let (refused, peak) = std::thread::scope(|scope| {
         let answers: Vec<_> = (0..50).map(|group| scope.spawn(move || is_refused(join(group)))).collect();
-        let peak = peak_during(&broker, Duration::from_secs(1));
+        let mut peak = 0;
+        wait::until("all joins are answered", || {
+            let are_answered = answers.iter().all(|answer| answer.is_finished());
+            peak = peak.max(anonymous_bytes(&broker));
+            are_answered.then_some(())
+        });
         let refused = answers.into_iter().filter_map(|answer| answer.join().expect("an answer").then_some(()));
         (refused.count(), peak)
     });

@@ -84,7 +84,7 @@ impl Issued {
 }
 
 fn new_key() -> KeyPair {
-    KeyPair::generate().expect("the system has randomness")
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("the system has randomness")
 }
 
 fn params(name: &str, hosts: &[&str], days: i32) -> CertificateParams {

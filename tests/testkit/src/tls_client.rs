@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use rustls::client::Resumption;
-use rustls::crypto::ring;
+use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -37,7 +37,10 @@ impl TlsClient {
     ) -> Result<TlsClient> {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(authority.path())?)?;
-        let builder = ClientConfig::builder_with_provider(ring::default_provider().into());
+        // The order of librdkafka and of Java.
+        let kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1, ring::kx_group::SECP384R1];
+        let builder =
+            ClientConfig::builder_with_provider(CryptoProvider { kx_groups, ..ring::default_provider() }.into());
         let mut config =
             builder.with_protocol_versions(&[version])?.with_root_certificates(roots).with_no_client_auth();
         if let Some(own) = own {

@@ -14,7 +14,7 @@ use rustls::server::NoServerSessionStorage;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::time_provider::TimeProvider;
 use rustls::version::{TLS12, TLS13};
-use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
+use rustls::{ClientConfig, NamedGroup, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
 
 use super::Error;
 use super::sources::Sources;
@@ -52,7 +52,10 @@ impl Material<'_> {
     pub(super) fn server(&self, has_sasl: bool) -> Result<ServerConfig, Error> {
         let no_key = "there is no key: set ssl.keystore.location, or ssl.key.location and ssl.certificate.location";
         let identity = self.identity.clone().ok_or_else(|| Error(no_key.to_owned()))?;
-        let builder = ServerConfig::builder_with_details(self.provider.clone(), self.time.clone());
+        // rustls would choose P-384 whenever a client offers it, which takes milliseconds of CPU. Every client has P-256 (RFC 8446, 9.1).
+        let mut provider = CryptoProvider::clone(&self.provider);
+        provider.kx_groups.retain(|group| group.name() != NamedGroup::secp384r1);
+        let builder = ServerConfig::builder_with_details(Arc::new(provider), self.time.clone());
         let builder = builder.with_protocol_versions(&self.versions).map_err(no_suite)?;
         let name = "ssl.client.auth";
         let builder = match self.properties.get(name).filter(|_| !has_sasl || self.properties.is_own(name)) {

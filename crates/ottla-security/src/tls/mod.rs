@@ -40,5 +40,8 @@ impl Error {
     reason = "ring has no post-quantum key exchange, and unlike aws-lc adds little to the build and the binary"
 )]
 fn provider() -> rustls::crypto::CryptoProvider {
-    rustls::crypto::ring::default_provider()
+    use rustls::crypto::ring::{self, kx_group};
+    // A client computes a key for the first group, which would be the slow P-384.
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
+    rustls::crypto::CryptoProvider { kx_groups, ..ring::default_provider() }
 }

@@ -46,6 +46,16 @@ fn only_enabled_versions_and_suites_are_spoken() {
 }
 
 #[test]
+fn a_client_that_offers_p384_gets_a_cheaper_key_exchange() {
+    let node = Node::start(&["SSL"], "");
+    let mut openssl = Command::new("openssl");
+    openssl.args(["s_client", "-connect", &node.addresses["SSL"].to_string(), "-groups", "P-384:X25519"]);
+    let output = openssl.stdin(Stdio::null()).output().expect("openssl runs");
+    let words = String::from_utf8_lossy(&output.stdout);
+    assert!(words.contains("X25519, 253 bits"), "{words}");
+}
+
+#[test]
 fn the_log_names_a_client_at_the_wrong_port() {
     let node = Node::start(&["SSL"], "");
     assert!(Client::connect(node.addresses["SSL"]).unwrap().api_versions().is_err());

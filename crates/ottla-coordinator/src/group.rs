@@ -2,12 +2,14 @@
 //!
 //! - `classic/`: membership and rebalances, one file per request. Most of it lives in memory only; what a rebalance ends with is recorded.
 //! - `offsets/`: committed offsets, all of them recorded.
+//! - `shard/`: all groups of one partition, and the operations on them.
 //!
-//! Nothing here appends: an operation changes a copy of the membership, or returns records. The runtime appends the records, and only then
+//! Only the shard appends: an operation changes a copy of the membership, or returns records. The shard appends the records, and only then
 //! installs the copy or applies the records.
 
 pub(crate) mod classic;
 pub(crate) mod offsets;
+pub(crate) mod shard;
 
 use std::sync::Arc;
 

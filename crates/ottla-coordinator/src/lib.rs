@@ -1,7 +1,7 @@
 //! Consumer groups and their committed offsets: a state machine over one partition of `__consumer_offsets`.
 //!
-//! - `runtime/`: [`Shard`], which the broker calls with one method for each request. The method decides, appends through
-//!   [`PartitionWriter`] and applies. Loading a shard applies the records of the log.
+//! - `runtime/`: appends a state machine's records through [`PartitionWriter`] and applies them, loads it, and keeps its deadlines.
+//! - `group/shard/`: [`GroupShard`], which the broker calls with one method for each request. The method decides, appends and applies.
 //! - `group/classic/`: members and rebalances. `group/offsets/`: committed offsets and their retention.
 //! - `record/`: the records, in Kafka's schemas.
 //!
@@ -32,9 +32,7 @@ pub use group::classic::{
     LeavingMember, ListedGroup, MemberMemory, Protocol, SyncGroup, SyncedGroup,
 };
 pub use group::offsets::{CommitOffsets, DeleteOffsets, OffsetToCommit};
+pub use group::shard::{Completion, GroupShard, ItemResults, Outcome, ParkedReply, Ticket};
 pub use now::Now;
 pub use record::{CommittedOffset, DecodeError, Encoded, GroupMetadata, MemberMetadata, Record};
-pub use runtime::{
-    Completion, ItemResults, LoadError, LoadReport, Outcome, ParkedReply, PartitionWriter, ReadError, Shard,
-    SkippedRecord, Ticket, partition_for,
-};
+pub use runtime::{LoadError, LoadReport, PartitionWriter, Producer, ReadError, SkippedRecord, partition_for};

@@ -1,24 +1,19 @@
-//! The runtime of the groups: one [`Shard`] for each partition of `__consumer_offsets` that this node leads.
+//! The runtime of all coordinators: a [`StateMachine`] whose records are in one partition that this node leads.
 //!
 //! An operation *decides* on the current state, *appends* its records as one batch, and *applies* them once they are appended; a failed
-//! append applies nothing. Loading a shard applies the records of the log in the same way.
+//! append applies nothing. A load applies the records of the log in the same way. The runtime knows neither groups nor transactions.
 
 mod deadlines;
-mod groups;
+mod journal;
 mod load;
-mod members;
-mod offsets;
-mod outcome;
+mod machine;
 mod partition_for;
-#[cfg(test)]
-mod replay;
-mod shard;
 mod writer;
 
+pub(crate) use deadlines::Deadlines;
+pub(crate) use journal::{Journal, RETRY_DELAY};
 pub use load::{LoadError, LoadReport, SkippedRecord};
-pub use offsets::ItemResults;
-pub(crate) use outcome::Completions;
-pub use outcome::{Completion, Outcome, ParkedReply, Ticket};
+pub use machine::Producer;
+pub(crate) use machine::StateMachine;
 pub use partition_for::partition_for;
-pub use shard::Shard;
 pub use writer::{PartitionWriter, ReadError};

@@ -10,9 +10,9 @@ use ottla_records::Batch;
 
 use crate::group::classic::Member;
 use crate::{
-    AppendError, CommitOffsets, Config, Error, Heartbeat, JoinGroup, JoinedGroup, LeaveGroup, LeavingMember,
-    MemberMemory, Now, OffsetToCommit, Outcome, ParkedReply, PartitionWriter, Protocol, ReadError, Shard, SyncGroup,
-    SyncedGroup, Ticket,
+    AppendError, CommitOffsets, Config, Error, GroupShard, Heartbeat, JoinGroup, JoinedGroup, LeaveGroup,
+    LeavingMember, MemberMemory, Now, OffsetToCommit, Outcome, ParkedReply, PartitionWriter, Protocol, ReadError,
+    SyncGroup, SyncedGroup, Ticket,
 };
 
 pub(crate) const GROUP: &str = "billing-service";
@@ -123,7 +123,7 @@ impl PartitionWriter for MemoryLog {
 
 /// A coordinator under test. After every call the log is replayed and compared with the live shard.
 pub(crate) struct Coordinator {
-    pub(crate) shard: Shard<MemoryLog>,
+    pub(crate) shard: GroupShard<MemoryLog>,
     pub(crate) now: Now,
     completed: BTreeMap<Ticket, ParkedReply>,
 }
@@ -136,7 +136,7 @@ impl Coordinator {
 
     fn load(log: MemoryLog, config: Config, now: Now) -> Coordinator {
         let entropy = Arc::new(SeededEntropy::new(now.wall.0 as u64));
-        let (shard, _) = Shard::load(log, LeaderEpoch(0), config, entropy, || now).unwrap();
+        let (shard, _) = GroupShard::load(log, LeaderEpoch(0), config, entropy, || now).unwrap();
         Coordinator { shard, now, completed: BTreeMap::new() }
     }
 

@@ -73,7 +73,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         workers: environment.workers.clone(),
         scope: scope.clone(),
     };
-    let coordinators = Arc::new(Coordinators::new(&settings.groups, seams));
+    let coordinators = Arc::new(Coordinators::new(&settings, seams));
     let replicas = Arc::new(Replicas::new());
     // This handler is registered before those of the logs, which can block on a partition that is stuck in the failed disk: the node must
     // hear of the failure all the same.

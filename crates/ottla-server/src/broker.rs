@@ -17,9 +17,9 @@ use ottla_storage::LogDirectory;
 use tokio::sync::watch;
 
 use crate::configs::Loggers;
+use crate::coordinators::Coordinators;
 use crate::error::Failure;
 use crate::fetch::{FetchSessions, RecordLoader};
-use crate::groups::Coordinators;
 use crate::known_brokers::KnownBrokers;
 use crate::lost_leaders::LostLeaders;
 use crate::move_queue::MoveQueue;
@@ -59,7 +59,7 @@ pub struct BrokerParts {
     pub audit: Audit,
     /// The partitions that have a replica on this node.
     pub replicas: Arc<Replicas>,
-    /// The groups that this node coordinates.
+    /// The groups and transactions that this node coordinates.
     pub coordinators: Arc<Coordinators>,
     /// The metadata that this node has applied.
     pub published: PublishedImage,
@@ -264,7 +264,7 @@ impl Broker {
         &*self.parts.controller
     }
 
-    /// The groups that this node coordinates.
+    /// The groups and transactions that this node coordinates.
     pub(crate) fn coordinators(&self) -> &Coordinators {
         &self.parts.coordinators
     }

@@ -7,7 +7,7 @@
 //! - `topic_creation.rs`: creates topics, in a starting cluster once their brokers are there.
 //! - `configs/`: alters settings and the levels of [`Loggers`].
 //! - `fetch/`: the long poll of Fetch.
-//! - `groups/`: [`Coordinators`], the groups that this node coordinates, and the queries by which handlers reach them.
+//! - `coordinators/`: [`Coordinators`], which hosts the coordinators of this node. `groups/`, `transactions/`: their two kinds.
 //! - `quotas/`: [`Quotas`], which slow down clients that take too much. `telemetry/`: [`Telemetry`], the metrics that clients push.
 //! - `request_times.rs`: [`RequestTimes`], durations by API. `request_errors.rs`: [`RequestErrors`], error counts by API.
 //! - `endpoints.rs`: the endpoints of brokers as one client sees them. `known_brokers.rs`: the brokers that clients know.
@@ -21,6 +21,7 @@ mod audit_topic;
 mod auto_creation;
 mod broker;
 mod configs;
+mod coordinators;
 mod decide;
 mod dispatch;
 mod endpoints;
@@ -43,14 +44,16 @@ mod telemetry;
 #[cfg(test)]
 mod testing;
 mod topic_creation;
+mod transactions;
 mod unserved;
 mod wire;
 
 pub use audit_topic::AuditTopic;
 pub use broker::{Broker, BrokerParts, PublishedImage};
 pub use configs::{Loggers, dynamic_configs};
+pub use coordinators::{CoordinatorSeams, Coordinators};
 pub use dispatch::Dispatcher;
-pub use groups::{CoordinatorSeams, Coordinators, GroupFigures};
+pub use groups::GroupFigures;
 pub use internal_topics::is_internal;
 pub use lost_leaders::LostLeaders;
 pub use move_queue::MoveQueue;

@@ -99,7 +99,7 @@ impl TestBroker {
             workers: workers.clone(),
             scope: scope.clone(),
         };
-        let coordinators = Arc::new(Coordinators::new(&settings.groups, seams));
+        let coordinators = Arc::new(Coordinators::new(&settings, seams));
         let replicas = Arc::new(Replicas::new());
         let is_cut_off = Arc::new(AtomicBool::default());
         let lost_leaders = watch::Sender::default();

@@ -42,7 +42,7 @@ pub use member::Protocol;
 pub use member_memory::MemberMemory;
 pub use sync::{SyncGroup, SyncedGroup};
 
-use crate::runtime::{Completions, ParkedReply, Ticket};
+use crate::group::shard::{Completions, ParkedReply, Ticket};
 use crate::{Config, Error, Now};
 use member_memory::Charge;
 use rebalance::JoinPhase;

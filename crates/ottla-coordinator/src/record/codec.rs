@@ -42,7 +42,7 @@ pub enum DecodeError {
     /// A group whose members have no common protocol, or two of whose members share a member id or a group instance id.
     #[error("its group has members that contradict each other")]
     InconsistentMembers,
-    /// Part of a transaction, which this broker does not coordinate yet.
+    /// Part of a transaction, and of a kind that no transaction writes.
     #[error("it is part of a transaction")]
     Transactional,
 }

@@ -1,15 +1,10 @@
-//! Loading of a shard: applies its partition's records from the first to the last.
+//! Loading of a state machine: applies its partition's records from the first to the last.
 
-use std::sync::Arc;
+use ottla_base::{LeaderEpoch, Offset};
+use ottla_records::{Batch, EndTxnMarker, batches};
 
-use ottla_base::{Entropy, LeaderEpoch, Offset};
-use ottla_records::{Batch, batches};
-
-use super::groups::Groups;
-use super::{PartitionWriter, ReadError, Shard};
-use crate::group::classic::Context;
-use crate::record::{DecodeError, Record};
-use crate::{Config, Now};
+use super::{Journal, PartitionWriter, Producer, ReadError, StateMachine};
+use crate::record::DecodeError;
 
 /// Limit of a batch's decoded size in bytes, far above the size of any batch that a broker writes to the partition.
 const DECODED_BYTES_MAX: usize = 128 << 20;
@@ -22,8 +17,6 @@ const SKIPPED_LISTED_MAX: usize = 100;
 pub struct LoadReport {
     /// Number of records that were applied.
     pub record_count: usize,
-    /// Number of groups in the shard.
-    pub group_count: usize,
     /// Number of records that this broker does not understand.
     pub skipped_count: usize,
     /// The first hundred of the skipped records.
@@ -55,73 +48,72 @@ pub enum LoadError {
     },
 }
 
-impl<W: PartitionWriter> Shard<W> {
-    /// Loads the shard whose partition `writer` writes to. This node leads the partition in `leader_epoch`. Reads the whole log, so the
-    /// caller runs it on a worker and holds no lock.
-    ///
-    /// Every member's session begins anew when the load is over, which is the time that `now` returns: until then the shard hears nobody.
-    /// Records that this broker does not understand are skipped, and the report lists them.
-    pub fn load(
+impl<W: PartitionWriter> Journal<W> {
+    /// Applies the whole log of the partition that `writer` writes to, and which this node leads in `leader_epoch`. Records that `machine`
+    /// does not understand are skipped, and the report lists them.
+    pub(crate) fn load(
         mut writer: W,
         leader_epoch: LeaderEpoch,
-        config: Config,
-        entropy: Arc<dyn Entropy>,
-        now: impl FnOnce() -> Now,
-    ) -> Result<(Shard<W>, LoadReport), LoadError> {
-        let mut groups = Groups::default();
-        let mut loaded = LoadReport::default();
+        machine: &mut impl StateMachine,
+    ) -> Result<(Journal<W>, LoadReport), LoadError> {
+        let mut report = LoadReport::default();
         let mut end_offset = Offset::ZERO;
         loop {
-            let bytes = writer.read(end_offset)?;
-            if bytes.is_empty() {
-                break;
-            }
             let read_from = end_offset;
-            for batch in batches(bytes) {
+            for batch in batches(writer.read(read_from)?) {
                 let batch = batch.map_err(ReadError::from)?;
-                replay(&batch, end_offset, &mut groups, &mut loaded)?;
+                replay(&batch, end_offset, machine, &mut report)?;
                 let header = batch.header();
                 end_offset = end_offset.max(header.base_offset + i64::from(header.last_offset_delta) + 1);
             }
             if end_offset == read_from {
-                break;
+                return Ok((Journal { writer, leader_epoch, end_offset }, report));
             }
         }
-        let now = now();
-        groups.on_loaded(Context { config: &config, now });
-        loaded.group_count = groups.len();
-        Ok((Shard::new(writer, leader_epoch, config, entropy, groups, end_offset, now), loaded))
     }
 }
 
 /// Applies the records of `batch` from offset `from` on.
-fn replay(batch: &Batch, from: Offset, groups: &mut Groups, loaded: &mut LoadReport) -> Result<(), LoadError> {
-    let attributes = batch.header().attributes;
-    if attributes.is_control() {
-        return Ok(());
-    }
+fn replay<M: StateMachine>(
+    batch: &Batch,
+    from: Offset,
+    machine: &mut M,
+    report: &mut LoadReport,
+) -> Result<(), LoadError> {
+    let header = batch.header();
+    let producer = Producer { id: header.producer_id, epoch: header.producer_epoch };
     for record in batch.records(DECODED_BYTES_MAX) {
-        let base_offset = batch.header().base_offset;
-        let record = record.map_err(|error| LoadError::Records { base_offset, error })?;
+        let record = record.map_err(|error| LoadError::Records { base_offset: header.base_offset, error })?;
         if record.offset < from {
             continue;
         }
-        let decoded = match attributes.is_transactional() {
-            true => Err(DecodeError::Transactional),
-            false => Record::decode(record.key.as_deref(), record.value.as_deref()),
-        };
-        match decoded {
-            Ok(decoded) => {
-                groups.apply(decoded);
-                loaded.record_count += 1;
+        if header.attributes.is_control() {
+            if let Ok(marker) = EndTxnMarker::parse(&record) {
+                machine.apply_marker(producer.id, marker.result);
             }
-            Err(reason) => {
-                loaded.skipped_count += 1;
-                if loaded.skipped.len() < SKIPPED_LISTED_MAX {
-                    loaded.skipped.push(SkippedRecord { offset: record.offset, reason });
-                }
-            }
+            continue;
         }
+        let applied = M::decode(record.key.as_deref(), record.value.as_deref()).and_then(|decoded| {
+            if header.attributes.is_transactional() {
+                return machine.apply_pending(decoded, record.offset, producer);
+            }
+            machine.apply(decoded, record.offset);
+            Ok(())
+        });
+        report.note(record.offset, applied);
     }
     Ok(())
+}
+
+impl LoadReport {
+    fn note(&mut self, offset: Offset, applied: Result<(), DecodeError>) {
+        let Err(reason) = applied else {
+            self.record_count += 1;
+            return;
+        };
+        self.skipped_count += 1;
+        if self.skipped.len() < SKIPPED_LISTED_MAX {
+            self.skipped.push(SkippedRecord { offset, reason });
+        }
+    }
 }

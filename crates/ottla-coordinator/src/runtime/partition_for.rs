@@ -1,15 +1,15 @@
-//! [`partition_for`]: the partition of `__consumer_offsets` that holds a group's records.
+//! [`partition_for`]: the partition that holds the records of a group or of a transactional id.
 
 use ottla_base::PartitionIndex;
 
 use crate::java;
 
-/// The partition of `group_id` among `partitions`, which is at least 1: the absolute value of Java's string hash, modulo `partitions`.
+/// The partition of `key` among `partitions`, which is at least 1: the absolute value of Java's string hash, modulo `partitions`.
 /// Source: Kafka `GroupCoordinatorService.partitionFor`, `Utils.abs`.
-pub fn partition_for(group_id: &str, partitions: i32) -> PartitionIndex {
-    assert!(partitions > 0, "__consumer_offsets has partitions");
+pub fn partition_for(key: &str, partitions: i32) -> PartitionIndex {
+    assert!(partitions > 0, "a topic has partitions");
     // `i32::MIN` has no absolute value and counts as 0.
-    PartitionIndex(java::string_hash(group_id).checked_abs().unwrap_or(0) % partitions)
+    PartitionIndex(java::string_hash(key).checked_abs().unwrap_or(0) % partitions)
 }
 
 #[cfg(test)]

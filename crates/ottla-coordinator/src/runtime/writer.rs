@@ -1,4 +1,4 @@
-//! [`PartitionWriter`]: the access that a shard needs to its partition of `__consumer_offsets`.
+//! [`PartitionWriter`]: the access that a shard needs to its partition.
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset};
@@ -9,7 +9,7 @@ use crate::AppendError;
 /// The partition that holds a shard's records. Only the shard writes to it.
 pub trait PartitionWriter {
     /// Appends `batch` and returns the offset after its last record. The batch need not be on any disk yet: the caller waits for that
-    /// before it responds, see [`crate::Outcome`].
+    /// before it responds.
     ///
     /// Errors, after which nothing is appended: `NotLeader` if this node does not lead the partition in `leader_epoch`, and the others of
     /// [`AppendError`].

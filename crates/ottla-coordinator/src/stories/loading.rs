@@ -12,7 +12,7 @@ use crate::testing::{
     Coordinator, MemoryLog, REBALANCE, SESSION, committing, committing_as, config, joining, partition, seconds, syncing,
 };
 use crate::{
-    AppendError, Config, DecodeError, Encoded, Error, Now, ParkedReply, PartitionWriter, ReadError, Record, Shard,
+    AppendError, Config, DecodeError, Encoded, Error, GroupShard, Now, ParkedReply, PartitionWriter, ReadError, Record,
     SkippedRecord,
 };
 
@@ -58,7 +58,7 @@ fn sessions_begin_when_the_shard_is_loaded_however_long_that_takes() {
     let clock = Rc::new(Cell::new(coordinator.now));
     let log = SlowLog { log: coordinator.shard.writer().clone(), clock: clock.clone() };
     let now = || clock.get();
-    let (shard, _) = Shard::load(log, LeaderEpoch(1), config(), Arc::new(SeededEntropy::new(1)), now).unwrap();
+    let (shard, _) = GroupShard::load(log, LeaderEpoch(1), config(), Arc::new(SeededEntropy::new(1)), now).unwrap();
     assert!(now().monotonic >= coordinator.now.monotonic + 2 * SESSION, "a session would have ended meanwhile");
     assert_eq!(shard.next_deadline(), now().monotonic + SESSION);
 }
@@ -125,8 +125,8 @@ fn unknown_records_are_skipped_and_reported() {
     log.push(marker.build());
 
     let entropy = Arc::new(SeededEntropy::new(1));
-    let (shard, loaded) = Shard::load(log, LeaderEpoch(1), config(), entropy, || coordinator.now).unwrap();
-    assert_eq!((loaded.record_count, loaded.group_count, loaded.skipped_count), (1, 1, 4));
+    let (shard, loaded) = GroupShard::load(log, LeaderEpoch(1), config(), entropy, || coordinator.now).unwrap();
+    assert_eq!((loaded.record_count, shard.group_count(), loaded.skipped_count), (1, 1, 4));
     let skipped = |offset, reason| SkippedRecord { offset: Offset(offset), reason };
     let expected = [
         skipped(1, DecodeError::UnknownKeyVersion { version: 3 }),

@@ -15,8 +15,8 @@ use ottla_security::acl::Resource;
 
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use crate::coordinators::{Query, respond_to_all};
 use crate::error::Failure;
-use crate::groups::{Query, respond_to_all};
 use crate::{Broker, wire};
 
 pub(super) struct DescribeGroups;

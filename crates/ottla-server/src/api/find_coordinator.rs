@@ -21,9 +21,10 @@ use ottla_security::acl::Resource;
 
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use crate::coordinators::create_offsets_topic;
 use crate::endpoints::EndpointResolver;
 use crate::error::Failure;
-use crate::groups::{create_offsets_topic, may_have_lost, partition_of};
+use crate::groups::partition_of;
 use crate::internal_topics::CONSUMER_OFFSETS;
 use crate::{Broker, wire};
 
@@ -70,7 +71,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FindCoordinatorRequest)
         keys.iter().map(|key| call.rights.check(AclOperation::Describe, Resource::group(key))).collect();
     let allowed: Vec<_> = keys.iter().zip(&verdicts).filter(|(_, it)| it.is_ok()).map(|(key, _)| key.clone()).collect();
     let image = broker.image();
-    if allowed.iter().any(|key| may_have_lost(broker, key, &image)) {
+    let mut partitions = allowed.iter().filter_map(|key| partition_of(key, &image));
+    if partitions.any(|partition| broker.may_have_lost(&image, CONSUMER_OFFSETS, partition)) {
         // After an error, librdkafka would ask this broker again and again. Without the connection, it asks another one.
         return Outcome::Close;
     }

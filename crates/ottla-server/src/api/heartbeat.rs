@@ -12,7 +12,7 @@ use ottla_protocol::messages::{HeartbeatRequest, HeartbeatResponse};
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::Broker;
-use crate::groups::{Query, respond};
+use crate::coordinators::{Query, respond};
 
 pub(super) struct Heartbeat;
 

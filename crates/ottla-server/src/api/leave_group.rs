@@ -13,8 +13,8 @@ use ottla_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use crate::coordinators::{Query, respond};
 use crate::error::Failure;
-use crate::groups::{Query, respond};
 use crate::{Broker, wire};
 
 /// The first version that has a list of members.

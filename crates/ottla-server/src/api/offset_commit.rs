@@ -21,8 +21,8 @@ use ottla_security::acl::Resource;
 use super::access::Access;
 use super::by_partition::RequestedPartitions;
 use super::handler::{Call, HandleFn, Handler, Outcome};
+use crate::coordinators::{Query, respond};
 use crate::error::Failure;
-use crate::groups::{Query, respond};
 use crate::{Broker, wire};
 
 pub(super) struct OffsetCommit;

@@ -24,7 +24,7 @@ use ottla_security::acl::{Resource, Rights};
 
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
-use crate::groups::{Query, respond_to_all};
+use crate::coordinators::{Query, respond_to_all};
 use crate::{Broker, wire};
 
 /// The first version that has a list of groups.

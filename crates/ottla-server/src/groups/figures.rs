@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use ottla_base::{Offset, TopicPartition};
-use ottla_coordinator::Shard;
 
-use super::Coordinators;
-use super::writer::ReplicaWriter;
+use super::GroupCoordinator;
+use crate::Coordinators;
 
 /// The longest wait for a shard's lock. Its holder is quicker unless the disk hangs, and then the shard's groups are left out.
 const LOCK_WAIT_MAX: Duration = Duration::from_millis(1);
@@ -26,11 +25,11 @@ impl Coordinators {
     /// The groups that this node coordinates, by shard and id. This does not wait for a disk: the groups of a shard that is blocked by one
     /// are left out, as are those of shards that are still loading.
     pub fn figures(&self) -> Vec<GroupFigures> {
-        self.all().iter().filter_map(|shard| shard.inspect(LOCK_WAIT_MAX, figures_of)).flatten().collect()
+        self.groups.all().iter().filter_map(|shard| shard.inspect(LOCK_WAIT_MAX, figures_of)).flatten().collect()
     }
 }
 
-fn figures_of(shard: &Shard<ReplicaWriter>) -> Vec<GroupFigures> {
+fn figures_of(GroupCoordinator { shard, .. }: &GroupCoordinator) -> Vec<GroupFigures> {
     let figures = |listed: ottla_coordinator::ListedGroup| {
         let committed = shard.fetch_offsets(&listed.group_id, None).response.into_iter();
         GroupFigures {

@@ -10,8 +10,8 @@ use bytes::Bytes;
 
 use super::member::size_in_memory;
 use super::{ClassicGroup, Context, Effects, Member, PendingMember, Phase, Protocol};
+use crate::group::shard::Ticket;
 use crate::record::STRING_LEN_MAX;
-use crate::runtime::Ticket;
 use crate::{Config, Error};
 
 /// Time for which a new member's join may stay parked: the member cannot send heartbeats, and its client may be gone without the broker

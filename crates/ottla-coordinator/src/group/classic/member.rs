@@ -9,7 +9,7 @@ use ottla_base::Instant;
 use super::member_memory::{Charge, MemberMemory};
 use super::{Effects, JoinGroup};
 use crate::Error;
-use crate::runtime::Ticket;
+use crate::group::shard::Ticket;
 
 /// A protocol that a member can take part in: for consumers an assignor, with the subscription as metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::{ClassicGroup, Context, Effects, JoinGroup, Phase};
 use crate::Error;
-use crate::runtime::Ticket;
+use crate::group::shard::Ticket;
 
 impl ClassicGroup {
     /// Gives the place of `old_member_id` to `new_member_id`.

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::{ClassicGroup, Context, Effects, Phase};
 use crate::Error;
-use crate::runtime::Ticket;
+use crate::group::shard::Ticket;
 
 /// A SyncGroup request.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_base::Offset;
+
 use crate::group::Group;
 use crate::group::classic::{ClassicGroup, Context};
-use crate::record::Record;
+use crate::record::{DecodeError, Encoded, Record};
+use crate::runtime::StateMachine;
 
 /// The groups of a shard, by id.
 #[derive(Clone, Debug, Default)]
@@ -34,8 +37,40 @@ impl Groups {
         self.by_id.len()
     }
 
-    /// Applies a record of the log. Cannot fail, and has the same effect whether the record was just appended or is being loaded.
-    pub(super) fn apply(&mut self, record: Record) {
+    /// Replaces the membership that the group's records describe by the one that an operation has produced: parked requests, sessions and a
+    /// running rebalance are in no record.
+    pub(super) fn install(&mut self, group_id: &str, next: ClassicGroup) {
+        let group = self.by_id.get_mut(group_id).expect("the group was there, or its record has just been applied");
+        if cfg!(debug_assertions) {
+            next.check_invariants();
+            if next.is_settled() {
+                assert!(group.classic.is_settled(), "a group that settles is recorded");
+                assert_eq!(group.classic.metadata(), next.metadata(), "the record describes the live group");
+            }
+        }
+        group.classic = next;
+    }
+
+    /// Starts the sessions of all members once the whole log is loaded.
+    pub(super) fn on_loaded(&mut self, context: Context<'_>) {
+        for group in self.by_id.values_mut() {
+            group.classic.on_loaded(context);
+        }
+    }
+}
+
+impl StateMachine for Groups {
+    type Record = Record;
+
+    fn encode(record: &Record) -> Encoded {
+        record.encode()
+    }
+
+    fn decode(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Record, DecodeError> {
+        Record::decode(key, value)
+    }
+
+    fn apply(&mut self, record: Record, _: Offset) {
         match record {
             Record::OffsetCommit { group_id, topic_partition, value: Some(offset) } => {
                 self.by_id.entry(group_id).or_default().offsets.put(topic_partition, offset);
@@ -60,27 +95,6 @@ impl Groups {
                     }
                 }
             }
-        }
-    }
-
-    /// Replaces the membership that the group's records describe by the one that an operation has produced: parked requests, sessions and a
-    /// running rebalance are in no record.
-    pub(super) fn install(&mut self, group_id: &str, next: ClassicGroup) {
-        let group = self.by_id.get_mut(group_id).expect("the group was there, or its record has just been applied");
-        if cfg!(debug_assertions) {
-            next.check_invariants();
-            if next.is_settled() {
-                assert!(group.classic.is_settled(), "a group that settles is recorded");
-                assert_eq!(group.classic.metadata(), next.metadata(), "the record describes the live group");
-            }
-        }
-        group.classic = next;
-    }
-
-    /// Starts the sessions of all members once the whole log is loaded.
-    pub(super) fn on_loaded(&mut self, context: Context<'_>) {
-        for group in self.by_id.values_mut() {
-            group.classic.on_loaded(context);
         }
     }
 }

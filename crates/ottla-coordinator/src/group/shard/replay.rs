@@ -4,24 +4,25 @@ use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, SeededEntropy, Timestamp};
 
-use super::Shard;
+use super::GroupShard;
 use crate::Now;
 use crate::group::Group;
 use crate::testing::{MemoryLog, RETENTION, config};
 
-impl Shard<MemoryLog> {
+impl GroupShard<MemoryLog> {
     pub(crate) fn writer(&self) -> &MemoryLog {
-        &self.writer
+        &self.journal.writer
     }
 
     pub(crate) fn writer_mut(&mut self) -> &mut MemoryLog {
-        &mut self.writer
+        &mut self.journal.writer
     }
 
     /// Loads a second shard from the log and compares it with this one.
     pub(crate) fn assert_replays(&self, now: Now) {
         let entropy = Arc::new(SeededEntropy::new(1));
-        let (loaded, report) = Shard::load(self.writer.clone(), LeaderEpoch(0), config(), entropy, || now).unwrap();
+        let (loaded, report) =
+            GroupShard::load(self.writer().clone(), LeaderEpoch(0), config(), entropy, || now).unwrap();
         assert_eq!(report.skipped, []);
         assert_eq!(loaded.outcome((), Vec::new()).wait_for, self.outcome((), Vec::new()).wait_for);
         for (group_id, _) in loaded.groups.iter() {

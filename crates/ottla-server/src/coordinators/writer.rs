@@ -19,7 +19,7 @@ pub(crate) struct ReplicaWriter {
 
 impl ReplicaWriter {
     /// A writer that reads about `read_bytes_max` bytes at a time.
-    pub(super) fn new(partition: Arc<Partition>, clock: Arc<dyn Clock>, read_bytes_max: usize) -> ReplicaWriter {
+    pub(crate) fn new(partition: Arc<Partition>, clock: Arc<dyn Clock>, read_bytes_max: usize) -> ReplicaWriter {
         ReplicaWriter { partition, clock, read_bytes_max }
     }
 }
@@ -35,7 +35,7 @@ impl PartitionWriter for ReplicaWriter {
     fn read(&mut self, from: Offset) -> Result<Bytes, ReadError> {
         self.partition.leader_epoch().map_err(|_| ReadError::NotLeader)?;
         if self.partition.with_log(|log| log.rot()).is_some() {
-            // Without the corrupt records, an older commit would pass for a group's last one.
+            // Without the corrupt records, an older record would pass for the last one of its key.
             return Err(ReadError::Storage);
         }
         let log = self.partition.log();
@@ -47,7 +47,7 @@ impl PartitionWriter for ReplicaWriter {
             access: Access::Copy,
         });
         let read = read.map_err(|error| {
-            tracing::error!(partition = %self.partition.topic_partition(), %error, "a coordinator cannot read its groups");
+            tracing::error!(partition = %self.partition.topic_partition(), %error, "a coordinator cannot read its partition");
             ReadError::Storage
         })?;
         whole_batches(read.bytes)

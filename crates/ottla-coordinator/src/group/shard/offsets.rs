@@ -3,15 +3,15 @@
 use ottla_base::TopicPartition;
 
 use super::members::check_group_id;
-use super::{Outcome, PartitionWriter, Shard};
+use super::{GroupShard, Outcome};
 use crate::group::offsets::{CommitOffsets, DeleteOffsets};
 use crate::record::{CommittedOffset, Record};
-use crate::{Error, Now};
+use crate::{Error, Now, PartitionWriter};
 
 /// One result for each member, offset or partition of a request, in the request's order, or the error that refuses the whole request.
 pub type ItemResults = Result<Vec<Result<(), Error>>, Error>;
 
-impl<W: PartitionWriter> Shard<W> {
+impl<W: PartitionWriter> GroupShard<W> {
     /// OffsetCommit. Returns one result for each offset: `OffsetMetadataTooLarge` if it is refused.
     ///
     /// A commit without a generation is accepted while the group has no members, and creates the group if it does not exist. A member's

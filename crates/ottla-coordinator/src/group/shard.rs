@@ -1,59 +1,72 @@
-//! [`Shard`]: the groups of one partition of `__consumer_offsets`, and the only path by which they change.
+//! [`GroupShard`]: the groups of one partition of `__consumer_offsets`, and the only path by which they change.
+//!
+//! - `members.rs`, `offsets.rs`: one method for each request. `outcome.rs`: their results.
+//! - `groups.rs`: the state machine, with the effect of each record.
 
-use std::collections::VecDeque;
+mod groups;
+mod members;
+mod offsets;
+mod outcome;
+#[cfg(test)]
+mod replay;
+
 use std::sync::Arc;
-use std::time::Duration;
 
-use ottla_base::{Entropy, Instant, LeaderEpoch, Offset};
-use ottla_records::BatchBuilder;
+use ottla_base::{Entropy, Instant, LeaderEpoch};
 
-use super::deadlines::Deadlines;
-use super::groups::Groups;
-use super::{Completion, Completions, Outcome, PartitionWriter, Ticket};
+use groups::Groups;
+pub use offsets::ItemResults;
+pub(crate) use outcome::Completions;
+pub use outcome::{Completion, Outcome, ParkedReply, Ticket};
+
 use crate::group::classic::{ClassicGroup, Context, Effects};
-use crate::record::{Encoded, Record};
-use crate::{AppendError, Config, Now};
-
-/// Size in bytes at which a batch of tombstones is closed and the next one begins. It is well below any `max.message.bytes`.
-const TOMBSTONE_BATCH_BYTES: usize = 256 << 10;
-
-/// Delay after which a timeout is handled again, or a group recorded as empty, if the record could not be appended.
-const RETRY_DELAY: Duration = Duration::from_secs(1);
+use crate::record::Record;
+use crate::runtime::{Deadlines, Journal, RETRY_DELAY};
+use crate::{AppendError, Config, LoadError, LoadReport, Now, PartitionWriter};
 
 /// The groups of one partition of `__consumer_offsets`, on the node that leads it.
 ///
 /// The caller guards it with one lock and never waits while it holds that. For each request it calls one method, and sends nothing of the
-/// [`Outcome`] before the high watermark has reached `wait_for`. It also calls [`Shard::on_time`] at [`Shard::next_deadline`].
+/// [`Outcome`] before the high watermark has reached `wait_for`. It also calls [`GroupShard::on_time`] at [`GroupShard::next_deadline`].
 #[derive(Debug)]
-pub struct Shard<W> {
-    pub(super) writer: W,
-    leader_epoch: LeaderEpoch,
+pub struct GroupShard<W> {
+    journal: Journal<W>,
     config: Config,
-    pub(super) entropy: Arc<dyn Entropy>,
-    pub(super) groups: Groups,
+    entropy: Arc<dyn Entropy>,
+    groups: Groups,
     deadlines: Deadlines,
     next_expiry: Instant,
-    /// The offset after the last applied record.
-    end_offset: Offset,
     next_ticket: u64,
 }
 
-impl<W: PartitionWriter> Shard<W> {
-    pub(super) fn new(
+impl<W: PartitionWriter> GroupShard<W> {
+    /// Loads the shard whose partition `writer` writes to. This node leads the partition in `leader_epoch`. Reads the whole log, so the
+    /// caller runs it on a worker and holds no lock.
+    ///
+    /// Every member's session begins anew when the load is over, which is the time that `now` returns: until then the shard hears nobody.
+    /// Records that this broker does not understand are skipped, and the report lists them.
+    pub fn load(
         writer: W,
         leader_epoch: LeaderEpoch,
         config: Config,
         entropy: Arc<dyn Entropy>,
-        groups: Groups,
-        end_offset: Offset,
-        now: Now,
-    ) -> Shard<W> {
+        now: impl FnOnce() -> Now,
+    ) -> Result<(GroupShard<W>, LoadReport), LoadError> {
+        let mut groups = Groups::default();
+        let (journal, report) = Journal::load(writer, leader_epoch, &mut groups)?;
+        let now = now();
+        groups.on_loaded(Context { config: &config, now });
         let mut deadlines = Deadlines::default();
         for (group_id, group) in groups.iter() {
             deadlines.set(group_id, group.classic.next_deadline());
         }
         let next_expiry = now.monotonic + config.offsets_retention_check_interval;
-        Shard { writer, leader_epoch, config, entropy, groups, deadlines, next_expiry, end_offset, next_ticket: 0 }
+        Ok((GroupShard { journal, config, entropy, groups, deadlines, next_expiry, next_ticket: 0 }, report))
+    }
+
+    /// The number of groups.
+    pub fn group_count(&self) -> usize {
+        self.groups.len()
     }
 
     /// Replaces the settings. Rebalances and sessions that have begun keep their deadlines.
@@ -74,7 +87,7 @@ impl<W: PartitionWriter> Shard<W> {
         completions(effects.completions)
     }
 
-    /// The time at which [`Shard::on_time`] has to be called next. Every other operation may change it.
+    /// The time at which [`GroupShard::on_time`] has to be called next. Every other operation may change it.
     pub fn next_deadline(&self) -> Instant {
         self.deadlines.next().map_or(self.next_expiry, |deadline| deadline.min(self.next_expiry))
     }
@@ -111,7 +124,7 @@ impl<W: PartitionWriter> Shard<W> {
     }
 
     /// Changes a copy of a group's membership, records it if necessary, and installs it. Returns `None` if there is no such group.
-    pub(super) fn change_members<R>(
+    fn change_members<R>(
         &mut self,
         group_id: &str,
         now: Now,
@@ -129,7 +142,7 @@ impl<W: PartitionWriter> Shard<W> {
     /// A group that becomes empty does so even if that cannot be recorded. Its members have left or are silent, and a member that joins
     /// must not wait for them. The group is then recorded as soon as the log takes the record. Until that, a failover restores its members
     /// for the length of a session.
-    pub(super) fn settle(
+    fn settle(
         &mut self,
         group_id: &Arc<str>,
         mut next: ClassicGroup,
@@ -149,55 +162,25 @@ impl<W: PartitionWriter> Shard<W> {
         Ok(effects.completions)
     }
 
-    /// Appends all of `records` as one batch and applies them, or does neither.
-    pub(super) fn append(&mut self, records: Vec<Record>, now: Now) -> Result<(), AppendError> {
-        self.append_batch(&mut records.into(), usize::MAX, now)
+    fn append(&mut self, records: Vec<Record>, now: Now) -> Result<(), AppendError> {
+        self.journal.append(&mut self.groups, records, now.wall)
     }
 
-    /// Appends any number of tombstones, in several batches if necessary. After an error the batches already appended hold, and the caller
-    /// can try again.
-    pub(super) fn append_tombstones(&mut self, records: Vec<Record>, now: Now) -> Result<(), AppendError> {
-        let mut records = VecDeque::from(records);
-        while !records.is_empty() {
-            self.append_batch(&mut records, TOMBSTONE_BATCH_BYTES, now)?;
-        }
-        Ok(())
+    fn append_tombstones(&mut self, records: Vec<Record>, now: Now) -> Result<(), AppendError> {
+        self.journal.append_tombstones(&mut self.groups, records, now.wall)
     }
 
-    /// Takes records from the front until their batch has `size` bytes, appends the batch and applies the records.
-    fn append_batch(&mut self, records: &mut VecDeque<Record>, size: usize, now: Now) -> Result<(), AppendError> {
-        let mut batch = BatchBuilder::default();
-        for record in records.iter() {
-            if batch.size_in_bytes() >= size {
-                break;
-            }
-            let Encoded { key, value } = record.encode();
-            batch.append(now.wall, Some(&key), value.as_deref());
-        }
-        let count = batch.record_count();
-        if count == 0 {
-            return Ok(());
-        }
-        let end_offset = self.writer.append(self.leader_epoch, batch.build())?;
-        assert!(end_offset - self.end_offset >= count as i64, "what was appended follows what was applied");
-        self.end_offset = end_offset;
-        for record in records.drain(..count) {
-            self.groups.apply(record);
-        }
-        Ok(())
-    }
-
-    pub(super) fn config(&self) -> &Config {
+    fn config(&self) -> &Config {
         &self.config
     }
 
-    pub(super) fn new_ticket(&mut self) -> Ticket {
+    fn new_ticket(&mut self) -> Ticket {
         self.next_ticket += 1;
         Ticket(self.next_ticket)
     }
 
-    pub(super) fn outcome<R>(&self, response: R, completed: Completions) -> Outcome<R> {
-        Outcome { response, completions: completions(completed), wait_for: self.end_offset }
+    fn outcome<R>(&self, response: R, completed: Completions) -> Outcome<R> {
+        Outcome { response, completions: completions(completed), wait_for: self.journal.end_offset() }
     }
 }
 

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use ottla_base::Uuid;
 
-use super::{Completions, ItemResults, Outcome, ParkedReply, PartitionWriter, Shard, Ticket};
+use super::{Completions, GroupShard, ItemResults, Outcome, ParkedReply, Ticket};
 use crate::group::classic::{
     ClassicGroup, Context, DescribedGroup, Effects, Heartbeat, JoinGroup, LeaveGroup, ListedGroup, SyncGroup,
 };
 use crate::record::Record;
-use crate::{Error, Now};
+use crate::{Error, Now, PartitionWriter};
 
-impl<W: PartitionWriter> Shard<W> {
+impl<W: PartitionWriter> GroupShard<W> {
     /// JoinGroup. The response is the completion of the returned ticket, which may already be in this [`Outcome`].
     ///
     /// A client without a member id creates the group if it does not exist, and the new group is recorded. Errors: `EmptyGroupId`,

@@ -1,0 +1,93 @@
+//! [`Coordinators`]: hosts the coordinators of this node. A coordinator is a *shard*: the state in one partition of an internal topic.
+//!
+//! - `shards.rs`: [`Shards`], those of one kind by partition. They begin and end with the leadership of their partitions.
+//! - `hosted.rs`: [`Hosted`], one shard with its lock and its timer, and [`Coordinator`], which each kind implements.
+//! - `writer.rs`: [`ReplicaWriter`], by which a shard reads and writes its partition.
+//! - `leadership.rs`: the wait for the high watermark. `query.rs`: [`Query`], the responses that wait for it.
+//! - `topic.rs`: creates the topic on its first use.
+
+mod hosted;
+mod leadership;
+mod query;
+mod shards;
+mod topic;
+mod writer;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::{Clock, Entropy, LeaderEpoch, TopicPartition, Workers};
+use ottla_net::TaskScope;
+use ottla_replica::Partition;
+use ottla_settings::BrokerSettings;
+
+pub(crate) use hosted::{Coordinator, Hosted};
+pub(crate) use leadership::{Leadership, Unacknowledged};
+pub(crate) use query::{Query, respond, respond_to_all};
+pub(crate) use shards::{Shards, partition_of};
+pub(crate) use topic::create_offsets_topic;
+pub(crate) use writer::ReplicaWriter;
+
+use crate::groups::{GroupCoordinator, GroupSettings};
+
+/// The seams through which coordinators reach the clock, randomness, threads and tasks.
+#[derive(Clone, Debug)]
+pub struct CoordinatorSeams {
+    /// Times deadlines, and stamps records.
+    pub clock: Arc<dyn Clock>,
+    /// Draws member ids.
+    pub entropy: Arc<dyn Entropy>,
+    /// Loads shards.
+    pub workers: Arc<dyn Workers>,
+    /// Runs the shards' timers.
+    pub scope: TaskScope,
+}
+
+/// The coordinators of one node. Each begins and ends with the node's leadership of its partition.
+#[derive(Debug)]
+pub struct Coordinators {
+    seams: CoordinatorSeams,
+    acknowledgement_timeout: Duration,
+    /// The shards of `__consumer_offsets`.
+    pub(crate) groups: Shards<GroupCoordinator>,
+}
+
+impl Coordinators {
+    /// The coordinators of a node that leads no partition yet.
+    pub fn new(settings: &BrokerSettings, seams: CoordinatorSeams) -> Coordinators {
+        Coordinators {
+            acknowledgement_timeout: settings.groups.offsets_commit_timeout,
+            groups: Shards::new(GroupSettings::new(settings, seams.entropy.clone())),
+            seams,
+        }
+    }
+
+    /// The node's entropy.
+    pub(crate) fn entropy(&self) -> &Arc<dyn Entropy> {
+        &self.seams.entropy
+    }
+
+    /// Called when the node begins to lead `partition` in `leader_epoch`. If that holds a shard, this starts its coordinator.
+    pub fn lead(&self, partition: &Arc<Partition>, leader_epoch: LeaderEpoch) {
+        let acknowledgement_timeout = self.acknowledgement_timeout;
+        let leadership = Leadership { partition: partition.clone(), leader_epoch, acknowledgement_timeout };
+        self.groups.lead(&leadership, &self.seams);
+    }
+
+    /// Deletes the committed offsets of `partitions`, which are deleted. This broker must take no commits for them any more.
+    pub fn forget(&self, partitions: &[TopicPartition]) {
+        if !partitions.is_empty() {
+            self.groups.forget(partitions);
+        }
+    }
+
+    /// Called when the node has ceased to lead `partition`. If that holds a shard, this ends its coordinator.
+    pub fn leave(&self, partition: &TopicPartition) {
+        self.groups.leave(partition);
+    }
+
+    /// Ends all coordinators. Requests that wait get NOT_COORDINATOR, after which clients look for the new coordinator.
+    pub fn resign(&self) {
+        self.groups.resign();
+    }
+}

@@ -231,13 +231,8 @@ impl LogReader {
         self.consistently(|segments| {
             let mut found = Vec::new();
             for segment in segments_from(segments, offsets.start) {
-                for aborted in segment.aborted(&*self.shared.environment.disk)? {
-                    if aborted.last_offset >= offsets.start && aborted.first_offset < offsets.end {
-                        found.push(aborted);
-                    }
-                    if aborted.last_stable_offset >= offsets.end {
-                        return Ok(found);
-                    }
+                if segment.collect_aborted(&*self.shared.environment.disk, &offsets, &mut found)? {
+                    break;
                 }
             }
             Ok(found)

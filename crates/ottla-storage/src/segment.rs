@@ -320,10 +320,7 @@ impl Segment {
     pub(crate) fn index_aborted(&self, disk: &dyn Disk, aborted: AbortedTxn) -> disk::Result<()> {
         let mut indexes = self.indexes.lock();
         let path = self.path(TXN_INDEX);
-        let listed = match indexes.aborted {
-            Some(listed) => listed,
-            None => Aborted::of(&txn::read(disk, &path)?),
-        };
+        let listed = self.listed_aborted(disk, &mut indexes)?;
         if listed.last_offset.is_none_or(|last_offset| last_offset < aborted.last_offset) {
             txn::append(disk, &path, listed.count, aborted)?;
             indexes.aborted = Some(Aborted { count: listed.count + 1, last_offset: Some(aborted.last_offset) });

@@ -4,6 +4,7 @@
 //! last offset i64 (the marker's), last stable offset i64. Entries ascend by last offset. The file is there only when it has entries.
 
 use std::io::IoSlice;
+use std::ops::Range;
 use std::path::Path;
 
 use ottla_base::{Offset, ProducerId};
@@ -12,6 +13,9 @@ use crate::disk::{self, Disk, Open};
 
 pub(crate) const ENTRY_LEN: usize = 34;
 const VERSION: i16 = 0;
+
+/// The number of entries that a search reads at once: a page of them.
+const CHUNK_ENTRIES: u32 = 120;
 
 /// An aborted transaction, whose records a `read_committed` consumer skips.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +60,44 @@ pub(crate) fn read(disk: &dyn Disk, path: &Path) -> disk::Result<Vec<AbortedTxn>
     Ok(entries(&bytes))
 }
 
+/// Adds those of the first `count` entries to `found` whose transactions have records in `offsets`. Returns true if no later marker can end
+/// such a transaction. Every `read_committed` Fetch comes here, so this reads only the entries from `offsets.start` on.
+pub(crate) fn collect(
+    disk: &dyn Disk,
+    path: &Path,
+    count: u32,
+    offsets: &Range<Offset>,
+    found: &mut Vec<AbortedTxn>,
+) -> disk::Result<bool> {
+    let file = disk.open(path, Open::Read)?;
+    let mut buffer = [0; CHUNK_ENTRIES as usize * ENTRY_LEN];
+    // A truncation may have shortened the file since it was counted.
+    let mut read = |first: u32, number: u32| -> disk::Result<Vec<AbortedTxn>> {
+        let buffer = &mut buffer[..number as usize * ENTRY_LEN];
+        let len = file.read_at(buffer, u64::from(first) * ENTRY_LEN as u64)?;
+        Ok(entries(&buffer[..len]))
+    };
+    let (mut low, mut high) = (0, count);
+    while high - low > CHUNK_ENTRIES {
+        let middle = low + (high - low) / 2;
+        match read(middle, 1)?.first() {
+            Some(entry) if entry.last_offset < offsets.start => low = middle,
+            _ => high = middle,
+        }
+    }
+    for first in (low..count).step_by(CHUNK_ENTRIES as usize) {
+        for entry in read(first, CHUNK_ENTRIES.min(count - first))? {
+            if entry.last_offset >= offsets.start && entry.first_offset < offsets.end {
+                found.push(entry);
+            }
+            if entry.last_stable_offset >= offsets.end {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
 /// Decodes the entries in `bytes`, up to the first invalid one.
 pub(crate) fn entries(bytes: &[u8]) -> Vec<AbortedTxn> {
     let mut entries: Vec<AbortedTxn> = Vec::with_capacity(bytes.len() / ENTRY_LEN);
@@ -81,5 +123,32 @@ pub(crate) fn truncate(disk: &dyn Disk, path: &Path, count: u32) -> disk::Result
     match disk.open(path, Open::Write) {
         Err(error) if error.is_not_found() => Ok(()),
         file => file?.set_len(u64::from(count) * ENTRY_LEN as u64),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::sim::{SimDisk, SimOptions};
+
+    #[test]
+    fn a_search_finds_what_a_scan_of_all_entries_would() {
+        let (disk, path) = (SimDisk::new(SimOptions::default()), Path::new("/0.txnindex"));
+        // Each transaction is still open when the two before it end.
+        let entry = |n: i64| AbortedTxn {
+            producer_id: ProducerId(n),
+            first_offset: Offset(n * 10),
+            last_offset: Offset(n * 10 + 25),
+            last_stable_offset: Offset(n * 10 + 10),
+        };
+        let all: Vec<_> = (0..500).map(entry).collect();
+        (0..).zip(&all).for_each(|(count, entry)| append(&*disk, path, count, *entry).unwrap());
+        for (start, len) in (0..5100).step_by(37).flat_map(|start| [(start, 1), (start, 1500)]) {
+            let (offsets, mut found) = (Offset(start)..Offset(start + len), Vec::new());
+            let is_complete = collect(&*disk, path, 500, &offsets, &mut found).unwrap();
+            let overlaps = |it: &&AbortedTxn| it.last_offset >= offsets.start && it.first_offset < offsets.end;
+            assert_eq!(found, all.iter().filter(overlaps).copied().collect::<Vec<_>>(), "{offsets:?}");
+            assert_eq!(is_complete, offsets.end <= Offset(5000), "{offsets:?}");
+        }
     }
 }

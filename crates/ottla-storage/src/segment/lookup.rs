@@ -1,11 +1,12 @@
 //! Lookups in a segment: batches by offset, and aborted transactions.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
 use ottla_records::{HEADER_LEN, Header};
 
-use super::indexes::Aborted;
+use super::indexes::{Aborted, Indexes};
 use super::{BatchEnd, Segment};
 use crate::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch};
 use crate::disk::{self, Disk, File};
@@ -189,11 +190,26 @@ impl Segment {
         self.indexes.lock().offsets.floor(disk, path, |entry| i64::from(entry.relative_offset) <= relative)
     }
 
-    /// Returns the transactions that were aborted by markers in this segment.
-    pub(crate) fn aborted(&self, disk: &dyn Disk) -> disk::Result<Vec<AbortedTxn>> {
-        match self.indexes.lock().aborted {
-            Some(Aborted { count: 0, .. }) => Ok(Vec::new()),
-            _ => txn::read(disk, &self.path(TXN_INDEX)),
+    /// Adds the transactions to `found` that have records in `offsets` and were aborted by markers in this segment. Returns true if later
+    /// segments have no more of them.
+    pub(crate) fn collect_aborted(
+        &self,
+        disk: &dyn Disk,
+        offsets: &Range<Offset>,
+        found: &mut Vec<AbortedTxn>,
+    ) -> disk::Result<bool> {
+        let Aborted { count, last_offset } = self.listed_aborted(disk, &mut self.indexes.lock())?;
+        if last_offset.is_none_or(|last_offset| last_offset < offsets.start) {
+            return Ok(false);
+        }
+        txn::collect(disk, &self.path(TXN_INDEX), count, offsets, found)
+    }
+
+    /// The extent of the `.txnindex` file, which is read the first time.
+    pub(super) fn listed_aborted(&self, disk: &dyn Disk, indexes: &mut Indexes) -> disk::Result<Aborted> {
+        match indexes.aborted {
+            Some(listed) => Ok(listed),
+            None => Ok(*indexes.aborted.insert(Aborted::of(&txn::read(disk, &self.path(TXN_INDEX))?))),
         }
     }
 

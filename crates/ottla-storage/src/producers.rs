@@ -104,7 +104,8 @@ impl Producer {
 
 impl Producers {
     /// Checks a data batch before its append. Returns `None` if it may be appended, and the original batch if it is a duplicate. Batches
-    /// without a producer id always pass, and so does any sequence of a producer that is unknown or has expired.
+    /// without a producer id always pass, and so does any sequence of a producer that is unknown or has expired. The offsets that a
+    /// coordinator writes for a producer have no sequence.
     ///
     /// Errors: `InvalidProducerEpoch`, `OutOfOrderSequence`, `InvalidTxnState`.
     pub(crate) fn check(&self, header: &Header) -> Result<Option<AppendedBatch>> {
@@ -112,6 +113,9 @@ impl Producers {
             return Ok(None);
         };
         check_epoch(producer, header)?;
+        if header.base_sequence == NO_SEQUENCE {
+            return Ok(None);
+        }
         let expected = if header.producer_epoch == producer.epoch {
             if let Some(original) = producer.batches.iter().find(|batch| batch.is_repeated_by(header)) {
                 return Ok(Some(*original));
@@ -211,6 +215,11 @@ impl Producers {
         let open = self.open.keys().next().copied().unwrap_or(high_watermark);
         let ended = self.ended.keys().next().copied().unwrap_or(high_watermark);
         high_watermark.min(open).min(ended)
+    }
+
+    /// The timestamp of the last batch of the transaction that has been open for the longest.
+    pub(crate) fn oldest_transaction_timestamp(&self) -> Option<Timestamp> {
+        Some(self.producers.get(self.open.values().next()?)?.last_timestamp)
     }
 
     /// Removes producers that have no open transaction and have appended nothing for `expiration_ms`.
@@ -399,6 +408,14 @@ mod tests {
         let mut log = Log::default();
         log.append(transactional(1, 0, 2)).unwrap();
         assert!(matches!(log.append(header(1, 0, 2, 1)), Err(Error::InvalidTxnState { .. })));
+    }
+
+    #[test]
+    fn batches_without_a_sequence_are_no_duplicates_and_are_fenced_by_their_epoch() {
+        let mut log = Log::default();
+        let offsets = |epoch| Header { producer_epoch: ProducerEpoch(epoch), ..transactional(1, NO_SEQUENCE, 1) };
+        assert_eq!([1, 1, 2].map(|epoch| log.append(offsets(epoch)).unwrap()), [0, 1, 2]);
+        assert!(matches!(log.append(offsets(1)), Err(Error::InvalidProducerEpoch { .. })));
     }
 
     #[test]

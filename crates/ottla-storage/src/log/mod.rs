@@ -33,7 +33,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
-use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId};
+use ottla_base::{LeaderEpoch, Offset, ProducerId, Timestamp, TopicId};
 
 use crate::LogConfig;
 use crate::clean::compaction::Progress;
@@ -300,6 +300,16 @@ impl Log {
     /// The producers that the log has state of, by id.
     pub fn active_producers(&self) -> Vec<ActiveProducer> {
         self.producers.active().collect()
+    }
+
+    /// The state of one producer, if the log has any.
+    pub fn producer(&self, producer_id: ProducerId) -> Option<ActiveProducer> {
+        self.producers.find(producer_id)
+    }
+
+    /// The timestamp of the last batch of the transaction that has been open for the longest.
+    pub fn oldest_transaction_timestamp(&self) -> Option<Timestamp> {
+        self.producers.oldest_transaction_timestamp()
     }
 
     /// The number of producers that the log has state of.

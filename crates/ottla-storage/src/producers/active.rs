@@ -2,7 +2,7 @@
 
 use ottla_base::{Offset, ProducerEpoch, ProducerId, Timestamp};
 
-use super::Producers;
+use super::{Producer, Producers};
 
 /// A producer that has written to a log and has not expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,13 +24,24 @@ pub struct ActiveProducer {
 impl Producers {
     /// All producers, by id.
     pub(crate) fn active(&self) -> impl Iterator<Item = ActiveProducer> {
-        self.producers.iter().map(|(producer_id, producer)| ActiveProducer {
+        self.producers.iter().map(ActiveProducer::of)
+    }
+
+    /// One producer, if it is known.
+    pub(crate) fn find(&self, producer_id: ProducerId) -> Option<ActiveProducer> {
+        self.producers.get_key_value(&producer_id).map(ActiveProducer::of)
+    }
+}
+
+impl ActiveProducer {
+    fn of((producer_id, producer): (&ProducerId, &Producer)) -> ActiveProducer {
+        ActiveProducer {
             producer_id: *producer_id,
             producer_epoch: producer.epoch,
             last_sequence: producer.last_sequence(),
             last_timestamp: producer.last_timestamp,
             coordinator_epoch: producer.coordinator_epoch,
             transaction: producer.transaction,
-        })
+        }
     }
 }

@@ -26,6 +26,13 @@ pub const METADATA_FEATURE: &str = "ottla.metadata.version";
 /// The levels of the metadata that this version reads and writes. Level 1 is that of a cluster of one node.
 pub const METADATA_LEVELS: LevelRange = LevelRange { min: 1, max: 3 };
 
+/// The feature of transactions. A cluster has none at level 0, because it may have nodes that cannot end them. Level 1 has those in which
+/// clients add partitions themselves, and level 2 also those with an epoch for each transaction (KIP-890).
+pub const TRANSACTION_FEATURE: &str = "transaction.version";
+
+/// Kafka's features that this version has, each with its highest level. A new cluster begins at these levels.
+const KAFKA_FEATURES: &[(&str, i16)] = &[(TRANSACTION_FEATURE, 2)];
+
 impl LevelRange {
     /// Returns true if the range has `level`.
     pub fn contains(self, level: i16) -> bool {
@@ -35,5 +42,11 @@ impl LevelRange {
 
 /// The features that this version supports.
 pub fn supported_features() -> LevelRanges {
-    LevelRanges::from([(METADATA_FEATURE.to_owned(), METADATA_LEVELS)])
+    let of_kafka = newest_levels().map(|(name, max)| (name, LevelRange { min: 0, max }));
+    of_kafka.chain([(METADATA_FEATURE, METADATA_LEVELS)]).map(|(name, levels)| (name.to_owned(), levels)).collect()
+}
+
+/// The highest level of each feature but that of the metadata.
+pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
+    KAFKA_FEATURES.iter().copied()
 }

@@ -42,7 +42,10 @@ pub use decide::{
     UnregisterController, UpdateFeatures, effective_min_isr, internal_replication_factor,
 };
 pub use error::{Error, InvalidAssignment};
-pub use feature::{FOUNDING_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, supported_features};
+pub use feature::{
+    FOUNDING_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, TRANSACTION_FEATURE,
+    supported_features,
+};
 pub use image::{Acls, Broker, Brokers, Configs, Credentials, Image, Partition, Topic, TopicChanges, Topics};
 pub use invariants::check_invariants;
 pub use quota::{ClientQuotas, EntityName, QuotaEntity, QuotaKind, QuotaValue};

@@ -6,7 +6,7 @@ use ottla_base::{BrokerEpoch, BrokerId, DirectoryId, Incarnation};
 use serde::{Deserialize, Serialize};
 
 use super::election::change_partitions_of;
-use super::{Context, Decide, Decision, cordons, require_level_2};
+use super::{Context, Decide, Decision, cordons, require_level_2, require_support};
 use crate::{
     Broker, BrokerRegistrationChangeRecord, Error, LevelRanges, Listener, Partition, Record, RegisterBrokerRecord,
     RegisterControllerRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
@@ -144,6 +144,7 @@ impl RegisterBroker {
         if context.image.brokers.iter().any(|broker| broker.broker_id != self.broker_id) {
             require_level_2(context)?;
         }
+        require_support(context, self.broker_id, &self.features)?;
         let Some(old) = context.image.brokers.get(self.broker_id) else { return Ok(None) };
         if old.incarnation == self.incarnation {
             return Ok(Some(old));

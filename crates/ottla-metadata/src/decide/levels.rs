@@ -6,6 +6,7 @@ use ottla_base::{BrokerId, DirectoryId, Generation, Incarnation, Uuid};
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Decide, Decision, Defaults};
+use crate::feature::newest_levels;
 use crate::{
     ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource, Error, FOUNDING_FEATURE, FeatureLevelRecord,
     GenerationRecord, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, Record, RegisterControllerRecord,
@@ -27,13 +28,16 @@ pub struct Bootstrap {
     /// so that the first topic already gets as many replicas as later ones. Level 2.
     #[serde(default)]
     pub controllers: BTreeMap<BrokerId, DirectoryId>,
+    /// The levels of the other features. Level 2.
+    #[serde(default)]
+    pub features: BTreeMap<String, i16>,
 }
 
 impl Default for Bootstrap {
     /// A cluster of one node, as the first version founded it.
     fn default() -> Bootstrap {
-        let (settings, controllers) = (BTreeMap::new(), BTreeMap::new());
-        Bootstrap { level: METADATA_LEVELS.min, record_level: None, cluster_id: None, settings, controllers }
+        let (settings, controllers, features) = Default::default();
+        Bootstrap { level: METADATA_LEVELS.min, record_level: None, cluster_id: None, settings, controllers, features }
     }
 }
 
@@ -45,7 +49,8 @@ impl Bootstrap {
 
     /// A cluster of several nodes. `own` are the settings of the founder, which all nodes get.
     pub fn of_several(own: &Defaults) -> Bootstrap {
-        Bootstrap { level: METADATA_LEVELS.max, settings: own.0.clone(), ..Bootstrap::default() }
+        let features = newest_levels().map(|(name, level)| (name.to_owned(), level)).collect();
+        Bootstrap { level: METADATA_LEVELS.max, settings: own.0.clone(), features, ..Bootstrap::default() }
     }
 }
 
@@ -64,6 +69,7 @@ impl Decide for Bootstrap {
         if self.level >= 2 {
             records.extend(level_2(context, &self.settings));
             records.extend(self.controllers.iter().map(|(id, directory)| expected_controller(*id, *directory)));
+            records.extend(self.features.iter().map(|(name, level)| feature_level(name, *level)));
         }
         Decision { records, response: cluster_id }
     }
@@ -101,7 +107,7 @@ impl Decide for UpdateFeatures {
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
         let (known, mut records) = (supported_features(), Vec::new());
         for (name, level) in &self.levels {
-            let current = context.image.features.get(name).copied().unwrap_or(0);
+            let current = context.image.feature_level(name);
             if *level == current {
                 continue;
             }
@@ -113,6 +119,7 @@ impl Decide for UpdateFeatures {
                 records.push(feature_level(name, context.image.record_level().max(*level)));
                 records.push(feature_level(FOUNDING_FEATURE, 0));
                 records.extend(level_2(context, &context.defaults.0));
+                records.extend(newest_levels().map(|(name, level)| feature_level(name, level)));
             } else {
                 records.push(feature_level(name, *level));
             }
@@ -143,6 +150,15 @@ fn check_level(context: &Context<'_>, known: &LevelRanges, name: &str, level: i1
         brokers.chain(controllers).find(|(_, features)| !supports(features)).map(|(id, _)| id);
     match lacking {
         Some(node_id) => Err(Error::LevelNotSupported { node_id, feature: feature(), level }),
+        None => Ok(()),
+    }
+}
+
+/// Refuses a broker whose version lacks a level of one of Kafka's features that the cluster uses. Errors: `LevelNotSupported`.
+pub(super) fn require_support(context: &Context<'_>, node_id: BrokerId, supported: &LevelRanges) -> Result<(), Error> {
+    let mut in_use = newest_levels().filter_map(|(name, _)| context.image.features.get_key_value(name));
+    match in_use.find(|(name, level)| !supported.get(*name).is_some_and(|levels| levels.contains(**level))) {
+        Some((name, level)) => Err(Error::LevelNotSupported { node_id, feature: name.clone(), level: *level }),
         None => Ok(()),
     }
 }
@@ -187,7 +203,40 @@ pub(super) fn require_level_3(context: &Context<'_>) -> Result<(), Error> {
 mod tests {
     use super::*;
     use crate::testing::Cluster;
-    use crate::{LevelRange, RegisterBroker};
+    use crate::{LevelRange, RegisterBroker, TRANSACTION_FEATURE};
+
+    fn raise(cluster: &mut Cluster, feature: &str, level: i16) -> Result<(), Error> {
+        cluster.submit(&UpdateFeatures { levels: [(feature.to_owned(), level)].into(), validate_only: false })
+    }
+
+    #[test]
+    fn new_clusters_and_single_nodes_have_transactions_and_keep_them() {
+        let several = Cluster::founded_by(Bootstrap::of_several(&Defaults::default()));
+        assert_eq!(several.image.feature_level(TRANSACTION_FEATURE), 2);
+        let mut one = Cluster::founded_by(Bootstrap::default());
+        assert_eq!(one.image.feature_level(TRANSACTION_FEATURE), 2);
+        assert!(!one.image.features.contains_key(TRANSACTION_FEATURE), "its metadata is as an older version left it");
+        raise(&mut one, METADATA_FEATURE, METADATA_LEVELS.max).expect("it is alone");
+        assert_eq!(one.image.feature_level(TRANSACTION_FEATURE), 2);
+    }
+
+    #[test]
+    fn transactions_begin_when_no_older_broker_is_left_and_none_comes_back() {
+        let mut cluster = Cluster::of(1);
+        let older = |cluster: &Cluster, start| RegisterBroker {
+            features: [(METADATA_FEATURE.to_owned(), METADATA_LEVELS)].into(),
+            ..cluster.registration(1, start, true)
+        };
+        let feature = TRANSACTION_FEATURE.to_owned();
+        let lacking = Error::LevelNotSupported { node_id: BrokerId(1), feature, level: 2 };
+        cluster.submit(&older(&cluster, 1)).expect("the cluster uses nothing newer");
+        assert_eq!(raise(&mut cluster, TRANSACTION_FEATURE, 2), Err(lacking.clone()));
+        assert_eq!(cluster.image.feature_level(TRANSACTION_FEATURE), 0);
+
+        cluster.submit(&cluster.registration(1, 2, true)).expect("restarted");
+        assert_eq!(raise(&mut cluster, TRANSACTION_FEATURE, 2), Ok(()));
+        assert_eq!(cluster.submit(&older(&cluster, 3)), Err(lacking));
+    }
 
     #[test]
     fn level_needs_the_support_of_every_node() {

@@ -53,7 +53,7 @@ pub use fencing::{
 };
 pub use isr::{AlterPartition, IsrMember, PartitionAlteration};
 pub use levels::{Bootstrap, UpdateFeatures};
-use levels::{require_level_2, require_level_3};
+use levels::{require_level_2, require_level_3, require_support};
 pub use missing_replicas::AddMissingReplicas;
 pub use partitions::{CreatePartitions, NewPartitions};
 pub use producer_ids::{AllocateProducerIds, ProducerIdBlock};

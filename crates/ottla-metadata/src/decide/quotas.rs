@@ -94,7 +94,8 @@ mod tests {
         assert_eq!(cluster.submit(&alter(Some(1.0))), [Ok(())]);
         assert_eq!(cluster.through_snapshot().metadata_level(), 1);
         upgrade(&mut cluster, 2);
-        assert_eq!(*cluster.image.features, [(METADATA_FEATURE.to_owned(), METADATA_LEVELS.max)].into());
+        assert_eq!(cluster.image.metadata_level(), METADATA_LEVELS.max);
+        assert!(!cluster.image.features.contains_key(crate::FOUNDING_FEATURE));
         assert_eq!(cluster.through_snapshot().client_quotas.len(), 1);
     }
 }

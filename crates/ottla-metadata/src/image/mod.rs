@@ -20,6 +20,7 @@ pub use credentials::Credentials;
 pub(crate) use topics::metric_name;
 pub use topics::{Partition, Topic, TopicChanges, Topics};
 
+use crate::feature::newest_levels;
 use crate::{
     ClientQuotas, ConfigResource, FOUNDING_FEATURE, GenerationRecord, METADATA_FEATURE, METADATA_LEVELS,
     RegisterControllerRecord,
@@ -86,6 +87,13 @@ impl Image {
     /// The level of the metadata: 1 for a node that has always been alone. Source of the idea: Kafka's `metadata.version`.
     pub fn metadata_level(&self) -> i16 {
         self.features.get(METADATA_FEATURE).copied().unwrap_or(METADATA_LEVELS.min)
+    }
+
+    /// The level of a feature that is in use; 0 if it is not. A node that has always been alone has no other node to wait for, and uses
+    /// the newest level of each of Kafka's features without a record.
+    pub fn feature_level(&self, feature: &str) -> i16 {
+        let of_one = || newest_levels().find(|(name, _)| *name == feature && self.metadata_level() < 2);
+        self.features.get(feature).copied().or_else(|| Some(of_one()?.1)).unwrap_or(0)
     }
 
     /// The highest level of which records may be written. That is the metadata's, unless a single node was founded by a version that knows

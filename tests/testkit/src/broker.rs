@@ -13,7 +13,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tempfile::TempDir;
 
 use crate::{Client, wait};
@@ -303,7 +303,10 @@ impl Broker {
     /// Suspends the process until [`Broker::resume`], which looks to clients like a machine that swaps. Requests sent meanwhile wait in its
     /// sockets.
     pub fn pause(&self) -> Result<()> {
-        self.signal(Signal::STOP)
+        self.signal(Signal::STOP)?;
+        // On a busy machine some threads go on for a while after the signal, and would still answer.
+        let halted = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        waitid(WaitId::Pid(self.process_id()), halted).map(drop).context("wait until the broker is suspended")
     }
 
     /// Resumes the process after [`Broker::pause`].
@@ -312,8 +315,11 @@ impl Broker {
     }
 
     fn signal(&self, signal: Signal) -> Result<()> {
-        let pid = i32::try_from(self.pid()).ok().and_then(Pid::from_raw).expect("a child has a positive id");
-        kill_process(pid, signal).context("signal the broker")
+        kill_process(self.process_id(), signal).context("signal the broker")
+    }
+
+    fn process_id(&self) -> Pid {
+        i32::try_from(self.pid()).ok().and_then(Pid::from_raw).expect("a child has a positive id")
     }
 
     fn reap(&mut self, limit: Duration) -> Option<ExitStatus> {

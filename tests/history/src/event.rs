@@ -29,6 +29,11 @@ pub struct Value(pub u64);
 #[serde(transparent)]
 pub struct Offset(pub i64);
 
+/// A group and a partition for which transactions commit offsets. All of them must have one transactional id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct OffsetKey(pub u32);
+
 /// A client that performs one operation at a time. After an operation of unknown outcome, another process takes its place.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -49,6 +54,12 @@ impl fmt::Display for Value {
 impl fmt::Display for Offset {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "offset {}", self.0)
+    }
+}
+
+impl fmt::Display for OffsetKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "offset key {}", self.0)
     }
 }
 
@@ -95,14 +106,61 @@ pub struct Record {
     pub value: Value,
 }
 
+/// An offset that a transaction commits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SentOffset {
+    /// The group and partition.
+    pub key: OffsetKey,
+    /// The offset. It is higher than that of every transaction that began earlier, and so identifies its transaction.
+    pub value: Value,
+}
+
+/// The result of an OffsetFetch that asked for stable offsets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct FetchedOffset {
+    /// The group and partition.
+    pub key: OffsetKey,
+    /// The committed offset, if there is one.
+    pub value: Option<Value>,
+}
+
+/// The ends of a partition, as a Fetch returned them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ends {
+    /// The partition.
+    pub key: Key,
+    /// The last stable offset.
+    pub last_stable_offset: Offset,
+    /// The high watermark.
+    pub high_watermark: Offset,
+}
+
+/// The requests that can [stray](crate::strays) from one transaction into another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RequestKind {
+    /// An EndTxn that commits.
+    Commit,
+    /// An EndTxn that aborts.
+    Abort,
+    /// A TxnOffsetCommit.
+    Offsets,
+}
+
 /// One step of an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "snake_case")]
 pub enum MicroOp {
     /// One record sent.
     Send(Send),
     /// The records that one call of poll returned, in that order.
     Poll(Vec<Record>),
+    /// One offset sent to a transaction.
+    SendOffset(SentOffset),
+    /// One committed offset that a poll fetched.
+    FetchOffset(FetchedOffset),
+    /// The ends of one partition that a poll saw.
+    Ends(Ends),
 }
 
 /// The operation itself.
@@ -127,18 +185,43 @@ pub enum Action {
     Poll(Vec<MicroOp>),
     /// A transaction. All of its sends have the same outcome.
     Txn(Vec<MicroOp>),
+    /// One request of a transaction in the older protocol, as a process of its own. The outcome is `Fail` if it was refused, and `Ok` after
+    /// any other response, because it has then taken effect or never will.
+    Request {
+        /// The process of the transaction. It must have only one producer id and epoch.
+        producer: Process,
+        /// The event with which the transaction began.
+        transaction: u64,
+        /// The request.
+        kind: RequestKind,
+    },
     /// The process closes its clients and does nothing more.
     Crash,
     /// An injected fault with its name. It is not an operation.
     Fault(String),
+    /// All faults are over, and the brokers have recovered. It is not an operation.
+    Heal {
+        /// The longest time for which a transaction may stay open from now on, until the next fault.
+        open_ns_max: u64,
+    },
 }
 
 impl Action {
+    /// True unless this is the beginning or the end of faults.
+    pub fn is_operation(&self) -> bool {
+        !matches!(self, Self::Fault(_) | Self::Heal { .. })
+    }
+
     /// The steps of a `Send`, `Poll` or `Txn`; empty for the others.
     pub fn micro_ops(&self) -> &[MicroOp] {
         match self {
             Self::Send(micro_ops) | Self::Poll(micro_ops) | Self::Txn(micro_ops) => micro_ops,
-            Self::Assign { .. } | Self::Subscribe { .. } | Self::Crash | Self::Fault(_) => &[],
+            Self::Assign { .. }
+            | Self::Subscribe { .. }
+            | Self::Request { .. }
+            | Self::Crash
+            | Self::Fault(_)
+            | Self::Heal { .. } => &[],
         }
     }
 
@@ -146,15 +229,39 @@ impl Action {
     pub fn sends(&self) -> impl Iterator<Item = &Send> {
         self.micro_ops().iter().filter_map(|micro_op| match micro_op {
             MicroOp::Send(send) => Some(send),
-            MicroOp::Poll(_) => None,
+            _ => None,
         })
     }
 
     /// The records polled, in order.
     pub fn polled(&self) -> impl Iterator<Item = &Record> {
         self.micro_ops().iter().flat_map(|micro_op| match micro_op {
-            MicroOp::Send(_) => [].iter(),
             MicroOp::Poll(records) => records.iter(),
+            _ => [].iter(),
+        })
+    }
+
+    /// The offsets sent to the transaction.
+    pub fn sent_offsets(&self) -> impl Iterator<Item = &SentOffset> {
+        self.micro_ops().iter().filter_map(|micro_op| match micro_op {
+            MicroOp::SendOffset(sent) => Some(sent),
+            _ => None,
+        })
+    }
+
+    /// The committed offsets fetched.
+    pub fn fetched_offsets(&self) -> impl Iterator<Item = &FetchedOffset> {
+        self.micro_ops().iter().filter_map(|micro_op| match micro_op {
+            MicroOp::FetchOffset(fetched) => Some(fetched),
+            _ => None,
+        })
+    }
+
+    /// The ends of partitions seen.
+    pub fn ends(&self) -> impl Iterator<Item = &Ends> {
+        self.micro_ops().iter().filter_map(|micro_op| match micro_op {
+            MicroOp::Ends(ends) => Some(ends),
+            _ => None,
         })
     }
 }
@@ -210,6 +317,13 @@ mod tests {
         round_trip(Action::Send(vec![send.clone()]));
         round_trip(Action::Poll(vec![poll.clone()]));
         round_trip(Action::Txn(vec![send, poll]));
+        round_trip(Action::Txn(vec![MicroOp::SendOffset(SentOffset { key: OffsetKey(1), value: Value(2) })]));
+        round_trip(Action::Poll(vec![
+            MicroOp::FetchOffset(FetchedOffset { key: OffsetKey(1), value: None }),
+            MicroOp::Ends(Ends { key: Key(1), last_stable_offset: Offset(2), high_watermark: Offset(3) }),
+        ]));
+        round_trip(Action::Request { producer: Process(1), transaction: 2, kind: RequestKind::Abort });
+        round_trip(Action::Heal { open_ns_max: 5 });
         round_trip(Action::Crash);
         round_trip(Action::Fault("kill -9".into()));
     }

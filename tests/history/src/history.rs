@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, Write};
+use std::time::Duration;
 
 use crate::event::{Action, Event, Key, Outcome, Process, Value};
 
@@ -179,6 +180,12 @@ impl History {
         self.push(self.next_event(time_ns, Process(0), Outcome::Info, Action::Fault(name.into())))
     }
 
+    /// Records that all faults are over, and that no transaction may stay open for longer than `open_max` until the next one.
+    pub fn heal(&mut self, time_ns: u64, open_max: Duration) -> Result<(), Malformed> {
+        let open_ns_max = u64::try_from(open_max.as_nanos()).unwrap_or(u64::MAX);
+        self.push(self.next_event(time_ns, Process(0), Outcome::Info, Action::Heal { open_ns_max }))
+    }
+
     /// Appends `event`. Errors: the history would not be well formed.
     pub fn push(&mut self, event: Event) -> Result<(), Malformed> {
         let expected = self.events.len() as u64;
@@ -189,7 +196,7 @@ impl History {
             return Err(Malformed::Time { index: event.index });
         }
         match (&event.action, event.outcome) {
-            (Action::Fault(_), _) => {}
+            (action, _) if !action.is_operation() => {}
             (_, Outcome::Invoke) => self.admit_invocation(&event)?,
             (_, Outcome::Ok | Outcome::Fail | Outcome::Info) => self.admit_completion(&event)?,
         }
@@ -203,7 +210,7 @@ impl History {
         let mut under_way = BTreeMap::new();
         for event in &self.events {
             match (&event.action, event.outcome) {
-                (Action::Fault(_), _) => {}
+                (action, _) if !action.is_operation() => {}
                 (_, Outcome::Invoke) => {
                     under_way.insert(event.process, operations.len());
                     operations.push(Operation { invocation: event, completion: None });

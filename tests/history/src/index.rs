@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use crate::event::{Action, Key, Offset, Outcome, Send, Value};
+use crate::event::{Action, Key, Offset, OffsetKey, Outcome, Send, Value};
 use crate::history::Operation;
 
 /// An operation, by its index in [`Index::operations`].
@@ -80,13 +80,24 @@ pub struct Index<'h> {
     pub operations: Vec<Operation<'h>>,
     /// The partitions by key.
     pub partitions: BTreeMap<Key, Partition>,
+    /// The transaction that sent each offset.
+    pub offset_writers: BTreeMap<(OffsetKey, Value), OperationId>,
+    /// For each transaction of which a record was read or an offset fetched, the end of the first successful operation that did so.
+    pub first_seen: BTreeMap<OperationId, u64>,
 }
 
 impl<'h> Index<'h> {
-    /// Builds the index in three passes: writers and readers, values that were therefore definitely written, and lost values.
+    /// Builds the index in four passes: writers and readers, transactions that were seen, values that were therefore definitely written,
+    /// and lost values.
     pub fn new(operations: Vec<Operation<'h>>) -> Self {
-        let mut index = Self { operations, partitions: BTreeMap::new() };
+        let mut index = Self {
+            operations,
+            partitions: BTreeMap::new(),
+            offset_writers: BTreeMap::new(),
+            first_seen: BTreeMap::new(),
+        };
         index.add_writers_and_readers();
+        index.add_seen_transactions();
         let committed = index.add_committed_sends();
         for (key, partition) in &mut index.partitions {
             if let Some(committed) = committed.get(key) {
@@ -97,19 +108,45 @@ impl<'h> Index<'h> {
         index
     }
 
-    /// True if `send`, a step of `operation`, definitely took place. Outside of a transaction each record has an outcome of its own, and an
-    /// offset is an acknowledgement. A transaction of unknown outcome took place if any of its records was read.
-    pub fn is_committed(&self, operation: &Operation<'_>, send: &Send) -> bool {
+    /// True if `send`, a step of operation `id`, definitely took place. Outside of a transaction each record has an outcome of its own, and an
+    /// offset is an acknowledgement. A transaction of unknown outcome took place if anything of it was seen.
+    pub fn is_committed(&self, id: OperationId, send: &Send) -> bool {
+        let operation = &self.operations[id];
         match (operation.outcome(), operation.action()) {
             (Outcome::Ok, _) => true,
             (Outcome::Fail | Outcome::Invoke, _) => false,
-            (Outcome::Info, Action::Txn(_)) => operation.action().sends().any(|sibling| self.was_read(sibling)),
+            (Outcome::Info, Action::Txn(_)) => self.first_seen.contains_key(&id),
             (Outcome::Info, _) => send.offset.is_some(),
         }
     }
 
-    fn was_read(&self, send: &Send) -> bool {
-        self.partitions.get(&send.key).is_some_and(|partition| partition.readers.contains_key(&send.value))
+    /// The first event that shows that transaction `id` has committed, unless it has failed.
+    pub fn committed_since(&self, id: OperationId) -> Option<u64> {
+        let (operation, seen) = (&self.operations[id], self.first_seen.get(&id).copied());
+        match operation.outcome() {
+            Outcome::Ok => Some(seen.unwrap_or(u64::MAX).min(operation.event().index)),
+            Outcome::Info => seen,
+            Outcome::Fail | Outcome::Invoke => None,
+        }
+    }
+
+    /// The transaction that sent an offset.
+    pub fn offset_writer(&self, key: OffsetKey, value: Value) -> Option<&Operation<'h>> {
+        self.offset_writers.get(&(key, value)).map(|id| &self.operations[*id])
+    }
+
+    fn add_seen_transactions(&mut self) {
+        for reader in self.operations.iter().filter(|operation| operation.is_ok()) {
+            let (action, ended) = (reader.action(), reader.event().index);
+            let of_records = action.polled().filter_map(|it| self.partitions[&it.key].writers.get(&it.value));
+            let of_offsets = action.fetched_offsets().filter_map(|it| self.offset_writers.get(&(it.key, it.value?)));
+            for &writer in of_records.chain(of_offsets) {
+                if matches!(self.operations[writer].action(), Action::Txn(_)) {
+                    let first = self.first_seen.entry(writer).or_insert(ended);
+                    *first = ended.min(*first);
+                }
+            }
+        }
     }
 
     fn add_writers_and_readers(&mut self) {
@@ -117,6 +154,7 @@ impl<'h> Index<'h> {
             for send in operation.action().sends() {
                 self.partitions.entry(send.key).or_default().writers.insert(send.value, id);
             }
+            self.offset_writers.extend(operation.action().sent_offsets().map(|sent| ((sent.key, sent.value), id)));
             for record in operation.action().polled() {
                 let partition = self.partitions.entry(record.key).or_default();
                 partition.add(record.offset, record.value);
@@ -130,8 +168,8 @@ impl<'h> Index<'h> {
     fn add_committed_sends(&mut self) -> BTreeMap<Key, BTreeSet<Value>> {
         let mut committed: BTreeMap<Key, BTreeSet<Value>> = BTreeMap::new();
         let mut places = Vec::new();
-        for operation in &self.operations {
-            for send in operation.action().sends().filter(|send| self.is_committed(operation, send)) {
+        for (id, operation) in self.operations.iter().enumerate() {
+            for send in operation.action().sends().filter(|send| self.is_committed(id, send)) {
                 committed.entry(send.key).or_default().insert(send.value);
                 places.extend(send.offset.map(|offset| (send.key, offset, send.value)));
             }

@@ -9,6 +9,7 @@
 //! - [`history`]: the events, paired into operations.
 //! - [`index`]: writers, readers and the contents of each partition.
 //! - [`anomalies`]: one file per family of anomalies, and a table of all of them.
+//! - [`strays`]: the anomalies that the known flaw of the older transaction protocol explains.
 //! - [`measures`]: figures that are reported but not judged.
 //! - [`waits`]: the time for which each fault kept clients waiting.
 //! - [`report`]: the verdict.
@@ -26,9 +27,13 @@ pub mod index;
 pub mod measures;
 pub mod replicas;
 pub mod report;
+pub mod strays;
 pub mod waits;
 
 pub use anomalies::Anomaly;
-pub use event::{Action, Event, Key, MicroOp, Offset, Outcome, Process, Record, Send, Value};
+pub use event::{
+    Action, Ends, Event, FetchedOffset, Key, MicroOp, Offset, OffsetKey, Outcome, Process, Record, RequestKind, Send,
+    SentOffset, Value,
+};
 pub use history::{History, Malformed};
 pub use report::{Report, Shortfall, check};

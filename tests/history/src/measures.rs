@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::event::{Action, Key, Offset, Process};
-use crate::history::History;
+use crate::history::{History, Operation};
 use crate::index::Index;
 
 /// Figures of one run.
@@ -15,6 +15,8 @@ pub struct Measures {
     pub acknowledged: usize,
     /// The number of records that successful polls returned, including repetitions.
     pub polled: usize,
+    /// The number of transactions whose commit was acknowledged.
+    pub transactions: usize,
     /// The number of injected faults.
     pub faults: usize,
     /// The worst lag with its consumer and partition, in nanoseconds. The lag is the time for which a later record had been acknowledged
@@ -37,11 +39,14 @@ impl Measures {
     /// Computes the figures of the whole history.
     pub fn of(history: &History, index: &Index<'_>) -> Self {
         let ok = || index.operations.iter().filter(|operation| operation.is_ok());
-        let committed = |operation| move |send: &&_| index.is_committed(operation, send);
+        let committed = |(id, operation): (usize, &Operation<'_>)| {
+            operation.action().sends().filter(|send| index.is_committed(id, send)).count()
+        };
         Self {
             operations: index.operations.len(),
-            acknowledged: index.operations.iter().map(|op| op.action().sends().filter(committed(op)).count()).sum(),
+            acknowledged: index.operations.iter().enumerate().map(committed).sum(),
             polled: ok().map(|operation| operation.action().polled().count()).sum(),
+            transactions: ok().filter(|operation| matches!(operation.action(), Action::Txn(_))).count(),
             faults: history.fault_count(),
             worst_lag_ns: worst_lag(index),
             repeated: repeated(index),
@@ -88,7 +93,7 @@ fn worst_lag(index: &Index<'_>) -> Option<(u64, Process, Key)> {
                     worst = worst.max((lag_ns > 0).then_some((lag_ns, process, key)));
                 }
             }
-            Action::Send(_) | Action::Crash | Action::Fault(_) => {}
+            Action::Send(_) | Action::Request { .. } | Action::Crash | Action::Fault(_) | Action::Heal { .. } => {}
         }
     }
     worst

@@ -7,6 +7,7 @@ use crate::anomalies::Anomaly;
 use crate::history::History;
 use crate::index::Index;
 use crate::measures::Measures;
+use crate::strays::Strays;
 
 /// Reasons why a run proves nothing. Such a run has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,6 +39,8 @@ pub struct Report {
     pub anomalies: Vec<Anomaly>,
     /// Anomalies that Kafka's promises permit, but that are worth knowing.
     pub notes: Vec<Anomaly>,
+    /// Anomalies that a [stray request](crate::strays) of the older transaction protocol explains. No broker can prevent them.
+    pub excused: Vec<Anomaly>,
     /// Figures of the run.
     pub measures: Measures,
 }
@@ -53,8 +56,11 @@ impl Report {
 pub fn check(history: &History) -> Report {
     let index = Index::new(history.operations());
     let measures = Measures::of(history, &index);
-    let (notes, anomalies) = Anomaly::find_all(&index).into_iter().partition(Anomaly::is_allowed);
-    Report { shortfalls: shortfalls(&measures), anomalies, notes, measures }
+    let (notes, forbidden): (Vec<_>, Vec<_>) =
+        Anomaly::find_all(history, &index).into_iter().partition(Anomaly::is_allowed);
+    let strays = Strays::find(&index);
+    let (excused, anomalies) = forbidden.into_iter().partition(|anomaly| strays.explain(anomaly));
+    Report { shortfalls: shortfalls(&measures), anomalies, notes, excused, measures }
 }
 
 /// The number of anomalies of each name.
@@ -78,8 +84,12 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         /// The maximum number of anomalies that are listed; the first ones are enough to find the cause.
         const LINES: usize = 20;
-        let Measures { operations, acknowledged, polled, faults, worst_lag_ns, repeated } = &self.measures;
+        let Measures { operations, acknowledged, polled, transactions, faults, worst_lag_ns, repeated } =
+            &self.measures;
         writeln!(f, "{operations} operations, {acknowledged} records acknowledged, {polled} polled, {faults} faults")?;
+        if *transactions > 0 {
+            writeln!(f, "{transactions} transactions committed")?;
+        }
         if let Some((lag_ns, process, key)) = worst_lag_ns {
             writeln!(f, "worst lag {} ms ({process}, {key})", lag_ns / 1_000_000)?;
         }
@@ -91,6 +101,9 @@ impl fmt::Display for Report {
         }
         for (name, count) in counts(&self.notes) {
             writeln!(f, "allowed: {count} times {name}")?;
+        }
+        for (name, count) in counts(&self.excused) {
+            writeln!(f, "excused by KAFKA-17754: {count} times {name}")?;
         }
         for (name, count) in counts(&self.anomalies) {
             writeln!(f, "FAILED: {count} times {name}")?;

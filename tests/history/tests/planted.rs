@@ -2,6 +2,7 @@
 
 mod random;
 mod simulated;
+mod transactions;
 
 use history::{Action, Key, MicroOp, Offset, Outcome, Record, Report, Send, Shortfall, check};
 use proptest::prelude::*;
@@ -112,7 +113,7 @@ fn finds_an_acknowledged_record_that_is_gone() {
 
 #[test]
 fn finds_a_record_of_a_transaction_that_others_prove_committed() {
-    only_finds("lost-write", |run| {
+    only_finds("torn-transaction", |run| {
         let process = run.process();
         let (kept, lost) = (run.value(), run.value());
         let (kept_at, lost_at) = (run.append(KEY, kept), run.reserve(KEY));

@@ -9,6 +9,11 @@
 //! | precommitted-read | a value that the same operation sent | [`reads`] |
 //! | lost-write | a written value that consumers skipped and none read | [`writes`] |
 //! | unseen | a written value after the last that was ever read, even by the final drain | [`writes`] |
+//! | torn-transaction | a record that nobody read, of a transaction of which something else was seen | [`writes`] |
+//! | phantom-offset, aborted-offset | a committed offset that no transaction sent, or one that has failed | [`commits`] |
+//! | nonmonotonic-offset | a committed offset that goes back | [`commits`] |
+//! | missing-offset | a committed offset that is older than that of a committed transaction | [`commits`] |
+//! | hanging-transaction | a last stable offset that is held for longer than a transaction may last | [`hangs`] |
 //! | poll-skip, nonmonotonic-poll | a consumer's next poll skips records, or goes back | [`polls`] |
 //! | int-poll-skip, int-nonmonotonic-poll | the same inside one operation | [`polls`] |
 //! | nonmonotonic-send, int-nonmonotonic-send | a later send at a lower offset | [`sends`] |
@@ -17,7 +22,9 @@
 //!
 //! The checker does not look for anti-dependencies (G2), and neither does the jepsen workload.
 
+pub mod commits;
 pub mod cycles;
+pub mod hangs;
 pub mod offsets;
 pub mod polls;
 pub mod reads;
@@ -26,7 +33,8 @@ pub mod writes;
 
 use std::fmt;
 
-use crate::event::{Key, Offset, Process, Value};
+use crate::event::{Key, Offset, OffsetKey, Process, Value};
+use crate::history::History;
 use crate::index::Index;
 
 /// An anomaly in the history. Events are identified by their index.
@@ -101,6 +109,50 @@ pub enum Anomaly {
         /// The writer's event.
         writer: u64,
     },
+    /// A record of a transaction was never read, although another of its records was, or one of its offsets.
+    Torn {
+        /// The partition.
+        key: Key,
+        /// The missing value.
+        value: Value,
+        /// The transaction's event.
+        writer: u64,
+    },
+    /// A fetch returned a committed offset that no transaction sent.
+    PhantomOffset {
+        /// The group and partition.
+        key: OffsetKey,
+        /// The offset.
+        value: Value,
+        /// The fetch's event.
+        reader: u64,
+    },
+    /// A fetch returned the offset of a transaction that has definitely failed.
+    AbortedOffset {
+        /// The group and partition.
+        key: OffsetKey,
+        /// The offset.
+        value: Value,
+        /// The transaction's event.
+        writer: u64,
+        /// The fetch's event.
+        reader: u64,
+    },
+    /// A fetch returned an older committed offset than an earlier fetch.
+    NonmonotonicOffset(OffsetStep),
+    /// A fetch returned an older committed offset than that of a transaction that was known to have committed.
+    MissingOffset(OffsetStep),
+    /// A transaction stayed open for longer than its timeout allows, while no fault was at work.
+    Hanging {
+        /// The partition.
+        key: Key,
+        /// The first offset of the transaction.
+        last_stable_offset: Offset,
+        /// The time for which it is known to have been open, in nanoseconds.
+        held_ns: u64,
+        /// The event of the poll that saw it last.
+        reader: u64,
+    },
     /// Two consecutive reads skip readable records.
     PollSkip(ReadStep),
     /// A read began at or before the end of the previous one.
@@ -159,12 +211,29 @@ pub struct SendStep {
     pub internal: bool,
 }
 
+/// A fetch that returned an older committed offset than it had to.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OffsetStep {
+    /// The group and partition.
+    pub key: OffsetKey,
+    /// The offset that was fetched, if any.
+    pub fetched: Option<Value>,
+    /// A newer offset that was committed before.
+    pub newer: Value,
+    /// The event of the transaction that sent the newer offset.
+    pub writer: u64,
+    /// The fetch's event.
+    pub reader: u64,
+}
+
 impl Anomaly {
     /// Finds all anomalies, family by family.
-    pub fn find_all(index: &Index<'_>) -> Vec<Self> {
+    pub fn find_all(history: &History, index: &Index<'_>) -> Vec<Self> {
         let mut found = offsets::find(index);
         found.extend(reads::find(index));
         found.extend(writes::find(index));
+        found.extend(commits::find(index));
+        found.extend(hangs::find(history, index));
         found.extend(polls::find(index));
         found.extend(sends::find(index));
         found.extend(cycles::find(index));
@@ -181,6 +250,12 @@ impl Anomaly {
             Self::PrecommittedRead { .. } => "precommitted-read",
             Self::LostWrite { .. } => "lost-write",
             Self::Unseen { .. } => "unseen",
+            Self::Torn { .. } => "torn-transaction",
+            Self::PhantomOffset { .. } => "phantom-offset",
+            Self::AbortedOffset { .. } => "aborted-offset",
+            Self::NonmonotonicOffset(_) => "nonmonotonic-offset",
+            Self::MissingOffset(_) => "missing-offset",
+            Self::Hanging { .. } => "hanging-transaction",
             Self::PollSkip(ReadStep { internal: false, .. }) => "poll-skip",
             Self::PollSkip(ReadStep { internal: true, .. }) => "int-poll-skip",
             Self::NonmonotonicPoll(ReadStep { internal: false, .. }) => "nonmonotonic-poll",
@@ -206,6 +281,12 @@ impl Anomaly {
             | Self::PrecommittedRead { .. }
             | Self::LostWrite { .. }
             | Self::Unseen { .. }
+            | Self::Torn { .. }
+            | Self::PhantomOffset { .. }
+            | Self::AbortedOffset { .. }
+            | Self::NonmonotonicOffset(_)
+            | Self::MissingOffset(_)
+            | Self::Hanging { .. }
             | Self::NonmonotonicSend(_) => false,
         }
     }
@@ -229,6 +310,27 @@ impl fmt::Display for Anomaly {
             }
             Self::Unseen { key, value, writer } => {
                 write!(f, "{key}: {value}, written by event {writer}, was never read")
+            }
+            Self::Torn { key, value, writer } => {
+                write!(f, "{key}: {value} was never read, unlike other parts of the transaction of event {writer}")
+            }
+            Self::PhantomOffset { key, value, reader } => {
+                write!(f, "{key}: event {reader} fetched {value}, which nobody sent")
+            }
+            Self::AbortedOffset { key, value, writer, reader } => {
+                write!(f, "{key}: event {reader} fetched {value}, which event {writer} failed to commit")
+            }
+            Self::NonmonotonicOffset(step) | Self::MissingOffset(step) => {
+                let OffsetStep { key, fetched, newer, writer, reader } = step;
+                let fetched = fetched.map_or("nothing".to_owned(), |value| value.to_string());
+                write!(f, "{key}: event {reader} fetched {fetched} after the commit of {newer} by event {writer}")
+            }
+            Self::Hanging { key, last_stable_offset, held_ns, reader } => {
+                write!(
+                    f,
+                    "{key}: {last_stable_offset} is not stable after {} ms, at event {reader}",
+                    held_ns / 1_000_000
+                )
             }
             Self::PollSkip(step) | Self::NonmonotonicPoll(step) => {
                 let ReadStep { process, key, from, to, event, .. } = step;

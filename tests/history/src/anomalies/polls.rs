@@ -37,7 +37,8 @@ pub(super) fn find(index: &Index<'_>) -> Vec<Anomaly> {
             (Action::Subscribe { keys }, Outcome::Ok | Outcome::Info) => reader.assign(keys, true, false),
             (Action::Poll(_) | Action::Txn(_), _) => walk(index, operation, reader, &mut found),
             (Action::Assign { .. } | Action::Subscribe { .. }, Outcome::Fail | Outcome::Invoke)
-            | (Action::Send(_) | Action::Crash | Action::Fault(_), _) => {}
+            | (Action::Send(_) | Action::Request { .. } | Action::Crash | Action::Fault(_) | Action::Heal { .. }, _) => {
+            }
         }
     }
     found

@@ -1,6 +1,7 @@
 //! A simulated, correct broker with clients. They write histories without anomalies from a seed, and a test may then add one.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use history::{Action, History, Key, MicroOp, Offset, Outcome, Process, Record, Send, Value};
 
@@ -73,6 +74,17 @@ impl Run {
     pub(crate) fn fault(&mut self) {
         let time_ns = self.tick();
         self.history.fault(time_ns, "kill -9").expect("a fault is always admitted");
+    }
+
+    /// Ends the faults. A transaction may stay open for `open_max` from now on.
+    pub(crate) fn heal(&mut self, open_max: Duration) {
+        let time_ns = self.tick();
+        self.history.heal(time_ns, open_max).expect("the end of faults is always admitted");
+    }
+
+    /// Lets `span` pass.
+    pub(crate) fn wait(&mut self, span: Duration) {
+        self.time_ns += span.as_nanos() as u64;
     }
 
     /// Creates a process without operations.
@@ -213,7 +225,8 @@ pub(crate) fn polled(records: Vec<Record>) -> Action {
 fn begun(action: &Action) -> Action {
     let forget = |micro_op: &MicroOp| match micro_op {
         MicroOp::Send(send) => MicroOp::Send(Send { offset: None, ..*send }),
-        MicroOp::Poll(_) => MicroOp::Poll(Vec::new()),
+        MicroOp::SendOffset(sent) => MicroOp::SendOffset(*sent),
+        MicroOp::Poll(_) | MicroOp::FetchOffset(_) | MicroOp::Ends(_) => MicroOp::Poll(Vec::new()),
     };
     match action {
         Action::Send(micro_ops) => Action::Send(micro_ops.iter().map(forget).collect()),

@@ -15,7 +15,7 @@ use crate::charge::PRODUCE_OVERHEAD_MAX;
 use crate::header::decode_response_header;
 use crate::metered::Metered;
 use crate::splice::Splicer;
-use crate::{Encoded, Malformed, RequestHeader, Unencodable, intended_node};
+use crate::{Encoded, Malformed, RequestHeader, Unencodable, by_hand, intended_node};
 
 /// An API key that Kafka does not have, or that this crate cannot decode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -81,22 +81,25 @@ impl ApiKey {
         let is_of_groups = matches!(self, OffsetFetch | JoinGroup | SyncGroup | DescribeGroups | ListGroups);
         let is_of_settings =
             matches!(self, DescribeConfigs | ListConfigResources | DescribeClientQuotas | DescribeAcls | DeleteAcls);
-        is_of_groups || is_of_settings || matches!(self, Metadata | CreateTopics | DescribeLogDirs | DescribeProducers)
+        let is_of_transactions = matches!(self, DescribeProducers | DescribeTransactions | ListTransactions);
+        let is_other = matches!(self, Metadata | CreateTopics | DescribeLogDirs | ConsumerGroupDescribe);
+        is_of_groups || is_of_settings || is_of_transactions || is_other
     }
 
     /// The version in which the codec reads and writes the messages of `version`. It is an older one where the codec does not know a
-    /// version that has changed no field, or only those of `intended_node.rs`.
+    /// version that has changed no field, or only those of `intended_node.rs` and `by_hand.rs`.
     const fn layout(self, version: i16) -> i16 {
         match (self, version) {
             (ApiKey::ListOffsets, 11) => 10,
             (ApiKey::ApiVersions, 5) => 4,
+            (ApiKey::WriteTxnMarkers, 2) => 1,
             _ => version,
         }
     }
 
     /// The newest version that can be read and written, if the codec itself knows those up to `max`.
     const fn newest_version(self, max: i16) -> i16 {
-        if self.layout(max + 1) == max { max + 1 } else { max }
+        if self.layout(max + 1) == max || by_hand::has(self, max + 1) { max + 1 } else { max }
     }
 }
 
@@ -109,7 +112,8 @@ impl fmt::Display for ApiKey {
 macro_rules! apis {
     ($(
         $(#[$doc:meta])*
-        $api:ident = $key:literal, $request:ident $([$sent:ident])? => $response:ident $([$answered:ident])? $(, $exception:ident)?;
+        $api:ident = $key:literal, $request:ident $([$sent:ident])? $({$newer:ident})?
+            => $response:ident $([$answered:ident])? $(, $exception:ident)?;
     )*) => {
         /// One of Kafka's APIs, by its key.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -173,6 +177,9 @@ macro_rules! apis {
                 type Response = wire::$response;
 
                 fn decode(version: i16, body: Bytes) -> Result<Self, Malformed> {
+                    $(if $newer::has(ApiKey::$api, version) {
+                        return $newer::decode(ApiKey::$api, version, body);
+                    })?
                     decode_request(ApiKey::$api, version, body)
                 }
 
@@ -180,6 +187,9 @@ macro_rules! apis {
                     assert_eq!(header.api_key, ApiKey::$api, "the header is this request's");
                     let mut out = Splicer::new(apis!(@records self $(, $sent)?));
                     header.encode(&mut out);
+                    $(if $newer::has(ApiKey::$api, header.api_version) {
+                        return $newer::encode(ApiKey::$api, header.api_version, self, out);
+                    })?
                     encode_request(ApiKey::$api, header.api_version, self, out)
                 }
             }
@@ -224,9 +234,9 @@ apis! {
     /// Lists brokers, topics, partitions and their leaders.
     Metadata = 3, MetadataRequest => MetadataResponse;
     /// Commits a group's offsets.
-    OffsetCommit = 8, OffsetCommitRequest => OffsetCommitResponse;
+    OffsetCommit = 8, OffsetCommitRequest {by_hand} => OffsetCommitResponse;
     /// Returns a group's committed offsets.
-    OffsetFetch = 9, OffsetFetchRequest => OffsetFetchResponse;
+    OffsetFetch = 9, OffsetFetchRequest {by_hand} => OffsetFetchResponse;
     /// Finds the broker that coordinates a group or a transactional id.
     FindCoordinator = 10, FindCoordinatorRequest => FindCoordinatorResponse;
     /// Makes a client a member of a group, and starts or joins a rebalance.
@@ -255,6 +265,16 @@ apis! {
     InitProducerId = 22, InitProducerIdRequest => InitProducerIdResponse;
     /// Finds where a leader epoch ended (KIP-101, KIP-320).
     OffsetForLeaderEpoch = 23, OffsetForLeaderEpochRequest => OffsetForLeaderEpochResponse;
+    /// Registers partitions in a transaction, or asks whether they are (KIP-98, KIP-890).
+    AddPartitionsToTxn = 24, AddPartitionsToTxnRequest => AddPartitionsToTxnResponse;
+    /// Registers a group's offsets in a transaction (KIP-98).
+    AddOffsetsToTxn = 25, AddOffsetsToTxnRequest => AddOffsetsToTxnResponse;
+    /// Commits or aborts a transaction (KIP-98).
+    EndTxn = 26, EndTxnRequest => EndTxnResponse;
+    /// Appends the markers that end transactions in partitions (KIP-98).
+    WriteTxnMarkers = 27, WriteTxnMarkersRequest {by_hand} => WriteTxnMarkersResponse, without_throttle_time;
+    /// Commits a group's offsets as part of a transaction (KIP-98, KIP-447).
+    TxnOffsetCommit = 28, TxnOffsetCommitRequest => TxnOffsetCommitResponse;
     /// Lists the ACLs that match a filter (KIP-140).
     DescribeAcls = 29, DescribeAclsRequest => DescribeAclsResponse;
     /// Creates ACLs (KIP-140).
@@ -311,6 +331,14 @@ apis! {
     DescribeProducers = 61, DescribeProducersRequest => DescribeProducersResponse;
     /// Removes a broker that is gone for good (KIP-500).
     UnregisterBroker = 64, UnregisterBrokerRequest => UnregisterBrokerResponse;
+    /// Returns the state of transactional ids (KIP-664).
+    DescribeTransactions = 65, DescribeTransactionsRequest => DescribeTransactionsResponse;
+    /// Lists the transactional ids that a broker coordinates (KIP-664).
+    ListTransactions = 66, ListTransactionsRequest => ListTransactionsResponse;
+    /// Keeps a member in its group, and tells it its partitions (KIP-848).
+    ConsumerGroupHeartbeat = 68, ConsumerGroupHeartbeatRequest => ConsumerGroupHeartbeatResponse;
+    /// Returns the members of groups whose partitions the coordinator assigns (KIP-848).
+    ConsumerGroupDescribe = 69, ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse;
     /// Lists everything that has settings (KIP-1142).
     ListConfigResources = 74, ListConfigResourcesRequest => ListConfigResourcesResponse;
     /// Tells a client which of its metrics to send, and how often (KIP-714).

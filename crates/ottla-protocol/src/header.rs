@@ -101,6 +101,22 @@ pub(crate) fn unsigned_varint(frame: &mut Bytes) -> Option<u32> {
     None
 }
 
+/// Takes a string that may be null.
+pub(crate) fn compact_string(bytes: &mut Bytes) -> Option<Option<Bytes>> {
+    match (unsigned_varint(bytes)? as usize).checked_sub(1) {
+        Some(length) => (length <= bytes.len()).then(|| Some(bytes.split_to(length))),
+        None => Some(None),
+    }
+}
+
+pub(crate) fn put_unsigned_varint(out: &mut impl BufMut, mut number: usize) {
+    while number >= 0x80 {
+        out.put_u8(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.put_u8(number as u8);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

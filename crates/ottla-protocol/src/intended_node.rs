@@ -6,7 +6,7 @@
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::ApiKey;
-use crate::header::{skip_tagged_fields, unsigned_varint};
+use crate::header::{compact_string, put_unsigned_varint, skip_tagged_fields, unsigned_varint};
 use crate::messages::ApiVersionsRequest;
 
 /// The tag of the field, which never is on the wire.
@@ -43,7 +43,7 @@ impl IntendedNode {
 
     fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
-        put_varint(&mut out, self.cluster_id.as_ref().map_or(0, |id| id.len() + 1));
+        put_unsigned_varint(&mut out, self.cluster_id.as_ref().map_or(0, |id| id.len() + 1));
         out.put_slice(self.cluster_id.as_deref().unwrap_or_default().as_bytes());
         out.put_i32(self.node_id.unwrap_or(-1));
         out
@@ -63,7 +63,7 @@ pub(crate) fn from_wire(mut body: Bytes) -> Option<Bytes> {
     if fields == UNNAMED {
         out.put_u8(0);
     } else {
-        [1, TAG as usize, fields.len()].into_iter().for_each(|number| put_varint(&mut out, number));
+        [1, TAG as usize, fields.len()].into_iter().for_each(|number| put_unsigned_varint(&mut out, number));
         out.put_slice(&fields);
     }
     Some(out.into())
@@ -88,22 +88,6 @@ fn take_software(body: &mut Bytes) -> Option<Vec<u8>> {
     compact_string(body)?;
     compact_string(body)?;
     Some(whole[..whole.len() - body.len()].to_vec())
-}
-
-/// Takes a string that may be null.
-fn compact_string(bytes: &mut Bytes) -> Option<Option<Bytes>> {
-    match (unsigned_varint(bytes)? as usize).checked_sub(1) {
-        Some(length) => (length <= bytes.len()).then(|| Some(bytes.split_to(length))),
-        None => Some(None),
-    }
-}
-
-fn put_varint(out: &mut Vec<u8>, mut number: usize) {
-    while number >= 0x80 {
-        out.put_u8(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.put_u8(number as u8);
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@
 
 mod api;
 mod broker_clock;
+mod by_hand;
 mod charge;
 mod encoded;
 mod error_code;
@@ -26,6 +27,7 @@ mod splice;
 
 pub use api::{ApiKey, Request, Response, UnknownApi};
 pub use broker_clock::BrokerClock;
+pub use by_hand::{transaction_version, with_transaction_version};
 pub use charge::{PRODUCE_OVERHEAD_MAX, memory_charge};
 pub use encoded::{Chunk, Encoded};
 pub use error_code::ErrorCode;

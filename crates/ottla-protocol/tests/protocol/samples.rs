@@ -31,7 +31,7 @@ use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use ottla_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use ottla_protocol::messages::update_features_request::FeatureUpdateKey;
 use ottla_protocol::messages::*;
-use ottla_protocol::{ApiKey, Request, RequestHeader};
+use ottla_protocol::{ApiKey, Request, RequestHeader, with_transaction_version};
 
 /// An encoded request.
 #[derive(Clone, Debug)]
@@ -58,7 +58,7 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::Fetch => (encoded(version, fetch(version)), if version >= 7 { 4 } else { 2 }),
         ApiKey::ListOffsets => (encoded(version, list_offsets()), 2),
         ApiKey::Metadata => (encoded(version, metadata()), 1),
-        ApiKey::OffsetCommit => (encoded(version, offset_commit()), 2),
+        ApiKey::OffsetCommit => (encoded(version, offset_commit(version)), 2),
         ApiKey::OffsetFetch => (encoded(version, offset_fetch(version)), if version >= 8 { 3 } else { 2 }),
         ApiKey::FindCoordinator => (encoded(version, find_coordinator(version)), if version >= 4 { 1 } else { 0 }),
         ApiKey::JoinGroup => (encoded(version, join_group()), 1),
@@ -75,6 +75,11 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::DeleteRecords => (encoded(version, delete_records()), 2),
         ApiKey::InitProducerId => (encoded(version, init_producer_id()), 0),
         ApiKey::OffsetForLeaderEpoch => (encoded(version, offset_for_leader_epoch()), 2),
+        ApiKey::AddPartitionsToTxn => (encoded(version, add_partitions_to_txn(version)), 2 + usize::from(version >= 4)),
+        ApiKey::AddOffsetsToTxn => (encoded(version, AddOffsetsToTxnRequest::default().with_group_id(group())), 0),
+        ApiKey::EndTxn => (encoded(version, EndTxnRequest::default().with_transactional_id(transaction())), 0),
+        ApiKey::WriteTxnMarkers => (encoded(version, write_txn_markers(version)), 3),
+        ApiKey::TxnOffsetCommit => (encoded(version, txn_offset_commit()), 2),
         ApiKey::DescribeAcls => (encoded(version, DescribeAclsRequest::default()), 0),
         ApiKey::CreateAcls => {
             (encoded(version, CreateAclsRequest::default().with_creations(vec![Default::default()])), 1)
@@ -106,6 +111,10 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::DescribeCluster => (encoded(version, DescribeClusterRequest::default()), 0),
         ApiKey::DescribeProducers => (encoded(version, describe_producers()), 2),
         ApiKey::UnregisterBroker => (encoded(version, UnregisterBrokerRequest::default()), 0),
+        ApiKey::DescribeTransactions => (encoded(version, describe_transactions()), 1),
+        ApiKey::ListTransactions => (encoded(version, list_transactions()), 2),
+        ApiKey::ConsumerGroupHeartbeat => (encoded(version, consumer_group_heartbeat()), 3),
+        ApiKey::ConsumerGroupDescribe => (encoded(version, consumer_group_describe()), 1),
         ApiKey::ListConfigResources => (encoded(version, list_config_resources(version)), usize::from(version >= 1)),
         ApiKey::GetTelemetrySubscriptions => (encoded(version, GetTelemetrySubscriptionsRequest::default()), 0),
         ApiKey::PushTelemetry => (encoded(version, PushTelemetryRequest::default().with_metrics("m".into())), 0),
@@ -135,12 +144,15 @@ fn topic() -> TopicName {
     TopicName(text("orders"))
 }
 
+fn topic_id() -> Uuid {
+    Uuid::from_bytes([7; 16])
+}
+
 fn produce(version: i16) -> ProduceRequest {
     let partition =
         PartitionProduceData::default().with_index(3).with_records(Some(Bytes::from_static(b"not decoded here")));
     let topic_data = TopicProduceData::default().with_partition_data(vec![partition]);
-    let topic_data =
-        if version >= 13 { topic_data.with_topic_id(Uuid::from_bytes([7; 16])) } else { topic_data.with_name(topic()) };
+    let topic_data = if version >= 13 { topic_data.with_topic_id(topic_id()) } else { topic_data.with_name(topic()) };
     ProduceRequest::default()
         .with_transactional_id(Some(TransactionalId(text("t"))))
         .with_acks(-1)
@@ -153,8 +165,7 @@ fn fetch(version: i16) -> FetchRequest {
     let fetched = FetchTopic::default().with_partitions(vec![partition]);
     let forgotten = ForgottenTopic::default().with_partitions(vec![4]);
     let (fetched, forgotten) = if version >= 13 {
-        let id = Uuid::from_bytes([7; 16]);
-        (fetched.with_topic_id(id), forgotten.with_topic_id(id))
+        (fetched.with_topic_id(topic_id()), forgotten.with_topic_id(topic_id()))
     } else {
         (fetched.with_topic(topic()), forgotten.with_topic(topic()))
     };
@@ -245,19 +256,21 @@ fn group() -> GroupId {
     GroupId(text("readers"))
 }
 
-fn offset_commit() -> OffsetCommitRequest {
+fn offset_commit(version: i16) -> OffsetCommitRequest {
     let partition = OffsetCommitRequestPartition::default()
         .with_partition_index(1)
         .with_committed_offset(7)
         .with_committed_metadata(Some(text("m")));
-    let topic = OffsetCommitRequestTopic::default().with_name(topic()).with_partitions(vec![partition]);
+    let committed = OffsetCommitRequestTopic::default().with_partitions(vec![partition]);
+    let topic = if version >= 10 { committed.with_topic_id(topic_id()) } else { committed.with_name(topic()) };
     OffsetCommitRequest::default().with_group_id(group()).with_member_id(text("i")).with_topics(vec![topic])
 }
 
 fn offset_fetch(version: i16) -> OffsetFetchRequest {
     let request = OffsetFetchRequest::default();
     if version >= 8 {
-        let topic = OffsetFetchRequestTopics::default().with_name(topic()).with_partition_indexes(vec![1]);
+        let fetched = OffsetFetchRequestTopics::default().with_partition_indexes(vec![1]);
+        let topic = if version >= 10 { fetched.with_topic_id(topic_id()) } else { fetched.with_name(topic()) };
         let group = OffsetFetchRequestGroup::default().with_group_id(group()).with_topics(Some(vec![topic]));
         request.with_groups(vec![group])
     } else {
@@ -387,4 +400,58 @@ fn update_features() -> UpdateFeaturesRequest {
 fn add_raft_voter() -> AddRaftVoterRequest {
     let listener = Listener::default().with_name(text("CONTROLLER")).with_host(text("c1")).with_port(9093);
     AddRaftVoterRequest::default().with_listeners(vec![listener])
+}
+
+fn transaction() -> TransactionalId {
+    TransactionalId(text("payments"))
+}
+
+fn add_partitions_to_txn(version: i16) -> AddPartitionsToTxnRequest {
+    use add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
+    let topics = vec![AddPartitionsToTxnTopic::default().with_name(topic()).with_partitions(vec![1])];
+    let request = AddPartitionsToTxnRequest::default();
+    if version >= 4 {
+        let added = AddPartitionsToTxnTransaction::default().with_transactional_id(transaction());
+        request.with_transactions(vec![added.with_topics(topics)])
+    } else {
+        request.with_v3_and_below_transactional_id(transaction()).with_v3_and_below_topics(topics)
+    }
+}
+
+fn write_txn_markers(version: i16) -> WriteTxnMarkersRequest {
+    use write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+    let topic = WritableTxnMarkerTopic::default().with_name(topic()).with_partition_indexes(vec![1]);
+    let marker = WritableTxnMarker::default().with_producer_id(ProducerId(7)).with_topics(vec![topic]);
+    let marker = if version >= 2 { with_transaction_version(marker, 2) } else { marker };
+    WriteTxnMarkersRequest::default().with_markers(vec![marker])
+}
+
+fn txn_offset_commit() -> TxnOffsetCommitRequest {
+    use txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
+    let partition = TxnOffsetCommitRequestPartition::default().with_committed_metadata(Some(text("m")));
+    let topic = TxnOffsetCommitRequestTopic::default().with_name(topic()).with_partitions(vec![partition]);
+    let request = TxnOffsetCommitRequest::default().with_transactional_id(transaction());
+    request.with_group_id(group()).with_topics(vec![topic])
+}
+
+fn describe_transactions() -> DescribeTransactionsRequest {
+    DescribeTransactionsRequest::default().with_transactional_ids(vec![transaction()])
+}
+
+fn list_transactions() -> ListTransactionsRequest {
+    let request = ListTransactionsRequest::default().with_state_filters(vec![text("Ongoing")]);
+    request.with_producer_id_filters(vec![ProducerId(7)])
+}
+
+fn consumer_group_heartbeat() -> ConsumerGroupHeartbeatRequest {
+    let owned = consumer_group_heartbeat_request::TopicPartitions::default().with_topic_id(topic_id());
+    ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(group())
+        .with_member_id(text("i"))
+        .with_subscribed_topic_names(Some(vec![topic()]))
+        .with_topic_partitions(Some(vec![owned.with_partitions(vec![1])]))
+}
+
+fn consumer_group_describe() -> ConsumerGroupDescribeRequest {
+    ConsumerGroupDescribeRequest::default().with_group_ids(vec![group()])
 }

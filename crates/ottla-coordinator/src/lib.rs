@@ -1,8 +1,10 @@
-//! Consumer groups and their committed offsets: a state machine over one partition of `__consumer_offsets`.
+//! Groups with their committed offsets, and transactions: two state machines, each over one partition of an internal topic.
 //!
 //! - `runtime/`: appends a state machine's records through [`PartitionWriter`] and applies them, loads it, and keeps its deadlines.
 //! - `group/shard/`: [`GroupShard`], which the broker calls with one method for each request. The method decides, appends and applies.
 //! - `group/classic/`: members and rebalances. `group/offsets/`: committed offsets and their retention.
+//! - `transaction/`: [`TransactionShard`], the same for transactional ids.
+//! - `group/consumer/`: groups whose coordinator assigns the partitions (KIP-848), with an [`Assignor`] of `assignor/`.
 //! - `record/`: the records, in Kafka's schemas.
 //!
 //! ```text
@@ -13,26 +15,44 @@
 //! **Architecture invariant:** the coordinator knows no Kafka message and no replica, reads no clock and waits for nothing. A shard that is
 //! loaded from the log equals the live one in everything that is recorded.
 
+mod assignor;
+mod cluster;
 mod config;
 mod error;
 mod group;
 mod java;
 mod now;
+mod partitions;
 mod record;
 mod runtime;
 #[cfg(test)]
 mod stories;
 #[cfg(test)]
 mod testing;
+mod transaction;
 
-pub use config::Config;
+pub use assignor::Assignor;
+pub use cluster::{Cluster, Topics};
+pub use config::{Config, ConsumerConfig};
 pub use error::{AppendError, Error};
 pub use group::classic::{
     DescribedGroup, DescribedMember, GroupState, Heartbeat, JoinGroup, JoinedGroup, JoinedMember, LeaveGroup,
     LeavingMember, ListedGroup, MemberMemory, Protocol, SyncGroup, SyncedGroup,
 };
-pub use group::offsets::{CommitOffsets, DeleteOffsets, OffsetToCommit};
+pub use group::consumer::{
+    ConsumerHeartbeat, ConsumerReply, DescribedConsumer, DescribedConsumerGroup, DescribedPartitions,
+};
+pub use group::offsets::{CommitOffsets, DeleteOffsets, DeletedPartition, FetchedOffset, OffsetToCommit};
 pub use group::shard::{Completion, GroupShard, ItemResults, Outcome, ParkedReply, Ticket};
 pub use now::Now;
+pub use partitions::{PartitionId, Partitions, by_topic};
+pub use record::consumer::{
+    ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, Held, Progress, ResolvedExpression,
+    TargetEpoch,
+};
 pub use record::{CommittedOffset, DecodeError, Encoded, GroupMetadata, MemberMetadata, Record};
 pub use runtime::{LoadError, LoadReport, PartitionWriter, Producer, ReadError, SkippedRecord, partition_for};
+pub use transaction::{
+    AddPartitions, EndTransaction, Ending, InitProducer, NewProducerId, Reply, Tally, Transaction, TransactionConfig,
+    TransactionError, TransactionShard, TransactionState, TransactionVersion,
+};

@@ -1,4 +1,4 @@
-//! [`Record`]: the records of classic groups and their offsets in `__consumer_offsets`, in Kafka's own schemas.
+//! [`Record`]: the records of groups and their offsets in `__consumer_offsets`, in Kafka's own schemas.
 //!
 //! A record's key begins with the number of its schema (Kafka's *key version*), its value with the version of that schema:
 //!
@@ -6,13 +6,17 @@
 //! |--:|---|---|---|
 //! | 0, 1 | OffsetCommit | 0–4 | 4; 1 where the offset has an expiry of its own |
 //! | 2 | GroupMetadata | 0–4 | 3 |
+//! | 3, 5–8, 16 | those of consumer groups: `consumer.rs` | 0 | 0 |
 //!
 //! The written versions are those of Kafka 4.3 (`GroupCoordinatorRecordHelpers`), so that its tools can read them. A record without a value
 //! is a tombstone. A record that cannot be decoded is refused with a [`DecodeError`].
 
 mod codec;
+pub(crate) mod consumer;
+pub(crate) mod embedded;
 mod group_metadata;
 mod offset_commit;
+mod transaction_log;
 
 use std::sync::Arc;
 
@@ -21,8 +25,13 @@ use ottla_base::TopicPartition;
 pub use codec::DecodeError;
 use codec::Reader;
 pub(crate) use codec::STRING_LEN_MAX;
+pub(crate) use consumer::{
+    ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, Held, Progress, ResolvedExpression,
+    TargetEpoch,
+};
 pub use group_metadata::{GroupMetadata, MemberMetadata};
 pub use offset_commit::CommittedOffset;
+pub(crate) use transaction_log::TransactionRecord;
 
 const LEGACY_OFFSET_COMMIT: i16 = 0;
 const OFFSET_COMMIT: i16 = 1;
@@ -49,6 +58,13 @@ pub enum Record {
         /// The generation.
         value: Option<GroupMetadata>,
     },
+    /// A part of a group whose coordinator assigns the partitions.
+    Consumer {
+        /// The group.
+        group_id: Arc<str>,
+        /// The part.
+        record: ConsumerRecord,
+    },
 }
 
 /// The key and the value of a record, as bytes.
@@ -71,6 +87,11 @@ impl Record {
         Record::GroupMetadata { group_id: group_id.clone(), value: None }
     }
 
+    /// The records of a consumer group.
+    pub(crate) fn of_consumers(group_id: &Arc<str>, records: Vec<ConsumerRecord>) -> Vec<Record> {
+        records.into_iter().map(|record| Record::Consumer { group_id: group_id.clone(), record }).collect()
+    }
+
     /// Encodes the record, in the versions that the module's table names.
     pub fn encode(&self) -> Encoded {
         match self {
@@ -82,6 +103,7 @@ impl Record {
                 key: group_metadata::encode_key(GROUP_METADATA, group_id),
                 value: value.as_ref().map(group_metadata::encode),
             },
+            Record::Consumer { group_id, record } => record.encode(group_id),
         }
     }
 
@@ -98,6 +120,10 @@ impl Record {
                 let group_id = reader.string()?;
                 let value = value.map(group_metadata::decode).transpose()?;
                 Ok(Record::GroupMetadata { group_id, value })
+            }
+            schema if consumer::SCHEMAS.contains(&schema) => {
+                let group_id = reader.string()?;
+                Ok(Record::Consumer { group_id, record: ConsumerRecord::decode(schema, &mut reader, value)? })
             }
             version => Err(DecodeError::UnknownKeyVersion { version }),
         }
@@ -124,12 +150,14 @@ mod tests {
             ),
             (".{0,20}", prop::option::of(group_metadata::tests::values()))
                 .prop_map(|(group_id, value)| Record::GroupMetadata { group_id: group_id.into(), value }),
+            (".{0,20}", consumer::tests::records())
+                .prop_map(|(group_id, record)| Record::Consumer { group_id: group_id.into(), record }),
         ]
     }
 
     #[test]
     fn decode_refuses_unknown_key_versions() {
-        for version in [-1, 3, 5, 16, i16::MAX] {
+        for version in [-1, 4, 10, 17, i16::MAX] {
             let key = [&version.to_be_bytes()[..], b"anything"].concat();
             assert_eq!(Record::decode(Some(&key), None), Err(DecodeError::UnknownKeyVersion { version }));
         }
@@ -149,7 +177,7 @@ mod tests {
 
         #[test]
         fn arbitrary_bytes_are_refused_or_round_trip(
-            version in 0_i16..4,
+            version in 0_i16..9,
             key in prop::collection::vec(any::<u8>(), 0..40),
             value in prop::option::of(prop::collection::vec(any::<u8>(), 0..200)),
         ) {

@@ -15,7 +15,7 @@ pub enum DecodeError {
     /// A record without a key.
     #[error("it has no key")]
     NoKey,
-    /// A kind of record that this broker does not know: of consumer, share and streams groups (KIP-848, KIP-932, KIP-1071), or newer.
+    /// A kind of record that this broker does not know: of share and streams groups (KIP-932, KIP-1071), or newer.
     #[error("its key is of the unknown version {version}")]
     UnknownKeyVersion {
         /// The number of the key's schema.
@@ -42,6 +42,12 @@ pub enum DecodeError {
     /// A group whose members have no common protocol, or two of whose members share a member id or a group instance id.
     #[error("its group has members that contradict each other")]
     InconsistentMembers,
+    /// A transaction in a state that no coordinator records.
+    #[error("its transaction is in the unknown state {state}")]
+    UnknownState {
+        /// The number of the state.
+        state: u8,
+    },
     /// Part of a transaction, and of a kind that no transaction writes.
     #[error("it is part of a transaction")]
     Transactional,
@@ -58,6 +64,11 @@ impl<'a> Reader<'a> {
         Reader { bytes, is_flexible: false }
     }
 
+    /// A reader of fields in the encoding of flexible versions.
+    pub(super) fn flexible(bytes: &'a [u8]) -> Reader<'a> {
+        Reader { bytes, is_flexible: true }
+    }
+
     /// Reads a value's version, which decides the encoding of the fields that follow. Errors: `UnknownValueVersion` for one outside
     /// `known`.
     pub(super) fn value_version(&mut self, known: std::ops::RangeInclusive<i16>) -> Result<i16, DecodeError> {
@@ -69,13 +80,24 @@ impl<'a> Reader<'a> {
         Ok(version)
     }
 
+    /// As [`Reader::value_version`], for a schema whose flexible versions begin at `first`.
+    pub(super) fn value_version_flexible_from(
+        &mut self,
+        known: std::ops::RangeInclusive<i16>,
+        first: i16,
+    ) -> Result<i16, DecodeError> {
+        let version = self.value_version(known)?;
+        self.is_flexible = version >= first;
+        Ok(version)
+    }
+
     fn take(&mut self, len: usize) -> Result<&'a [u8], DecodeError> {
         let (taken, rest) = self.bytes.split_at_checked(len).ok_or(DecodeError::Truncated)?;
         self.bytes = rest;
         Ok(taken)
     }
 
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
+    pub(super) fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         Ok(self.take(N)?.try_into().expect("N bytes were taken"))
     }
 
@@ -146,19 +168,27 @@ impl<'a> Reader<'a> {
 
     /// Reads the length of an array or of bytes.
     pub(super) fn len(&mut self) -> Result<usize, DecodeError> {
-        let len = match self.is_flexible {
-            true => self.compact_len()?,
-            false => {
-                let len = self.i32()?;
-                self.fixed_len(len)?
-            }
-        };
-        len.ok_or(DecodeError::InvalidLength)
+        self.nullable_len()?.ok_or(DecodeError::InvalidLength)
+    }
+
+    pub(super) fn nullable_len(&mut self) -> Result<Option<usize>, DecodeError> {
+        if self.is_flexible {
+            return self.compact_len();
+        }
+        let len = self.i32()?;
+        self.fixed_len(len)
     }
 
     pub(super) fn bytes(&mut self) -> Result<Bytes, DecodeError> {
         let len = self.len()?;
         self.take(len).map(Bytes::copy_from_slice)
+    }
+
+    /// Skips bytes that may be null, in a version that is not flexible. Returns their number.
+    pub(super) fn skip_nullable_bytes(&mut self) -> Result<usize, DecodeError> {
+        let len = self.i32()?;
+        let len = self.fixed_len(len)?.unwrap_or(0);
+        self.take(len).map(<[u8]>::len)
     }
 
     /// Reads the tagged fields at a struct's end, if the version has them, and calls `on_field` with the tag and the bytes of each.

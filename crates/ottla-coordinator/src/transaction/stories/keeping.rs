@@ -1,0 +1,48 @@
+//! The expiry of idle ids, and the bound on their memory.
+
+use super::*;
+
+#[test]
+fn idle_id_expires_and_a_prepared_transaction_does_not() {
+    let mut coordinator = Coordinator::new();
+    let idle = coordinator.init(None).unwrap();
+    coordinator.id = "prepared".into();
+    coordinator.begin();
+    coordinator.advance(EXPIRATION - seconds(1));
+    assert_eq!(coordinator.shard.iter().count(), 2);
+    coordinator.advance(2 * CHECK_INTERVAL);
+    assert_eq!(coordinator.state(), "PrepareAbort");
+    coordinator.id = ID.into();
+    assert_eq!(coordinator.add(idle, 0), Err(TransactionError::UnknownProducer));
+    assert_eq!(coordinator.init(Some(idle)), Ok(producer(3, 0)));
+}
+
+#[test]
+fn full_memory_expires_the_oldest_ids_but_none_that_was_used_lately() {
+    let config = TransactionConfig { memory_bytes_max: 4700, ..config() };
+    let mut coordinator = Coordinator::with(MemoryLog::default(), config);
+    let init = |coordinator: &mut Coordinator, letter: &str| {
+        coordinator.advance(seconds(1));
+        coordinator.id = letter.repeat(768).into();
+        coordinator.init(None).map(drop)
+    };
+    assert_eq!(["c", "a", "d", "b"].map(|letter| init(&mut coordinator, letter)), [Ok(()); 4]);
+    assert_eq!(init(&mut coordinator, "e"), Err(TransactionError::MemoryFull));
+    assert_eq!(init(&mut coordinator, "a"), Ok(()), "an id that is there goes on");
+    assert_eq!(coordinator.add(producer(2, 1), 0), Ok(()), "its transactions have room");
+    coordinator.advance(TIMEOUT_MAX);
+    assert_eq!(init(&mut coordinator, "e"), Ok(()));
+    assert_eq!(coordinator.shard.iter().map(|(id, _)| &id[..1]).collect::<String>(), "abde");
+}
+
+#[test]
+fn shard_returns_its_memory() {
+    let mut coordinator = Coordinator::new();
+    coordinator.begin();
+    let tally = coordinator.config.tally.clone();
+    let held_bytes = tally.held_bytes();
+    coordinator.fail_over();
+    assert!(held_bytes > 0 && tally.held_bytes() == held_bytes);
+    drop(coordinator);
+    assert_eq!(tally.held_bytes(), 0);
+}

@@ -6,6 +6,7 @@ use crate::error::Error;
 use crate::layers::{Layers, View};
 use crate::rules::Values;
 use crate::table::authorization::Authorization;
+use crate::table::consumer_groups::ConsumerGroups;
 use crate::table::credentials::Credentials;
 use crate::table::groups::Groups;
 use crate::table::metrics::Metrics;
@@ -17,6 +18,7 @@ use crate::table::quotas::Quotas;
 use crate::table::replication::Replication;
 use crate::table::storage::Storage;
 use crate::table::topics::Topics;
+use crate::table::transactions::Transactions;
 use crate::typed::{ControllerAddress, Endpoint, SecurityProtocol};
 
 /// The settings of one node, by subject.
@@ -34,6 +36,10 @@ pub struct BrokerSettings {
     pub replication: Replication,
     /// Groups and their committed offsets.
     pub groups: Groups,
+    /// Consumer groups whose coordinator assigns partitions.
+    pub consumer_groups: ConsumerGroups,
+    /// Transactions and their coordinators.
+    pub transactions: Transactions,
     /// SCRAM users and delegation tokens.
     pub credentials: Credentials,
     /// The metadata quorum.
@@ -62,6 +68,8 @@ impl BrokerSettings {
             storage: Storage::read(view)?,
             replication: Replication::read(view)?,
             groups: Groups::read(view)?,
+            consumer_groups: ConsumerGroups::read(view)?,
+            transactions: Transactions::read(view)?,
             credentials: Credentials::read(view)?,
             quorum: Quorum::read(view)?,
             authorization: Authorization::read(view)?,
@@ -73,6 +81,7 @@ impl BrokerSettings {
         // Kafka reads 0 as no bound too.
         broker.network.queued_max_request_bytes = broker.network.queued_max_request_bytes.filter(|bytes| *bytes > 0);
         broker.raise_defaults(Values::of_broker(layers));
+        broker.consumer_groups.shorten_default(Values::of_broker(layers));
         Ok(broker)
     }
 

@@ -22,7 +22,7 @@ use super::handler::{Call, HandleFn, Handler, Outcome};
 use super::mutations::Mutations;
 use crate::decide::decide;
 use crate::error::Failure;
-use crate::internal_topics::CONSUMER_OFFSETS;
+use crate::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use crate::room::check_room;
 use crate::{Broker, wire};
 
@@ -75,6 +75,9 @@ fn new_partitions(rights: &Rights, topic: &CreatePartitionsTopic) -> Result<NewP
     let name = TopicName::new(topic.name.as_str()).map_err(|_| Failure::unknown_topic())?;
     if name.as_str() == CONSUMER_OFFSETS {
         return Err(Failure::new(ErrorCode::InvalidRequest, "Groups would lose their offsets with more partitions"));
+    }
+    if name.as_str() == TRANSACTION_STATE {
+        return Err(Failure::new(ErrorCode::InvalidRequest, "Transactions would be lost with more partitions"));
     }
     let assignments = topic.assignments.as_ref().map(|assignments| {
         let replicas = assignments.iter().map(|assignment| assignment.broker_ids.iter().map(|id| BrokerId(id.0)));

@@ -1,16 +1,17 @@
-//! FindCoordinator (key 10): the broker that coordinates a group.
+//! FindCoordinator (key 10): the broker that coordinates a group or a transactional id.
 //!
-//! Versions 0 to 6. 1 adds the type of key, 4 takes several keys at once (KIP-699). The first lookup creates `__consumer_offsets`. The
-//! response waits until the topic exists and, if this node is the coordinator, until the group's shard is loaded. So a client's first
-//! consumer is not delayed by the client's retry backoff.
+//! Versions 0 to 6. 1 adds the type of key, 4 takes several keys at once (KIP-699). The first lookup of a type creates its topic. The
+//! response waits until the topic exists and, if this node is the coordinator, until the key's shard is loaded. So a first consumer or
+//! producer is not delayed by its retry backoff.
 //!
-//! Transactions are not served: a transactional id is refused, as by InitProducerId. So are the keys of share groups, which
-//! are all that version 6 adds. kafka-python sends it unasked if its `api_version` is 3.9 or later and it takes the broker for as new.
+//! The keys of share groups, which are all that version 6 adds, are refused. kafka-python sends it unasked if its `api_version` is 3.9 or
+//! later and it takes the broker for as new.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_base::PartitionIndex;
 use ottla_metadata::{AclOperation, Image};
 use ottla_net::timer;
 use ottla_net::transport::Endpoint;
@@ -21,12 +22,10 @@ use ottla_security::acl::Resource;
 
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::create_offsets_topic;
+use crate::coordinators::{Coordinator as Kind, Shards, create_topic, partition_of};
 use crate::endpoints::EndpointResolver;
 use crate::error::Failure;
-use crate::groups::partition_of;
-use crate::internal_topics::CONSUMER_OFFSETS;
-use crate::{Broker, wire};
+use crate::{Broker, Coordinators, transactions, wire};
 
 /// Kafka's `CoordinatorType.GROUP`.
 const GROUP: i8 = 0;
@@ -40,8 +39,6 @@ const MANY_KEYS_FROM: i16 = 4;
 
 /// The longest time that the response waits for shards of this node to be loaded.
 const LOADED_WAIT_MAX: Duration = Duration::from_secs(1);
-
-const NOT_SERVED: &str = "the broker cannot open the group's partition of __consumer_offsets: its log says why";
 
 pub(super) struct FindCoordinator;
 
@@ -63,86 +60,93 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FindCoordinatorRequest)
         MANY_KEYS_FROM.. => request.coordinator_keys.iter().map(ToString::to_string).collect(),
         _ => vec![request.key.to_string()],
     };
-    if let Err(failure) = check_key_type(request.key_type) {
-        let refused = keys.into_iter().map(|key| (key, Err(failure.clone())));
-        return Outcome::Done(response(version, refused.collect()));
-    }
-    let verdicts: Vec<_> =
-        keys.iter().map(|key| call.rights.check(AclOperation::Describe, Resource::group(key))).collect();
+    let failure = match (request.key_type, transactions::check_enabled(&broker.image())) {
+        (GROUP, _) => return look_up(broker, &call, keys, |key| Resource::group(key), |all| &all.groups),
+        (TRANSACTION, Ok(())) => {
+            return look_up(broker, &call, keys, |key| Resource::transactional_id(key), |all| &all.transactions);
+        }
+        (TRANSACTION, Err(failure)) => failure,
+        (SHARE, _) => Failure::new(ErrorCode::InvalidRequest, "share groups are not served"),
+        (other, _) => Failure::new(ErrorCode::InvalidRequest, format!("{other} is no type of a coordinator's key")),
+    };
+    Outcome::Done(response(version, keys.into_iter().map(|key| (key, Err(failure.clone()))).collect()))
+}
+
+/// Looks for the coordinators of `keys`, which are the names of a `resource`, among the `shards` of one kind.
+fn look_up<K: Kind>(
+    broker: &Arc<Broker>,
+    call: &Call<'_>,
+    keys: Vec<String>,
+    resource: fn(&str) -> Resource<'_>,
+    shards: fn(&Coordinators) -> &Shards<K>,
+) -> Outcome<FindCoordinatorResponse> {
+    let verdicts: Vec<_> = keys.iter().map(|key| call.rights.check(AclOperation::Describe, resource(key))).collect();
     let allowed: Vec<_> = keys.iter().zip(&verdicts).filter(|(_, it)| it.is_ok()).map(|(key, _)| key.clone()).collect();
     let image = broker.image();
-    let mut partitions = allowed.iter().filter_map(|key| partition_of(key, &image));
-    if partitions.any(|partition| broker.may_have_lost(&image, CONSUMER_OFFSETS, partition)) {
+    let mut partitions = allowed.iter().filter_map(|key| partition_of(K::TOPIC, key, &image));
+    if partitions.any(|partition| broker.may_have_lost(&image, K::TOPIC, partition)) {
         // After an error, librdkafka would ask this broker again and again. Without the connection, it asks another one.
         return Outcome::Close;
     }
     let endpoints = EndpointResolver::new(broker.broker_id(), broker.settings(), call.connection);
-    let broker = broker.clone();
+    let (broker, version) = (broker.clone(), call.version);
     Outcome::later(async move {
-        let mut found = find_all(&broker, &endpoints, allowed).await.into_iter();
+        let mut found = find_all(&broker, shards(broker.coordinators()), &endpoints, allowed).await.into_iter();
         let lookups = keys.into_iter().zip(verdicts).map(|(key, verdict)| match verdict {
-            Ok(()) => found.next().expect("there is a lookup for each allowed key"),
+            Ok(()) => (key, found.next().expect("there is a lookup for each allowed key")),
             Err(code) => (key, Err(Failure::unauthorized(code))),
         });
         response(version, lookups.collect())
     })
 }
 
-fn check_key_type(key_type: i8) -> Result<(), Failure> {
-    match key_type {
-        GROUP => Ok(()),
-        TRANSACTION => Err(Failure::new(ErrorCode::TransactionalIdAuthorizationFailed, "transactions are not served")),
-        SHARE => Err(Failure::new(ErrorCode::InvalidRequest, "share groups are not served")),
-        _ => Err(Failure::new(ErrorCode::InvalidRequest, format!("{key_type} is no type of a coordinator's key"))),
-    }
-}
-
 /// The coordinator of one key.
 type Lookup = Result<(ottla_base::BrokerId, Endpoint), Failure>;
 
-async fn find_all(broker: &Broker, endpoints: &EndpointResolver, keys: Vec<String>) -> Vec<(String, Lookup)> {
-    let created = match broker.image().topics.by_name(CONSUMER_OFFSETS) {
-        None if !keys.is_empty() => create_offsets_topic(broker).await,
-        _ => Ok(()),
-    };
-    if let Err(failure) = created {
-        let failure = Failure { code: ErrorCode::CoordinatorNotAvailable, ..failure };
-        return keys.into_iter().map(|key| (key, Err(failure.clone()))).collect();
+async fn find_all<K: Kind>(
+    broker: &Broker,
+    shards: &Shards<K>,
+    endpoints: &EndpointResolver,
+    keys: Vec<String>,
+) -> Vec<Lookup> {
+    if !keys.is_empty()
+        && let Err(failure) = create_topic(broker, K::TOPIC).await
+    {
+        return vec![Err(Failure { code: ErrorCode::CoordinatorNotAvailable, ..failure }); keys.len()];
     }
     let image = broker.image();
+    let partitions: BTreeSet<_> = keys.iter().filter_map(|key| partition_of(K::TOPIC, key, &image)).collect();
     let loaded = async {
-        let by_partition = keys.iter().filter_map(|key| Some((partition_of(key, &image)?, key)));
-        for (_, key) in by_partition.collect::<BTreeSet<_>>() {
-            if let Ok(shard) = broker.coordinators().of_group(key, &image) {
+        for partition in partitions {
+            if let Ok(shard) = shards.of_partition(partition) {
                 shard.loaded().await;
             }
         }
     };
     // If a shard is not loaded in time, its clients get COORDINATOR_LOAD_IN_PROGRESS from it.
     let _ = timer::timeout(LOADED_WAIT_MAX, loaded).await;
-    let find = |key: String| {
-        let lookup = coordinator_of(&key, endpoints, &image).ok_or_else(|| ErrorCode::CoordinatorNotAvailable.into());
-        // True if this node leads the partition but could not open it, perhaps because the disk is full. The client would be sent back here
-        // for ever.
-        let is_missing = |leader| leader == broker.broker_id() && broker.coordinators().of_group(&key, &image).is_err();
-        let lookup = match lookup {
-            Ok((leader, _)) if is_missing(leader) => Err(Failure::new(ErrorCode::CoordinatorNotAvailable, NOT_SERVED)),
-            lookup => lookup,
-        };
-        (key, lookup)
+    let find = |key: &String| -> Lookup {
+        let found = coordinator_of(K::TOPIC, key, endpoints, &image);
+        let (partition, leader, endpoint) = found.ok_or(ErrorCode::CoordinatorNotAvailable)?;
+        // This node could not open the partition, perhaps because the disk is full. The client would be sent back here for ever.
+        if leader == broker.broker_id() && shards.of_partition(partition).is_err() {
+            let message = format!("the broker cannot open partition {partition} of {}: its log says why", K::TOPIC);
+            return Err(Failure::new(ErrorCode::CoordinatorNotAvailable, message));
+        }
+        Ok((leader, endpoint))
     };
-    keys.into_iter().map(find).collect()
+    keys.iter().map(find).collect()
 }
 
 fn coordinator_of(
-    group_id: &str,
+    topic: &str,
+    key: &str,
     endpoints: &EndpointResolver,
     image: &Image,
-) -> Option<(ottla_base::BrokerId, Endpoint)> {
-    let topic = image.topics.by_name(CONSUMER_OFFSETS)?;
-    let leader = topic.partition(partition_of(group_id, image)?)?.leader?;
-    let endpoint = endpoints.endpoint(image.brokers.get(leader)?)?;
-    Some((leader, endpoint))
+) -> Option<(PartitionIndex, ottla_base::BrokerId, Endpoint)> {
+    let partition = partition_of(topic, key, image)?;
+    let leader = image.topics.by_name(topic)?.partition(partition)?.leader?;
+    Some((partition, leader, endpoints.endpoint(image.brokers.get(leader)?)?))
 }
 
 fn response(version: i16, lookups: Vec<(String, Lookup)>) -> FindCoordinatorResponse {

@@ -5,6 +5,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use ottla_net::{ConnectionId, ConnectionInfo, MemoryPermit, Reply, ServiceOutcome, Session, timer};
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::{ErrorCode, Request, Response};
@@ -53,6 +54,15 @@ impl<R> Outcome<R> {
     /// The response comes later: it is the output of `future`.
     pub(crate) fn later(future: impl Future<Output = R> + Send + 'static) -> Outcome<R> {
         Outcome::Later(Box::pin(future))
+    }
+
+    /// The response is the output of `future`, which runs up to its first wait within the ordered part.
+    pub(crate) fn begun(future: impl Future<Output = R> + Send + 'static) -> Outcome<R> {
+        let mut future = Box::pin(future);
+        match (&mut future).now_or_never() {
+            Some(response) => Outcome::Done(response),
+            None => Outcome::Later(future),
+        }
     }
 }
 

@@ -1,14 +1,15 @@
-//! InitProducerId (key 22): allocates the id of an idempotent producer (KIP-98).
+//! InitProducerId (key 22): gives a producer its id and epoch (KIP-98).
 //!
-//! Versions 0 to 5. 2 is flexible, 3 lets a producer send its current id and epoch (KIP-360), 4 and 5 differ for transactions only. An
-//! idempotent producer always gets a new id with epoch 0, even if it sends a current one: its sequence numbers restart in either case.
+//! Versions 0 to 5. 2 is flexible, 3 lets a producer send its current id and epoch (KIP-360), 4 knows PRODUCER_FENCED. An idempotent
+//! producer always gets a new id with epoch 0, even if it sends a current one: its sequence numbers restart in either case.
 //!
-//! Transactions are not served. A transactional id is refused with TRANSACTIONAL_ID_AUTHORIZATION_FAILED, because both librdkafka and the
-//! Java client treat that code as final at once.
+//! A transactional producer gets the next epoch of its transactional id. If that has a transaction, the response waits for its abort, where
+//! Kafka returns CONCURRENT_TRANSACTIONS.
 
 use std::sync::Arc;
 
 use ottla_base::{ProducerEpoch, ProducerId};
+use ottla_coordinator::{InitProducer, Producer};
 use ottla_metadata::{AclOperation, AclResourceType};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{self, InitProducerIdRequest, InitProducerIdResponse};
@@ -16,8 +17,8 @@ use ottla_security::acl::{Resource, Rights};
 
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
-use crate::Broker;
-use crate::error::Failure;
+use crate::transactions::{self, HOLD_MAX};
+use crate::{Broker, wire};
 
 pub(super) struct InitProducerId;
 
@@ -33,83 +34,66 @@ impl Handler for InitProducerId {
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: InitProducerIdRequest) -> Outcome<InitProducerIdResponse> {
-    if let Err(refused) = authorize(&call.rights, &request).and_then(|()| check(&request)) {
-        return Outcome::Done(response(Err(refused)));
-    }
-    if let Some(producer_id) = broker.producer_ids().take() {
-        return Outcome::Done(response(Ok(producer_id)));
-    }
-    let broker = broker.clone();
-    Outcome::later(async move { response(fetch(&broker).await) })
-}
-
-/// A client that may write to some topic needs no other right (KIP-679). A transactional id is refused anyway.
-fn authorize(rights: &Rights, request: &InitProducerIdRequest) -> Result<(), ErrorCode> {
-    if request.transactional_id.is_some() || rights.allows_on_any(AclOperation::Write, AclResourceType::Topic) {
-        return Ok(());
-    }
-    rights.check(AclOperation::IdempotentWrite, Resource::CLUSTER)
-}
-
-fn check(request: &InitProducerIdRequest) -> Result<(), ErrorCode> {
-    let names_id = request.producer_id.0 != ProducerId::NONE.0;
-    let names_epoch = request.producer_epoch != ProducerEpoch::NONE.0;
-    match &request.transactional_id {
-        _ if names_id != names_epoch => Err(ErrorCode::InvalidRequest),
-        None => Ok(()),
-        Some(id) if id.is_empty() => Err(ErrorCode::InvalidRequest),
-        Some(_) => Err(ErrorCode::TransactionalIdAuthorizationFailed),
-    }
-}
-
-/// Takes the first id of a new block. Errors: COORDINATOR_LOAD_IN_PROGRESS, as in Kafka, if the controller allocates none. Clients retry
-/// after that.
-async fn fetch(broker: &Broker) -> Result<ProducerId, ErrorCode> {
-    let fetched = match broker.broker_epoch() {
-        Ok(broker_epoch) => broker.producer_ids().fetch(broker_epoch).await,
-        Err(failure) => Err(failure),
+    let init = match authorize(&call.rights, &request).and_then(|()| current_producer(&request)) {
+        Ok(current) => InitProducer { timeout_ms: request.transaction_timeout_ms, current },
+        Err(code) => return Outcome::Done(response(Err(code))),
     };
-    fetched.map_err(|Failure { code, message, .. }| {
-        tracing::warn!(error = %code, message = message.unwrap_or_default(), "there is no block of producer ids");
-        ErrorCode::CoordinatorLoadInProgress
+    let (broker, transactional_id) = (broker.clone(), request.transactional_id.map(|id| id.to_string()));
+    Outcome::begun(async move {
+        response(match transactional_id {
+            Some(id) => init_transactional(&broker, &id, init).await,
+            None => broker.new_producer_id().await.map(|id| Producer { id, epoch: ProducerEpoch(0) }),
+        })
     })
 }
 
-fn response(producer_id: Result<ProducerId, ErrorCode>) -> InitProducerIdResponse {
-    match producer_id {
-        Ok(id) => InitProducerIdResponse::default().with_producer_id(messages::ProducerId(id.0)).with_producer_epoch(0),
-        Err(error) => InitProducerIdResponse::default()
-            .with_error_code(error.code())
-            .with_producer_id(messages::ProducerId(ProducerId::NONE.0))
-            .with_producer_epoch(ProducerEpoch::NONE.0),
+/// An idempotent producer that may write to some topic needs no other right (KIP-679).
+fn authorize(rights: &Rights, request: &InitProducerIdRequest) -> Result<(), ErrorCode> {
+    match &request.transactional_id {
+        Some(id) => rights.check(AclOperation::Write, Resource::transactional_id(id)),
+        None if rights.allows_on_any(AclOperation::Write, AclResourceType::Topic) => Ok(()),
+        None => rights.check(AclOperation::IdempotentWrite, Resource::CLUSTER),
     }
+}
+
+/// The id and epoch that the producer has had so far. Errors: INVALID_REQUEST if it names only one of them.
+fn current_producer(request: &InitProducerIdRequest) -> Result<Option<Producer>, ErrorCode> {
+    let producer = wire::producer(request.producer_id, request.producer_epoch);
+    match (producer.id == ProducerId::NONE, producer.epoch == ProducerEpoch::NONE) {
+        (true, true) => Ok(None),
+        (false, false) => Ok(Some(producer)),
+        _ => Err(ErrorCode::InvalidRequest),
+    }
+}
+
+async fn init_transactional(broker: &Broker, id: &str, init: InitProducer) -> Result<Producer, ErrorCode> {
+    if !id.is_empty() {
+        transactions::check_enabled(&broker.image()).map_err(|failure| failure.code)?;
+    }
+    transactions::run(broker, id, HOLD_MAX, |shard, id, new_id, now| shard.init_producer(id, init, new_id, now)).await
+}
+
+fn response(producer: Result<Producer, ErrorCode>) -> InitProducerIdResponse {
+    let Producer { id, epoch } = producer.unwrap_or(Producer { id: ProducerId::NONE, epoch: ProducerEpoch::NONE });
+    InitProducerIdResponse::default()
+        .with_error_code(producer.err().unwrap_or(ErrorCode::None).code())
+        .with_producer_id(messages::ProducerId(id.0))
+        .with_producer_epoch(epoch.0)
 }
 
 #[cfg(test)]
 mod tests {
-    use ottla_protocol::messages::{StrBytes, TransactionalId};
-
     use super::*;
 
-    fn checked(transactional_id: Option<&'static str>, producer_id: i64, epoch: i16) -> Result<(), ErrorCode> {
-        let request = InitProducerIdRequest::default()
-            .with_transactional_id(transactional_id.map(|id| TransactionalId(StrBytes::from_static_str(id))))
-            .with_producer_id(messages::ProducerId(producer_id))
-            .with_producer_epoch(epoch);
-        check(&request)
-    }
-
     #[test]
-    fn an_idempotent_producer_sends_both_its_id_and_epoch_or_neither() {
-        assert_eq!(checked(None, -1, -1), Ok(()));
-        assert_eq!(checked(None, 4000, 3), Ok(()));
-        assert_eq!(checked(None, 4000, -1), Err(ErrorCode::InvalidRequest));
-        assert_eq!(checked(None, -1, 3), Err(ErrorCode::InvalidRequest));
-    }
-
-    #[test]
-    fn transactional_ids_are_refused() {
-        assert_eq!(checked(Some(""), -1, -1), Err(ErrorCode::InvalidRequest));
-        assert_eq!(checked(Some("orders"), -1, -1), Err(ErrorCode::TransactionalIdAuthorizationFailed));
+    fn a_producer_sends_both_its_id_and_epoch_or_neither() {
+        let has_current = |producer_id, epoch| {
+            let request = InitProducerIdRequest::default().with_producer_id(messages::ProducerId(producer_id));
+            current_producer(&request.with_producer_epoch(epoch)).map(|current| current.is_some())
+        };
+        assert_eq!(has_current(-1, -1), Ok(false));
+        assert_eq!(has_current(4000, 3), Ok(true));
+        assert_eq!(has_current(4000, -1), Err(ErrorCode::InvalidRequest));
+        assert_eq!(has_current(-1, 3), Err(ErrorCode::InvalidRequest));
     }
 }

@@ -1,6 +1,5 @@
-//! Creates `__consumer_offsets` when the first group looks for its coordinator.
+//! Creates `__consumer_offsets` and `__transaction_state` when the first client looks for a coordinator.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ottla_base::TopicName;
@@ -8,37 +7,57 @@ use ottla_metadata::{CreateTopics, Error, NewTopic, internal_replication_factor}
 
 use crate::Broker;
 use crate::error::Failure;
-use crate::internal_topics::CONSUMER_OFFSETS;
+use crate::internal_topics::TRANSACTION_STATE;
 use crate::topic_creation::create_topics;
 
 /// The longest time that the response waits for the topic, which is well below clients' request timeouts.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Creates the topic if it does not exist, and waits up to [`WAIT_MAX`] until this broker has applied it. The topic is compacted, so that
-/// retention never deletes from it. It has at least `offsets.topic.replication.factor` replicas, or one on each broker if there are fewer
-/// brokers; Kafka would wait for more brokers instead.
-pub(crate) async fn create_offsets_topic(broker: &Broker) -> Result<(), Failure> {
-    let settings = &broker.settings().groups;
-    let configured = i16::try_from(settings.offsets_topic_replication_factor).unwrap_or(i16::MAX);
-    let configs = [
-        ("cleanup.policy", "compact".to_owned()),
-        ("compression.type", "producer".to_owned()),
-        ("segment.bytes", settings.offsets_topic_segment_bytes.to_string()),
-    ];
-    let topic = NewTopic {
-        name: TopicName::new(CONSUMER_OFFSETS).expect("the name is one that a topic can have"),
-        partitions: settings.offsets_topic_num_partitions,
-        replication_factor: internal_replication_factor(&broker.image(), configured),
-        assignments: Vec::new(),
-        configs: BTreeMap::from(configs.map(|(name, value)| (name.to_owned(), value))),
-    };
-    let request = CreateTopics { topics: vec![topic], validate_only: false };
+/// Creates the topic of coordinators that has `name`, unless it exists, and waits up to [`WAIT_MAX`] until this broker has applied it.
+pub(crate) async fn create_topic(broker: &Broker, name: &str) -> Result<(), Failure> {
+    if broker.image().topics.by_name(name).is_some() {
+        return Ok(());
+    }
+    let request = CreateTopics { topics: vec![new_topic(broker, name)], validate_only: false };
     match create_topics(broker, request, WAIT_MAX).await?.pop() {
         // Another request has created the topic meanwhile.
         Some(Ok(_) | Err(Error::TopicExists { .. })) | None => Ok(()),
         Some(Err(error)) => {
-            tracing::error!(%error, "{CONSUMER_OFFSETS} cannot be created: groups find no coordinator");
+            tracing::error!(%error, "{name} cannot be created: clients find no coordinator");
             Err(error.into())
         }
+    }
+}
+
+/// The topic is compacted, so that retention never deletes from it. It has at least the replicas that the settings ask for, or one on each
+/// broker if there are fewer brokers; Kafka would wait for more brokers instead.
+fn new_topic(broker: &Broker, name: &str) -> NewTopic {
+    let (groups, transactions) = (&broker.settings().groups, &broker.settings().transactions);
+    let (partitions, replicas, configs) = if name == TRANSACTION_STATE {
+        let configs = vec![
+            ("compression.type", "uncompressed".to_owned()),
+            ("min.insync.replicas", transactions.transaction_state_log_min_isr.to_string()),
+            ("segment.bytes", transactions.transaction_state_log_segment_bytes.to_string()),
+            ("unclean.leader.election.enable", "false".to_owned()),
+        ];
+        (
+            transactions.transaction_state_log_num_partitions,
+            transactions.transaction_state_log_replication_factor,
+            configs,
+        )
+    } else {
+        let configs = vec![
+            ("compression.type", "producer".to_owned()),
+            ("segment.bytes", groups.offsets_topic_segment_bytes.to_string()),
+        ];
+        (groups.offsets_topic_num_partitions, groups.offsets_topic_replication_factor, configs)
+    };
+    let configs = configs.into_iter().chain([("cleanup.policy", "compact".to_owned())]);
+    NewTopic {
+        name: TopicName::new(name).expect("the name is one that a topic can have"),
+        partitions,
+        replication_factor: internal_replication_factor(&broker.image(), i16::try_from(replicas).unwrap_or(i16::MAX)),
+        assignments: Vec::new(),
+        configs: configs.map(|(name, value)| (name.to_owned(), value)).collect(),
     }
 }

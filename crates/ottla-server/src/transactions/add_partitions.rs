@@ -1,8 +1,12 @@
-//! [`add_partitions`]: the operation behind AddPartitionsToTxn, on the node that coordinates the transaction.
+//! The operations behind AddPartitionsToTxn, on the node that coordinates the transaction.
+
+use std::time::Duration;
 
 use ottla_base::{ProducerEpoch, ProducerId, TopicPartition};
+use ottla_coordinator::{self as coordinator, Producer, TransactionVersion};
 use ottla_protocol::ErrorCode;
 
+use super::{HOLD_MAX, run};
 use crate::Broker;
 
 /// The request of a partition's leader to a transaction's coordinator (KIP-890).
@@ -22,6 +26,33 @@ pub(crate) struct AddPartitions {
 /// The codes are those of AddPartitionsToTxn 5: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE,
 /// CONCURRENT_TRANSACTIONS, INVALID_REQUEST, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, and TRANSACTION_ABORTABLE for a partition that
 /// is not in the transaction.
-pub(crate) async fn add_partitions(_broker: &Broker, request: &AddPartitions) -> Vec<ErrorCode> {
-    vec![ErrorCode::NotCoordinator; request.partitions.len()]
+pub(crate) async fn add_partitions(broker: &Broker, request: &AddPartitions) -> Vec<ErrorCode> {
+    let AddPartitions { transactional_id: id, producer_id, producer_epoch, partitions, verify_only } = request;
+    let producer = Producer { id: *producer_id, epoch: *producer_epoch };
+    let add = coordinator::AddPartitions { producer, partitions, version: TransactionVersion::V2 };
+    let are_added = if *verify_only {
+        // A write that finds its transaction ending is late. If it waited, it could pass for a part of the next one.
+        run(broker, id, Duration::ZERO, |shard, id, _, _| shard.verify_partitions(id, add)).await
+    } else {
+        // The wait is short, because other transactions may share the request.
+        let hold_max = broker.settings().transactions.add_partitions_to_txn_retry_backoff_max;
+        let added = run(broker, id, hold_max, |shard, id, _, now| shard.add_partitions(id, add, now)).await;
+        added.map(|()| vec![true; partitions.len()])
+    };
+    let code = |is_added| if is_added { ErrorCode::None } else { ErrorCode::TransactionAbortable };
+    match are_added {
+        Ok(are_added) => are_added.into_iter().map(code).collect(),
+        Err(code) => vec![code; partitions.len()],
+    }
+}
+
+/// Adds partitions for a producer of the older generation, which asks for that itself. Errors: the codes of [`add_partitions`].
+pub(crate) async fn add_partitions_of_client(
+    broker: &Broker,
+    transactional_id: &str,
+    producer: Producer,
+    partitions: &[TopicPartition],
+) -> Result<(), ErrorCode> {
+    let add = coordinator::AddPartitions { producer, partitions, version: TransactionVersion::V1 };
+    run(broker, transactional_id, HOLD_MAX, |shard, id, _, now| shard.add_partitions(id, add, now)).await
 }

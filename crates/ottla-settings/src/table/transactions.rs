@@ -1,58 +1,64 @@
 //! Transactions.
 
-use super::reasons::NO_TRANSACTIONS;
+use std::time::Duration;
+
 use super::settings;
 use crate::spec::Setting;
 
 settings! {
-    names {
+    /// Transactions and their coordinators.
+    pub struct Transactions {
         /// Partitions of `__transaction_state`.
-        _ = Setting::int("transaction.state.log.num.partitions").default("50").at_least(1)
-            .without_effect(NO_TRANSACTIONS);
+        transaction_state_log_num_partitions: i32 =
+            Setting::int("transaction.state.log.num.partitions").default("50").at_least(1);
 
-        /// Replicas of `__transaction_state`.
-        _ = Setting::short("transaction.state.log.replication.factor").default("3").at_least(1)
-            .without_effect(NO_TRANSACTIONS);
+        /// Least number of replicas of `__transaction_state`. It gets three if this is less, but never more than there are
+        /// brokers.
+        transaction_state_log_replication_factor: i32 =
+            Setting::short("transaction.state.log.replication.factor").default("3").at_least(1);
 
-        /// Number of replicas of `__transaction_state` that must be in sync for it to be written.
-        _ = Setting::int("transaction.state.log.min.isr").default("2").at_least(1).without_effect(NO_TRANSACTIONS);
+        /// Number of replicas of `__transaction_state` that must be in sync for it to be written, or all if it has fewer.
+        transaction_state_log_min_isr: i32 = Setting::int("transaction.state.log.min.isr").default("2").at_least(1);
 
         /// Size at which a segment of `__transaction_state` is closed.
-        _ = Setting::int("transaction.state.log.segment.bytes").default("104857600").at_least(1)
-            .without_effect(NO_TRANSACTIONS);
+        transaction_state_log_segment_bytes: i32 =
+            Setting::int("transaction.state.log.segment.bytes").default("104857600").at_least(1);
 
         /// Longest transaction that a producer may ask for.
-        _ = Setting::int("transaction.max.timeout.ms").default("900000").at_least(1).without_effect(NO_TRANSACTIONS);
+        transaction_max_timeout: Duration = Setting::int("transaction.max.timeout.ms").default("900000").at_least(1);
 
         /// Time that a transactional id is kept after its last transaction.
-        _ = Setting::int("transactional.id.expiration.ms").default("604800000").at_least(1)
-            .without_effect(NO_TRANSACTIONS);
+        transactional_id_expiration: Duration =
+            Setting::int("transactional.id.expiration.ms").default("604800000").at_least(1);
 
         /// Bytes that are read at once when a coordinator loads `__transaction_state`.
-        _ = Setting::int("transaction.state.log.load.buffer.size").default("5242880").at_least(1)
-            .without_effect(NO_TRANSACTIONS);
-
-        /// Interval at which transactions that have outlived their timeout are aborted.
-        _ = Setting::int("transaction.abort.timed.out.transaction.cleanup.interval.ms").default("10000").at_least(1)
-            .without_effect(NO_TRANSACTIONS);
+        transaction_state_log_load_buffer_size: usize =
+            Setting::int("transaction.state.log.load.buffer.size").default("5242880").at_least(1);
 
         /// Interval at which ids that have outlived `transactional.id.expiration.ms` are removed.
-        _ = Setting::int("transaction.remove.expired.transaction.cleanup.interval.ms").default("3600000").at_least(1)
-            .without_effect(NO_TRANSACTIONS);
+        transaction_remove_expired_transaction_cleanup_interval: Duration =
+            Setting::int("transaction.remove.expired.transaction.cleanup.interval.ms").default("3600000").at_least(1);
+
+        /// Pause before the broker asks the coordinator again to add a partition.
+        add_partitions_to_txn_retry_backoff: Duration =
+            Setting::int("add.partitions.to.txn.retry.backoff.ms").default("20").at_least(1);
+
+        /// Longest time that the broker tries to add a partition while the previous transaction ends.
+        add_partitions_to_txn_retry_backoff_max: Duration =
+            Setting::int("add.partitions.to.txn.retry.backoff.max.ms").default("100").at_least(0);
+    }
+
+    names {
+        /// Interval at which transactions that have outlived their timeout are aborted.
+        _ = Setting::int("transaction.abort.timed.out.transaction.cleanup.interval.ms").default("10000").at_least(1)
+            .without_effect("a transaction is aborted at the moment of its timeout");
 
         /// Checks that the coordinator knows the transaction of each transactional write (KIP-890).
         _ = Setting::boolean("transaction.partition.verification.enable").default("true").cluster_wide()
-            .without_effect(NO_TRANSACTIONS);
+            .without_effect("the check is always made, because a write without it can stop consumers for ever");
 
         /// Lets a transaction wait for a coordinator outside of Kafka (KIP-939).
-        _ = Setting::boolean("transaction.two.phase.commit.enable").default("false").without_effect(NO_TRANSACTIONS);
-
-        /// Pause before the broker asks the coordinator again to add a partition.
-        _ = Setting::int("add.partitions.to.txn.retry.backoff.ms").default("20").at_least(1)
-            .without_effect(NO_TRANSACTIONS);
-
-        /// Longest time that the broker tries to add a partition.
-        _ = Setting::int("add.partitions.to.txn.retry.backoff.max.ms").default("100").at_least(0)
-            .without_effect(NO_TRANSACTIONS);
+        _ = Setting::boolean("transaction.two.phase.commit.enable").default("false")
+            .without_effect("no stable version of InitProducerId asks for it");
     }
 }

@@ -1,0 +1,104 @@
+//! [`end_transactions`]: takes each decided transaction of this node's coordinators through its markers to its completion.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use ottla_coordinator::{Ending, TransactionVersion};
+use ottla_net::timer;
+use ottla_protocol::ErrorCode;
+use ottla_replica::Marker;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+
+use super::markers::{Fenced, deliver};
+use crate::Broker;
+use crate::coordinators::Leadership;
+
+/// The pause of a coordinator that a partition takes for replaced. If it is, its shard ends long before the pause is over.
+const FENCED_PAUSE: Duration = Duration::from_secs(10);
+
+/// The decided transactions that [`end_transactions`] has not taken yet. Each shard has at most one for a transactional id.
+#[derive(Debug, Default)]
+pub(super) struct Endings {
+    queue: Mutex<Vec<Delivery>>,
+    added: Notify,
+}
+
+/// A decided transaction, and the shard that has decided it.
+#[derive(Debug)]
+pub(super) struct Delivery {
+    pub(super) ending: Ending,
+    pub(super) leadership: Leadership,
+    /// Closes when the shard ends. The next coordinator then finds the transaction in the log.
+    pub(super) resigned: watch::Receiver<()>,
+}
+
+impl Endings {
+    pub(super) fn push(&self, delivery: Delivery) {
+        self.queue.lock().push(delivery);
+        self.added.notify_one();
+    }
+
+    fn take(&self) -> Vec<Delivery> {
+        std::mem::take(&mut *self.queue.lock())
+    }
+}
+
+/// Ends the transactions that the coordinators of `broker` decide, each at its own pace. Never returns.
+pub async fn end_transactions(broker: Arc<Broker>) {
+    let endings = &broker.coordinators().transactions.shared().endings;
+    let mut under_way = FuturesUnordered::new();
+    loop {
+        under_way.extend(endings.take().into_iter().map(|delivery| end_unless_resigned(&broker, delivery)));
+        tokio::select! {
+            biased;
+            () = endings.added.notified() => {}
+            Some(()) = under_way.next() => {}
+        }
+    }
+}
+
+async fn end_unless_resigned(broker: &Arc<Broker>, Delivery { ending, leadership, mut resigned }: Delivery) {
+    tokio::select! {
+        biased;
+        _ = resigned.changed() => {}
+        // An error means that the shard is about to end.
+        _ = end(broker, ending, &leadership) => {}
+    }
+}
+
+async fn end(broker: &Arc<Broker>, ending: Ending, leadership: &Leadership) -> Result<(), ErrorCode> {
+    let Ending { transactional_id, producer, result, version, partitions, wait_for } = ending;
+    // Until then a failover can erase the decision, and the next coordinator may take the other one.
+    leadership.reaches(wait_for).await?;
+    let marker = Marker {
+        producer_id: producer.id,
+        producer_epoch: producer.epoch,
+        result,
+        coordinator_epoch: leadership.leader_epoch.0,
+        has_raised_epoch: version == TransactionVersion::V2,
+    };
+    loop {
+        match deliver(broker, marker, partitions.clone()).await {
+            Ok(()) => break,
+            Err(Fenced::Producer) => {
+                tracing::warn!(
+                    ?transactional_id,
+                    "a partition knows a newer epoch of the producer, and takes no marker"
+                );
+                break;
+            }
+            Err(Fenced::Coordinator) => {
+                timer::sleep(FENCED_PAUSE).await;
+                tracing::warn!(?transactional_id, "a transaction cannot end: a partition knows a newer coordinator");
+            }
+        }
+    }
+    let hosted = broker.coordinators().transactions.of_partition(leadership.partition.topic_partition().partition)?;
+    if hosted.leadership().leader_epoch != leadership.leader_epoch {
+        return Err(ErrorCode::NotCoordinator);
+    }
+    hosted.operate(|coordinator, now| coordinator.complete(&transactional_id, now))
+}

@@ -16,6 +16,7 @@ use std::time::Duration;
 use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, OffsetWatch, PartitionEpoch};
 
 use crate::follower::{Follower, Progress};
+use crate::transactions::Transactions;
 use crate::{AckLevel, AssignedReplica, Assignment};
 
 /// The time after which an ISR is proposed anew, although nobody has said what became of the last proposal.
@@ -66,6 +67,8 @@ pub(crate) struct Leader {
     first_log_start: Offset,
     /// The least durable log start of the replicas that could lead next.
     low_watermark: OffsetWatch,
+    /// The transactions that are about to begin.
+    pub(crate) transactions: Transactions,
 }
 
 impl Leader {
@@ -81,6 +84,7 @@ impl Leader {
             log_end: OffsetWatch::new(epoch_start),
             first_log_start: offsets.start,
             low_watermark: OffsetWatch::new(Offset::ZERO),
+            transactions: Transactions::default(),
         };
         leader.assign_followers(now);
         leader

@@ -2,6 +2,7 @@
 //!
 //! - `partition.rs`: [`Partition`], its lock, and the state that is published to readers without it.
 //! - `read.rs`: reads by consumers. `lookup.rs`: finding the offset to read from.
+//! - `transactions.rs`: the guards under which transactions begin, and the markers that end them.
 //! - `unsynced.rs`: records that wait for the disk, which clients may already take for written.
 //! - `log_start.rs`: deleting the records before an offset, for good.
 //! - `maintain.rs`: retention, checkpoints and other work that no request asks for. `compact.rs`: compaction.
@@ -38,6 +39,7 @@ mod role;
 mod stories;
 mod throttle;
 mod traffic;
+mod transactions;
 mod unsynced;
 
 pub use assignment::{AckLevel, AssignedReplica, Assignment};
@@ -54,3 +56,4 @@ pub use read::{Isolation, ReadRequest, ReadResult};
 pub use replicas::Replicas;
 pub use throttle::{Allowance, PartitionSet, Throttle, Throttled, Throttles};
 pub use traffic::Traffic;
+pub use transactions::{Marker, MarkerRound, MarkerTerms, TransactionGuard};

@@ -27,6 +27,7 @@ use crate::home::{Durability, Home};
 use crate::leader::Leader;
 use crate::moving::Moving;
 use crate::traffic::{Traffic, TrafficCounters};
+use crate::transactions::{Admission, TransactionGuard};
 use crate::unsynced::Unsynced;
 use crate::{AckLevel, Assignment, Error, PartitionConfig, ReadResult};
 
@@ -96,6 +97,8 @@ pub struct Partition {
     /// Replaced by a new watch if the high watermark goes back, which only a truncation after an unclean election does.
     high_watermark: ArcSwap<OffsetWatch>,
     last_stable_offset: AtomicI64,
+    /// The timestamp of the last batch of the oldest open transaction; `i64::MAX` if none is open.
+    pub(crate) oldest_transaction_ms: AtomicI64,
     /// The log start in the checkpoint of the log directory.
     pub(crate) checkpointed_log_start: AtomicI64,
     traffic: TrafficCounters,
@@ -158,7 +161,7 @@ impl Partition {
     pub fn new(
         topic_partition: TopicPartition,
         topic_id: TopicId,
-        log: Log,
+        mut log: Log,
         config: PartitionConfig,
         high_watermark: Offset,
         durability: Durability,
@@ -173,7 +176,8 @@ impl Partition {
             config: ArcSwap::from_pointee(config),
             role: ArcSwap::from_pointee(Role::NotLeader),
             high_watermark: ArcSwap::from_pointee(OffsetWatch::new(high_watermark)),
-            last_stable_offset: AtomicI64::new(high_watermark.0),
+            last_stable_offset: AtomicI64::new(log.last_stable_offset(high_watermark).0),
+            oldest_transaction_ms: AtomicI64::new(i64::MAX),
             checkpointed_log_start: AtomicI64::new(log.log_start_offset().max(log.checkpointed_log_start_max()).0),
             traffic: TrafficCounters::default(),
             unsynced: Unsynced::default(),
@@ -288,8 +292,19 @@ impl Partition {
     /// `acks=all` is fulfilled.
     ///
     /// Errors, with nothing appended: `NotLeader`, `Deleted`, `DirectoryOffline`, `NotEnoughReplicas` (for
-    /// [`RequiredAcks::InSyncReplicas`]), `Invalid`, `NoTransaction`, `WouldBlock`, and the errors of [`Log::append`].
+    /// [`RequiredAcks::InSyncReplicas`]), `Invalid`, `NoTransaction` (for a transactional batch), `WouldBlock`, and the errors of
+    /// [`Log::append`].
     pub fn append(self: &Arc<Self>, records: Bytes, options: &ProduceOptions) -> Result<AppendResult, Error> {
+        self.append_guarded(records, options, None)
+    }
+
+    /// Like [`Partition::append`]. A transactional batch is taken too, if its transaction is open or `guard` is whole.
+    pub fn append_guarded(
+        self: &Arc<Self>,
+        records: Bytes,
+        options: &ProduceOptions,
+        guard: Option<&TransactionGuard>,
+    ) -> Result<AppendResult, Error> {
         let ProduceOptions { acks, zstd_is_allowed, may_block, now } = *options;
         let effort_max = if may_block { usize::MAX } else { SHORT_EFFORT_MAX };
         let rules = Rules { zstd_is_allowed, effort_max, ..self.config.load().rules.clone() };
@@ -298,12 +313,14 @@ impl Partition {
             error => error.into(),
         })?;
         let header = validated.batch.header();
-        if header.attributes.is_transactional() {
-            return Err(Error::NoTransaction { producer_id: header.producer_id });
-        }
+        let admission = match guard {
+            _ if !header.attributes.is_transactional() => Admission::Free,
+            Some(guard) => Admission::Guarded(guard),
+            None => return Err(Error::NoTransaction { producer_id: header.producer_id }),
+        };
         self.leader_epoch()?;
         self.check_room(validated.batch.size_in_bytes(), now)?;
-        self.append_validated(&validated, acks, None, may_block, now)
+        self.append_validated(&validated, acks, admission, may_block, now)
     }
 
     /// Appends one batch of a coordinator of this broker, as [`Partition::append`] does for [`RequiredAcks::InSyncReplicas`].
@@ -316,24 +333,25 @@ impl Partition {
     ) -> Result<AppendResult, Error> {
         let rules = Rules { origin: Origin::Coordinator, ..self.config.load().rules.clone() };
         let validated = validate(records, &rules, now)?;
-        self.append_validated(&validated, RequiredAcks::InSyncReplicas, Some(leader_epoch), true, now)
+        self.append_validated(&validated, RequiredAcks::InSyncReplicas, Admission::InEpoch(leader_epoch), true, now)
     }
 
-    fn append_validated(
+    pub(crate) fn append_validated(
         self: &Arc<Self>,
         validated: &Validated,
         acks: RequiredAcks,
-        in_epoch: Option<LeaderEpoch>,
+        admission: Admission<'_>,
         may_block: bool,
         now: Timestamp,
     ) -> Result<AppendResult, Error> {
         let mut state = self.lock_for_append(may_block)?;
-        let current = self.leader_epoch()?;
+        self.leader_epoch()?;
         let State { log, duty: Duty::Lead(leader), .. } = &mut *state else { return Err(Error::NotLeader) };
         // A stale log start is replaced within moments, and the producer tries again.
-        if in_epoch.is_some_and(|epoch| epoch != current) || log.has_stale_log_start() {
+        if log.has_stale_log_start() {
             return Err(Error::NotLeader);
         }
+        admission.check(validated.batch.header(), leader, log)?;
         if acks == RequiredAcks::InSyncReplicas {
             leader.check_in_sync_replicas()?;
         }
@@ -349,6 +367,7 @@ impl Partition {
                 return Err(self.on_append_error(error, now));
             }
         };
+        admission.on_appended(validated.batch.header(), leader);
         let log_start_offset = log.log_start_offset();
         if acks == RequiredAcks::Leader {
             self.unsynced.on_leader_acknowledgement(appended.end_offset());
@@ -467,6 +486,8 @@ impl Partition {
         let last_stable_offset = log.last_stable_offset(high_watermark);
         assert!(last_stable_offset <= high_watermark, "nothing is stable that may still be lost");
         self.last_stable_offset.store(last_stable_offset.0, Ordering::Release);
+        self.oldest_transaction_ms
+            .store(log.oldest_transaction_timestamp().map_or(i64::MAX, |it| it.0), Ordering::Relaxed);
         let watch = self.high_watermark.load();
         drop(state);
         if self.is_log_start_unsaved() {

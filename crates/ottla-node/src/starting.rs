@@ -473,8 +473,11 @@ impl Starting<'_> {
             },
             clock: clock.clone(),
             workers: workers.clone(),
+            to_brokers: self.to_brokers.clone(),
+            scope: self.replication.clone(),
         }));
         self.scope.spawn(broker.quotas().follow_metadata());
+        self.replication.spawn(ottla_server::end_transactions(broker.clone()));
         if let Some(audit_log) = &self.audit_log {
             audit_log.start_topic(&broker, &self.to_brokers, &self.replication);
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_base::{BrokerId, Lane, PartitionIndex, TopicName};
 use ottla_metadata::{CreateTopics, Error, NewTopic};
-use ottla_net::transport::{Endpoint, Transport};
+use ottla_net::transport::Transport;
 use ottla_net::{Client, ClientOptions, TaskScope, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::ProduceRequest;
@@ -137,9 +137,7 @@ impl AuditTopic {
     }
 
     async fn connect(&self, leader: BrokerId) -> Result<Client, Failure> {
-        let (image, own) = (self.broker.image(), self.broker.settings().inter_broker_listener());
-        let listener = own.and_then(|own| image.brokers.get(leader)?.listener(&own.listener));
-        let endpoint = listener.map(|it| Endpoint::new(&it.host, it.port)).ok_or(ErrorCode::ListenerNotFound)?;
+        let endpoint = self.broker.endpoint_of(leader).ok_or(ErrorCode::ListenerNotFound)?;
         let connected =
             Client::connect(&*self.transport, &endpoint, ClientOptions::default(), TIMEOUT, &self.scope).await;
         connected.map_err(|error| unreachable(leader, error))

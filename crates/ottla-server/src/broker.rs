@@ -3,11 +3,15 @@
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, BrokerId, Clock, Offset, PartitionIndex, TopicId, TopicPartition, Workers};
+use ottla_base::{
+    BrokerEpoch, BrokerId, Clock, Offset, PartitionIndex, ProducerId, Timestamp, TopicId, TopicPartition, Workers,
+};
 use ottla_controller::Submit;
 use ottla_metadata::Image;
-use ottla_net::ConnectionInfo;
+use ottla_net::transport::{Endpoint, Transport};
+use ottla_net::{ConnectionInfo, TaskScope};
 use ottla_protocol::{ApiKey, ErrorCode};
 use ottla_replica::{Partition, Replicas};
 use ottla_security::acl::{Authorizer, Rights};
@@ -16,6 +20,7 @@ use ottla_settings::{BrokerSettings, Layers, LiveSettings};
 use ottla_storage::LogDirectory;
 use tokio::sync::watch;
 
+use crate::api::WaitingRoom;
 use crate::configs::Loggers;
 use crate::coordinators::Coordinators;
 use crate::error::Failure;
@@ -28,7 +33,11 @@ use crate::quotas::Quotas;
 use crate::request_errors::RequestErrors;
 use crate::request_times::RequestTimes;
 use crate::telemetry::Telemetry;
+use crate::transactions::BrokerLinks;
 use crate::unserved::Unserved;
+
+/// The time after the longest timeout from which on an open transaction counts as late. It is Kafka's.
+const LATE_TRANSACTION_MARGIN: Duration = Duration::from_secs(5 * 60);
 
 /// The state that all handlers share. A node has one.
 pub struct Broker {
@@ -41,6 +50,8 @@ pub struct Broker {
     known_brokers: KnownBrokers,
     quotas: Quotas,
     telemetry: Telemetry,
+    links: BrokerLinks,
+    waiting_room: WaitingRoom,
 }
 
 /// The parts of a [`Broker`] that the node provides.
@@ -79,6 +90,10 @@ pub struct BrokerParts {
     pub clock: Arc<dyn Clock>,
     /// Runs blocking work, such as reading data that is not in memory.
     pub workers: Arc<dyn Workers>,
+    /// Leads to the listener between brokers, as this node.
+    pub to_brokers: Arc<dyn Transport>,
+    /// The scope of the connections to other brokers.
+    pub scope: TaskScope,
 }
 
 /// The newest metadata image that this node has applied to its partitions. Responses use this image, so that the node already acts on
@@ -136,6 +151,8 @@ impl Broker {
             producer_ids,
             quotas,
             telemetry: Telemetry::default(),
+            links: BrokerLinks::new(&parts.to_brokers, &parts.scope),
+            waiting_room: WaitingRoom::default(),
             request_times,
             request_errors,
             record_loader,
@@ -165,6 +182,14 @@ impl Broker {
         &self.telemetry
     }
 
+    /// The number of partitions that this node leads in which a transaction is open that its coordinator should have ended long ago.
+    pub fn partitions_with_late_transactions(&self) -> usize {
+        let late = self.settings().transactions.transaction_max_timeout + LATE_TRANSACTION_MARGIN;
+        let since = Timestamp(self.clock().wall().0.saturating_sub_unsigned(late.as_millis() as u64));
+        let partitions = self.replicas().all();
+        partitions.iter().filter(|it| it.leader_epoch().is_ok() && it.has_transaction_idle_since(since)).count()
+    }
+
     /// The audit log.
     pub fn audit(&self) -> &Audit {
         &self.parts.audit
@@ -183,6 +208,23 @@ impl Broker {
     /// The fetch sessions of all clients.
     pub(crate) fn fetch_sessions(&self) -> &FetchSessions {
         &self.fetch_sessions
+    }
+
+    /// The connections for requests about transactions.
+    pub(crate) fn links(&self) -> &BrokerLinks {
+        &self.links
+    }
+
+    /// The memory of batches that wait for the coordinator of their transaction.
+    pub(crate) fn waiting_room(&self) -> &WaitingRoom {
+        &self.waiting_room
+    }
+
+    /// The address at which this broker reaches another one.
+    pub(crate) fn endpoint_of(&self, broker_id: BrokerId) -> Option<Endpoint> {
+        let (image, own) = (self.image(), self.settings().inter_broker_listener()?);
+        let listener = image.brokers.get(broker_id)?.listener(&own.listener)?;
+        Some(Endpoint::new(&listener.host, listener.port))
     }
 
     /// The brokers that clients know.
@@ -272,6 +314,20 @@ impl Broker {
     /// The allocator of producer ids.
     pub(crate) fn producer_ids(&self) -> &ProducerIds {
         &self.producer_ids
+    }
+
+    /// Takes a producer id, from a new block if necessary. Errors: COORDINATOR_LOAD_IN_PROGRESS, as in Kafka, if the controller allocates
+    /// none. Clients retry after that.
+    pub(crate) async fn new_producer_id(&self) -> Result<ProducerId, ErrorCode> {
+        let fetched = match (self.producer_ids.take(), self.broker_epoch()) {
+            (Some(producer_id), _) => Ok(producer_id),
+            (None, Ok(broker_epoch)) => self.producer_ids.fetch(broker_epoch).await,
+            (None, Err(failure)) => Err(failure),
+        };
+        fetched.map_err(|Failure { code, message, .. }| {
+            tracing::warn!(error = %code, message = message.unwrap_or_default(), "there is no block of producer ids");
+            ErrorCode::CoordinatorLoadInProgress
+        })
     }
 
     /// The leaders that have probably just died.

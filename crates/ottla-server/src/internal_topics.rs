@@ -6,7 +6,10 @@ pub(crate) const CLUSTER_METADATA: &str = "__cluster_metadata";
 /// The topic that holds groups and their committed offsets.
 pub(crate) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 
+/// The topic that holds the state of transactional ids.
+pub(crate) const TRANSACTION_STATE: &str = "__transaction_state";
+
 /// Returns true if brokers themselves write the topic. Source: Kafka `Topic.isInternal`.
 pub fn is_internal(topic: &str) -> bool {
-    matches!(topic, CONSUMER_OFFSETS | "__transaction_state" | "__share_group_state")
+    matches!(topic, CONSUMER_OFFSETS | TRANSACTION_STATE | "__share_group_state")
 }

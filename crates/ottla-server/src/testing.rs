@@ -19,6 +19,7 @@ use ottla_metadata::{
     QuotaAlteration, QuotaEntity, QuotaKind, QuotaValue, RegisterBroker, RequestType, UnfenceBroker, UpdateFeatures,
     supported_features,
 };
+use ottla_net::transport::SimNetwork;
 use ottla_net::{
     ClientName, ConnectionId, ConnectionInfo, Frame, MemoryPermit, Reply, Service, ServiceOutcome, Session, TaskScope,
 };
@@ -105,8 +106,10 @@ impl TestBroker {
         let lost_leaders = watch::Sender::default();
         let settings = Arc::new(settings);
         let live_settings = LiveSettings::new(settings.clone(), Arc::new(layers));
+        coordinators.follow(PublishedImage::new(published.subscribe()), live_settings.clone());
         let is_audited = settings.authorization.audit_log_topic.is_some();
         let audit = if is_audited { Audit::new(NODE, clock.clone()) } else { Audit::default() };
+        let network = SimNetwork::new(Default::default(), Arc::new(SeededEntropy::new(3)));
         let broker = Broker::new(BrokerParts {
             broker_id: NODE,
             authorizer: Authorizer::new(&settings.authorization, audit.clone()),
@@ -128,9 +131,12 @@ impl TestBroker {
             },
             clock,
             workers,
+            to_brokers: Arc::new(network.host("b1", [10, 0, 0, 1].into())),
+            scope: scope.clone(),
         });
         scope.spawn(broker.quotas().follow_metadata());
         let broker = Arc::new(broker);
+        scope.spawn(crate::end_transactions(broker.clone()));
         TestBroker {
             dispatcher: Dispatcher::new(broker.clone()),
             broker,
@@ -153,6 +159,11 @@ impl TestBroker {
     /// Has the broker know that its connection to a leader has just broken.
     pub(crate) fn lose_leader(&self, leader: BrokerId) {
         self.lost_leaders.send_replace([(leader, ottla_net::timer::now())].into());
+    }
+
+    /// The state that the handlers share.
+    pub(crate) fn broker(&self) -> &Arc<Broker> {
+        &self.broker
     }
 
     /// The partitions of the broker.

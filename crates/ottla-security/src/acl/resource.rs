@@ -28,6 +28,11 @@ impl<'a> Resource<'a> {
         Resource { resource_type: AclResourceType::Group, name }
     }
 
+    /// The transactional id `name`.
+    pub const fn transactional_id(name: &'a str) -> Resource<'a> {
+        Resource { resource_type: AclResourceType::TransactionalId, name }
+    }
+
     /// A delegation token, by its id.
     pub const fn token(name: &'a str) -> Resource<'a> {
         Resource { resource_type: AclResourceType::DelegationToken, name }

@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use ottla_metadata::{FOUNDING_FEATURE, Image, supported_features};
+use ottla_metadata::{Image, supported_features};
 use ottla_net::ServiceOutcome;
 use ottla_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use ottla_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
@@ -86,9 +86,10 @@ fn with_features(response: ApiVersionsResponse, image: &Image) -> ApiVersionsRes
         let (min, max) = (levels.min, levels.max);
         SupportedFeatureKey::default().with_name(wire::text(name)).with_min_version(min).with_max_version(max)
     });
-    let finalized = image.features.iter().filter(|(name, _)| *name != FOUNDING_FEATURE).map(|(name, level)| {
+    let levels = supported_features().into_keys().map(|name| (image.feature_level(&name), name));
+    let finalized = levels.filter(|(level, _)| *level > 0).map(|(level, name)| {
         let feature = FinalizedFeatureKey::default().with_name(wire::text(name));
-        feature.with_min_version_level(*level).with_max_version_level(*level)
+        feature.with_min_version_level(level).with_max_version_level(level)
     });
     response
         .with_supported_features(supported.collect())

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId};
 use ottla_metadata::{
-    AlterConfigs, ConfigChange, ConfigResource, FenceBroker, METADATA_FEATURE, ResourceChange, UnregisterBroker,
+    AlterConfigs, ConfigChange, ConfigResource, FenceBroker, METADATA_FEATURE, ResourceChange, TRANSACTION_FEATURE,
+    UnregisterBroker,
 };
 use ottla_net::timer;
 use ottla_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
@@ -231,10 +232,13 @@ fn clients_see_the_levels_of_features_and_can_raise_them() {
                 .with_client_software_version(name);
             let response = broker.call(version, request).await;
             let levels = response.finalized_features.iter().map(|f| (f.name.to_string(), f.max_version_level));
-            (response.supported_features.len(), levels.collect::<Vec<_>>())
+            let supported = response.supported_features.iter().find(|f| f.name.as_str() == TRANSACTION_FEATURE);
+            let levels = levels.filter(|(name, _)| [METADATA_FEATURE, TRANSACTION_FEATURE].contains(&name.as_str()));
+            (supported.map(|f| f.min_version..=f.max_version), levels.collect::<Vec<_>>())
         };
-        let level = |level| (1, vec![(METADATA_FEATURE.to_owned(), level)]);
-        assert_eq!([finalized(3).await, finalized(4).await], [(0, vec![]), level(1)]);
+        let level =
+            |level| (Some(0..=2), vec![(METADATA_FEATURE.to_owned(), level), (TRANSACTION_FEATURE.to_owned(), 2)]);
+        assert_eq!([finalized(3).await, finalized(4).await], [(None, vec![]), level(1)]);
 
         let update = async |version, feature: &str, level, upgrade_type| {
             let update = FeatureUpdateKey::default().with_feature(wire::text(feature)).with_max_version_level(level);

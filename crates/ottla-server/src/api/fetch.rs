@@ -1,8 +1,9 @@
 //! Fetch (key 1): reads records from partitions, and waits if there are fewer than the client wants.
 //!
-//! Versions 4 to 17. 5 adds the log start offset, 7 fetch sessions (KIP-227), 9 the client's leader epoch, for fencing (KIP-320), 11 the
+//! Versions 4 to 18. 5 adds the log start offset, 7 fetch sessions (KIP-227), 9 the client's leader epoch, for fencing (KIP-320), 11 the
 //! rack (KIP-392), 12 the diverging epoch (KIP-595) and flexible fields; from 13 on topics are named by id (KIP-516), and 15 moves the
-//! replica id to another field (KIP-903). 16 names the leader to a client that has asked another broker (KIP-951).
+//! replica id to another field (KIP-903). 16 names the leader to a client that has asked another broker (KIP-951). 17 and 18 add
+//! fields that only Kafka's controllers send.
 //!
 //! With a session (see `fetch/sessions.rs`), requests name only the partitions in which the client has changed something, and responses
 //! only those with news. A partition that is not in the response is as the client knows it.

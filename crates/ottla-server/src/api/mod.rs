@@ -10,6 +10,8 @@
 
 mod access;
 mod acls;
+mod add_offsets_to_txn;
+mod add_partitions_to_txn;
 mod add_raft_voter;
 mod alter_client_quotas;
 mod alter_configs;
@@ -22,6 +24,8 @@ mod by_topic;
 mod client_view;
 #[cfg(test)]
 mod cluster_stories;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
 mod create_acls;
 mod create_delegation_token;
 mod create_partitions;
@@ -42,8 +46,10 @@ mod describe_log_dirs;
 mod describe_producers;
 mod describe_quorum;
 mod describe_topic_partitions;
+mod describe_transactions;
 mod describe_user_scram_credentials;
 mod elect_leaders;
+mod end_txn;
 mod expected_errors;
 mod expire_delegation_token;
 mod fetch;
@@ -61,6 +67,7 @@ mod list_config_resources;
 mod list_groups;
 mod list_offsets;
 mod list_partition_reassignments;
+mod list_transactions;
 mod metadata;
 mod mutations;
 mod named_partitions;
@@ -82,12 +89,14 @@ mod stories;
 mod sync_group;
 mod sync_wait;
 mod table;
+mod txn_offset_commit;
 mod unregister_broker;
 mod update_features;
+mod write_txn_markers;
 
 pub(crate) use api_versions::unsupported as unsupported_api_versions;
 pub(crate) use handler::{Call, Outcome};
-pub(crate) use produce::acknowledged;
+pub(crate) use produce::{WaitingRoom, acknowledged};
 pub(crate) use table::{Api, TABLE, find, position};
 
 #[cfg(test)]

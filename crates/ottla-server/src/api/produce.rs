@@ -1,19 +1,24 @@
 //! Produce (key 0): appends one batch to each of the named partitions.
 //!
-//! Versions 3 to 12. Advertised from 0 on, as in Kafka (KAFKA-18659): librdkafka up to 2.11 switches on v2 batches and compression only if
+//! Versions 3 to 13. Advertised from 0 on, as in Kafka (KAFKA-18659): librdkafka up to 2.11 switches on v2 batches and compression only if
 //! it sees version 0. 7 allows zstd, 8 reports errors of single records (KIP-467), 9 is flexible, 10 names the leader to a client that has
-//! asked another broker (KIP-951); 11 and 12 differ for transactions only.
+//! asked another broker (KIP-951). 11 knows TRANSACTION_ABORTABLE, 12 adds partitions to their transaction (KIP-890), and 13 names topics
+//! by id (KIP-516).
 //!
 //! The ordered part appends the batches. With `acks=all` the response then waits until the high watermark passes them; for a duplicate of
 //! an earlier batch it waits for the end of the *original*. An append may take long, as when a small batch decodes to much data or when a
-//! new segment begins. A worker then finishes the request, and the connection's next request waits for that.
+//! new segment begins. A worker then finishes the request, and the connection's next request waits for that. So it does
+//! while a coordinator is asked about the first batch of a transaction (`produce/transaction.rs`).
+
+mod transaction;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use ottla_base::{Lane, PartitionIndex};
 use ottla_metadata::AclOperation;
-use ottla_net::{ConnectionInfo, offload, timer};
+use ottla_net::{ConnectionInfo, MemoryPermit, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::produce_response::{
@@ -21,8 +26,10 @@ use ottla_protocol::messages::produce_response::{
 };
 use ottla_protocol::messages::{self, ProduceRequest, ProduceResponse, StrBytes};
 use ottla_replica::{AppendResult, Partition, ProduceOptions, RequiredAcks};
-use ottla_security::acl::{Resource, Rights};
+use ottla_security::acl::Resource;
 
+use self::transaction::Transaction;
+pub(crate) use self::transaction::WaitingRoom;
 use super::access::Access;
 use super::current_leaders::{CurrentLeaders, is_due};
 use super::handler::{Call, HandleFn, Handler, Outcome};
@@ -74,9 +81,27 @@ const WITH_LOG_START: [ErrorCode; 6] = [
     ErrorCode::InvalidTxnState,
 ];
 
+/// The first version that names topics by id.
+const TOPIC_IDS_FROM: i16 = 13;
+
+/// The progress of one request.
+struct Progress {
+    acks: i16,
+    timeout_ms: i32,
+    /// The terms of all appends, or the error of all batches.
+    terms: Result<ProduceOptions, Failure>,
+    transaction: Option<Transaction>,
+    topics: Vec<TopicOutcome>,
+    client_id: Option<StrBytes>,
+    /// The memory of the request, until its batches are appended.
+    memory: MemoryPermit,
+}
+
 /// The progress of one topic's batches.
 struct TopicOutcome {
     name: messages::TopicName,
+    /// Nil if the request names the topic by its name.
+    topic_id: messages::Uuid,
     /// The batches that are still to be appended.
     remaining: std::vec::IntoIter<PartitionProduceData>,
     /// The outcomes of the other batches.
@@ -100,73 +125,97 @@ struct ResponseOffsets {
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outcome<ProduceResponse> {
     let ProduceRequest { acks, timeout_ms, topic_data, transactional_id, .. } = request;
-    let required_acks = match acks {
-        _ if transactional_id.is_some() => Err(Failure::new(ErrorCode::InvalidTxnState, "transactions are not served")),
-        0 | 1 => Ok(RequiredAcks::Leader),
-        -1 => Ok(RequiredAcks::InSyncReplicas),
-        _ => Err(Failure::from(ErrorCode::InvalidRequiredAcks)),
+    let topics: Vec<_> = topic_data.into_iter().map(|data| TopicOutcome::new(broker, &call, data)).collect();
+    let transaction = transactional_id.map_or(Ok(None), |id| Transaction::of(broker, &call, &id, &topics));
+    let (required_acks, transaction) = match (transaction, acks) {
+        (Err(failure), _) => (Err(failure), None),
+        (Ok(transaction), 0 | 1) => (Ok(RequiredAcks::Leader), transaction),
+        (Ok(transaction), -1) => (Ok(RequiredAcks::InSyncReplicas), transaction),
+        (Ok(_), _) => (Err(ErrorCode::InvalidRequiredAcks.into()), None),
     };
     let (zstd_is_allowed, now) = (call.version >= 7, broker.clock().wall());
     let terms = required_acks.map(|acks| ProduceOptions { acks, zstd_is_allowed, may_block: false, now });
-    let mut outcomes: Vec<_> = topic_data.into_iter().map(|data| TopicOutcome::new(data, &call.rights)).collect();
-    let turn_ends_at = broker.clock().now() + TURN_MAX;
-    let is_over = append(broker, &mut outcomes, &terms, || broker.clock().now() >= turn_ends_at);
-    let respond = move |outcomes: Vec<_>, connection: &ConnectionInfo, client_id: Option<&str>| match acks {
-        0 => respond_without_acks(&outcomes, connection, client_id),
-        -1 => respond_when_acknowledged(outcomes, timeout_ms),
-        _ => Outcome::Done(response(outcomes)),
+    let Call { connection, client_id, memory, .. } = call;
+    let mut progress = Progress { acks, timeout_ms, terms, transaction, topics, client_id, memory };
+    let Some(transaction) = progress.transaction.take_if(|transaction| transaction.needs_coordinator()) else {
+        return progress.finish(broker, connection);
     };
-    if is_over {
-        drop(call.memory);
-        return respond(outcomes, call.connection, call.client_id.as_deref());
-    }
-    let (broker, memory) = (broker.clone(), call.memory);
-    let (connection, client_id) = (call.connection.clone(), call.client_id);
-    Outcome::Unfinished(Box::pin(async move {
-        let workers = broker.workers().clone();
-        let append_rest = move || {
-            let terms = terms.map(|terms| ProduceOptions { may_block: true, ..terms });
-            append(&broker, &mut outcomes, &terms, || false);
-            drop(memory);
-            outcomes
-        };
-        respond(offload(&*workers, Lane::Append, append_rest).await, &connection, client_id.as_deref())
-    }))
+    progress.memory = MemoryPermit::none();
+    let (broker, connection) = (broker.clone(), connection.clone());
+    let mut rest = Box::pin(async move {
+        progress.transaction = Some(transaction.confirm(&broker).await);
+        if let Ok(terms) = &mut progress.terms {
+            terms.now = broker.clock().wall();
+        }
+        progress.finish(&broker, &connection)
+    });
+    // A coordinator on this node may know the answer, and then the connection's next request need not wait.
+    (&mut rest).now_or_never().unwrap_or_else(|| Outcome::Unfinished(rest))
 }
 
-/// Appends the remaining batches in the request's order, until one takes too long or `is_turn_over`. Returns true if none remain.
-fn append(
-    broker: &Broker,
-    topics: &mut [TopicOutcome],
-    terms: &Result<ProduceOptions, Failure>,
-    is_turn_over: impl Fn() -> bool,
-) -> bool {
-    for TopicOutcome { name, remaining, partitions } in topics {
-        while let Some(PartitionProduceData { index, records, .. }) = remaining.as_slice().first() {
-            if is_turn_over() {
-                return false;
-            }
-            let (index, mut offsets) = (*index, ResponseOffsets::UNKNOWN);
-            let partition = terms.as_ref().map_err(Failure::clone).and_then(|terms| match is_internal(name) {
-                true => Err(Failure::new(ErrorCode::InvalidTopic, "Cannot append to an internal topic")),
-                false => Ok((broker.partition(name, PartitionIndex(index))?, terms)),
-            });
-            let result = match partition {
-                Ok((partition, terms)) => match partition.append(records.clone().unwrap_or_default(), terms) {
-                    Err(ottla_replica::Error::WouldBlock) => return false,
-                    appended => {
-                        let appended = appended.map_err(Failure::from);
+impl Progress {
+    /// Appends the batches, on a worker those that take long, and responds.
+    fn finish(mut self, broker: &Arc<Broker>, connection: &ConnectionInfo) -> Outcome<ProduceResponse> {
+        let turn_ends_at = broker.clock().now() + TURN_MAX;
+        if self.append(broker, || broker.clock().now() >= turn_ends_at) {
+            return self.respond(connection);
+        }
+        let (broker, connection) = (broker.clone(), connection.clone());
+        Outcome::Unfinished(Box::pin(async move {
+            let workers = broker.workers().clone();
+            let append_rest = move || {
+                self.terms = self.terms.map(|terms| ProduceOptions { may_block: true, ..terms });
+                self.append(&broker, || false);
+                self
+            };
+            offload(&*workers, Lane::Append, append_rest).await.respond(&connection)
+        }))
+    }
+
+    /// Appends the remaining batches in the request's order, until one takes too long or `is_turn_over`. Returns true if none remain.
+    fn append(&mut self, broker: &Broker, is_turn_over: impl Fn() -> bool) -> bool {
+        for topic in &mut self.topics {
+            while let Some(batch) = topic.remaining.as_slice().first() {
+                if is_turn_over() {
+                    return false;
+                }
+                let (index, mut offsets) = (batch.index, ResponseOffsets::UNKNOWN);
+                let admitted = self.terms.as_ref().map_err(Failure::clone).and_then(|terms| {
+                    let partition = topic.partition(broker, index)?;
+                    let guard = self.transaction.as_ref().map_or(Ok(None), |it| it.guard(&partition, batch))?;
+                    Ok((partition, terms, guard))
+                });
+                let result = match admitted {
+                    Ok((partition, terms, guard)) => {
+                        let records = batch.records.clone().unwrap_or_default();
+                        let appended = match partition.append_guarded(records, terms, guard.as_ref()) {
+                            Err(ottla_replica::Error::WouldBlock) => return false,
+                            // The request has no transactional id.
+                            Err(ottla_replica::Error::NoTransaction { .. }) if guard.is_none() => {
+                                Err(ErrorCode::TransactionalIdAuthorizationFailed.into())
+                            }
+                            appended => appended.map_err(Failure::from),
+                        };
                         offsets = ResponseOffsets::of(&partition, &appended);
                         appended.map(|appended| (partition, appended))
                     }
-                },
-                Err(failure) => Err(failure),
-            };
-            partitions.push(PartitionOutcome { index, offsets, result });
-            remaining.next();
+                    Err(failure) => Err(failure),
+                };
+                topic.partitions.push(PartitionOutcome { index, offsets, result });
+                topic.remaining.next();
+            }
+        }
+        true
+    }
+
+    fn respond(self, connection: &ConnectionInfo) -> Outcome<ProduceResponse> {
+        drop(self.memory);
+        match self.acks {
+            0 => respond_without_acks(&self.topics, connection, self.client_id.as_deref()),
+            -1 => respond_when_acknowledged(self.topics, self.timeout_ms),
+            _ => Outcome::Done(response(self.topics)),
         }
     }
-    true
 }
 
 /// With acks=0 there is no response. An error closes the connection, which is how the client learns of it, and the operator finds it in the
@@ -222,16 +271,37 @@ pub(crate) async fn acknowledged(partition: &Partition, appended: &AppendResult)
 }
 
 impl TopicOutcome {
-    /// The batches for a topic that the client may not write to are refused here, before anybody looks into them.
-    fn new(data: TopicProduceData, rights: &Rights) -> TopicOutcome {
-        let mut remaining = data.partition_data.into_iter();
+    /// The batches for an unknown id, or for a topic that the client may not write to, are refused here, before anybody looks into them.
+    fn new(broker: &Broker, call: &Call<'_>, data: TopicProduceData) -> TopicOutcome {
+        let TopicProduceData { mut name, topic_id, partition_data, .. } = data;
+        let mut admit = || {
+            if call.version >= TOPIC_IDS_FROM {
+                let image = broker.image();
+                let topic = wire::named_topic_id(topic_id).and_then(|topic_id| image.topics.by_id(topic_id));
+                name = wire::topic_name(&topic.ok_or(ErrorCode::UnknownTopicId)?.name);
+            }
+            call.rights.check(AclOperation::Write, Resource::topic(&name))
+        };
+        let mut remaining = partition_data.into_iter();
         let mut partitions = Vec::with_capacity(remaining.len());
-        if let Err(code) = rights.check(AclOperation::Write, Resource::topic(&data.name)) {
+        if let Err(code) = admit() {
             let refused =
                 |index| PartitionOutcome { index, offsets: ResponseOffsets::UNKNOWN, result: Err(code.into()) };
             partitions.extend(remaining.by_ref().map(|batch| refused(batch.index)));
         }
-        TopicOutcome { name: data.name, remaining, partitions }
+        TopicOutcome { name, topic_id, remaining, partitions }
+    }
+
+    /// The partition that a batch is for. A batch that names a topic by id never gets into a later topic of the same name.
+    fn partition(&self, broker: &Broker, index: i32) -> Result<Arc<Partition>, Failure> {
+        if is_internal(&self.name) {
+            return Err(Failure::new(ErrorCode::InvalidTopic, "Cannot append to an internal topic"));
+        }
+        let partition = broker.partition(&self.name, PartitionIndex(index))?;
+        match wire::named_topic_id(self.topic_id) {
+            Some(topic_id) if topic_id != partition.topic_id() => Err(ErrorCode::UnknownTopicId.into()),
+            _ => Ok(partition),
+        }
     }
 }
 
@@ -257,7 +327,10 @@ impl ResponseOffsets {
 fn response(outcomes: Vec<TopicOutcome>) -> ProduceResponse {
     let topic = |topic: TopicOutcome| {
         let partitions = topic.partitions.into_iter().map(partition_response).collect();
-        TopicProduceResponse::default().with_name(topic.name).with_partition_responses(partitions)
+        TopicProduceResponse::default()
+            .with_name(topic.name)
+            .with_topic_id(topic.topic_id)
+            .with_partition_responses(partitions)
     };
     ProduceResponse::default().with_responses(outcomes.into_iter().map(topic).collect())
 }

@@ -55,7 +55,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: UpdateFeaturesRequest) 
 fn levels(image: &Image, updates: &[FeatureUpdateKey]) -> Result<BTreeMap<String, i16>, Failure> {
     let mut levels = BTreeMap::new();
     for FeatureUpdateKey { feature, max_version_level: level, upgrade_type, .. } in updates {
-        let current = image.features.get(feature.as_str()).copied().unwrap_or(0);
+        let current = image.feature_level(feature);
         let refuse = |code, reason: &str| {
             Err(Failure::new(code, format!("Invalid update version {level} for feature {feature}. {reason}")))
         };

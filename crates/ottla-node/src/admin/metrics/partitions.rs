@@ -69,6 +69,8 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
         .sample(&[("state", "led")], sums.led)
         .sample(&[("state", "offline")], sums.offline)
         .sample(&[("state", "other")], sums.other);
+    let help = "Partitions that this node leads, in which an open transaction has outlived every timeout.";
+    text.gauge("ottla_partitions_with_late_transactions", help, node.broker.partitions_with_late_transactions());
     text.gauge("ottla_topics", "Topics of the cluster.", image.topics.iter().count());
 }
 

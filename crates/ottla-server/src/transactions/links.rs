@@ -1,0 +1,193 @@
+//! [`Links`]: carries requests about transactions to other brokers, over the listener between brokers.
+//!
+//! Each kind of [`Errand`] has a few connections of its own to each broker, with one request in flight on each. So a response that waits
+//! for markers never stands before one that brings them. Errands that find all connections busy travel together in the next request.
+//!
+//! Every errand has a caller that waits for it, which bounds the queues.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use ottla_base::BrokerId;
+use ottla_net::transport::Transport;
+use ottla_net::{Client, ClientOptions, TaskScope};
+use ottla_protocol::{ErrorCode, Request};
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use super::stamp::{Stamper, Target};
+use crate::{Broker, wire};
+
+/// The most connections to one broker, for each kind of errand.
+const CONNECTIONS_MAX: usize = 4;
+
+/// The most partitions in a request, and in an errand. With the longest names that is below a megabyte.
+pub(super) const PARTITIONS_MAX: usize = 2000;
+
+/// The most errands in a request, each of which may have a transactional id of 32 KiB.
+const ERRANDS_MAX: usize = 64;
+
+/// The time to connect. It takes a few milliseconds unless the other broker or the network is gone.
+const CONNECTING_MAX: Duration = Duration::from_secs(1);
+
+/// The time for a response. It is longer than the other broker waits for its replicas.
+const RESPONSE_MAX: Duration = Duration::from_secs(8);
+
+/// The part of a request that concerns one transaction.
+pub(super) trait Errand: Send + Sync + Sized + 'static {
+    /// The request.
+    type Request: Request<Response: Send> + Send + Sync;
+
+    /// The version in which it is sent.
+    const VERSION: i16;
+
+    /// The partitions.
+    fn targets(&self) -> &[Target];
+
+    /// The request for `errands`.
+    fn request(errands: &[Self], stamper: &Stamper) -> Self::Request;
+
+    /// The error code of each partition of each of `errands`, in order.
+    fn codes(errands: &[Self], response: &<Self::Request as Request>::Response) -> Vec<i16>;
+}
+
+/// The connections to other brokers for one kind of errand.
+pub(super) struct Links<E> {
+    transport: Arc<dyn Transport>,
+    scope: TaskScope,
+    /// The number of requests that were given up on. Such a request may still arrive, after its errands have been repeated.
+    round: AtomicU64,
+    by_broker: Mutex<BTreeMap<BrokerId, Link<E>>>,
+}
+
+/// The errands for one broker, and the connections to it.
+struct Link<E> {
+    waiting: VecDeque<(E, oneshot::Sender<Vec<ErrorCode>>)>,
+    idle: Vec<Client>,
+    /// The number of tasks that carry errands, each over one connection.
+    carriers: usize,
+}
+
+impl<E: Errand> Links<E> {
+    /// Links over `transport`, whose tasks belong to `scope`.
+    pub(super) fn new(transport: Arc<dyn Transport>, scope: TaskScope) -> Arc<Links<E>> {
+        Arc::new(Links { transport, scope, round: AtomicU64::new(0), by_broker: Mutex::default() })
+    }
+
+    /// Sends `errand` from `broker` to the broker `to`, and returns the code of each of its partitions. After NETWORK_EXCEPTION the errand
+    /// may have been carried out, or still be.
+    pub(super) async fn send(self: &Arc<Self>, broker: &Arc<Broker>, to: BrokerId, errand: E) -> Vec<ErrorCode> {
+        let (count, (reply, replied)) = (errand.targets().len(), oneshot::channel());
+        let needs_carrier = self.with_link(to, |link| {
+            link.waiting.push_back((errand, reply));
+            let has_room = link.carriers < CONNECTIONS_MAX;
+            link.carriers += usize::from(has_room);
+            has_room
+        });
+        if needs_carrier {
+            let (links, broker) = (self.clone(), broker.clone());
+            self.scope.spawn(async move {
+                tokio::select! {
+                    biased;
+                    () = links.scope.stopping() => (),
+                    () = links.carry(&broker, to) => (),
+                }
+            });
+        }
+        replied.await.unwrap_or_else(|_| vec![ErrorCode::NetworkException; count])
+    }
+
+    /// Sends requests until no errand is left.
+    async fn carry(&self, broker: &Broker, to: BrokerId) {
+        while let Some((waiting, client)) = self.with_link(to, Link::take_turn) {
+            let (errands, replies): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
+            match self.exchange(broker, to, client, &errands).await {
+                Ok((client, codes)) => {
+                    self.with_link(to, |link| link.idle.push(client));
+                    let mut codes = codes.into_iter().map(ErrorCode::from_code);
+                    let mut next = || codes.next().flatten().unwrap_or(ErrorCode::UnknownServerError);
+                    for (errand, reply) in errands.iter().zip(replies) {
+                        // The caller may have lost interest.
+                        let _ = reply.send(errand.targets().iter().map(|_| next()).collect());
+                    }
+                }
+                Err(error) => {
+                    tracing::debug!(broker_id = to.0, api = E::Request::KEY.name(), error, "no response");
+                    // The round ends before the callers hear of it, which they do when `replies` is dropped.
+                    self.round.fetch_add(1, Ordering::SeqCst);
+                    self.with_link(to, |link| link.idle.clear());
+                }
+            }
+        }
+    }
+
+    async fn exchange(
+        &self,
+        broker: &Broker,
+        to: BrokerId,
+        client: Option<Client>,
+        errands: &[E],
+    ) -> Result<(Client, Vec<i16>), String> {
+        let client = match client {
+            Some(client) => client,
+            None => self.connect(broker, to).await?,
+        };
+        let stamper = Stamper::new(broker, self.round.load(Ordering::SeqCst)).ok_or("this broker is not registered")?;
+        let request = E::request(errands, &stamper);
+        let response = client.call(E::VERSION, &request, RESPONSE_MAX).await.map_err(|error| error.to_string())?;
+        Ok((client, E::codes(errands, &response)))
+    }
+
+    async fn connect(&self, broker: &Broker, to: BrokerId) -> Result<Client, String> {
+        let endpoint = broker.endpoint_of(to).ok_or("it has no listener for brokers")?;
+        let client_id = wire::text(format_args!("broker-{}-transactions", broker.broker_id()));
+        let options = ClientOptions { client_id, ..ClientOptions::default() };
+        let connected = Client::connect(&*self.transport, &endpoint, options, CONNECTING_MAX, &self.scope).await;
+        connected.map_err(|error| error.to_string())
+    }
+
+    fn with_link<R>(&self, to: BrokerId, work: impl FnOnce(&mut Link<E>) -> R) -> R {
+        let new = || Link { waiting: VecDeque::new(), idle: Vec::new(), carriers: 0 };
+        work(self.by_broker.lock().entry(to).or_insert_with(new))
+    }
+}
+
+/// The errands of one request, each with the way to its caller, and an open connection if there is one.
+type Turn<E> = (Vec<(E, oneshot::Sender<Vec<ErrorCode>>)>, Option<Client>);
+
+impl<E: Errand> Link<E> {
+    /// The next turn of a carrier. If there is none, the carrier has ended.
+    fn take_turn(&mut self) -> Option<Turn<E>> {
+        self.waiting.retain(|(_, reply)| !reply.is_closed());
+        if self.waiting.is_empty() {
+            self.carriers -= 1;
+            return None;
+        }
+        let mut partitions = 0;
+        let fitting = self.waiting.iter().take(ERRANDS_MAX).take_while(|(errand, _)| {
+            partitions += errand.targets().len();
+            partitions <= PARTITIONS_MAX
+        });
+        let count = fitting.count().max(1);
+        self.idle.retain(|client| !client.is_closed());
+        Some((self.waiting.drain(..count).collect(), self.idle.pop()))
+    }
+}
+
+/// The links of a broker.
+pub(crate) struct BrokerLinks {
+    pub(super) markers: Arc<Links<super::markers::WriteMarker>>,
+    pub(super) enlistments: Arc<Links<super::enlist::Enlistment>>,
+}
+
+impl BrokerLinks {
+    /// Links over `transport`, which leads to the listener between brokers as this node.
+    pub(crate) fn new(transport: &Arc<dyn Transport>, scope: &TaskScope) -> BrokerLinks {
+        BrokerLinks {
+            markers: Links::new(transport.clone(), scope.clone()),
+            enlistments: Links::new(transport.clone(), scope.clone()),
+        }
+    }
+}

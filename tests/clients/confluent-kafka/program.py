@@ -1,7 +1,10 @@
 """A client program on confluent-kafka, which wraps librdkafka. It runs on 1.7 and on the newest version."""
 
 import os
+import random
 import sys
+import threading
+import time
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 
@@ -82,12 +85,106 @@ def group(bootstrap, group_id, topic, member, instance_id=None):
     consumer.close()
 
 
+def members(bootstrap, group_id, topic):
+    leaving = {}
+    for command, name, *protocol in map(str.split, sys.stdin):
+        if command == "join":
+            leaving[name] = threading.Event()
+            threading.Thread(target=read_as_member, args=(bootstrap, group_id, topic, name, *protocol, leaving[name])).start()
+        else:
+            leaving[name].set()
+    for event in leaving.values():
+        event.set()
+
+
+def read_as_member(bootstrap, group_id, topic, name, protocol, leaving):
+    config = {"bootstrap.servers": bootstrap, "group.id": group_id, "group.protocol": protocol}
+    if protocol == "classic":
+        config |= {"partition.assignment.strategy": "cooperative-sticky", "heartbeat.interval.ms": 300}
+    consumer = Consumer(config)
+    # The partitions that are assigned, and of which no record has come since.
+    unread = set()
+
+    def print_event(event, partitions):
+        print_line(member=name, event=event, partitions=partitions, millis=time.time_ns() // 1_000_000)
+
+    def on(event):
+        def callback(_, changed):
+            partitions = [part.partition for part in changed]
+            (unread.update if event == "assigned" else unread.difference_update)(partitions)
+            print_event(event, partitions)
+
+        return callback
+
+    consumer.subscribe([topic], on_assign=on("assigned"), on_revoke=on("revoked"), on_lost=on("lost"))
+    while not leaving.is_set():
+        message = consumer.poll(0.1)
+        if message is not None and message.error():
+            raise KafkaException(message.error())
+        if message is not None and message.partition() in unread:
+            unread.remove(message.partition())
+            print_event("reading", [message.partition()])
+    consumer.close()
+    print_event("left", [])
+
+
 def committed(bootstrap, group_id, topic, partitions):
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group_id})
     requested = [TopicPartition(topic, partition) for partition in range(int(partitions))]
     for committed_offset in consumer.committed(requested, timeout=30):
         print_line(partition=committed_offset.partition, offset=committed_offset.offset, metadata=getattr(committed_offset, "metadata", None))
     consumer.close()
+
+
+def transform(bootstrap, group_id, source, target, transactional_id, timeout_ms, batch):
+    producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": transactional_id, "transaction.timeout.ms": timeout_ms})
+    producer.init_transactions()
+    config = {"bootstrap.servers": bootstrap, "group.id": group_id, "auto.offset.reset": "earliest", "enable.auto.commit": False}
+    # After an abort the consumer goes back, and has to wait for the fetch that is under way.
+    consumer = Consumer(config | {"heartbeat.interval.ms": 200, "session.timeout.ms": 6000, "fetch.wait.max.ms": 50, "fetch.queue.backoff.ms": 10})
+    messages = []
+    # Records that were read before a rebalance are read again by the partitions' next owners.
+    consumer.subscribe([source], on_revoke=lambda *_: messages.clear())
+    ended, dice = input_end(), random.Random(transactional_id)
+    while not ended.is_set():
+        message = consumer.poll(0.05)
+        if message is not None and not message.error():
+            messages.append(message)
+        if messages and (message is None or len(messages) >= int(batch)):
+            if not copy(messages, consumer, producer, target, commits=dice.randrange(5) > 0):
+                for partition, offset in {it.partition(): it.offset() for it in reversed(messages)}.items():
+                    consumer.seek(TopicPartition(source, partition, offset))
+            messages.clear()
+    consumer.close()
+
+
+def copy(messages, consumer, producer, target, commits):
+    """Writes the records and their offsets in one transaction. Returns true if that was committed."""
+    last = {(it.topic(), it.partition()): it.offset() for it in messages}
+    offsets = [TopicPartition(topic, partition, offset + 1) for (topic, partition), offset in last.items()]
+    try:
+        producer.begin_transaction()
+        for message in messages:
+            producer.produce(target, message.value(), key=message.value())
+        retry(producer.send_offsets_to_transaction, offsets, consumer.consumer_group_metadata())
+        if commits:
+            retry(producer.commit_transaction)
+            return True
+        producer.flush()
+    except KafkaException as failure:
+        if failure.args[0].fatal():
+            raise
+    retry(producer.abort_transaction)
+    return False
+
+
+def retry(call, *arguments):
+    while True:
+        try:
+            return call(*arguments)
+        except KafkaException as failure:
+            if not failure.args[0].retriable():
+                raise
 
 
 def with_metadata(topic, partition, offset, metadata):
@@ -119,4 +216,4 @@ def log_in(topic):
 
 
 if __name__ == "__main__":
-    {"produce": produce, "consume": consume, "group": group, "committed": committed, "login": log_in}[sys.argv[1]](*sys.argv[2:])
+    {"produce": produce, "consume": consume, "group": group, "members": members, "committed": committed, "transform": transform, "login": log_in}[sys.argv[1]](*sys.argv[2:])

@@ -107,6 +107,16 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 50,
     },
     Proof {
+        name: "world-transactions",
+        shows: "Transactions on three simulated nodes under the same faults, with zombies and with requests that arrive late or twice, are \
+                whole, seen once if committed and never if aborted, and end within their timeout. The only exception is KAFKA-17754 in the \
+                older protocol, where the history shows the stray request; a case is one seed.",
+        method: Method::Test { file: "world_transactions" },
+        counted: "cases",
+        goal: 500,
+        round: 50,
+    },
+    Proof {
         name: "power-cut",
         shows: "Three simulated nodes that lose power at once lose no acknowledged record and have a leader for every partition again, \
                 also if one never returns. With `write.caching=true` they have leaders and equal replicas once all are back; a case is \
@@ -134,6 +144,15 @@ pub(crate) const PROOFS: &[Proof] = &[
         counted: "kills of a leader",
         goal: 100,
         round: 10,
+    },
+    Proof {
+        name: "cluster-transactions",
+        shows: "While coordinators and leaders of three nodes are killed and cut off, the transactions of librdkafka and of Java are whole \
+                with their offsets, seen once if committed and never if aborted, and none hangs; a case is one kill and one cut.",
+        method: Method::RealBinary { file: "cluster_transactions" },
+        counted: "cases",
+        goal: 20,
+        round: 5,
     },
     Proof {
         name: "cluster-restart",
@@ -188,6 +207,43 @@ pub(crate) const PROOFS: &[Proof] = &[
         shows: "MirrorMaker 2, Kafka Connect with a file sink and a file source, and a word count on Kafka Streams run against three \
                 nodes for five minutes without an error in their logs, and the count equals a recount.",
         method: Method::RealBinaryAlone { file: "moving", module: "applications::" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "exactly-once",
+        shows: "Workers of librdkafka and of Java that abort by chance write one output for each of a million inputs, while they, their \
+                coordinators and the leaders are killed. No last stable offset stands for longer than a transaction's timeout and a \
+                change of coordinators.",
+        method: Method::RealBinaryAlone { file: "exactly_once", module: "pipeline::" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "consumer-groups",
+        shows: "Among 50 members of librdkafka and Java that join, leave and are killed, none of 200 partitions ever has two owners. The \
+                group goes from the classic protocol to that of KIP-848 and back without a fenced member, and a rolling restart stops no \
+                partition for more than a second.",
+        method: Method::RealBinaryAlone { file: "every_client", module: "consumer_groups::" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "streams",
+        shows: "A word count on Kafka Streams with `exactly_once_v2` equals a recount, after two of three brokers were killed in turn.",
+        method: Method::RealBinaryAlone { file: "exactly_once", module: "streams::" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "transaction-cost",
+        shows: "In librdkafka's transactions of 100 records, a second of the node's CPU serves at least 3 times the records that it does \
+                in Apache Kafka, with one producer and with 32.",
+        method: Method::RealBinaryAlone { file: "exactly_once", module: "cost::" },
         counted: "cases",
         goal: 1,
         round: 1,

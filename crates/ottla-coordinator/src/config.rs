@@ -1,11 +1,12 @@
 //! [`Config`]: the settings that the coordinator of a shard is run with.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::MemberMemory;
+use crate::{Assignor, Cluster, MemberMemory};
 
 /// The broker settings that concern groups. The setting's name stands beside each field; the defaults are in the settings' table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Config {
     /// Delay of an empty group's first rebalance, during which more members may join: `group.initial.rebalance.delay.ms`.
     pub initial_rebalance_delay: Duration,
@@ -23,4 +24,25 @@ pub struct Config {
     pub offsets_retention: Duration,
     /// Interval between two searches for expired offsets: `offsets.retention.check.interval.ms`.
     pub offsets_retention_check_interval: Duration,
+    /// The topics, and the settings of consumer groups.
+    pub cluster: Arc<dyn Cluster>,
+}
+
+/// The settings of one group whose coordinator assigns the partitions. Their names begin with `group.consumer.`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConsumerConfig {
+    /// The time that a member may be silent before it is removed: `session.timeout.ms`.
+    pub session_timeout: Duration,
+    /// The time between the heartbeats of a member that waits for nothing: `heartbeat.interval.ms`.
+    pub heartbeat_interval: Duration,
+    /// The time for which members that join are gathered for one assignment: `assignment.interval.ms`.
+    pub assignment_interval: Duration,
+    /// The most members: `max.size`.
+    pub members_max: usize,
+    /// The assignors that members may choose; the first serves those that do not: `assignors`.
+    pub assignors: Vec<Assignor>,
+    /// True if a classic group with members may become a consumer group: `migration.policy`.
+    pub may_upgrade: bool,
+    /// True if a consumer group with only classic members becomes a classic group: `migration.policy`.
+    pub may_downgrade: bool,
 }

@@ -14,6 +14,15 @@ pub enum Error {
     /// a group in the state `Dead`.
     #[error("there is no such group")]
     GroupNotFound,
+    /// `GROUP_ID_NOT_FOUND`: the request is for a classic group and this is a consumer group, or the other way round.
+    #[error("the group is of another type")]
+    OtherGroupType,
+    /// `GROUP_ID_NOT_FOUND`: a member of the newer protocol cannot join a classic group.
+    #[error("the classic group cannot become a consumer group: {reason}")]
+    CannotUpgrade {
+        /// The obstacle.
+        reason: &'static str,
+    },
     /// `NON_EMPTY_GROUP`: a group with members is not deleted, nor are its offsets unless it is a consumer group.
     #[error("the group has members")]
     NonEmptyGroup,
@@ -34,6 +43,35 @@ pub enum Error {
     IllegalGeneration {
         /// The group's generation.
         current: i32,
+    },
+    /// `UNRELEASED_INSTANCE_ID`: a static member joins a consumer group while its predecessor has neither left nor timed out.
+    #[error("a running member has the group instance id")]
+    UnreleasedInstance,
+    /// `FENCED_MEMBER_EPOCH`: a heartbeat has another epoch than its member.
+    #[error("the member's epoch is {current}: it must give up its partitions and join again")]
+    FencedMemberEpoch {
+        /// The member's epoch.
+        current: i32,
+    },
+    /// `STALE_MEMBER_EPOCH`: a request for offsets has another epoch than its member, which tries again after its next heartbeat.
+    #[error("the member's epoch is {current}")]
+    StaleMemberEpoch {
+        /// The member's epoch.
+        current: i32,
+    },
+    /// `INVALID_REQUEST`: a heartbeat lacks a field, or has one that makes no sense.
+    #[error("{flaw}")]
+    InvalidHeartbeat {
+        /// What is wrong with it.
+        flaw: &'static str,
+    },
+    /// `UNSUPPORTED_ASSIGNOR`: not one of `group.consumer.assignors`.
+    #[error("the assignor {name} is not one of {supported}")]
+    UnsupportedAssignor {
+        /// The name that the member has sent.
+        name: String,
+        /// The names that it could send.
+        supported: String,
     },
     /// `INCONSISTENT_GROUP_PROTOCOL`: another protocol type than the group's, or no protocol that all members share.
     #[error("the member's protocols are not the group's")]
@@ -66,6 +104,10 @@ pub enum Error {
     /// `OFFSET_METADATA_TOO_LARGE`: longer than `offset.metadata.max.bytes`.
     #[error("the metadata of the offset is too long")]
     OffsetMetadataTooLarge,
+    /// `COORDINATOR_NOT_AVAILABLE`: open transactions have so many offsets in the shard that there is no room for more. The client tries
+    /// again.
+    #[error("the offsets of open transactions take all the memory for them")]
+    PendingOffsetsFull,
     /// `INVALID_REQUEST`: Kafka's record schemas have no room for the field, which is 32,767 bytes.
     #[error("{field} is longer than 32767 bytes")]
     FieldTooLong {

@@ -1,6 +1,7 @@
-//! A group: its members, as the classic protocol keeps them, and its committed offsets.
+//! A group: its members, as one of two protocols keeps them, and its committed offsets.
 //!
 //! - `classic/`: membership and rebalances, one file per request. Most of it lives in memory only; what a rebalance ends with is recorded.
+//! - `consumer/`: membership where the coordinator assigns the partitions (KIP-848). All of it but the timeouts is recorded.
 //! - `offsets/`: committed offsets, all of them recorded.
 //! - `shard/`: all groups of one partition, and the operations on them.
 //!
@@ -8,32 +9,61 @@
 //! installs the copy or applies the records.
 
 pub(crate) mod classic;
+pub(crate) mod consumer;
 pub(crate) mod offsets;
 pub(crate) mod shard;
 
 use std::sync::Arc;
 
-use classic::ClassicGroup;
+use ottla_base::Instant;
+
+use classic::{ClassicGroup, ListedGroup};
+use consumer::ConsumerGroup;
 use offsets::Offsets;
 
 use crate::record::Record;
 
 /// One group of a shard. Its first member or committed offset creates it, and its tombstone deletes it.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Group {
     /// The members. A group that only commits offsets (a *simple* one) has none and no protocol type.
     pub(crate) classic: ClassicGroup,
     /// True if the log holds a GroupMetadata record of the group. That record is then the last settled state of `classic`.
     pub(crate) is_recorded: bool,
+    /// The members, if the log has records of a consumer group. `classic` is then empty, and not recorded.
+    pub(crate) consumer: Option<Box<ConsumerGroup>>,
     /// The committed offsets.
     pub(crate) offsets: Offsets,
 }
 
 impl Group {
-    /// The tombstones that delete an empty group: one for each offset, and last the group's own. That one is written even if the group has
-    /// no GroupMetadata record, because Kafka takes a group that has only committed offsets for one that still exists.
+    /// True if the group has no members and is not in a rebalance.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.consumer.as_ref().map_or(self.classic.is_empty(), |consumer| consumer.is_empty())
+    }
+
+    /// The earliest time at which a timeout of a member or a rebalance passes.
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        self.consumer.as_ref().map_or_else(|| self.classic.next_deadline(), |consumer| consumer.next_deadline())
+    }
+
+    /// The group as ListGroups returns it.
+    pub(crate) fn list(&self, group_id: &Arc<str>) -> ListedGroup {
+        self.consumer.as_ref().map_or_else(|| self.classic.list(group_id), |consumer| consumer.list(group_id))
+    }
+
+    /// The tombstones that delete an empty group: one for each offset, and last the group's own.
     pub(crate) fn tombstones(&self, group_id: &Arc<str>) -> Vec<Record> {
         let offsets = self.offsets.partitions().map(|partition| Record::offset_tombstone(group_id, &partition));
-        offsets.chain([Record::group_tombstone(group_id)]).collect()
+        offsets.chain(self.own_tombstones(group_id)).collect()
+    }
+
+    /// The tombstones of the group's membership. A classic group's is written even if the group has no GroupMetadata record, because Kafka
+    /// takes a group that has only committed offsets for one that still exists.
+    pub(crate) fn own_tombstones(&self, group_id: &Arc<str>) -> Vec<Record> {
+        match &self.consumer {
+            Some(consumer) => Record::of_consumers(group_id, consumer.tombstones()),
+            None => vec![Record::group_tombstone(group_id)],
+        }
     }
 }

@@ -1,12 +1,18 @@
 //! Shared test tools: requests, a partition in memory that can refuse appends, and a coordinator whose every step is replayed.
 
-use std::collections::BTreeMap;
+mod cluster;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{Instant, LeaderEpoch, Offset, PartitionIndex, SeededEntropy, Timestamp, TopicName, TopicPartition};
-use ottla_records::Batch;
+use ottla_base::{
+    Instant, LeaderEpoch, Offset, PartitionIndex, SeededEntropy, Timestamp, TopicId, TopicName, TopicPartition, Uuid,
+};
+use ottla_records::{Batch, BatchBuilder};
+
+pub(crate) use cluster::{HEARTBEAT_INTERVAL, TestCluster};
 
 use crate::group::classic::Member;
 use crate::{
@@ -37,11 +43,17 @@ pub(crate) fn config() -> Config {
         offset_metadata_max: 4096,
         offsets_retention: RETENTION,
         offsets_retention_check_interval: CHECK_INTERVAL,
+        cluster: Arc::new(TestCluster::default()),
     }
 }
 
 pub(crate) fn partition(topic: &str, partition: i32) -> TopicPartition {
     TopicPartition::new(TopicName::new(topic).unwrap(), PartitionIndex(partition))
+}
+
+/// A partition of a topic that has been deleted.
+pub(crate) fn deleted(topic: &str, index: i32) -> crate::DeletedPartition {
+    crate::DeletedPartition { topic_id: TopicId(Uuid([1; 16])), topic_partition: partition(topic, index) }
 }
 
 /// A consumer's subscription, version 0.
@@ -97,8 +109,32 @@ impl MemoryLog {
         self.batches.len()
     }
 
-    pub(crate) fn push(&mut self, batch: Batch) {
-        self.append(LeaderEpoch(0), batch).unwrap();
+    /// The log after a compaction that has removed the records for which `removes` is true. It is asked for each record that a later one
+    /// has replaced, and for each tombstone before which its key has no record left.
+    pub(crate) fn compacted(&self, mut removes: impl FnMut() -> bool) -> MemoryLog {
+        let mut records = Vec::new();
+        for batch in &self.batches {
+            records.extend(batch.records(1 << 30).map(Result::unwrap).map(|record| (record.key, record.value)));
+        }
+        let last: BTreeMap<_, _> = records.iter().enumerate().map(|(at, (key, _))| (key, at)).collect();
+        let (mut kept, mut batch) = (BTreeSet::new(), BatchBuilder::default());
+        for (at, (key, value)) in records.iter().enumerate() {
+            let is_obsolete = last[key] > at || (value.is_none() && !kept.contains(key));
+            if !(is_obsolete && removes()) {
+                kept.insert(key);
+                batch.append(Timestamp(0), key.as_deref(), value.as_deref());
+            }
+        }
+        let mut log = MemoryLog::default();
+        if batch.record_count() > 0 {
+            log.push(batch.build());
+        }
+        log
+    }
+
+    /// Appends `batch`, and returns the offset after it.
+    pub(crate) fn push(&mut self, batch: Batch) -> Offset {
+        self.append(LeaderEpoch(0), batch).unwrap()
     }
 }
 
@@ -134,7 +170,7 @@ impl Coordinator {
         Coordinator::load(MemoryLog::default(), config(), now)
     }
 
-    fn load(log: MemoryLog, config: Config, now: Now) -> Coordinator {
+    pub(crate) fn load(log: MemoryLog, config: Config, now: Now) -> Coordinator {
         let entropy = Arc::new(SeededEntropy::new(now.wall.0 as u64));
         let (shard, _) = GroupShard::load(log, LeaderEpoch(0), config, entropy, || now).unwrap();
         Coordinator { shard, now, completed: BTreeMap::new() }
@@ -168,7 +204,8 @@ impl Coordinator {
         response
     }
 
-    fn note<R>(&mut self, outcome: Outcome<R>) -> R {
+    /// Like [`Coordinator::step`], without the replay.
+    pub(crate) fn note<R>(&mut self, outcome: Outcome<R>) -> R {
         assert_eq!(outcome.wait_for, self.shard.writer().end_offset, "a response waits for all applied records");
         for completion in outcome.completions {
             assert_eq!(self.completed.insert(completion.ticket, completion.reply), None, "completed once");
@@ -274,7 +311,7 @@ impl Coordinator {
     /// The committed offset of a partition.
     pub(crate) fn committed(&self, partition: &TopicPartition) -> Option<i64> {
         let outcome = self.shard.fetch_offsets(GROUP, Some(std::slice::from_ref(partition)));
-        outcome.response.into_iter().next().unwrap().1.map(|committed| committed.offset.0)
+        outcome.response.into_iter().next().unwrap().committed.map(|committed| committed.offset.0)
     }
 
     /// The ids of all groups, and their states.

@@ -37,14 +37,15 @@ pub use describe::{DescribedGroup, DescribedMember, GroupState, ListedGroup};
 pub use heartbeat::Heartbeat;
 pub use join::{JoinGroup, JoinedGroup, JoinedMember};
 pub use leave::{LeaveGroup, LeavingMember};
-pub(crate) use member::Member;
 pub use member::Protocol;
+pub(crate) use member::{Member, millis};
+pub(crate) use member_memory::Charge;
 pub use member_memory::MemberMemory;
+pub(crate) use subscription::CONSUMER;
 pub use sync::{SyncGroup, SyncedGroup};
 
 use crate::group::shard::{Completions, ParkedReply, Ticket};
 use crate::{Config, Error, Now};
-use member_memory::Charge;
 use rebalance::JoinPhase;
 
 /// The settings and the time that an operation on members uses.
@@ -142,6 +143,11 @@ impl ClassicGroup {
         self.state_timestamp
     }
 
+    /// The number of the last generation that has begun.
+    pub(crate) fn generation_id(&self) -> i32 {
+        self.generation_id
+    }
+
     fn is_leader(&self, member_id: &str) -> bool {
         self.leader.as_deref() == Some(member_id)
     }
@@ -207,10 +213,10 @@ impl ClassicGroup {
         }
     }
 
-    /// Completes all parked requests with `NotCoordinator`, because the shard is being dropped.
-    pub(crate) fn resign(&mut self, effects: &mut Effects) {
+    /// Completes all parked requests with `error`, because the group is being dropped.
+    pub(crate) fn complete_all(&mut self, error: &Error, effects: &mut Effects) {
         for member in self.members_mut() {
-            member.complete_all(&Error::NotCoordinator, effects);
+            member.complete_all(error, effects);
         }
     }
 

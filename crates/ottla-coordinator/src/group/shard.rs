@@ -1,14 +1,18 @@
 //! [`GroupShard`]: the groups of one partition of `__consumer_offsets`, and the only path by which they change.
 //!
 //! - `members.rs`, `offsets.rs`: one method for each request. `outcome.rs`: their results.
-//! - `groups.rs`: the state machine, with the effect of each record.
+//! - `consumers.rs`: the requests for consumer groups, which consist of the steps in `steps.rs`.
+//! - `groups.rs`: the state machine, with the effect of each record. `transactions.rs`: its index of pending offsets.
 
+mod consumers;
 mod groups;
 mod members;
 mod offsets;
 mod outcome;
 #[cfg(test)]
 mod replay;
+mod steps;
+mod transactions;
 
 use std::sync::Arc;
 
@@ -22,7 +26,7 @@ pub use outcome::{Completion, Outcome, ParkedReply, Ticket};
 use crate::group::classic::{ClassicGroup, Context, Effects};
 use crate::record::Record;
 use crate::runtime::{Deadlines, Journal, RETRY_DELAY};
-use crate::{AppendError, Config, LoadError, LoadReport, Now, PartitionWriter};
+use crate::{AppendError, Config, Error, LoadError, LoadReport, Now, PartitionWriter};
 
 /// The groups of one partition of `__consumer_offsets`, on the node that leads it.
 ///
@@ -58,7 +62,7 @@ impl<W: PartitionWriter> GroupShard<W> {
         groups.on_loaded(Context { config: &config, now });
         let mut deadlines = Deadlines::default();
         for (group_id, group) in groups.iter() {
-            deadlines.set(group_id, group.classic.next_deadline());
+            deadlines.set(group_id, group.next_deadline());
         }
         let next_expiry = now.monotonic + config.offsets_retention_check_interval;
         Ok((GroupShard { journal, config, entropy, groups, deadlines, next_expiry, next_ticket: 0 }, report))
@@ -81,7 +85,7 @@ impl<W: PartitionWriter> GroupShard<W> {
         let group_ids: Vec<_> = self.groups.iter().map(|(group_id, _)| group_id.clone()).collect();
         for group_id in group_ids {
             if let Some(group) = self.groups.get_mut(&group_id) {
-                group.classic.resign(&mut effects);
+                group.classic.complete_all(&Error::NotCoordinator, &mut effects);
             }
         }
         completions(effects.completions)
@@ -97,6 +101,12 @@ impl<W: PartitionWriter> GroupShard<W> {
     pub fn on_time(&mut self, now: Now) -> Outcome<()> {
         let mut completed = Vec::new();
         while let Some(group_id) = self.deadlines.pop_due(now.monotonic) {
+            if self.has_consumers(&group_id) {
+                if self.expire_consumers(&group_id, now).is_err() {
+                    self.deadlines.set(&group_id, Some(now.monotonic + RETRY_DELAY));
+                }
+                continue;
+            }
             let on_time = |classic: &mut ClassicGroup, context: Context<'_>, effects: &mut Effects| {
                 classic.on_time(context, effects);
             };
@@ -120,7 +130,7 @@ impl<W: PartitionWriter> GroupShard<W> {
         let groups = self.groups.iter();
         let tombstones = groups.flat_map(|(group_id, group)| group.expire(group_id, retention, now.wall)).collect();
         // After an error the appended tombstones hold, and the next check finds the other expired offsets again.
-        let _ = self.append_tombstones(tombstones, now);
+        let _ = self.append_in_parts(tombstones, now);
     }
 
     /// Changes a copy of a group's membership, records it if necessary, and installs it. Returns `None` if there is no such group.
@@ -166,8 +176,8 @@ impl<W: PartitionWriter> GroupShard<W> {
         self.journal.append(&mut self.groups, records, now.wall)
     }
 
-    fn append_tombstones(&mut self, records: Vec<Record>, now: Now) -> Result<(), AppendError> {
-        self.journal.append_tombstones(&mut self.groups, records, now.wall)
+    fn append_in_parts(&mut self, records: Vec<Record>, now: Now) -> Result<(), AppendError> {
+        self.journal.append_in_parts(&mut self.groups, records, now.wall)
     }
 
     fn config(&self) -> &Config {

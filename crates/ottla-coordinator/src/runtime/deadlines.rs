@@ -35,6 +35,16 @@ impl Deadlines {
         self.by_time.first().map(|(deadline, _)| *deadline)
     }
 
+    /// True if the key has a deadline.
+    pub(crate) fn has(&self, key: &str) -> bool {
+        self.by_key.contains_key(key)
+    }
+
+    /// The keys whose deadlines have passed, the earliest first.
+    pub(crate) fn due(&self, now: Instant) -> impl Iterator<Item = &Arc<str>> {
+        self.by_time.iter().take_while(move |(deadline, _)| *deadline <= now).map(|(_, key)| key)
+    }
+
     /// Removes and returns the key with the earliest deadline, if that has passed.
     pub(crate) fn pop_due(&mut self, now: Instant) -> Option<Arc<str>> {
         let (_, key) = self.by_time.first().filter(|(deadline, _)| *deadline <= now)?.clone();

@@ -4,14 +4,14 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use ottla_base::{LeaderEpoch, Offset, ProducerId, Timestamp};
-use ottla_records::{Batch, BatchBuilder, TransactionResult};
+use ottla_records::{Batch, BatchBuilder, NO_SEQUENCE, TransactionResult};
 
 use super::{PartitionWriter, Producer, StateMachine};
 use crate::AppendError;
 use crate::record::Encoded;
 
-/// Size in bytes at which a batch of tombstones is closed and the next one begins. It is well below any `max.message.bytes`.
-const TOMBSTONE_BATCH_BYTES: usize = 256 << 10;
+/// Size in bytes at which a batch of [`Journal::append_in_parts`] is closed and the next one begins. It is well below any `max.message.bytes`.
+const PART_BYTES: usize = 256 << 10;
 
 /// Delay after which a deadline is handled again if its record could not be appended.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -66,9 +66,9 @@ impl<W: PartitionWriter> Journal<W> {
         Ok(end_offset)
     }
 
-    /// Appends any number of tombstones, in several batches if necessary. After an error the batches already appended hold, and the caller
+    /// Appends any number of records, in several batches if necessary. After an error the batches already appended hold, and the caller
     /// can try again.
-    pub(crate) fn append_tombstones<M: StateMachine>(
+    pub(crate) fn append_in_parts<M: StateMachine>(
         &mut self,
         machine: &mut M,
         records: Vec<M::Record>,
@@ -76,7 +76,7 @@ impl<W: PartitionWriter> Journal<W> {
     ) -> Result<(), AppendError> {
         let mut records = VecDeque::from(records);
         while !records.is_empty() {
-            self.append_front(machine, &mut records, TOMBSTONE_BATCH_BYTES, None, now)?;
+            self.append_front(machine, &mut records, PART_BYTES, None, now)?;
         }
         Ok(())
     }
@@ -91,8 +91,8 @@ impl<W: PartitionWriter> Journal<W> {
         now: Timestamp,
     ) -> Result<(), AppendError> {
         let mut batch = match producer {
-            // As in Kafka, a coordinator's batches all begin at sequence 0.
-            Some(Producer { id, epoch }) => BatchBuilder::default().producer(id, epoch, 0).transactional(),
+            // The producer numbers only the batches that it makes itself.
+            Some(Producer { id, epoch }) => BatchBuilder::default().producer(id, epoch, NO_SEQUENCE).transactional(),
             None => BatchBuilder::default(),
         };
         for record in records.iter() {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::{ClassicGroup, Member, Phase};
 
-/// The state of a classic group, by Kafka's names.
+/// The state of a group, by Kafka's names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GroupState {
     /// The group has no members, but may have offsets.
@@ -16,6 +16,10 @@ pub enum GroupState {
     PreparingRebalance,
     /// The leader is computing the assignment.
     CompletingRebalance,
+    /// A consumer group has changed, and its coordinator has not assigned the partitions anew yet.
+    Assigning,
+    /// Members of a consumer group are giving up partitions, or waiting for some.
+    Reconciling,
     /// Every member has its assignment.
     Stable,
     /// There is no such group. Only DescribeGroups below version 6 reports it; see [`crate::Error::GroupNotFound`].
@@ -29,6 +33,8 @@ impl GroupState {
             GroupState::Empty => "Empty",
             GroupState::PreparingRebalance => "PreparingRebalance",
             GroupState::CompletingRebalance => "CompletingRebalance",
+            GroupState::Assigning => "Assigning",
+            GroupState::Reconciling => "Reconciling",
             GroupState::Stable => "Stable",
             GroupState::Dead => "Dead",
         }
@@ -46,6 +52,8 @@ impl fmt::Display for GroupState {
 pub struct ListedGroup {
     /// The group id.
     pub group_id: Arc<str>,
+    /// Kafka's name of the group's type: `classic` or `consumer`.
+    pub group_type: &'static str,
     /// The protocol type; empty for a group that only commits offsets.
     pub protocol_type: Arc<str>,
     /// Its state.
@@ -96,7 +104,7 @@ impl ClassicGroup {
     /// The group as ListGroups returns it.
     pub(crate) fn list(&self, group_id: &Arc<str>) -> ListedGroup {
         let protocol_type = self.protocol_type.clone().unwrap_or_default();
-        ListedGroup { group_id: group_id.clone(), protocol_type, state: self.state() }
+        ListedGroup { group_id: group_id.clone(), group_type: "classic", protocol_type, state: self.state() }
     }
 
     /// The group as DescribeGroups returns it.

@@ -119,7 +119,7 @@ impl JoinGroup {
     }
 
     /// A copy of the protocols that does not share the request's buffer.
-    pub(super) fn copy_protocols(&self) -> Arc<[Protocol]> {
+    pub(crate) fn copy_protocols(&self) -> Arc<[Protocol]> {
         let copy =
             |own: &Protocol| Protocol { name: own.name.clone(), metadata: Bytes::copy_from_slice(&own.metadata) };
         self.protocols.iter().map(copy).collect()

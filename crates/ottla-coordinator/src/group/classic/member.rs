@@ -54,7 +54,7 @@ pub(super) fn size_in_memory(client_id: &str, group_instance_id: Option<&str>, p
 }
 
 /// Converts a timeout from a request. A negative one counts as zero.
-pub(super) fn millis(timeout_ms: i32) -> Duration {
+pub(crate) fn millis(timeout_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
 }
 

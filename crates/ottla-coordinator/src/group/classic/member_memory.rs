@@ -33,7 +33,7 @@ impl MemberMemory {
 
     /// Checks that there is room for what members say, in place of `replaced` bytes. `sizes` has the number of bytes for each member.
     /// Errors: `MemberMemoryFull`.
-    pub(super) fn check(&self, sizes: impl IntoIterator<Item = usize>, replaced: usize) -> Result<(), Error> {
+    pub(crate) fn check(&self, sizes: impl IntoIterator<Item = usize>, replaced: usize) -> Result<(), Error> {
         let (bytes, longest) =
             sizes.into_iter().fold((0, 0), |(bytes, longest), size| (bytes + size, size.max(longest)));
         let bytes_max = if longest <= SHORT_BYTES { self.bytes_max } else { self.bytes_max / 4 * 3 };
@@ -42,24 +42,15 @@ impl MemberMemory {
     }
 
     /// Takes `bytes`. The caller has checked that there is room; what is loaded from the log is always taken.
-    pub(super) fn charge(&self, bytes: usize) -> Charge {
+    pub(crate) fn charge(&self, bytes: usize) -> Charge {
         self.held_bytes.fetch_add(bytes, Ordering::Relaxed);
         Charge { _taken: Some(Arc::new(Taken { bytes, held_bytes: self.held_bytes.clone() })) }
     }
 }
 
-/// Two are equal if they share their memory.
-impl PartialEq for MemberMemory {
-    fn eq(&self, other: &MemberMemory) -> bool {
-        Arc::ptr_eq(&self.held_bytes, &other.held_bytes)
-    }
-}
-
-impl Eq for MemberMemory {}
-
 /// Bytes taken from a [`MemberMemory`], or none. They are returned when the last clone is dropped.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Charge {
+pub(crate) struct Charge {
     _taken: Option<Arc<Taken>>,
 }
 

@@ -12,24 +12,33 @@ impl ClassicGroup {
     /// The record of a settled group.
     pub(crate) fn metadata(&self) -> GroupMetadata {
         debug_assert!(self.is_settled(), "only a settled group is recorded");
-        let protocol_name = self.protocol_name.as_deref().unwrap_or_default();
-        let member = |(member_id, member): (&Arc<str>, &Arc<Member>)| MemberMetadata {
-            member_id: member_id.clone(),
-            group_instance_id: member.group_instance_id.clone(),
-            client_id: member.client_id.clone(),
-            client_host: member.client_host.clone(),
-            rebalance_timeout_ms: member.rebalance_timeout_ms,
-            session_timeout_ms: member.session_timeout_ms,
-            subscription: member.metadata(protocol_name).cloned().expect("all members support what was chosen"),
-            assignment: member.assignment.clone(),
-        };
         GroupMetadata {
             protocol_type: self.protocol_type.clone().unwrap_or_default(),
             generation_id: self.generation_id,
             protocol_name: self.protocol_name.clone(),
             leader: self.leader.clone(),
             state_timestamp: self.state_timestamp,
-            members: self.members.iter().map(member).collect(),
+            members: self.members.iter().map(|(member_id, member)| self.member_metadata(member_id, member)).collect(),
+        }
+    }
+
+    /// The members with all their protocols, in any phase of the group.
+    pub(crate) fn migrating_members(&self) -> Vec<(MemberMetadata, Arc<[Protocol]>)> {
+        self.members.iter().map(|(id, member)| (self.member_metadata(id, member), member.protocols.clone())).collect()
+    }
+
+    /// A member with the subscription of the chosen protocol. During a rebalance it may lack that one, and then its first counts.
+    fn member_metadata(&self, member_id: &Arc<str>, member: &Member) -> MemberMetadata {
+        let chosen = self.protocol_name.as_deref().and_then(|name| member.metadata(name));
+        MemberMetadata {
+            member_id: member_id.clone(),
+            group_instance_id: member.group_instance_id.clone(),
+            client_id: member.client_id.clone(),
+            client_host: member.client_host.clone(),
+            rebalance_timeout_ms: member.rebalance_timeout_ms,
+            session_timeout_ms: member.session_timeout_ms,
+            subscription: chosen.unwrap_or(&member.protocols[0].metadata).clone(),
+            assignment: member.assignment.clone(),
         }
     }
 

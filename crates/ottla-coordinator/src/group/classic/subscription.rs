@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use super::ClassicGroup;
 
-const CONSUMER: &str = "consumer";
+/// The protocol type of consumers.
+pub(crate) const CONSUMER: &str = "consumer";
 
 impl ClassicGroup {
     /// True if the members use the consumer protocol, so that the broker can read their subscriptions.

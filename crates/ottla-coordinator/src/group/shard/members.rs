@@ -26,14 +26,22 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     fn try_join(&mut self, request: &JoinGroup, ticket: Ticket, now: Now) -> Result<Completions, Error> {
         request.check(self.config())?;
+        if self.has_consumers(&request.group_id) {
+            let joined = self.join_consumers(request, self.new_member_id(request), now);
+            return Ok(vec![(ticket, ParkedReply::Join(joined))]);
+        }
         let (group_id, mut next, records) = match self.groups.get_key_value(&request.group_id) {
-            Some((group_id, group)) => (group_id.clone(), group.classic.clone(), Vec::new()),
-            None if request.member_id.is_empty() => {
-                let (group_id, group) = (Arc::<str>::from(request.group_id.as_str()), ClassicGroup::new(now));
-                let record = Record::GroupMetadata { group_id: group_id.clone(), value: Some(group.metadata()) };
-                (group_id, group, vec![record])
+            Some((group_id, group)) if group.consumer.is_none() => {
+                (group_id.clone(), group.classic.clone(), Vec::new())
             }
-            None => return Err(Error::UnknownMember),
+            // A classic group takes the place of a consumer group without members, and keeps its offsets.
+            replaced if request.member_id.is_empty() => {
+                let (group_id, group) = (Arc::<str>::from(request.group_id.as_str()), ClassicGroup::new(now));
+                let mut records = replaced.map_or_else(Vec::new, |(_, replaced)| replaced.own_tombstones(&group_id));
+                records.push(Record::GroupMetadata { group_id: group_id.clone(), value: Some(group.metadata()) });
+                (group_id, group, records)
+            }
+            _ => return Err(Error::UnknownMember),
         };
         let member_id = self.new_member_id(request);
         let mut effects = Effects::default();
@@ -66,6 +74,9 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     fn try_sync(&mut self, request: &SyncGroup, ticket: Ticket, now: Now) -> Result<Completions, Error> {
         check_group_id(&request.group_id)?;
+        if self.has_consumers(&request.group_id) {
+            return Ok(vec![(ticket, ParkedReply::Sync(self.sync_consumer(request, now)))]);
+        }
         let sync = |classic: &mut ClassicGroup, context: Context<'_>, effects: &mut Effects| {
             classic.sync(request, ticket, context, effects)
         };
@@ -84,6 +95,9 @@ impl<W: PartitionWriter> GroupShard<W> {
     /// the session too.
     pub fn heartbeat(&mut self, request: &Heartbeat, now: Now) -> Outcome<Result<(), Error>> {
         let result = check_group_id(&request.group_id).and_then(|()| {
+            if self.has_consumers(&request.group_id) {
+                return self.classic_heartbeat(request, now);
+            }
             let group = self.groups.get_mut(&request.group_id).ok_or(Error::UnknownMember)?;
             group.classic.heartbeat(request, now)
         });
@@ -96,6 +110,10 @@ impl<W: PartitionWriter> GroupShard<W> {
         if let Err(error) = check_group_id(&request.group_id) {
             return self.outcome(Err(error), Vec::new());
         }
+        if self.has_consumers(&request.group_id) {
+            let results = self.leave_consumers(request, now);
+            return self.outcome(results, Vec::new());
+        }
         let leave = |classic: &mut ClassicGroup, context: Context<'_>, effects: &mut Effects| {
             classic.leave(&request.members, context, effects)
         };
@@ -106,15 +124,19 @@ impl<W: PartitionWriter> GroupShard<W> {
         }
     }
 
-    /// DescribeGroups. Errors: `GroupNotFound`.
+    /// DescribeGroups. Errors: `GroupNotFound`, `OtherGroupType`.
     pub fn describe_group(&self, group_id: &str) -> Outcome<Result<DescribedGroup, Error>> {
-        let group = self.groups.get(group_id).ok_or(Error::GroupNotFound);
-        self.outcome(group.map(|group| group.classic.describe()), Vec::new())
+        let described = match self.groups.get(group_id) {
+            Some(group) if group.consumer.is_none() => Ok(group.classic.describe()),
+            Some(_) => Err(Error::OtherGroupType),
+            None => Err(Error::GroupNotFound),
+        };
+        self.outcome(described, Vec::new())
     }
 
     /// ListGroups. Returns all groups of the shard, ordered by id.
     pub fn list_groups(&self) -> Outcome<Vec<ListedGroup>> {
-        let listed = self.groups.iter().map(|(group_id, group)| group.classic.list(group_id));
+        let listed = self.groups.iter().map(|(group_id, group)| group.list(group_id));
         self.outcome(listed.collect(), Vec::new())
     }
 
@@ -127,11 +149,11 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     fn try_delete(&mut self, group_id: &str, now: Now) -> Result<(), Error> {
         let (group_id, group) = self.groups.get_key_value(group_id).ok_or(Error::GroupNotFound)?;
-        if !group.classic.is_empty() {
+        if !group.is_empty() {
             return Err(Error::NonEmptyGroup);
         }
         let tombstones = group.tombstones(group_id);
-        Ok(self.append_tombstones(tombstones, now)?)
+        Ok(self.append_in_parts(tombstones, now)?)
     }
 }
 

@@ -45,3 +45,10 @@ pub struct Outcome<R> {
     /// The end offset of all records that the shard has applied.
     pub wait_for: Offset,
 }
+
+impl<R> Outcome<R> {
+    /// The outcome with another response.
+    pub fn map<T>(self, change: impl FnOnce(R) -> T) -> Outcome<T> {
+        Outcome { response: change(self.response), completions: self.completions, wait_for: self.wait_for }
+    }
+}

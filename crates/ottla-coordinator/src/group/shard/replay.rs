@@ -18,6 +18,14 @@ impl GroupShard<MemoryLog> {
         &mut self.journal.writer
     }
 
+    /// Compares a group with that of a shard that was loaded from a compacted log.
+    pub(crate) fn assert_same_group(&self, loaded: &GroupShard<MemoryLog>, group_id: &str, now: Now) {
+        match (self.groups.get(group_id), loaded.groups.get(group_id)) {
+            (Some(live), Some(loaded)) => assert_same(&group_id.into(), live, loaded, now.wall),
+            (live, loaded) => assert_eq!(live.is_some(), loaded.is_some(), "{group_id}"),
+        }
+    }
+
     /// Loads a second shard from the log and compares it with this one.
     pub(crate) fn assert_replays(&self, now: Now) {
         let entropy = Arc::new(SeededEntropy::new(1));
@@ -43,6 +51,11 @@ impl GroupShard<MemoryLog> {
 fn assert_same(group_id: &Arc<str>, live: &Group, replayed: &Group, wall: Timestamp) {
     assert_eq!(live.offsets, replayed.offsets, "{group_id}");
     assert_eq!(live.is_recorded, replayed.is_recorded, "{group_id}");
+    assert_eq!(live.consumer.is_some(), replayed.consumer.is_some(), "{group_id}");
+    if let (Some(consumer), Some(replayed)) = (&live.consumer, &replayed.consumer) {
+        assert!(!live.is_recorded && live.classic.is_empty(), "{group_id} is of one type");
+        consumer.assert_same(replayed);
+    }
     let expired_after =
         |group: &Group, after_ms: i64| group.expire(group_id, RETENTION, Timestamp(wall.0.saturating_add(after_ms)));
     let retention_ms = RETENTION.as_millis() as i64;

@@ -1,0 +1,132 @@
+//! A classic group becomes a consumer group when the first member of the newer protocol joins, and a classic one again when the last has
+//! left. Members keep their ids, generations and partitions.
+
+use std::sync::Arc;
+
+use ottla_base::Timestamp;
+
+use super::ConsumerGroup;
+use super::members::distinct;
+use crate::group::classic::{CONSUMER, ClassicGroup};
+use crate::partitions::Partitions;
+use crate::record::embedded::{Assignment, Subscription};
+use crate::record::{
+    ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, GroupMetadata, MemberMetadata,
+    TargetEpoch,
+};
+use crate::{ConsumerConfig, Error, Protocol, Topics};
+
+/// The assignors that come with clients. A member does not miss what they may add to its assignment.
+const STANDARD_PROTOCOLS: [&str; 4] = ["range", "roundrobin", "sticky", "cooperative-sticky"];
+
+/// The records of the consumer group that takes the place of `classic`. Errors: `CannotUpgrade`, `GroupFull`.
+pub(crate) fn upgrade(
+    classic: &ClassicGroup,
+    topics: &dyn Topics,
+    config: &ConsumerConfig,
+    now: Timestamp,
+) -> Result<Vec<ConsumerRecord>, Error> {
+    let members = classic.migrating_members();
+    let refusal = |reason| Error::CannotUpgrade { reason };
+    if !members.is_empty() && !config.may_upgrade {
+        return Err(refusal("group.consumer.migration.policy forbids it"));
+    }
+    if !members.is_empty() && !classic.is_consumer_group() {
+        return Err(refusal("its members are not consumers"));
+    }
+    if members.len() > config.members_max {
+        return Err(Error::GroupFull);
+    }
+    let mut decoded = Vec::new();
+    for (member, protocols) in members {
+        let (subscription, assignment) =
+            (Subscription::decode(&member.subscription), Assignment::decode(&member.assignment));
+        let (Ok(subscription), Ok(assignment)) = (subscription, assignment) else {
+            return Err(refusal("a subscription or an assignment is malformed"));
+        };
+        if assignment.has_user_data && !protocols.iter().any(|it| STANDARD_PROTOCOLS.contains(&&*it.name)) {
+            return Err(refusal("its assignor gives members data of its own"));
+        }
+        let owned = topics.identify(&subscription.owned);
+        decoded.push((
+            member.member_id.clone(),
+            topics.identify(&assignment.partitions),
+            owned,
+            upgraded(member, protocols, subscription),
+        ));
+    }
+    // In the middle of a rebalance, a member may read partitions that no assignment has: those that it named when it joined.
+    let mut taken = Partitions::new();
+    decoded.iter_mut().for_each(|(_, assigned, ..)| assigned.retain(|partition| taken.insert(*partition)));
+    let member_epoch = if decoded.is_empty() { 0 } else { classic.generation_id() };
+    let epoch = member_epoch.max(1);
+    let mut records = vec![
+        ConsumerRecord::GroupEpoch(Some(GroupEpoch { epoch, topics_hash: 0 })),
+        ConsumerRecord::TargetEpoch(Some(TargetEpoch { epoch, timestamp: now })),
+    ];
+    for (member_id, mut held, owned, member) in decoded {
+        held.extend(owned.into_iter().filter(|partition| taken.insert(*partition)));
+        let assigned = held.iter().map(|partition| (*partition, member_epoch)).collect();
+        let current =
+            CurrentAssignment { epoch: member_epoch, previous_epoch: member_epoch, assigned, ..Default::default() };
+        records.push(ConsumerRecord::Member(member_id.clone(), Some(Arc::new(member))));
+        records.push(ConsumerRecord::Target(member_id.clone(), Some(held)));
+        records.push(ConsumerRecord::Current(member_id, Some(current)));
+    }
+    Ok(records)
+}
+
+fn upgraded(member: MemberMetadata, protocols: Arc<[Protocol]>, subscription: Subscription) -> ConsumerMember {
+    ConsumerMember {
+        instance_id: member.group_instance_id,
+        rack_id: subscription.rack_id,
+        client_id: member.client_id,
+        client_host: member.client_host,
+        topics: distinct(subscription.topics),
+        rebalance_timeout_ms: member.rebalance_timeout_ms,
+        classic: Some(ClassicMember { session_timeout_ms: member.session_timeout_ms, protocols }),
+        ..ConsumerMember::default()
+    }
+}
+
+impl ConsumerGroup {
+    /// The classic group that is to take this one's place now, if any. `members_max` is the most members that it may have.
+    ///
+    /// A classic group has one generation, and fences a member with another one. So this waits until all members have the same epoch and
+    /// the partitions of that epoch.
+    pub(crate) fn downgraded(&self, topics: &dyn Topics, members_max: usize, now: Timestamp) -> Option<GroupMetadata> {
+        let count = self.recorded.members.len();
+        let fits = count <= members_max && self.too_large_at != Some(self.group_epoch().epoch);
+        if self.index.classic_count < count || !self.is_reconciled() || !fits {
+            return None;
+        }
+        let (leader, first) = self.recorded.members.first_key_value()?;
+        let protocol = &first.classic.as_ref()?.protocols.iter().find(|protocol| self.is_common(&protocol.name))?.name;
+        let member = |(member_id, member): (&Arc<str>, &Arc<ConsumerMember>)| {
+            let classic = member.classic.as_ref()?;
+            Some(MemberMetadata {
+                member_id: member_id.clone(),
+                group_instance_id: member.instance_id.clone(),
+                client_id: member.client_id.clone(),
+                client_host: member.client_host.clone(),
+                rebalance_timeout_ms: member.rebalance_timeout_ms,
+                session_timeout_ms: classic.session_timeout_ms,
+                subscription: classic.protocols.iter().find(|own| own.name == *protocol)?.metadata.clone(),
+                assignment: self.classic_assignment(member_id, classic, topics),
+            })
+        };
+        Some(GroupMetadata {
+            protocol_type: CONSUMER.into(),
+            generation_id: self.assignment_epoch(),
+            protocol_name: Some(protocol.clone()),
+            leader: Some(leader.clone()),
+            state_timestamp: Some(now),
+            members: self.recorded.members.iter().map(member).collect::<Option<_>>()?,
+        })
+    }
+
+    /// Notes that the records of [`ConsumerGroup::downgraded`] do not fit into a batch. The group stays as it is until it changes.
+    pub(crate) fn on_too_large(&mut self) {
+        self.too_large_at = Some(self.group_epoch().epoch);
+    }
+}

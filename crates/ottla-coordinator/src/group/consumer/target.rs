@@ -1,0 +1,181 @@
+//! The topics of a group, and the target assignment that follows from them.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::{Instant, PartitionIndex, TopicId};
+
+use super::ConsumerGroup;
+use super::index::Indexed;
+use crate::assignor::{self, Assignor};
+use crate::record::{ConsumerMember, ConsumerRecord, GroupEpoch, ResolvedExpression, TargetEpoch};
+use crate::{ConsumerConfig, Error, MemberMemory, Now, Topics};
+
+/// The shortest time between two searches for the topics of one regular expression, each of which looks at all topics.
+const MATCH_INTERVAL: Duration = Duration::from_secs(1);
+
+impl ConsumerGroup {
+    /// A time that grows with the group, and spaces what is to happen soon, so that it costs a large group no more than a small one.
+    pub(super) fn pace(&self) -> Duration {
+        Duration::from_millis(self.recorded.members.len() as u64)
+    }
+
+    /// The member's regular expression, if it may match other topics than are recorded and it is time to look.
+    pub(crate) fn expression_due(&self, member_id: &str, topics: &dyn Topics, now: Instant) -> Option<Arc<str>> {
+        let is_due = |expression: &Arc<str>| {
+            let last = self.matched_at.get(expression);
+            last.is_none_or(|(offset, at)| *offset != topics.metadata_offset() && now >= *at + MATCH_INTERVAL)
+        };
+        self.member(member_id)?.expression.clone().filter(is_due)
+    }
+
+    /// The records after which `expression` stands for the topics that it matches and that pass `may_describe`. Errors: `MemberMemoryFull`.
+    pub(crate) fn decide_expression(
+        &self,
+        expression: &Arc<str>,
+        topics: &dyn Topics,
+        may_describe: &dyn Fn(&str) -> bool,
+        memory: &MemberMemory,
+        now: Now,
+    ) -> Result<Vec<ConsumerRecord>, Error> {
+        let mut names = topics.matching(expression);
+        names.retain(|name| may_describe(name));
+        names.sort();
+        let known = self.recorded.expressions.get(expression);
+        if known.is_some_and(|known| known.topics == names) {
+            return Ok(Vec::new());
+        }
+        let resolved =
+            ResolvedExpression { topics: names, metadata_offset: topics.metadata_offset(), timestamp: now.wall };
+        memory.check([resolved.bytes(expression)], known.map_or(0, |known| known.bytes(expression)))?;
+        let epoch = ConsumerRecord::GroupEpoch(Some(self.unassigned_epoch()));
+        Ok(vec![ConsumerRecord::Expression(expression.clone(), Some(resolved)), epoch])
+    }
+
+    /// Notes that the records of [`ConsumerGroup::decide_expression`] are applied.
+    pub(crate) fn on_matched(&mut self, expression: Arc<str>, topics: &dyn Topics, now: Instant) {
+        self.matched_at.insert(expression, (topics.metadata_offset(), now));
+    }
+
+    /// The tombstones of the expressions that no member has any more. They come before [`ConsumerGroup::decide_topics`].
+    pub(crate) fn decide_unused_expressions(&self) -> Vec<ConsumerRecord> {
+        let unused = self.recorded.expressions.keys().filter(|it| self.index.expressions.get(*it) == 0);
+        unused.map(|expression| ConsumerRecord::Expression(expression.clone(), None)).collect()
+    }
+
+    /// True if the subscriptions or the metadata have changed since [`ConsumerGroup::on_topics_checked`].
+    pub(crate) fn are_topics_unchecked(&self, topics: &dyn Topics) -> bool {
+        self.checked_at != Some(topics.metadata_offset())
+    }
+
+    /// The record that calls for a new assignment, if a subscribed topic has been created, grown, moved to other racks or deleted.
+    pub(crate) fn decide_topics(&self, topics: &dyn Topics) -> Option<ConsumerRecord> {
+        let mut hash = Hash::default();
+        for (topic_id, partition_count) in self.index.topics.keys().filter_map(|name| topics.find(name)) {
+            hash.add(&topic_id.0.0);
+            for racks in self.racks(topics, topic_id, partition_count) {
+                racks.iter().for_each(|rack| hash.add(rack.as_bytes()));
+                hash.add(&[]);
+            }
+        }
+        let changed = GroupEpoch { topics_hash: hash.0, ..self.unassigned_epoch() };
+        (hash.0 != self.group_epoch().topics_hash).then_some(ConsumerRecord::GroupEpoch(Some(changed)))
+    }
+
+    /// Notes that the record of [`ConsumerGroup::decide_topics`] is applied.
+    pub(crate) fn on_topics_checked(&mut self, topics: &dyn Topics) {
+        self.checked_at = Some(topics.metadata_offset());
+    }
+
+    /// A group epoch for which no assignment has been computed.
+    fn unassigned_epoch(&self) -> GroupEpoch {
+        if self.is_assignment_stale() { self.group_epoch() } else { self.next_epoch() }
+    }
+
+    /// The racks of each partition of a topic, as far as they matter to the group.
+    fn racks(&self, topics: &dyn Topics, topic_id: TopicId, count: i32) -> impl Iterator<Item = BTreeSet<String>> {
+        let do_matter = self.index.racked_count > 0;
+        (0..count)
+            .map(move |index| if do_matter { topics.racks((topic_id, PartitionIndex(index))) } else { BTreeSet::new() })
+    }
+
+    /// Returns true if a target assignment is to be computed now, and notes the attempt.
+    ///
+    /// Members that join share one assignment in each `consumer.assignment.interval.ms`. Partitions that may have lost their reader do not
+    /// wait that long.
+    pub(crate) fn begin_assignment(&mut self, config: &ConsumerConfig, now: Instant) -> bool {
+        let interval =
+            if self.is_urgent { config.assignment_interval.min(self.pace()) } else { config.assignment_interval };
+        let is_due = self.is_assignment_stale() && self.assigned_at.is_none_or(|at| now >= at + interval);
+        if is_due {
+            (self.assigned_at, self.is_urgent) = (Some(now), false);
+        }
+        is_due
+    }
+
+    /// The records of the target assignment for the group's epoch. The epoch comes last, so that they may be appended in several batches.
+    /// Errors: `MemberMemoryFull`.
+    pub(crate) fn decide_target(
+        &self,
+        topics: &dyn Topics,
+        config: &ConsumerConfig,
+        memory: &MemberMemory,
+        now: Now,
+    ) -> Result<Vec<ConsumerRecord>, Error> {
+        // In the order of their instance ids, static members get the same ranges whenever the group begins anew.
+        let mut members: Vec<_> = self.recorded.members.iter().collect();
+        members.sort_by_key(|(_, member)| (member.instance_id.is_none(), member.instance_id.clone()));
+        let mut subscribers = BTreeMap::<&str, Vec<usize>>::new();
+        for (at, (_, member)) in members.iter().enumerate() {
+            for name in self.topics_of(member) {
+                let subscribers = subscribers.entry(name).or_default();
+                subscribers.extend((subscribers.last() != Some(&at)).then_some(at));
+            }
+        }
+        let topic = |(name, subscribers)| {
+            let (topic_id, count) = topics.find(name)?;
+            Some(assignor::Topic { topic_id, racks: self.racks(topics, topic_id, count).collect(), subscribers })
+        };
+        let subscribed: Vec<_> = subscribers.into_iter().filter_map(topic).collect();
+        let candidates =
+            members.iter().map(|(id, it)| assignor::Member { rack: it.rack_id.as_deref(), previous: self.target(id) });
+        let targets = self.assignor(config).assign(&subscribed, &candidates.collect::<Vec<_>>());
+
+        let replaced = self.recorded.targets.iter().map(|(id, target)| target.bytes(id)).sum();
+        memory.check(members.iter().zip(&targets).map(|((id, _), target)| target.bytes(id)), replaced)?;
+        let changed =
+            members.into_iter().zip(targets).filter(|((id, _), target)| self.recorded.targets.get(*id) != Some(target));
+        let epoch = TargetEpoch { epoch: self.group_epoch().epoch, timestamp: now.wall };
+        let records = changed.map(|((id, _), target)| ConsumerRecord::Target(id.clone(), Some(target)));
+        Ok(records.chain([ConsumerRecord::TargetEpoch(Some(epoch))]).collect())
+    }
+
+    /// The names of a member's topics. Some may come twice.
+    fn topics_of<'a>(&'a self, member: &'a ConsumerMember) -> impl Iterator<Item = &'a str> {
+        let resolved = member.expression.as_ref().and_then(|expression| self.recorded.expressions.get(expression));
+        member.topics.iter().chain(resolved.into_iter().flat_map(|it| &it.topics)).map(Arc::as_ref)
+    }
+
+    /// The assignor that most members prefer; in a tie the earlier one of the settings.
+    pub(super) fn assignor(&self, config: &ConsumerConfig) -> Assignor {
+        let votes = |assignor: &Assignor| {
+            self.recorded.members.values().filter(|member| member.assignor.as_deref() == Some(assignor.name())).count()
+        };
+        config.assignors.iter().copied().min_by_key(|assignor| Reverse(votes(assignor))).unwrap_or(Assignor::Uniform)
+    }
+}
+
+/// A hash in the manner of FNV-1a, which is the same on every node and in every version. It is 0 for nothing.
+#[derive(Default)]
+struct Hash(i64);
+
+impl Hash {
+    /// Adds a field. No text has the byte that ends it.
+    fn add(&mut self, field: &[u8]) {
+        for byte in field.iter().chain(&[0xff]) {
+            self.0 = (self.0 ^ i64::from(*byte)).wrapping_mul(0x100_0000_01b3);
+        }
+    }
+}

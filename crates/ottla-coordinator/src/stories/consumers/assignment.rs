@@ -1,0 +1,81 @@
+//! The target assignment follows the topics, the subscriptions and the racks.
+
+use std::time::Duration;
+
+use super::{World, beat, join};
+use crate::testing::seconds;
+use crate::{Assignor, ConsumerHeartbeat, Partitions};
+
+fn matching(expression: &str, request: ConsumerHeartbeat) -> ConsumerHeartbeat {
+    ConsumerHeartbeat { topics: Some(Vec::new()), expression: Some(expression.to_owned()), ..request }
+}
+
+fn target_topics(world: &World) -> Vec<String> {
+    world.describe().members[0].target.iter().map(|partitions| partitions.topic.to_string()).collect()
+}
+
+#[test]
+fn a_topic_that_is_created_grown_and_made_again_is_assigned_anew() {
+    let mut world = World::new();
+    let request = ConsumerHeartbeat { topics: Some(vec!["later".to_owned()]), ..join("a") };
+    assert_eq!(world.told(&request), (2, Some(vec![])));
+    world.cluster.put("later", 1);
+    assert_eq!(world.told(&beat("a", 2)), (3, Some(vec![0])));
+
+    let mut world = world.fail_over();
+    assert_eq!(world.told(&beat("a", 3)), (3, None));
+    world.cluster.put("later", 2);
+    assert_eq!(world.told(&beat("a", 3)), (4, Some(vec![0, 1])));
+
+    world.cluster.delete("later");
+    let new_id = world.cluster.put("later", 2);
+    assert_eq!(world.told(&beat("a", 4)), (4, Some(vec![])));
+    let reply = world.send(&ConsumerHeartbeat { owned: Some(Partitions::new()), ..beat("a", 4) }).unwrap();
+    assert_eq!(reply.assignment.unwrap().iter().map(|(id, _)| *id).collect::<Vec<_>>(), [new_id, new_id]);
+}
+
+#[test]
+fn an_expression_stands_for_the_topics_that_match_and_may_be_described() {
+    let mut world = World::new();
+    world.cluster.put("orders-secret", 1);
+    assert_eq!(world.told(&matching("orders.*", join("a"))), (2, Some(vec![0, 1, 2, 3])));
+    world.cluster.put("orders-eu", 1);
+    world.cluster.put("payments", 1);
+    world.coordinator.advance(seconds(1));
+    assert_eq!(world.told(&beat("a", 2)).0, 3);
+    assert_eq!(target_topics(&world), ["orders", "orders-eu"]);
+
+    let mut world = world.fail_over();
+    assert_eq!(world.told(&beat("a", 3)), (3, None));
+    world.told(&matching("pay.*", beat("a", 3)));
+    assert_eq!(target_topics(&world), ["payments"]);
+    world.told(&matching("", beat("a", 3)));
+    assert_eq!(target_topics(&world), [""; 0]);
+}
+
+#[test]
+fn members_that_join_share_an_assignment_and_one_that_leaves_does_not_wait_for_it() {
+    let mut world = World::new();
+    world.cluster.configure(|config| config.assignment_interval = seconds(1));
+    assert_eq!(world.told(&join("a")), (2, Some(vec![0, 1, 2, 3])));
+    assert_eq!([world.told(&join("b")), world.told(&join("c"))], [(2, Some(vec![])), (2, Some(vec![]))]);
+    assert_eq!(world.listed(), Some(("consumer", "Assigning")));
+    world.coordinator.advance(seconds(1));
+    assert_eq!(world.told(&beat("b", 2)), (4, None));
+
+    world.told(&beat("a", -1));
+    world.coordinator.advance(Duration::from_millis(2));
+    assert_eq!(world.told(&beat("b", 4)).1.map(|indexes| indexes.len()), Some(2));
+}
+
+#[test]
+fn members_get_the_partitions_of_their_racks_from_the_assignor_that_most_prefer() {
+    let mut world = World::new();
+    for (member_id, rack_id) in [("a", "r1"), ("b", "r0")] {
+        let (rack_id, assignor) = (Some(rack_id.to_owned()), (member_id == "b").then(|| "range".to_owned()));
+        world.told(&ConsumerHeartbeat { rack_id, assignor, ..join(member_id) });
+    }
+    let described = world.describe();
+    let targets: Vec<_> = described.members.iter().map(|member| member.target[0].indexes.clone()).collect();
+    assert_eq!((described.assignor, targets), (Assignor::Range, vec![vec![1, 3], vec![0, 2]]));
+}

@@ -1,0 +1,94 @@
+//! [`TestCluster`]: topics and settings that a test changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use ottla_base::{Offset, TopicId, Uuid};
+
+use super::SESSION;
+use crate::{Assignor, Cluster, ConsumerConfig, PartitionId, Topics};
+
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
+
+#[derive(Debug)]
+pub(crate) struct TestCluster {
+    topics: Mutex<TestTopics>,
+    config: Mutex<ConsumerConfig>,
+}
+
+/// Partition `n` of every topic is in the rack `r{n % 2}`. An expression is a prefix followed by `.*`.
+#[derive(Clone, Debug, Default)]
+struct TestTopics {
+    changes: i64,
+    by_name: BTreeMap<Arc<str>, (TopicId, i32)>,
+}
+
+impl Default for TestCluster {
+    fn default() -> TestCluster {
+        let config = ConsumerConfig {
+            session_timeout: SESSION,
+            heartbeat_interval: HEARTBEAT_INTERVAL,
+            assignment_interval: Duration::ZERO,
+            members_max: 100,
+            assignors: vec![Assignor::Uniform, Assignor::Range],
+            may_upgrade: true,
+            may_downgrade: true,
+        };
+        TestCluster { topics: Mutex::default(), config: Mutex::new(config) }
+    }
+}
+
+impl TestCluster {
+    /// Creates a topic, or gives it more partitions.
+    pub(crate) fn put(&self, name: &str, partitions: i32) -> TopicId {
+        let mut topics = self.topics.lock().unwrap();
+        topics.changes += 1;
+        let new_id = TopicId(Uuid((topics.changes as u128).to_be_bytes()));
+        let (topic_id, count) = topics.by_name.entry(name.into()).or_insert((new_id, 0));
+        *count = partitions.max(*count);
+        *topic_id
+    }
+
+    pub(crate) fn delete(&self, name: &str) {
+        let mut topics = self.topics.lock().unwrap();
+        topics.changes += 1;
+        topics.by_name.remove(name);
+    }
+
+    pub(crate) fn configure(&self, change: impl FnOnce(&mut ConsumerConfig)) {
+        change(&mut self.config.lock().unwrap());
+    }
+}
+
+impl Cluster for TestCluster {
+    fn topics(&self) -> Box<dyn Topics> {
+        Box::new(self.topics.lock().unwrap().clone())
+    }
+
+    fn consumer_config(&self, _: &str) -> ConsumerConfig {
+        self.config.lock().unwrap().clone()
+    }
+}
+
+impl Topics for TestTopics {
+    fn metadata_offset(&self) -> Offset {
+        Offset(self.changes)
+    }
+
+    fn find(&self, name: &str) -> Option<(TopicId, i32)> {
+        self.by_name.get(name).copied()
+    }
+
+    fn name_of(&self, topic_id: TopicId) -> Option<Arc<str>> {
+        self.by_name.iter().find(|(_, (id, _))| *id == topic_id).map(|(name, _)| name.clone())
+    }
+
+    fn racks(&self, (_, index): PartitionId) -> BTreeSet<String> {
+        BTreeSet::from([format!("r{}", index.0 % 2)])
+    }
+
+    fn matching(&self, expression: &str) -> Vec<Arc<str>> {
+        self.by_name.keys().filter(|name| name.starts_with(expression.trim_end_matches(".*"))).cloned().collect()
+    }
+}

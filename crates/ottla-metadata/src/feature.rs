@@ -30,8 +30,11 @@ pub const METADATA_LEVELS: LevelRange = LevelRange { min: 1, max: 3 };
 /// clients add partitions themselves, and level 2 also those with an epoch for each transaction (KIP-890).
 pub const TRANSACTION_FEATURE: &str = "transaction.version";
 
+/// The feature of groups. Level 1 has those whose coordinator assigns the partitions (KIP-848), whose records older nodes cannot load.
+pub const GROUP_FEATURE: &str = "group.version";
+
 /// Kafka's features that this version has, each with its highest level. A new cluster begins at these levels.
-const KAFKA_FEATURES: &[(&str, i16)] = &[(TRANSACTION_FEATURE, 2)];
+const KAFKA_FEATURES: &[(&str, i16)] = &[(GROUP_FEATURE, 1), (TRANSACTION_FEATURE, 2)];
 
 impl LevelRange {
     /// Returns true if the range has `level`.

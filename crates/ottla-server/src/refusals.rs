@@ -8,17 +8,10 @@ use crate::api::Api;
 
 /// Kafka's names of APIs that clients use and that are not served, by key. Source: Kafka `ApiKeys`.
 const NOT_SERVED: &[(i16, &str)] = &[
-    (24, "AddPartitionsToTxn"),
-    (25, "AddOffsetsToTxn"),
-    (26, "EndTxn"),
     (28, "TxnOffsetCommit"),
     (43, "ElectLeaders"),
     (45, "AlterPartitionReassignments"),
     (46, "ListPartitionReassignments"),
-    (65, "DescribeTransactions"),
-    (66, "ListTransactions"),
-    (68, "ConsumerGroupHeartbeat"),
-    (69, "ConsumerGroupDescribe"),
     (76, "ShareGroupHeartbeat"),
 ];
 

@@ -1,13 +1,49 @@
-//! Checks of a group's own settings. Source: Kafka `GroupConfig.validate`.
+//! A group's own settings, and their checks. Source: Kafka `GroupConfig.validate`.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::error::{Error, Origin};
 use crate::layers::{Layers, View, parse};
 use crate::pattern::Pattern;
 use crate::rules::Values;
 use crate::table::GROUP;
+use crate::table::consumer_groups::ConsumerGroups;
 use crate::value::Value;
+
+/// The heartbeat interval of consumers unless one is set. It is the interval at which an idle consumer fetches.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The times that a consumer group may have of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GroupTimes {
+    /// `consumer.session.timeout.ms`.
+    pub session_timeout: Duration,
+    /// `consumer.heartbeat.interval.ms`.
+    pub heartbeat_interval: Duration,
+    /// `consumer.assignment.interval.ms`.
+    pub assignment_interval: Duration,
+}
+
+impl ConsumerGroups {
+    /// The times of a group with these configs of its own.
+    pub fn times_of(&self, configs: Option<&BTreeMap<String, String>>) -> GroupTimes {
+        let own = |name: &str| configs?.get(name)?.trim().parse().ok().map(Duration::from_millis);
+        GroupTimes {
+            session_timeout: own("consumer.session.timeout.ms").unwrap_or(self.group_consumer_session_timeout),
+            heartbeat_interval: own("consumer.heartbeat.interval.ms").unwrap_or(self.group_consumer_heartbeat_interval),
+            assignment_interval: own("consumer.assignment.interval.ms")
+                .unwrap_or(self.group_consumer_assignment_interval),
+        }
+    }
+
+    /// Shortens the heartbeat interval, unless it is set. Its default stays Kafka's, because the bounds of other settings depend on that.
+    pub(crate) fn shorten_default(&mut self, values: Values<'_>) {
+        if values.configured("group.consumer.heartbeat.interval.ms").is_none() {
+            self.group_consumer_heartbeat_interval = HEARTBEAT_INTERVAL;
+        }
+    }
+}
 
 /// Checks one value, also against the bounds that the broker's settings give it: `group.share.min.session.timeout.ms` is the lower one of
 /// `share.session.timeout.ms`.

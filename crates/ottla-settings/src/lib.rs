@@ -61,16 +61,19 @@ pub use describe::{
 pub use environment::jaas_file_setting;
 pub use error::{Error, Errors, Origin};
 pub use examination::{Change, Examination};
+pub use group::GroupTimes;
 pub use layers::{Layers, Source};
 pub use listeners::{DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT};
 pub use live::{DynamicConfigs, LiveSettings};
 pub use load::{Configuration, PropertiesFile, load, load_with_environment};
+pub use pattern::Pattern;
 pub use properties::{Property, SyntaxError, parse_properties};
 pub use reference::reference;
 pub use security_properties::Properties;
 pub use spec::Kind;
 pub use subscription::Subscription;
 pub use table::authorization::Authorization;
+pub use table::consumer_groups::ConsumerGroups;
 pub use table::credentials::Credentials;
 pub use table::groups::Groups;
 pub use table::metrics::Metrics;
@@ -82,6 +85,7 @@ pub use table::replication::Replication;
 pub use table::storage::Storage;
 pub use table::topic::TopicSettings;
 pub use table::topics::Topics;
+pub use table::transactions::Transactions;
 pub use text::decode_text;
 pub use typed::{
     CleanupPolicy, CompressionType, ControllerAddress, Endpoint, HttpEndpoint, Password, ProcessRoles,

@@ -2,7 +2,7 @@
 //!
 //! Versions 0 to 6. 3 adds authorized operations, 4 the ids of static members, 5 is flexible; 6 returns GROUP_ID_NOT_FOUND for a missing
 //! group (KIP-1043). Earlier versions describe a missing group as one in the state Dead, with the same authorized operations as any other.
-//! A repeated group is described once, while Kafka describes it each time.
+//! A consumer group (KIP-848) counts as missing. A repeated group is described once, while Kafka describes it each time.
 
 use std::sync::Arc;
 
@@ -42,7 +42,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeGroupsRequest) 
             let operations = rights.as_ref().map_or(i32::MIN, |it| it.operations(Resource::group(&group_id)));
             let described = match reply {
                 Ok(Ok(group)) => described(group).with_authorized_operations(operations),
-                Ok(Err(Error::GroupNotFound)) => missing(version, &group_id, operations),
+                Ok(Err(Error::GroupNotFound)) => missing(version, &group_id, "not found", operations),
+                Ok(Err(Error::OtherGroupType)) => missing(version, &group_id, "is not a classic group", operations),
                 Ok(Err(error)) => refused(Failure::from(error).code),
                 Err(code) => refused(code),
             };
@@ -70,13 +71,13 @@ fn described(group: Described) -> DescribedGroup {
 }
 
 /// The description of a missing group. The message is Kafka's (`GroupMetadataManager.describeGroups`).
-fn missing(version: i16, group_id: &str, operations: i32) -> DescribedGroup {
+fn missing(version: i16, group_id: &str, reason: &str, operations: i32) -> DescribedGroup {
     let dead = DescribedGroup::default().with_group_state(wire::text(GroupState::Dead));
     if version < 6 {
         return dead.with_authorized_operations(operations);
     }
     dead.with_error_code(ErrorCode::GroupIdNotFound.code())
-        .with_error_message(Some(wire::text(format!("Group {group_id} not found."))))
+        .with_error_message(Some(wire::text(format!("Group {group_id} {reason}."))))
 }
 
 fn refused(code: ErrorCode) -> DescribedGroup {

@@ -20,9 +20,6 @@ use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::coordinators::{Query, respond_to_all};
 use crate::{Broker, wire};
 
-/// The type of all groups, because no other type is served.
-const CLASSIC: &str = "classic";
-
 pub(super) struct ListGroups;
 
 impl Handler for ListGroups {
@@ -44,7 +41,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListGroupsRequest) -> O
         for reply in replies {
             match reply {
                 Ok(groups) => {
-                    let passes = |group: &Listed| passes(&states, group.state.as_str()) && passes(&types, CLASSIC);
+                    let passes = |group: &Listed| passes(&states, group.state.as_str()) && passes(&types, group.group_type);
                     response.groups.extend(groups.into_iter().filter(passes).filter(&is_visible).map(listed));
                 }
                 // The shard has moved to another node, which lists its groups.
@@ -69,5 +66,5 @@ fn listed(group: Listed) -> ListedGroup {
         .with_group_id(GroupId(wire::text(group.group_id)))
         .with_protocol_type(wire::text(group.protocol_type))
         .with_group_state(wire::text(group.state))
-        .with_group_type(StrBytes::from_static_str(CLASSIC))
+        .with_group_type(StrBytes::from_static_str(group.group_type))
 }

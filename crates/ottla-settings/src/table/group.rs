@@ -1,6 +1,6 @@
 //! The settings of a group. As in Kafka, none of them concerns groups of the classic protocol.
 
-use super::reasons::{NO_CONSUMER_PROTOCOL, NO_SHARE_GROUPS, NO_STREAMS_GROUPS};
+use super::reasons::{NO_SHARE_GROUPS, NO_STREAMS_GROUPS};
 use super::settings;
 use crate::group::is_offset_reset;
 use crate::spec::{Setting, same};
@@ -8,16 +8,13 @@ use crate::spec::{Setting, same};
 settings! {
     names {
         /// Time without a heartbeat after which a member leaves the consumer group.
-        _ = Setting::int("consumer.session.timeout.ms").at_least(1).of_group(&[same("group.consumer.session.timeout.ms")])
-            .without_effect(NO_CONSUMER_PROTOCOL);
+        _ = Setting::int("consumer.session.timeout.ms").at_least(1).of_group(&[same("group.consumer.session.timeout.ms")]);
 
         /// Time between the heartbeats of a member of the consumer group.
-        _ = Setting::int("consumer.heartbeat.interval.ms").at_least(1).of_group(&[same("group.consumer.heartbeat.interval.ms")])
-            .without_effect(NO_CONSUMER_PROTOCOL);
+        _ = Setting::int("consumer.heartbeat.interval.ms").at_least(1).of_group(&[same("group.consumer.heartbeat.interval.ms")]);
 
         /// Shortest time between two assignments of the consumer group.
-        _ = Setting::int("consumer.assignment.interval.ms").at_least(0).of_group(&[same("group.consumer.assignment.interval.ms")])
-            .without_effect(NO_CONSUMER_PROTOCOL);
+        _ = Setting::int("consumer.assignment.interval.ms").at_least(0).of_group(&[same("group.consumer.assignment.interval.ms")]);
 
         /// Time without a heartbeat after which a member leaves the share group.
         _ = Setting::int("share.session.timeout.ms").at_least(1).of_group(&[same("group.share.session.timeout.ms")])

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::reasons::{NO_CONSUMER_PROTOCOL, NO_GATHERING, SIZED_BY_MACHINE};
+use super::reasons::{NO_GATHERING, SIZED_BY_MACHINE};
 use super::settings;
 use crate::spec::Setting;
 
@@ -50,16 +50,15 @@ settings! {
 
         /// Largest number of members in a group.
         group_max_size: usize = Setting::int("group.max.size").default("2147483647").at_least(1);
+
+        /// Group protocols that are served. Only `consumer` can be left out to any effect.
+        group_coordinator_rebalance_protocols: Vec<String> = Setting::list("group.coordinator.rebalance.protocols")
+            .default("classic,consumer,streams").one_of(&["consumer", "classic", "share", "streams"]);
     }
 
     names {
         /// Compression of `__consumer_offsets`: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.
         _ = Setting::int("offsets.topic.compression.codec").default("0").without_effect(NO_GATHERING);
-
-        /// Group protocols that are served.
-        _ = Setting::list("group.coordinator.rebalance.protocols").default("classic,consumer,streams")
-            .one_of(&["consumer", "classic", "share", "streams"])
-            .without_effect(NO_CONSUMER_PROTOCOL);
 
         /// Threads that handle the requests of groups.
         _ = Setting::int("group.coordinator.threads").default("4").at_least(1).without_effect(SIZED_BY_MACHINE);

@@ -1,6 +1,6 @@
 //! Settings that Kafka has for its own tests; DescribeConfigs does not list them.
 
-use super::reasons::{INTERNAL, NO_CONSUMER_PROTOCOL, NO_SHARE_GROUPS, NOT_REMOTE};
+use super::reasons::{INTERNAL, NO_SHARE_GROUPS, NOT_REMOTE};
 use super::settings;
 use crate::spec::Setting;
 
@@ -49,7 +49,7 @@ settings! {
 
         /// Interval at which a group's pattern is matched against the topics anew.
         _ = Setting::int("group.consumer.regex.refresh.interval.ms").default("600000").at_least(10_000).hidden()
-            .without_effect(NO_CONSUMER_PROTOCOL);
+            .without_effect("expressions are matched again whenever topics or rights have changed");
 
         /// Time between two requests for a share group's state.
         _ = Setting::int("group.share.initialize.retry.interval.ms").default("30000").at_least(1).hidden()

@@ -12,7 +12,7 @@
 //! defaults) belong in its `names`, with `_` for the field.
 
 pub(crate) mod authorization;
-mod consumer_groups;
+pub(crate) mod consumer_groups;
 pub(crate) mod credentials;
 mod group;
 pub(crate) mod groups;
@@ -39,7 +39,7 @@ mod subscription;
 mod tls;
 pub(crate) mod topic;
 pub(crate) mod topics;
-mod transactions;
+pub(crate) mod transactions;
 
 use std::collections::BTreeMap;
 
@@ -110,10 +110,10 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "Replication", fields: replication::FIELDS, names: replication::NAMES },
     Subject { title: "The metadata quorum", fields: quorum::FIELDS, names: quorum::NAMES },
     Subject { title: "Groups", fields: groups::FIELDS, names: groups::NAMES },
-    Subject { title: "Consumer groups", fields: &[], names: consumer_groups::NAMES },
+    Subject { title: "Consumer groups", fields: consumer_groups::FIELDS, names: consumer_groups::NAMES },
     Subject { title: "Share groups", fields: &[], names: share_groups::NAMES },
     Subject { title: "Streams groups", fields: &[], names: streams_groups::NAMES },
-    Subject { title: "Transactions", fields: &[], names: transactions::NAMES },
+    Subject { title: "Transactions", fields: transactions::FIELDS, names: transactions::NAMES },
     Subject { title: "Authorization", fields: authorization::FIELDS, names: authorization::NAMES },
     Subject { title: "Plug-ins for security", fields: &[], names: security::NAMES },
     Subject { title: "Authentication by SASL", fields: &[], names: sasl::NAMES },

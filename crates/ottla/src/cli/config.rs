@@ -70,7 +70,7 @@ struct Choice {
     #[arg(long, value_name = "ID")]
     loggers: Option<i32>,
 
-    /// The settings of a group; they are for group protocols that are not served yet, and have no effect
+    /// The settings of a group; they do not concern groups of the classic protocol
     #[arg(long)]
     group: Option<String>,
 

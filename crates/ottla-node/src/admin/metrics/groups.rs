@@ -10,10 +10,11 @@ use super::exposition::{Exposition, Kind};
 use crate::admin::Observed;
 
 /// Kafka's names of a group's states.
-const STATES: [&str; 5] = ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"];
+const STATES: [&str; 7] =
+    ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "Dead"];
 
 pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let groups = node.coordinators.figures();
+    let groups = node.coordinators.figures(&node.published.get());
     let high_watermark = |partition: &TopicPartition| {
         let partition = node.replicas.get(partition.topic.as_str(), partition.partition)?;
         Some(partition.high_watermark())

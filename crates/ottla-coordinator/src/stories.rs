@@ -1,5 +1,6 @@
 //! Tests of groups through [`crate::GroupShard`], one behaviour each. After every step the log is replayed and compared with the live shard.
 
+mod consumers;
 mod failures;
 mod histories;
 mod joining;
@@ -8,3 +9,4 @@ mod members;
 mod offsets;
 mod retention;
 mod static_members;
+mod transactional_offsets;

@@ -15,7 +15,7 @@ use ottla_metadata::{
 };
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, PartitionConfig};
-use ottla_server::{Unserved, dynamic_configs};
+use ottla_server::{PublishedImage, Unserved, dynamic_configs};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -53,6 +53,7 @@ impl Publisher {
     /// A publisher that has applied nothing.
     pub(crate) fn new(roles: Roles, opening: Opening) -> Publisher {
         let published = watch::Sender::new(Arc::new(Image::empty()));
+        roles.coordinators.follow(PublishedImage::new(published.subscribe()), opening.settings.clone());
         let (unopened, unserved, untold) = (Mutex::default(), Arc::default(), Mutex::default());
         Publisher { roles, opening, published, unopened, unserved, untold }
     }
@@ -117,8 +118,7 @@ impl Publisher {
         self.unserved.set(self.unserved_in(&image));
         self.published.send_replace(image);
         if !are_forgotten {
-            let deleted: Vec<_> = changes.deleted.iter().flat_map(|topic| partition_names(topic)).collect();
-            self.roles.coordinators.forget(&deleted);
+            self.roles.coordinators.forget(changes.deleted.iter().map(|topic| &**topic));
         }
     }
 
@@ -378,8 +378,4 @@ async fn assign_directories(quorum: Quorum, request: AssignDirectories) {
     if !matches!(assigned, Ok(Answer { response: Ok(()), .. })) {
         tracing::warn!(?assigned, "the metadata names the wrong log directory for new partitions until the next start");
     }
-}
-
-fn partition_names(topic: &Topic) -> impl Iterator<Item = TopicPartition> {
-    topic.indexed_partitions().map(|(index, _)| TopicPartition::new(topic.name.clone(), index))
 }

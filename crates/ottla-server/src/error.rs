@@ -35,6 +35,9 @@ impl Failure {
             ErrorCode::TopicAuthorizationFailed => Failure::new(code, "Topic authorization failed."),
             ErrorCode::GroupAuthorizationFailed => Failure::new(code, "Group authorization failed."),
             ErrorCode::ClusterAuthorizationFailed => Failure::new(code, "Cluster authorization failed."),
+            ErrorCode::TransactionalIdAuthorizationFailed => {
+                Failure::new(code, "Transactional Id authorization failed.")
+            }
             _ => code.into(),
         }
     }
@@ -132,7 +135,11 @@ impl From<ottla_coordinator::Error> for Failure {
         use ottla_coordinator::{AppendError, Error};
         let code = match &error {
             Error::EmptyGroupId => ErrorCode::InvalidGroupId,
-            Error::GroupNotFound => ErrorCode::GroupIdNotFound,
+            Error::GroupNotFound | Error::OtherGroupType | Error::CannotUpgrade { .. } => ErrorCode::GroupIdNotFound,
+            Error::UnreleasedInstance => ErrorCode::UnreleasedInstanceId,
+            Error::FencedMemberEpoch { .. } => ErrorCode::FencedMemberEpoch,
+            Error::StaleMemberEpoch { .. } => ErrorCode::StaleMemberEpoch,
+            Error::UnsupportedAssignor { .. } => ErrorCode::UnsupportedAssignor,
             Error::NonEmptyGroup => ErrorCode::NonEmptyGroup,
             Error::UnknownMember => ErrorCode::UnknownMemberId,
             Error::MemberIdRequired { .. } => ErrorCode::MemberIdRequired,
@@ -141,17 +148,37 @@ impl From<ottla_coordinator::Error> for Failure {
             Error::InconsistentProtocol => ErrorCode::InconsistentGroupProtocol,
             Error::InvalidSessionTimeout { .. } => ErrorCode::InvalidSessionTimeout,
             Error::GroupFull => ErrorCode::GroupMaxSizeReached,
-            Error::MemberMemoryFull => ErrorCode::CoordinatorNotAvailable,
+            Error::MemberMemoryFull | Error::PendingOffsetsFull => ErrorCode::CoordinatorNotAvailable,
             Error::RebalanceInProgress | Error::Superseded => ErrorCode::RebalanceInProgress,
             Error::SubscribedToTopic { .. } => ErrorCode::GroupSubscribedToTopic,
             Error::OffsetMetadataTooLarge => ErrorCode::OffsetMetadataTooLarge,
-            Error::FieldTooLong { .. } => ErrorCode::InvalidRequest,
+            Error::FieldTooLong { .. } | Error::InvalidHeartbeat { .. } => ErrorCode::InvalidRequest,
             Error::NotCoordinator | Error::Append(AppendError::NotLeader | AppendError::Storage) => {
                 ErrorCode::NotCoordinator
             }
             Error::Append(AppendError::DiskFull) => ErrorCode::KafkaStorageError,
             Error::Append(AppendError::NotEnoughReplicas) => ErrorCode::CoordinatorNotAvailable,
             Error::Append(AppendError::TooLarge) => ErrorCode::UnknownServerError,
+        };
+        Failure::new(code, error)
+    }
+}
+
+/// Source: Kafka `TransactionCoordinator`, `TransactionStateManager.appendTransactionToLog`.
+impl From<ottla_coordinator::TransactionError> for Failure {
+    fn from(error: ottla_coordinator::TransactionError) -> Failure {
+        use ottla_coordinator::{AppendError, TransactionError as Error};
+        let code = match error {
+            Error::InvalidId => ErrorCode::InvalidRequest,
+            Error::InvalidTimeout => ErrorCode::InvalidTransactionTimeout,
+            Error::UnknownProducer => ErrorCode::InvalidProducerIdMapping,
+            Error::Fenced => ErrorCode::ProducerFenced,
+            Error::Concurrent => ErrorCode::ConcurrentTransactions,
+            Error::InvalidState => ErrorCode::InvalidTxnState,
+            Error::NoProducerId => ErrorCode::CoordinatorLoadInProgress,
+            // Producers would give up at KAFKA_STORAGE_ERROR.
+            Error::MemoryFull | Error::Append(AppendError::DiskFull) => ErrorCode::CoordinatorNotAvailable,
+            Error::Append(cause) => return ottla_coordinator::Error::Append(cause).into(),
         };
         Failure::new(code, error)
     }

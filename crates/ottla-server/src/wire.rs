@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use ottla_base::{LeaderEpoch, PartitionIndex, TopicId, TopicPartition, Uuid};
+use ottla_base::{LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, TopicId, TopicPartition, Uuid};
+use ottla_coordinator::Producer;
 use ottla_metadata::Image;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{self, StrBytes};
@@ -30,9 +31,20 @@ pub(crate) fn named_topic_id(id: messages::Uuid) -> Option<TopicId> {
     (!id.is_nil()).then(|| TopicId(Uuid(id.into_bytes())))
 }
 
+/// The name of the topic whose id is in a message. Errors: UNKNOWN_TOPIC_ID.
+pub(crate) fn name_of_topic(image: &Image, id: messages::Uuid) -> Result<&str, ErrorCode> {
+    let topic = named_topic_id(id).and_then(|id| image.topics.by_id(id));
+    topic.map(|topic| topic.name.as_str()).ok_or(ErrorCode::UnknownTopicId)
+}
+
 /// The leader epoch in a message; `None` for a negative one, which means that the field is not set.
 pub(crate) fn named_epoch(epoch: i32) -> Option<LeaderEpoch> {
     (epoch >= 0).then_some(LeaderEpoch(epoch))
+}
+
+/// The producer that a message names.
+pub(crate) fn producer(id: messages::ProducerId, epoch: i16) -> Producer {
+    Producer { id: ProducerId(id.0), epoch: ProducerEpoch(epoch) }
 }
 
 /// The items without repetitions, in the order in which they first occur. Otherwise a small request that repeats one item could cause a

@@ -1,16 +1,19 @@
-//! [`Offsets`]: the offsets that a group has committed. Every field of them is recorded.
+//! [`Offsets`]: the offsets that a group has committed, at once or in transactions. Every field of them is recorded.
 
 mod commit;
 mod delete;
 mod expiry;
 mod fetch;
+mod pending;
 
 use std::collections::BTreeMap;
 
 use ottla_base::{PartitionIndex, TopicName, TopicPartition};
 
 pub use commit::{CommitOffsets, OffsetToCommit};
-pub use delete::DeleteOffsets;
+pub use delete::{DeleteOffsets, DeletedPartition};
+pub use fetch::FetchedOffset;
+use pending::PendingOffset;
 
 use crate::Error;
 use crate::record::{CommittedOffset, Record};
@@ -28,23 +31,33 @@ pub(crate) struct Decision {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Offsets {
     by_topic: BTreeMap<TopicName, BTreeMap<PartitionIndex, CommittedOffset>>,
+    /// The offsets of open transactions, in the order of the log. A partition without any is not in the map.
+    pending: BTreeMap<TopicPartition, Vec<PendingOffset>>,
 }
 
 impl Offsets {
     pub(crate) fn is_empty(&self) -> bool {
-        self.by_topic.is_empty()
+        self.by_topic.is_empty() && !self.has_pending()
     }
 
     pub(crate) fn get(&self, topic_partition: &TopicPartition) -> Option<&CommittedOffset> {
         self.by_topic.get(&topic_partition.topic)?.get(&topic_partition.partition)
     }
 
+    /// Takes an offset that is later in the log than all others.
     pub(crate) fn put(&mut self, topic_partition: TopicPartition, offset: CommittedOffset) {
+        self.pending.get_mut(&topic_partition).into_iter().flatten().for_each(|earlier| earlier.is_superseded = true);
+        self.set(topic_partition, offset);
+    }
+
+    fn set(&mut self, topic_partition: TopicPartition, offset: CommittedOffset) {
         let TopicPartition { topic, partition } = topic_partition;
         self.by_topic.entry(topic).or_default().insert(partition, offset);
     }
 
+    /// Removes the partition's offset, and those that are pending for it.
     pub(crate) fn remove(&mut self, topic_partition: &TopicPartition) {
+        self.pending.remove(topic_partition);
         if let Some(partitions) = self.by_topic.get_mut(&topic_partition.topic) {
             partitions.remove(&topic_partition.partition);
             if partitions.is_empty() {
@@ -53,7 +66,7 @@ impl Offsets {
         }
     }
 
-    /// All offsets, ordered by topic and partition.
+    /// All offsets that count, ordered by topic and partition.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (TopicPartition, &CommittedOffset)> {
         self.by_topic.iter().flat_map(|(topic, partitions)| {
             let named = |partition: &PartitionIndex| TopicPartition::new(topic.clone(), *partition);
@@ -61,8 +74,15 @@ impl Offsets {
         })
     }
 
-    /// The partitions that have an offset.
+    /// The partition's offset, and those that are pending for it.
+    fn all_of(&self, topic_partition: &TopicPartition) -> impl Iterator<Item = &CommittedOffset> {
+        let pending = self.pending.get(topic_partition).into_iter().flatten();
+        self.get(topic_partition).into_iter().chain(pending.map(|pending| &pending.offset))
+    }
+
+    /// The partitions that have an offset, or a pending one.
     pub(crate) fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
-        self.iter().map(|(topic_partition, _)| topic_partition)
+        let only_pending = self.pending.keys().filter(|partition| self.get(partition).is_none());
+        self.iter().map(|(topic_partition, _)| topic_partition).chain(only_pending.cloned())
     }
 }

@@ -1,6 +1,7 @@
 //! Key and value of the OffsetCommit schemas: [`CommittedOffset`].
 //!
 //! Writes value version 4, as Kafka 4.3 does, or version 1 for an offset with its own expiry time, for which later versions have no field.
+//! Version 1 has none for the topic's id, which then follows the value. Kafka and earlier releases do not read beyond a value's fields.
 
 use std::sync::Arc;
 
@@ -24,12 +25,18 @@ pub struct CommittedOffset {
     pub metadata: Arc<str>,
     /// The time of the commit by the broker's clock.
     pub commit_timestamp: Timestamp,
-    /// The time at which the offset expires, if the client set one (OffsetCommit versions 2 to 4). Such an offset has neither a leader
-    /// epoch nor a topic id, because its record's version has no fields for them.
+    /// The time at which the offset expires, if the client set one (OffsetCommit versions 2 to 4). Such an offset has no leader epoch,
+    /// because its record's version has no field for it.
     pub expire_timestamp: Option<Timestamp>,
-    /// The id that the topic had at the commit. `None` in records that Kafka wrote for a client that did not send it, and with an
-    /// `expire_timestamp`.
+    /// The id that the topic had at the commit. `None` in records that were written without it.
     pub topic_id: Option<TopicId>,
+}
+
+impl CommittedOffset {
+    /// Returns false if the offset was committed for another topic than that of `topic_id`, which has had the same name.
+    pub fn is_for(&self, topic_id: TopicId) -> bool {
+        self.topic_id.is_none_or(|committed_for| committed_for == topic_id)
+    }
 }
 
 pub(super) fn encode_key(schema: i16, group_id: &str, topic_partition: &TopicPartition) -> Vec<u8> {
@@ -57,6 +64,7 @@ pub(super) fn encode(value: &CommittedOffset) -> Vec<u8> {
             put_string(&mut out, &value.metadata);
             out.put_i64(value.commit_timestamp.0);
             out.put_i64(expire_timestamp.0);
+            out.extend(value.topic_id.into_iter().flat_map(|TopicId(Uuid(id))| id));
         }
         None => {
             out.put_i16(VALUE_VERSION);
@@ -86,7 +94,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<CommittedOffset, DecodeError> {
     let metadata = reader.string()?;
     let commit_timestamp = Timestamp(reader.i64()?);
     let expire_timestamp = if version == 1 { Timestamp(reader.i64()?) } else { Timestamp::NONE };
-    let mut topic_id = Uuid::ZERO;
+    let mut topic_id = if version == 1 { reader.uuid().map_or(Uuid::ZERO, Uuid) } else { Uuid::ZERO };
     reader.tagged_fields(|tag, field| {
         if tag == TOPIC_ID_TAG {
             topic_id = Uuid(Reader::new(field).uuid()?);
@@ -121,7 +129,7 @@ pub(super) mod tests {
                 metadata: metadata.into(),
                 commit_timestamp: Timestamp(commit_timestamp),
                 expire_timestamp,
-                topic_id: topic_id.filter(|_| expire_timestamp.is_none()),
+                topic_id,
             },
         )
     }
@@ -155,6 +163,9 @@ pub(super) mod tests {
 
         let expiring = fields(1, &[&offset, b"\x00\x01m", &commit_timestamp, &11_i64.to_be_bytes()]);
         assert_eq!(encode(&CommittedOffset { expire_timestamp: Some(Timestamp(11)), ..value() }), expiring);
+        let both = CommittedOffset { expire_timestamp: Some(Timestamp(11)), leader_epoch: None, ..value_with_id };
+        assert_eq!(encode(&both), [&expiring[..], &id].concat());
+        assert_eq!(decode(&expiring).map(|it| it.topic_id), Ok(None));
     }
 
     #[test]

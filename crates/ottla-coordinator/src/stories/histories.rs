@@ -245,7 +245,7 @@ impl History {
                 let _ = self.coordinator.step(outcome);
             }
             Op::ForgetPartitions { partition: index } => {
-                let outcome = shard.forget_partitions(&[partition("orders", index)], now);
+                let outcome = shard.forget_partitions(&[crate::testing::deleted("orders", index)], now);
                 let _ = self.coordinator.step(outcome);
             }
             // A failed append is tried again every second, which takes too long to simulate over days.

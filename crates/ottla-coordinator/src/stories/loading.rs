@@ -105,20 +105,15 @@ fn unknown_records_are_skipped_and_reported() {
     let mut coordinator = Coordinator::new();
     coordinator.commit(&committing(partition("orders", 0), 5)).unwrap();
     let mut log: MemoryLog = coordinator.shard.writer().clone();
-    let Encoded { key, value } = Record::OffsetCommit {
-        group_id: "txn".into(),
-        topic_partition: partition("orders", 0),
-        value: coordinator.shard.fetch_offsets(crate::testing::GROUP, None).response.remove(0).1,
-    }
-    .encode();
+    let Encoded { key, .. } = Record::offset_tombstone(&"txn".into(), &partition("orders", 0)).encode();
     let mut plain = BatchBuilder::default();
-    plain.append(Timestamp(1), Some(b"\0\x03new group"), Some(b"\0\0"));
+    plain.append(Timestamp(1), Some(b"\0\x63new group"), Some(b"\0\0"));
     plain.append(Timestamp(1), None, Some(b"no key"));
     plain.append(Timestamp(1), Some(&key), Some(b"\0\x09"));
     log.push(plain.build());
     let producer = |batch: BatchBuilder| batch.producer(ProducerId(1), ProducerEpoch(0), 0).transactional();
     let mut transactional = producer(BatchBuilder::default());
-    transactional.append(Timestamp(1), Some(&key), value.as_deref());
+    transactional.append(Timestamp(1), Some(&key), None);
     log.push(transactional.build());
     let mut marker = producer(BatchBuilder::default()).control();
     marker.append(Timestamp(1), Some(b"\0\0\0\x01"), Some(b"\0\0\0\0\0\0"));
@@ -129,7 +124,7 @@ fn unknown_records_are_skipped_and_reported() {
     assert_eq!((loaded.record_count, shard.group_count(), loaded.skipped_count), (1, 1, 4));
     let skipped = |offset, reason| SkippedRecord { offset: Offset(offset), reason };
     let expected = [
-        skipped(1, DecodeError::UnknownKeyVersion { version: 3 }),
+        skipped(1, DecodeError::UnknownKeyVersion { version: 99 }),
         skipped(2, DecodeError::NoKey),
         skipped(3, DecodeError::UnknownValueVersion { version: 9 }),
         skipped(4, DecodeError::Transactional),

@@ -21,7 +21,9 @@ fn committed_offset_is_fetched_with_all_its_fields() {
     offset.metadata = "from the test".to_owned();
     assert_eq!(coordinator.commit(&request), Ok(vec![Ok(())]));
     let all = coordinator.shard.fetch_offsets(GROUP, None).response;
-    let [(of, Some(committed))] = &all[..] else { panic!("{all:?}") };
+    let [crate::FetchedOffset { topic_partition: of, committed: Some(committed), is_pending: false }] = &all[..] else {
+        panic!("{all:?}")
+    };
     assert_eq!(*of, partition("orders", 1));
     assert_eq!((committed.offset.0, committed.leader_epoch), (42, Some(LeaderEpoch(7))));
     assert_eq!((&*committed.metadata, committed.commit_timestamp), ("from the test", coordinator.now.wall));
@@ -35,7 +37,7 @@ fn fetch_returns_the_requested_partitions_in_order() {
     let partitions = [partition("orders", 2), partition("orders", 1), partition("payments", 0)];
     let fetched = coordinator.shard.fetch_offsets(GROUP, Some(&partitions)).response;
     let offsets: Vec<_> =
-        fetched.iter().map(|(of, committed)| (of.clone(), committed.as_ref().map(|c| c.offset.0))).collect();
+        fetched.iter().map(|it| (it.topic_partition.clone(), it.committed.as_ref().map(|c| c.offset.0))).collect();
     assert_eq!(
         offsets,
         [(partitions[0].clone(), None), (partitions[1].clone(), Some(42)), (partitions[2].clone(), None)]
@@ -140,7 +142,7 @@ fn empty_group_id_can_commit_but_not_delete() {
     let outcome = coordinator.shard.delete_offsets(&request, coordinator.now);
     assert_eq!(coordinator.step(outcome), Err(Error::EmptyGroupId));
     let left = coordinator.shard.fetch_offsets("", None).response;
-    assert_eq!(left.into_iter().map(|(of, _)| of).collect::<Vec<_>>(), [of()]);
+    assert_eq!(left.into_iter().map(|it| it.topic_partition).collect::<Vec<_>>(), [of()]);
 }
 
 #[test]
@@ -163,10 +165,10 @@ fn offsets_of_deleted_partitions_are_deleted_in_all_groups() {
         }
     }
     coordinator.advance(seconds(1));
-    let outcome = coordinator.shard.forget_partitions(&[partition("orders", 0)], coordinator.now);
+    let outcome = coordinator.shard.forget_partitions(&[crate::testing::deleted("orders", 0)], coordinator.now);
     assert_eq!(coordinator.step(outcome), Ok(()));
     for group_id in ["a", "b"] {
         let left = coordinator.shard.fetch_offsets(group_id, None).response;
-        assert_eq!(left.into_iter().map(|(of, _)| of).collect::<Vec<_>>(), [partition("orders", 1)]);
+        assert_eq!(left.into_iter().map(|it| it.topic_partition).collect::<Vec<_>>(), [partition("orders", 1)]);
     }
 }

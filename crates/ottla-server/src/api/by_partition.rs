@@ -1,5 +1,5 @@
-//! The common part of OffsetCommit and OffsetDelete, in which each partition has an error code of its own. Unknown partitions are refused
-//! at once, the coordinator handles the others, and the codes are in the order of the request.
+//! The common part of OffsetCommit, TxnOffsetCommit and OffsetDelete, in which each partition has an error code of its own. Unknown
+//! partitions are refused at once, the coordinator handles the others, and the codes are in the order of the request.
 
 use ottla_base::PartitionIndex;
 use ottla_coordinator::Error;

@@ -32,6 +32,21 @@ const REPLACEMENTS: &[Replacement] = &[
     replace(ApiKey::DeleteRecords, NEVER, OffsetNotAvailable, NotLeaderOrFollower),
     // Source: Kafka `OffsetMetadataManager.validateOffsetCommit`.
     replace(ApiKey::OffsetCommit, 9, GroupIdNotFound, IllegalGeneration),
+    replace(ApiKey::OffsetCommit, 9, ErrorCode::StaleMemberEpoch, IllegalGeneration),
+    // The codes that a producer knows for a member that has lost its partitions. Source: Kafka
+    // `OffsetMetadataManager.validateTransactionalOffsetCommit`.
+    replace(ApiKey::TxnOffsetCommit, NEVER, GroupIdNotFound, IllegalGeneration),
+    replace(ApiKey::TxnOffsetCommit, NEVER, ErrorCode::StaleMemberEpoch, IllegalGeneration),
+    // Older Java producers give up (KAFKA-7296).
+    replace(ApiKey::TxnOffsetCommit, 2, CoordinatorLoadInProgress, CoordinatorNotAvailable),
+    // The client knows nothing of the coordinator's partition.
+    replace(ApiKey::TxnOffsetCommit, NEVER, NotLeaderOrFollower, NotCoordinator),
+    replace(ApiKey::TxnOffsetCommit, NEVER, KafkaStorageError, CoordinatorNotAvailable),
+    // KIP-588.
+    replace(ApiKey::InitProducerId, 4, ErrorCode::ProducerFenced, ErrorCode::InvalidProducerEpoch),
+    replace(ApiKey::AddPartitionsToTxn, 2, ErrorCode::ProducerFenced, ErrorCode::InvalidProducerEpoch),
+    replace(ApiKey::AddOffsetsToTxn, 2, ErrorCode::ProducerFenced, ErrorCode::InvalidProducerEpoch),
+    replace(ApiKey::EndTxn, 2, ErrorCode::ProducerFenced, ErrorCode::InvalidProducerEpoch),
     // While its coordinator loads, a member keeps its place and goes on. Source: Kafka `GroupCoordinatorService.heartbeat`.
     replace(ApiKey::Heartbeat, NEVER, CoordinatorLoadInProgress, ErrorCode::None),
     // The rebalance that the member takes part in was lost with the previous coordinator. Source: Kafka 3
@@ -44,6 +59,9 @@ const REPLACEMENTS: &[Replacement] = &[
     replace(ApiKey::OffsetCommit, NEVER, KafkaStorageError, CoordinatorLoadInProgress),
     replace(ApiKey::JoinGroup, NEVER, KafkaStorageError, NotCoordinator),
     replace(ApiKey::SyncGroup, NEVER, KafkaStorageError, NotCoordinator),
+    replace(ApiKey::ConsumerGroupHeartbeat, NEVER, KafkaStorageError, CoordinatorLoadInProgress),
+    // A classic member of a consumer group, whose heartbeat is due to record an assignment, keeps its partitions and goes on.
+    replace(ApiKey::Heartbeat, NEVER, KafkaStorageError, ErrorCode::None),
     // The disk has no room for the topic that the client would create. At other codes librdkafka gives up the records that wait for the
     // topic; at this one it asks again.
     replace(ApiKey::Metadata, NEVER, KafkaStorageError, LeaderNotAvailable),

@@ -1,8 +1,8 @@
 //! OffsetFetch (key 9): the offsets that groups have committed.
 //!
-//! Versions 1 to 9. 2 can request all offsets of a group and has an error for the whole response, 5 adds leader epochs (KIP-320), 6 is
-//! flexible, 7 can request stable offsets only (KIP-447), which all are because there are no transactions; 8 takes several groups
-//! (KIP-709), 9 has the member id, which does not matter for a classic group.
+//! Versions 1 to 10. 2 can request all offsets of a group and has an error for the whole response, 5 adds leader epochs (KIP-320), 6 is
+//! flexible; 7 can request stable offsets only, and then gets UNSTABLE_OFFSET_COMMIT for those that an open transaction is about to replace
+//! (KIP-447); 8 takes several groups (KIP-709), 9 has the member's id and epoch (KIP-848), 10 names topics by id.
 //!
 //! Repeated groups and partitions are answered once. A partition without an offset gets offset -1 and no error, as do all partitions of a
 //! missing group. The same goes for an offset that was committed for a deleted topic, if another topic has its name now.
@@ -11,24 +11,30 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_base::{PartitionIndex, TopicName, TopicPartition};
-use ottla_coordinator::CommittedOffset;
+use ottla_coordinator::{CommittedOffset, FetchedOffset};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use ottla_protocol::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
+};
 use ottla_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
     OffsetFetchResponseTopics,
 };
-use ottla_protocol::messages::{GroupId, OffsetFetchRequest, OffsetFetchResponse};
+use ottla_protocol::messages::{GroupId, OffsetFetchRequest, OffsetFetchResponse, Uuid};
 use ottla_security::acl::{Resource, Rights};
 
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
 use crate::coordinators::{Query, respond_to_all};
+use crate::error::Failure;
 use crate::{Broker, wire};
 
 /// The first version that has a list of groups.
 const MANY_GROUPS_FROM: i16 = 8;
+
+/// The first version that names topics by id.
+const TOPIC_IDS_FROM: i16 = 10;
 
 pub(super) struct OffsetFetch;
 
@@ -47,44 +53,63 @@ impl Handler for OffsetFetch {
     }
 }
 
-/// The requested partitions, by topic.
-type RequestedTopics = Vec<(String, Vec<PartitionIndex>)>;
-
 /// The request for one group's offsets.
 struct GroupRequest {
     group_id: String,
+    /// The member of a consumer group that asks, if it says so, and its epoch.
+    member: (Option<String>, i32),
     /// The requested partitions; `None` for all that the group has offsets for.
-    topics: Option<RequestedTopics>,
+    topics: Option<Vec<Topic<PartitionIndex>>>,
 }
 
-/// A partition, and its committed offset if there is one.
-type PartitionOffset = (PartitionIndex, Option<CommittedOffset>);
+/// A topic with an item for each of its partitions.
+struct Topic<P> {
+    /// Empty if the request has an id that no topic has.
+    name: String,
+    /// Nil in versions that have names.
+    topic_id: Uuid,
+    partitions: Vec<P>,
+}
 
-/// A topic's name, the error of all its partitions, and their offsets.
-type TopicOffsets = (String, ErrorCode, Vec<PartitionOffset>);
+/// A partition with its committed offset, if there is one, or with its error.
+type PartitionOffset = (PartitionIndex, Result<Option<CommittedOffset>, ErrorCode>);
 
 /// The offsets of one group by topic, or the coordinator's error.
-type GroupOffsets = Result<Vec<TopicOffsets>, ErrorCode>;
+type GroupOffsets = Result<Vec<Topic<PartitionOffset>>, ErrorCode>;
+
+/// The circumstances that decide what a client is told of the offsets that a coordinator has.
+struct View {
+    image: Arc<Image>,
+    rights: Rights,
+    has_topic_ids: bool,
+    requires_stable: bool,
+}
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> Outcome<OffsetFetchResponse> {
     let version = call.version;
-    let groups = read(version, request);
-    let image = broker.image();
+    let view = View {
+        image: broker.image(),
+        rights: call.rights,
+        has_topic_ids: version >= TOPIC_IDS_FROM,
+        requires_stable: request.require_stable,
+    };
+    let groups = read(&view.image, version, request);
     let query = |group: &GroupRequest| {
-        let partitions = group.topics.as_ref().map(|topics| partitions(topics));
-        match call.rights.check(AclOperation::Describe, Resource::group(&group.group_id)) {
+        let partitions = group.topics.as_deref().map(partitions);
+        match view.rights.check(AclOperation::Describe, Resource::group(&group.group_id)) {
             Ok(()) => Query::on_group(broker, &group.group_id, |shard, _| {
-                shard.fetch_offsets(&group.group_id, partitions.as_deref())
+                let (member_id, member_epoch) = &group.member;
+                let checked = shard.check_fetching_member(&group.group_id, member_id.as_deref(), *member_epoch);
+                shard.fetch_offsets(&group.group_id, partitions.as_deref()).map(|fetched| checked.map(|()| fetched))
             }),
             Err(code) => Query::refused(code),
         }
     };
     let queries = groups.iter().map(query).collect();
-    let rights = call.rights;
     respond_to_all(queries, move |replies| {
         let mut results = groups.into_iter().zip(replies).map(|(group, reply)| {
-            let offsets =
-                reply.map(|offsets| visible(&rights, &group, by_topic(&image, group.topics.as_ref(), offsets)));
+            let fetched = reply.and_then(|fetched| fetched.map_err(|error| Failure::from(error).code));
+            let offsets = fetched.map(|fetched| view.offsets(group.topics.as_deref(), fetched));
             (group, offsets)
         });
         if version >= MANY_GROUPS_FROM {
@@ -95,105 +120,128 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> 
     })
 }
 
-fn read(version: i16, request: OffsetFetchRequest) -> Vec<GroupRequest> {
+fn read(image: &Image, version: i16, request: OffsetFetchRequest) -> Vec<GroupRequest> {
     if version < MANY_GROUPS_FROM {
-        let topics = request.topics.map(|topics| topics.into_iter().map(|t| (t.name.to_string(), t.partition_indexes)));
-        return vec![GroupRequest { group_id: request.group_id.to_string(), topics: topics.map(distinct_partitions) }];
+        let topic = |it: OffsetFetchRequestTopic| (it.name.to_string(), Uuid::nil(), it.partition_indexes);
+        let topics = request.topics.map(|topics| distinct_partitions(topics.into_iter().map(topic)));
+        return vec![GroupRequest { group_id: request.group_id.to_string(), member: (None, -1), topics }];
     }
-    let groups = wire::distinct_by(request.groups, |group| group.group_id.clone());
-    let group = |group: OffsetFetchRequestGroup| {
-        let topics = group.topics.map(|topics| topics.into_iter().map(|t| (t.name.to_string(), t.partition_indexes)));
-        GroupRequest { group_id: group.group_id.to_string(), topics: topics.map(distinct_partitions) }
+    let topic = |it: OffsetFetchRequestTopics| {
+        let name = match version {
+            ..TOPIC_IDS_FROM => it.name.as_str(),
+            _ => wire::name_of_topic(image, it.topic_id).unwrap_or_default(),
+        };
+        (name.to_owned(), it.topic_id, it.partition_indexes)
     };
-    groups.into_iter().map(group).collect()
+    let group = |group: OffsetFetchRequestGroup| GroupRequest {
+        group_id: group.group_id.to_string(),
+        member: (group.member_id.filter(|id| !id.is_empty()).map(|id| id.to_string()), group.member_epoch),
+        topics: group.topics.map(|topics| distinct_partitions(topics.into_iter().map(topic))),
+    };
+    wire::distinct_by(request.groups, |group| group.group_id.clone()).into_iter().map(group).collect()
 }
 
-fn distinct_partitions(topics: impl Iterator<Item = (String, Vec<i32>)>) -> RequestedTopics {
-    let mut seen: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
-    let topic = |(name, indexes): (String, Vec<i32>)| {
-        let seen = seen.entry(name.clone()).or_default();
-        (name, indexes.into_iter().filter(|index| seen.insert(*index)).map(PartitionIndex).collect())
+fn distinct_partitions(topics: impl Iterator<Item = (String, Uuid, Vec<i32>)>) -> Vec<Topic<PartitionIndex>> {
+    let mut seen: BTreeMap<(String, Uuid), BTreeSet<i32>> = BTreeMap::new();
+    let topic = |(name, topic_id, indexes): (String, Uuid, Vec<i32>)| {
+        let seen = seen.entry((name.clone(), topic_id)).or_default();
+        let partitions = indexes.into_iter().filter(|index| seen.insert(*index)).map(PartitionIndex).collect();
+        Topic { name, topic_id, partitions }
     };
     topics.map(topic).collect()
 }
 
 /// The partitions of `topics`, without those of invalid topic names, which cannot have offsets.
-fn partitions(topics: &[(String, Vec<PartitionIndex>)]) -> Vec<TopicPartition> {
-    let named = topics.iter().filter_map(|(name, indexes)| Some((TopicName::new(name).ok()?, indexes)));
+fn partitions(topics: &[Topic<PartitionIndex>]) -> Vec<TopicPartition> {
+    let named = topics.iter().filter_map(|topic| Some((TopicName::new(&topic.name).ok()?, &topic.partitions)));
     named
         .flat_map(|(name, indexes)| indexes.iter().map(move |index| TopicPartition::new(name.clone(), *index)))
         .collect()
 }
 
-/// The offsets by topic, in the order of the request. If that names no topics, they are sorted by name.
-fn by_topic(
-    image: &Image,
-    requested: Option<&RequestedTopics>,
-    offsets: Vec<(TopicPartition, Option<CommittedOffset>)>,
-) -> Vec<(String, Vec<PartitionOffset>)> {
-    let mut by_name: BTreeMap<String, BTreeMap<PartitionIndex, CommittedOffset>> = BTreeMap::new();
-    for (TopicPartition { topic, partition }, offset) in offsets {
-        if let Some(offset) = offset.filter(|offset| is_of_current_topic(image, &topic, offset)) {
+impl Topic<PartitionIndex> {
+    /// The topic with the answer that `offset` has for each partition.
+    fn answered(
+        &self,
+        offset: impl Fn(PartitionIndex) -> Result<Option<CommittedOffset>, ErrorCode>,
+    ) -> Topic<PartitionOffset> {
+        let partitions = self.partitions.iter().map(|index| (*index, offset(*index))).collect();
+        Topic { name: self.name.clone(), topic_id: self.topic_id, partitions }
+    }
+}
+
+impl View {
+    /// The offsets by topic, in the order of the request; as in Kafka, topics that are refused come last. If the request names no topics,
+    /// they are sorted by name, and those that would be refused are left out.
+    fn offsets(
+        &self,
+        requested: Option<&[Topic<PartitionIndex>]>,
+        fetched: Vec<FetchedOffset>,
+    ) -> Vec<Topic<PartitionOffset>> {
+        let mut by_name: BTreeMap<String, BTreeMap<_, _>> = BTreeMap::new();
+        for FetchedOffset { topic_partition: TopicPartition { topic, partition }, committed, is_pending } in fetched {
+            let offset = match committed.filter(|offset| self.is_of_current_topic(&topic, offset)) {
+                _ if is_pending && self.requires_stable => Err(ErrorCode::UnstableOffsetCommit),
+                Some(offset) => Ok(Some(offset)),
+                None => continue,
+            };
             by_name.entry(topic.to_string()).or_default().insert(partition, offset);
         }
+        let Some(requested) = requested else {
+            let listed = by_name.into_iter().filter_map(|(name, offsets)| {
+                Some(Topic { topic_id: self.listed_id(&name)?, name, partitions: offsets.into_iter().collect() })
+            });
+            return listed.collect();
+        };
+        let (mut answered, mut refused) = (Vec::new(), Vec::new());
+        for topic in requested {
+            let offset = |index| by_name.get(&topic.name).and_then(|offsets| offsets.get(&index)).cloned();
+            match self.check(&topic.name) {
+                Ok(()) => answered.push(topic.answered(|index| offset(index).unwrap_or(Ok(None)))),
+                Err(code) => refused.push(topic.answered(|_| Err(code))),
+            }
+        }
+        answered.into_iter().chain(refused).collect()
     }
-    match requested {
-        None => by_name
-            .into_iter()
-            .map(|(name, offsets)| (name, offsets.into_iter().map(|(index, offset)| (index, Some(offset))).collect()))
-            .collect(),
-        Some(requested) => requested
-            .iter()
-            .map(|(name, indexes)| {
-                let offsets = by_name.get(name);
-                let offset = |index: &PartitionIndex| (*index, offsets.and_then(|offsets| offsets.get(index)).cloned());
-                (name.clone(), indexes.iter().map(offset).collect())
-            })
-            .collect(),
-    }
-}
 
-/// Hides the offsets of topics that the client may not describe. Those that it has named get an error, and come last as in Kafka.
-fn visible(
-    rights: &Rights,
-    group: &GroupRequest,
-    mut topics: Vec<(String, Vec<PartitionOffset>)>,
-) -> Vec<TopicOffsets> {
-    if group.topics.is_none() {
-        topics.retain(|(name, _)| rights.allows(AclOperation::Describe, Resource::topic(name)));
+    /// Checks a topic that the request names.
+    fn check(&self, name: &str) -> Result<(), ErrorCode> {
+        if self.has_topic_ids && name.is_empty() {
+            return Err(ErrorCode::UnknownTopicId);
+        }
+        self.rights.check(AclOperation::Describe, Resource::topic(name))
     }
-    let checked =
-        topics.into_iter().map(|(name, offsets)| match rights.check(AclOperation::Describe, Resource::topic(&name)) {
-            Ok(()) => (name, ErrorCode::None, offsets),
-            Err(code) => (name, code, offsets.into_iter().map(|(index, _)| (index, None)).collect()),
-        });
-    let mut checked: Vec<_> = checked.collect();
-    checked.sort_by_key(|(_, code, _)| *code);
-    checked
-}
 
-/// Returns false if the offset was committed for an earlier topic of the same name.
-fn is_of_current_topic(image: &Image, name: &TopicName, offset: &CommittedOffset) -> bool {
-    match (offset.topic_id, image.topics.by_name(name.as_str())) {
-        (Some(committed_for), Some(topic)) => topic.topic_id == committed_for,
-        _ => true,
+    /// The id under which a topic is listed; `None` if it is left out, because the client may not see it, or needs an id and there is none.
+    fn listed_id(&self, name: &str) -> Option<Uuid> {
+        let topic_id = match self.has_topic_ids {
+            true => wire::topic_id(self.image.topics.by_name(name)?.topic_id),
+            false => Uuid::nil(),
+        };
+        self.rights.allows(AclOperation::Describe, Resource::topic(name)).then_some(topic_id)
+    }
+
+    /// Returns false if the offset was committed for an earlier topic of the same name.
+    fn is_of_current_topic(&self, name: &TopicName, offset: &CommittedOffset) -> bool {
+        self.image.topics.by_name(name.as_str()).is_none_or(|topic| offset.is_for(topic.topic_id))
     }
 }
 
 fn group_response((group, offsets): (GroupRequest, GroupOffsets)) -> OffsetFetchResponseGroup {
     let response = OffsetFetchResponseGroup::default().with_group_id(GroupId(wire::text(group.group_id)));
-    let topic = |(name, code, partitions): TopicOffsets| {
-        let partition = |(index, offset): PartitionOffset| {
-            let Fields { offset, leader_epoch, metadata } = fields(offset);
-            OffsetFetchResponsePartitions::default()
-                .with_partition_index(index.0)
-                .with_committed_offset(offset)
-                .with_committed_leader_epoch(leader_epoch)
-                .with_metadata(Some(wire::text(metadata)))
-                .with_error_code(code.code())
-        };
+    let partition = |(index, offset): PartitionOffset| {
+        let Fields { offset, leader_epoch, metadata, code } = fields(offset);
+        OffsetFetchResponsePartitions::default()
+            .with_partition_index(index.0)
+            .with_committed_offset(offset)
+            .with_committed_leader_epoch(leader_epoch)
+            .with_metadata(Some(wire::text(metadata)))
+            .with_error_code(code.code())
+    };
+    let topic = |Topic { name, topic_id, partitions }: Topic<PartitionOffset>| {
         OffsetFetchResponseTopics::default()
             .with_name(wire::topic_name(name))
+            .with_topic_id(topic_id)
             .with_partitions(partitions.into_iter().map(partition).collect())
     };
     match offsets {
@@ -207,26 +255,21 @@ fn single_response(version: i16, group: GroupRequest, offsets: GroupOffsets) -> 
     let topics = match offsets {
         Ok(topics) => topics,
         Err(code) if version >= 2 => return OffsetFetchResponse::default().with_error_code(code.code()),
-        Err(code) => {
-            let requested = group.topics.unwrap_or_default().into_iter();
-            let without_offsets =
-                requested.map(|(name, indexes)| (name, code, indexes.into_iter().map(|index| (index, None)).collect()));
-            without_offsets.collect()
-        }
+        Err(code) => group.topics.iter().flatten().map(|topic| topic.answered(|_| Err(code))).collect(),
     };
-    let topic = |(name, code, partitions): TopicOffsets| {
-        let partition = |(index, offset): PartitionOffset| {
-            let Fields { offset, leader_epoch, metadata } = fields(offset);
-            OffsetFetchResponsePartition::default()
-                .with_partition_index(index.0)
-                .with_committed_offset(offset)
-                .with_committed_leader_epoch(leader_epoch)
-                .with_metadata(Some(wire::text(metadata)))
-                .with_error_code(code.code())
-        };
+    let partition = |(index, offset): PartitionOffset| {
+        let Fields { offset, leader_epoch, metadata, code } = fields(offset);
+        OffsetFetchResponsePartition::default()
+            .with_partition_index(index.0)
+            .with_committed_offset(offset)
+            .with_committed_leader_epoch(leader_epoch)
+            .with_metadata(Some(wire::text(metadata)))
+            .with_error_code(code.code())
+    };
+    let topic = |topic: Topic<PartitionOffset>| {
         OffsetFetchResponseTopic::default()
-            .with_name(wire::topic_name(name))
-            .with_partitions(partitions.into_iter().map(partition).collect())
+            .with_name(wire::topic_name(topic.name))
+            .with_partitions(topic.partitions.into_iter().map(partition).collect())
     };
     OffsetFetchResponse::default().with_topics(topics.into_iter().map(topic).collect())
 }
@@ -236,15 +279,19 @@ struct Fields {
     offset: i64,
     leader_epoch: i32,
     metadata: String,
+    code: ErrorCode,
 }
 
-fn fields(offset: Option<CommittedOffset>) -> Fields {
+fn fields(offset: Result<Option<CommittedOffset>, ErrorCode>) -> Fields {
+    let none = |code| Fields { offset: -1, leader_epoch: -1, metadata: String::new(), code };
     match offset {
-        Some(CommittedOffset { offset, leader_epoch, metadata, .. }) => Fields {
+        Ok(Some(CommittedOffset { offset, leader_epoch, metadata, .. })) => Fields {
             offset: offset.0,
             leader_epoch: leader_epoch.map_or(-1, |epoch| epoch.0),
             metadata: metadata.to_string(),
+            code: ErrorCode::None,
         },
-        None => Fields { offset: -1, leader_epoch: -1, metadata: String::new() },
+        Ok(None) => none(ErrorCode::None),
+        Err(code) => none(code),
     }
 }

@@ -11,8 +11,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Clock, Instant, Lane, TopicPartition, Workers};
-use ottla_coordinator::{LoadError, LoadReport, Now};
+use ottla_base::{Clock, Instant, Lane, Workers};
+use ottla_coordinator::{DeletedPartition, LoadError, LoadReport, Now};
 use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
 use parking_lot::Mutex;
@@ -46,7 +46,7 @@ pub(crate) trait Coordinator: Send + Sized + 'static {
     fn on_time(&mut self, now: Now);
 
     /// Drops what the shard keeps of `partitions`, which are deleted.
-    fn forget_partitions(&mut self, partitions: &[TopicPartition], now: Now);
+    fn forget_partitions(&mut self, partitions: &[DeletedPartition], now: Now);
 
     /// Ends the shard. Every request that waits for it gets its reply.
     fn resign(self);
@@ -64,9 +64,9 @@ pub(crate) struct Hosted<C> {
 
 enum State<C> {
     /// The shard is being loaded. Holds the partitions that were deleted meanwhile.
-    Loading(Vec<TopicPartition>),
+    Loading(Vec<DeletedPartition>),
     /// A load has failed, and is repeated. Holds the partitions that were deleted since the first one began.
-    Failed(Vec<TopicPartition>),
+    Failed(Vec<DeletedPartition>),
     Loaded(Box<C>),
     /// The node has ceased to lead the partition.
     Ended,
@@ -191,7 +191,7 @@ impl<C: Coordinator> Hosted<C> {
     }
 
     /// Tells the shard that `partitions` are deleted. While it loads, that is postponed until it is loaded.
-    pub(super) fn forget_partitions(&self, partitions: &[TopicPartition]) {
+    pub(super) fn forget_partitions(&self, partitions: &[DeletedPartition]) {
         if let State::Loading(deleted) | State::Failed(deleted) = &mut *self.state.lock() {
             return deleted.extend_from_slice(partitions);
         }

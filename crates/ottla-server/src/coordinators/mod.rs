@@ -17,6 +17,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Clock, Entropy, LeaderEpoch, TopicPartition, Workers};
+use ottla_coordinator::DeletedPartition;
+use ottla_metadata::Topic;
 use ottla_net::TaskScope;
 use ottla_replica::Partition;
 use ottla_settings::BrokerSettings;
@@ -25,10 +27,11 @@ pub(crate) use hosted::{Coordinator, Hosted};
 pub(crate) use leadership::{Leadership, Unacknowledged};
 pub(crate) use query::{Query, respond, respond_to_all};
 pub(crate) use shards::{Shards, partition_of};
-pub(crate) use topic::create_offsets_topic;
+pub(crate) use topic::create_topic;
 pub(crate) use writer::ReplicaWriter;
 
 use crate::groups::{GroupCoordinator, GroupSettings};
+use crate::transactions::{TransactionCoordinator, TransactionSettings};
 
 /// The seams through which coordinators reach the clock, randomness, threads and tasks.
 #[derive(Clone, Debug)]
@@ -50,6 +53,8 @@ pub struct Coordinators {
     acknowledgement_timeout: Duration,
     /// The shards of `__consumer_offsets`.
     pub(crate) groups: Shards<GroupCoordinator>,
+    /// The shards of `__transaction_state`.
+    pub(crate) transactions: Shards<TransactionCoordinator>,
 }
 
 impl Coordinators {
@@ -58,6 +63,7 @@ impl Coordinators {
         Coordinators {
             acknowledgement_timeout: settings.groups.offsets_commit_timeout,
             groups: Shards::new(GroupSettings::new(settings, seams.entropy.clone())),
+            transactions: Shards::new(TransactionSettings::new(settings)),
             seams,
         }
     }
@@ -72,22 +78,32 @@ impl Coordinators {
         let acknowledgement_timeout = self.acknowledgement_timeout;
         let leadership = Leadership { partition: partition.clone(), leader_epoch, acknowledgement_timeout };
         self.groups.lead(&leadership, &self.seams);
+        self.transactions.lead(&leadership, &self.seams);
     }
 
-    /// Deletes the committed offsets of `partitions`, which are deleted. This broker must take no commits for them any more.
-    pub fn forget(&self, partitions: &[TopicPartition]) {
+    /// Deletes the committed offsets of `topics`, which are deleted. This broker must take no commits for them any more.
+    pub fn forget<'a>(&self, topics: impl Iterator<Item = &'a Topic>) {
+        let partitions_of = |topic: &'a Topic| {
+            topic.indexed_partitions().map(|(index, _)| DeletedPartition {
+                topic_id: topic.topic_id,
+                topic_partition: TopicPartition::new(topic.name.clone(), index),
+            })
+        };
+        let partitions: Vec<_> = topics.flat_map(partitions_of).collect();
         if !partitions.is_empty() {
-            self.groups.forget(partitions);
+            self.groups.forget(&partitions);
         }
     }
 
     /// Called when the node has ceased to lead `partition`. If that holds a shard, this ends its coordinator.
     pub fn leave(&self, partition: &TopicPartition) {
         self.groups.leave(partition);
+        self.transactions.leave(partition);
     }
 
     /// Ends all coordinators. Requests that wait get NOT_COORDINATOR, after which clients look for the new coordinator.
     pub fn resign(&self) {
         self.groups.resign();
+        self.transactions.resign();
     }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use ottla_base::{PartitionIndex, TopicPartition};
-use ottla_coordinator::partition_for;
+use ottla_coordinator::{DeletedPartition, partition_for};
 use ottla_metadata::Image;
 use ottla_protocol::ErrorCode;
 use parking_lot::RwLock;
@@ -62,7 +62,7 @@ impl<C: Coordinator> Shards<C> {
     }
 
     /// Tells all shards that `partitions` are deleted.
-    pub(super) fn forget(&self, partitions: &[TopicPartition]) {
+    pub(super) fn forget(&self, partitions: &[DeletedPartition]) {
         self.all().iter().for_each(|shard| shard.forget_partitions(partitions));
     }
 

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use ottla_base::{Offset, TopicPartition};
+use ottla_coordinator::FetchedOffset;
+use ottla_metadata::Image;
 
 use super::GroupCoordinator;
 use crate::Coordinators;
@@ -17,24 +19,29 @@ pub struct GroupFigures {
     pub group_id: String,
     /// Kafka's name of the group's state.
     pub state: &'static str,
-    /// The committed offsets. They may not be on every in-sync replica yet.
+    /// The committed offsets of topics that exist. They may not be on every in-sync replica yet.
     pub committed: Vec<(TopicPartition, Offset)>,
 }
 
 impl Coordinators {
     /// The groups that this node coordinates, by shard and id. This does not wait for a disk: the groups of a shard that is blocked by one
     /// are left out, as are those of shards that are still loading.
-    pub fn figures(&self) -> Vec<GroupFigures> {
-        self.groups.all().iter().filter_map(|shard| shard.inspect(LOCK_WAIT_MAX, figures_of)).flatten().collect()
+    pub fn figures(&self, image: &Image) -> Vec<GroupFigures> {
+        let shards = self.groups.all();
+        shards.iter().filter_map(|shard| shard.inspect(LOCK_WAIT_MAX, |it| figures_of(it, image))).flatten().collect()
     }
 }
 
-fn figures_of(GroupCoordinator { shard, .. }: &GroupCoordinator) -> Vec<GroupFigures> {
+fn figures_of(GroupCoordinator { shard, .. }: &GroupCoordinator, image: &Image) -> Vec<GroupFigures> {
+    let current = |FetchedOffset { topic_partition, committed, .. }| {
+        let topic = image.topics.by_name(topic_partition.topic.as_str())?;
+        Some((topic_partition, committed.filter(|offset| offset.is_for(topic.topic_id))?.offset))
+    };
     let figures = |listed: ottla_coordinator::ListedGroup| {
         let committed = shard.fetch_offsets(&listed.group_id, None).response.into_iter();
         GroupFigures {
             state: listed.state.as_str(),
-            committed: committed.filter_map(|(partition, offset)| Some((partition, offset?.offset))).collect(),
+            committed: committed.filter_map(current).collect(),
             group_id: listed.group_id.to_string(),
         }
     };

@@ -4,19 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Clock, Entropy, Instant, Offset, PartitionIndex, TopicPartition};
+use ottla_base::{Clock, Entropy, Instant, Offset, PartitionIndex};
 use ottla_coordinator::{
-    Completion, Config, Error, GroupShard, LoadError, LoadReport, MemberMemory, Now, Outcome, ParkedReply, Ticket,
+    Completion, Config, DeletedPartition, Error, GroupShard, LoadError, LoadReport, MemberMemory, Now, Outcome,
+    ParkedReply, Ticket,
 };
 use ottla_metadata::Image;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
-use ottla_settings::BrokerSettings;
+use ottla_settings::{BrokerSettings, LiveSettings};
 use tokio::sync::oneshot;
 
+use super::cluster::NodeCluster;
 use crate::coordinators::{self, Coordinator, Hosted, Leadership, Query, ReplicaWriter, Unacknowledged};
 use crate::internal_topics::CONSUMER_OFFSETS;
-use crate::{Broker, Coordinators};
+use crate::{Broker, Coordinators, PublishedImage};
 
 /// The most memory of what the members of all groups say of themselves: names, subscriptions and assignments.
 const MEMBER_MEMORY_BYTES: usize = 128 * 1024 * 1024;
@@ -35,13 +37,14 @@ type Parked = BTreeMap<Ticket, oneshot::Sender<Unacknowledged<ParkedReply>>>;
 #[derive(Debug)]
 pub(crate) struct GroupSettings {
     config: Config,
+    cluster: Arc<NodeCluster>,
     entropy: Arc<dyn Entropy>,
     read_bytes_max: usize,
 }
 
 impl GroupSettings {
     pub(crate) fn new(settings: &BrokerSettings, entropy: Arc<dyn Entropy>) -> GroupSettings {
-        let groups = &settings.groups;
+        let (groups, cluster) = (&settings.groups, Arc::new(NodeCluster::default()));
         let config = Config {
             initial_rebalance_delay: groups.group_initial_rebalance_delay,
             session_timeout_min: groups.group_min_session_timeout,
@@ -51,8 +54,9 @@ impl GroupSettings {
             offset_metadata_max: groups.offset_metadata_max_bytes,
             offsets_retention: Duration::from_secs(60 * u64::from(groups.offsets_retention_minutes)),
             offsets_retention_check_interval: groups.offsets_retention_check_interval,
+            cluster: cluster.clone(),
         };
-        GroupSettings { config, entropy, read_bytes_max: groups.offsets_load_buffer_size }
+        GroupSettings { config, cluster, entropy, read_bytes_max: groups.offsets_load_buffer_size }
     }
 }
 
@@ -87,7 +91,7 @@ impl Coordinator for GroupCoordinator {
         complete(&mut self.parked, completions, wait_for);
     }
 
-    fn forget_partitions(&mut self, partitions: &[TopicPartition], now: Now) {
+    fn forget_partitions(&mut self, partitions: &[DeletedPartition], now: Now) {
         let Outcome { response, completions, wait_for } = self.shard.forget_partitions(partitions, now);
         complete(&mut self.parked, completions, wait_for);
         if let Err(error) = response {
@@ -173,6 +177,11 @@ impl<R> Query<R> {
 }
 
 impl Coordinators {
+    /// Has consumer groups follow the node's metadata and settings. This comes before [`Coordinators::lead`].
+    pub fn follow(&self, published: PublishedImage, settings: LiveSettings) {
+        self.groups.shared().cluster.follow(published, settings);
+    }
+
     /// The memory of what the members of all groups say of themselves.
     pub fn member_memory(&self) -> &MemberMemory {
         &self.groups.shared().config.member_memory

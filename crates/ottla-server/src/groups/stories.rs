@@ -5,7 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::LeaderEpoch;
+use ottla_base::{LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, TopicPartition};
+use ottla_coordinator::{CommitOffsets, OffsetToCommit, Producer};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_topics_request::CreatableTopic;
@@ -19,8 +20,11 @@ use ottla_protocol::messages::{
     JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
     StrBytes, SyncGroupRequest,
 };
+use ottla_records::TransactionResult;
+use ottla_replica::{Marker, MarkerTerms, TransactionGuard};
 
-use super::partition_of;
+use super::hosted::partition_of;
+use super::write_marker;
 use crate::internal_topics::CONSUMER_OFFSETS;
 use crate::testing::{LedPartition, TestBroker, run};
 use crate::wire;
@@ -283,10 +287,129 @@ fn a_recreated_topic_does_not_inherit_the_committed_offsets_of_the_deleted_one()
         let story = Story::begin().await;
         story.response(story.broker.call(8, commit(-1))).await;
         assert_eq!(story.committed_offset().await, 42);
-        let named = DeleteTopicState::default().with_name(Some(wire::topic_name("orders")));
-        story.broker.call(6, DeleteTopicsRequest::default().with_topics(vec![named]).with_timeout_ms(60_000)).await;
-        create_topic(&story.broker, "orders").await;
+        story.recreate_orders().await;
         assert_eq!(story.committed_offset().await, -1, "though the coordinator was not told of the deletion");
+    });
+}
+
+#[test]
+fn a_recreated_topic_does_not_inherit_an_offset_with_a_retention_time() {
+    run(async {
+        let story = Story::begin().await;
+        story.response(story.broker.call(2, commit(-1).with_retention_time_ms(600_000))).await;
+        assert_eq!(story.committed_offset().await, 42);
+        story.recreate_orders().await;
+        story.reload().await;
+        assert_eq!(story.committed_offset().await, -1);
+    });
+}
+
+const PRODUCER: Producer = Producer { id: ProducerId(7), epoch: ProducerEpoch(0) };
+
+impl Story {
+    /// Deletes `orders` and creates it again. The coordinator is not told.
+    async fn recreate_orders(&self) {
+        let named = DeleteTopicState::default().with_name(Some(wire::topic_name("orders")));
+        self.broker.call(6, DeleteTopicsRequest::default().with_topics(vec![named]).with_timeout_ms(60_000)).await;
+        create_topic(&self.broker, "orders").await;
+    }
+
+    /// Has the shard loaded anew, in the next leader epoch.
+    async fn reload(&self) {
+        let next_epoch = LeaderEpoch(EPOCH.0 + 1);
+        self.led.lead(next_epoch);
+        self.broker.coordinators().lead(&self.led.partition, next_epoch);
+        self.make_durable().await;
+    }
+
+    fn guard(&self) -> TransactionGuard {
+        self.led.partition.guard_transaction(PRODUCER.id, PRODUCER.epoch, i32::MAX).expect("it is led")
+    }
+
+    /// Commits `offset` in the transaction of [`PRODUCER`], to which its coordinator has agreed under `guard`.
+    async fn commit_under(&self, guard: TransactionGuard, offset: i64) -> Result<(), ErrorCode> {
+        let image = self.broker.image();
+        let topic = image.topics.by_name("orders").expect("it is there");
+        let offset = OffsetToCommit {
+            topic_partition: TopicPartition::new(topic.name.clone(), PartitionIndex(0)),
+            topic_id: Some(topic.topic_id),
+            offset: Offset(offset),
+            leader_epoch: None,
+            metadata: String::new(),
+        };
+        let request = CommitOffsets {
+            group_id: GROUP.to_owned(),
+            member_id: String::new(),
+            group_instance_id: None,
+            generation_id: -1,
+            retention: None,
+            offsets: vec![offset],
+        };
+        let shard = self.broker.coordinators().of_group(GROUP, &image)?;
+        let results =
+            self.response(shard.commit_in_transaction(&request, PRODUCER, Some(&guard)).acknowledged()).await?;
+        assert_eq!(results, Ok(vec![Ok(())]));
+        Ok(())
+    }
+
+    /// Appends the marker of [`PRODUCER`]'s transaction, which is not durable yet.
+    fn end_transaction(&self, result: TransactionResult) {
+        let Producer { id: producer_id, epoch: producer_epoch } = PRODUCER;
+        let marker = Marker { producer_id, producer_epoch, result, coordinator_epoch: 0, has_raised_epoch: false };
+        let (partition, now) = (&self.led.partition, self.broker.broker().clock().wall());
+        let append = |leader_epoch| {
+            let terms = MarkerTerms { leader_epoch: Some(leader_epoch), ..MarkerTerms::default() };
+            Ok(partition.append_marker(&marker, terms, true, now).expect("it is appended").end_offset)
+        };
+        write_marker(self.broker.broker(), partition.topic_partition().partition, producer_id, result, append).expect("loaded");
+    }
+
+    /// The offset for a consumer that needs a stable one, with its error.
+    async fn stable_offset(&self) -> (i64, ErrorCode) {
+        let response = self.broker.call(7, fetching().with_require_stable(true)).await;
+        let partition = &response.topics[0].partitions[0];
+        (partition.committed_offset, code(partition.error_code))
+    }
+}
+
+#[test]
+fn the_offset_of_a_transaction_is_told_only_once_its_marker_is_durable() {
+    run(async {
+        let story = Story::begin().await;
+        for offset in [5, 6] {
+            story.commit_under(story.guard(), offset).await.expect("it is pending");
+        }
+        story.reload().await;
+        assert_eq!(story.response(story.stable_offset()).await, (-1, ErrorCode::UnstableOffsetCommit));
+        assert_eq!(story.committed_offset().await, -1);
+
+        story.end_transaction(TransactionResult::Commit);
+        let mut fetched = Box::pin(story.stable_offset());
+        assert!(timer::timeout(Duration::from_secs(1), &mut fetched).await.is_err(), "a failover could erase it");
+        story.make_durable().await;
+        assert_eq!(fetched.await, (6, ErrorCode::None));
+    });
+}
+
+#[test]
+fn offsets_that_a_marker_has_overtaken_are_refused() {
+    run(async {
+        let story = Story::begin().await;
+        let guard = story.guard();
+        story.end_transaction(TransactionResult::Abort);
+        assert_eq!(story.commit_under(guard, 5).await, Err(ErrorCode::InvalidTxnState));
+        assert_eq!(story.response(story.stable_offset()).await, (-1, ErrorCode::None), "nothing stays pending");
+    });
+}
+
+#[test]
+fn a_recreated_topic_does_not_inherit_a_pending_offset() {
+    run(async {
+        let story = Story::begin().await;
+        story.commit_under(story.guard(), 5).await.expect("it is pending");
+        story.recreate_orders().await;
+        story.end_transaction(TransactionResult::Commit);
+        assert_eq!(story.response(story.stable_offset()).await, (-1, ErrorCode::None));
     });
 }
 
@@ -347,15 +470,5 @@ fn repeated_groups_and_partitions_are_answered_once() {
             story.broker.call(5, request.with_topics(Some(vec![orders(vec![0, 0, 1]), orders(vec![1, 2])]))).await;
         let partitions = fetched.topics.iter().flat_map(|topic| &topic.partitions);
         assert_eq!(partitions.map(|partition| partition.partition_index).collect::<Vec<_>>(), [0, 1, 2]);
-    });
-}
-
-#[test]
-fn find_coordinator_refuses_transactional_ids() {
-    run(async {
-        let broker = TestBroker::start(&[]).await;
-        let request = FindCoordinatorRequest::default().with_key(wire::text("tx")).with_key_type(1);
-        let refused = broker.call(3, request).await;
-        assert_eq!(code(refused.error_code), ErrorCode::TransactionalIdAuthorizationFailed);
     });
 }

@@ -43,6 +43,7 @@ impl ClassicGroup {
         member_id: &str,
         group_instance_id: Option<&str>,
         generation_id: i32,
+        is_transactional: bool,
     ) -> Result<(), Error> {
         if generation_id < 0 && self.phase == Phase::Empty {
             // An administrator, or a consumer that assigns its partitions itself.
@@ -52,7 +53,9 @@ impl ClassicGroup {
             return Err(Error::UnknownMember);
         }
         self.check_generation(member_id, group_instance_id, generation_id)?;
-        // The member knows of the new generation, but does not have its assignment yet.
-        if self.phase == Phase::CompletingRebalance { Err(Error::RebalanceInProgress) } else { Ok(()) }
+        // The member knows of the new generation, but does not have its assignment yet. A transaction's offsets are safe all the
+        // same, because the next owner of their partitions waits for it.
+        let is_early = self.phase == Phase::CompletingRebalance && !is_transactional;
+        if is_early { Err(Error::RebalanceInProgress) } else { Ok(()) }
     }
 }

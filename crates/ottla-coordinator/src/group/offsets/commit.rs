@@ -1,4 +1,4 @@
-//! OffsetCommit: the decision on which offsets are accepted, and their records.
+//! OffsetCommit and TxnOffsetCommit: the decision on which offsets are accepted, and their records.
 //!
 //! Source: Kafka `OffsetMetadataManager.commitOffset`.
 
@@ -11,7 +11,7 @@ use super::Decision;
 use crate::record::{CommittedOffset, Record, STRING_LEN_MAX};
 use crate::{Config, Error};
 
-/// An OffsetCommit request.
+/// An OffsetCommit request, or the offsets of a TxnOffsetCommit request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitOffsets {
     /// The group.
@@ -67,15 +67,14 @@ impl CommitOffsets {
     fn committed(&self, offset: &OffsetToCommit, now: Timestamp) -> CommittedOffset {
         let retention_ms = self.retention.map(|retention| i64::try_from(retention.as_millis()).unwrap_or(i64::MAX));
         let expire_timestamp = retention_ms.map(|retention_ms| Timestamp(now.0.saturating_add(retention_ms)));
-        // The version of a record with an expiry time has no fields for the other two.
-        let has_room = expire_timestamp.is_none();
         CommittedOffset {
             offset: offset.offset,
-            leader_epoch: offset.leader_epoch.filter(|_| has_room),
+            // The version of a record with an expiry time has no field for it, and neither have the requests that set one.
+            leader_epoch: offset.leader_epoch.filter(|_| expire_timestamp.is_none()),
             metadata: offset.metadata.as_str().into(),
             commit_timestamp: now,
             expire_timestamp,
-            topic_id: offset.topic_id.filter(|_| has_room),
+            topic_id: offset.topic_id,
         }
     }
 }

@@ -1,12 +1,12 @@
-//! OffsetDelete (KIP-496): deletes offsets of topics that a group no longer reads.
+//! OffsetDelete (KIP-496): deletes offsets of topics that a group no longer reads. The offsets of deleted topics go too.
 //!
 //! Source: Kafka `OffsetMetadataManager.deleteOffsets`, `ClassicGroup.validateOffsetDelete`.
 
 use std::sync::Arc;
 
-use ottla_base::TopicPartition;
+use ottla_base::{TopicId, TopicPartition};
 
-use super::Decision;
+use super::{Decision, Offsets};
 use crate::Error;
 use crate::group::Group;
 use crate::record::Record;
@@ -18,6 +18,23 @@ pub struct DeleteOffsets {
     pub group_id: String,
     /// The partitions whose offsets are deleted. A partition without an offset is no error.
     pub partitions: Vec<TopicPartition>,
+}
+
+/// A partition of a topic that has been deleted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeletedPartition {
+    /// The id that the topic had.
+    pub topic_id: TopicId,
+    /// The partition. Another topic may have its name by now.
+    pub topic_partition: TopicPartition,
+}
+
+impl Offsets {
+    /// Returns true if there are offsets under the name of `deleted`, and none of them was committed for another topic of that name.
+    pub(crate) fn are_of(&self, deleted: &DeletedPartition) -> bool {
+        let mut offsets = self.all_of(&deleted.topic_partition).peekable();
+        offsets.peek().is_some() && offsets.all(|offset| offset.is_for(deleted.topic_id))
+    }
 }
 
 impl Group {
@@ -33,7 +50,7 @@ impl Group {
         };
         let results: Vec<_> = partitions.iter().map(check).collect();
         let allowed = partitions.iter().zip(&results).filter(|(_, result)| result.is_ok());
-        let known = allowed.filter(|(partition, _)| self.offsets.get(partition).is_some());
+        let known = allowed.filter(|(partition, _)| self.offsets.all_of(partition).next().is_some());
         let records = known.map(|(partition, _)| Record::offset_tombstone(group_id, partition)).collect();
         Ok(Decision { results, records })
     }
@@ -41,8 +58,10 @@ impl Group {
     /// A predicate that is true if the group reads a partition's topic. A consumer group whose subscriptions are not known counts as
     /// reading all topics.
     pub(super) fn subscriptions(&self) -> impl Fn(&TopicPartition) -> bool + use<> {
-        let topics = self.classic.subscribed_topics();
-        let is_consumer_group = self.classic.is_consumer_group();
+        let (topics, is_consumer_group) = match &self.consumer {
+            Some(consumer) => (consumer.subscribed_topics(), true),
+            None => (self.classic.subscribed_topics(), self.classic.is_consumer_group()),
+        };
         move |partition| match &topics {
             Some(topics) => topics.contains(partition.topic.as_str()),
             None => is_consumer_group,

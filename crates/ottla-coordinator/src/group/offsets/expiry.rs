@@ -6,14 +6,14 @@
 //! - the group became empty, in one that had members;
 //! - it was committed, in a stable consumer group that does not subscribe to the topic.
 //!
-//! Nothing expires while a group rebalances or its members are not consumers. The decision depends on recorded facts only, so that a
-//! coordinator that has just loaded the group decides as its predecessor did. Source: Kafka `ClassicGroup.offsetExpirationCondition`,
-//! `OffsetMetadataManager.cleanupExpiredOffsets`.
+//! Nothing expires while a group rebalances or its members are not consumers, nor an offset that an open transaction is about to replace.
+//! The decision depends on recorded facts only, so that a coordinator that has just loaded the group decides as its predecessor did.
+//! Source: Kafka `ClassicGroup.offsetExpirationCondition`, `OffsetMetadataManager.cleanupExpiredOffsets`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::Timestamp;
+use ottla_base::{Timestamp, TopicPartition};
 
 use crate::group::Group;
 use crate::record::{CommittedOffset, Record};
@@ -24,6 +24,8 @@ enum Retention {
     OfCommit,
     /// From the time at which the group became empty.
     Since(Timestamp),
+    /// From the time at which the group became empty, or from its commit if that is later.
+    OfCommitOr(Timestamp),
     /// No offset expires.
     Forever,
 }
@@ -33,18 +35,21 @@ impl Group {
     pub(crate) fn expire(&self, group_id: &Arc<str>, retention: Duration, now: Timestamp) -> Vec<Record> {
         let counts_from = self.retention();
         let is_subscribed = self.subscriptions();
+        let is_in_use = |partition: &TopicPartition| is_subscribed(partition) || self.offsets.is_pending(partition);
         let (expired, kept): (Vec<_>, Vec<_>) = self
             .offsets
             .iter()
-            .partition(|(partition, offset)| !is_subscribed(partition) && counts_from.is_over(offset, retention, now));
-        let is_over = kept.is_empty() && self.classic.is_empty();
-        let own = is_over.then(|| Record::group_tombstone(group_id));
+            .partition(|(partition, offset)| !is_in_use(partition) && counts_from.is_over(offset, retention, now));
+        let is_over = kept.is_empty() && !self.offsets.has_pending() && self.is_empty();
+        let own = if is_over { self.own_tombstones(group_id) } else { Vec::new() };
         expired.iter().map(|(partition, _)| Record::offset_tombstone(group_id, partition)).chain(own).collect()
     }
 
     fn retention(&self) -> Retention {
         let classic = &self.classic;
-        if classic.is_simple() {
+        if let Some(consumer) = &self.consumer {
+            consumer.empty_since().map_or(Retention::OfCommit, Retention::OfCommitOr)
+        } else if classic.is_simple() {
             Retention::OfCommit
         } else if classic.is_empty() {
             // Old records have no state timestamp.
@@ -62,6 +67,7 @@ impl Retention {
         let since = match self {
             Retention::OfCommit => offset.commit_timestamp,
             Retention::Since(timestamp) => *timestamp,
+            Retention::OfCommitOr(timestamp) => offset.commit_timestamp.max(*timestamp),
             Retention::Forever => return false,
         };
         match offset.expire_timestamp {

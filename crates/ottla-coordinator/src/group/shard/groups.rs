@@ -3,17 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_base::Offset;
+use ottla_base::{Offset, ProducerId};
+use ottla_records::TransactionResult;
 
+use super::transactions::OpenTransactions;
 use crate::group::Group;
 use crate::group::classic::{ClassicGroup, Context};
+use crate::group::consumer::ConsumerGroup;
 use crate::record::{DecodeError, Encoded, Record};
-use crate::runtime::StateMachine;
+use crate::runtime::{Producer, StateMachine};
 
 /// The groups of a shard, by id.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Groups {
     by_id: BTreeMap<Arc<str>, Group>,
+    pub(super) transactions: OpenTransactions,
 }
 
 impl Groups {
@@ -23,6 +27,10 @@ impl Groups {
 
     pub(super) fn get_mut(&mut self, group_id: &str) -> Option<&mut Group> {
         self.by_id.get_mut(group_id)
+    }
+
+    pub(super) fn consumer_mut(&mut self, group_id: &str) -> Option<&mut ConsumerGroup> {
+        self.by_id.get_mut(group_id)?.consumer.as_deref_mut()
     }
 
     pub(super) fn get_key_value(&self, group_id: &str) -> Option<(&Arc<str>, &Group)> {
@@ -51,10 +59,20 @@ impl Groups {
         group.classic = next;
     }
 
+    fn remove_if_unrecorded(&mut self, group_id: &str) {
+        if self.get(group_id).is_some_and(|it| !it.is_recorded && it.consumer.is_none() && it.offsets.is_empty()) {
+            self.by_id.remove(group_id);
+        }
+    }
+
     /// Starts the sessions of all members once the whole log is loaded.
     pub(super) fn on_loaded(&mut self, context: Context<'_>) {
-        for group in self.by_id.values_mut() {
+        for (group_id, group) in &mut self.by_id {
             group.classic.on_loaded(context);
+            if let Some(consumer) = &mut group.consumer {
+                consumer.start_timeouts(&context.config.cluster.consumer_config(group_id), context.now.monotonic);
+                consumer.recharge(&context.config.member_memory);
+            }
         }
     }
 }
@@ -68,6 +86,23 @@ impl StateMachine for Groups {
 
     fn decode(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Record, DecodeError> {
         Record::decode(key, value)
+    }
+
+    fn apply_pending(&mut self, record: Record, _: Offset, producer: Producer) -> Result<(), DecodeError> {
+        let Record::OffsetCommit { group_id, topic_partition, value: Some(offset) } = record else {
+            return Err(DecodeError::Transactional);
+        };
+        self.transactions.add(producer.id, (group_id.clone(), topic_partition.clone()), &offset);
+        self.by_id.entry(group_id).or_default().offsets.put_pending(topic_partition, offset, producer.id);
+        Ok(())
+    }
+
+    fn apply_marker(&mut self, producer_id: ProducerId, result: TransactionResult) {
+        for (group_id, topic_partition) in self.transactions.end(producer_id) {
+            if let Some(group) = self.by_id.get_mut(&group_id) {
+                group.offsets.end_pending(topic_partition, producer_id, result);
+            }
+        }
     }
 
     fn apply(&mut self, record: Record, _: Offset) {
@@ -90,9 +125,14 @@ impl StateMachine for Groups {
                 if let Some(group) = self.by_id.get_mut(&group_id) {
                     group.classic = ClassicGroup::default();
                     group.is_recorded = false;
-                    if group.offsets.is_empty() {
-                        self.by_id.remove(&group_id);
-                    }
+                    self.remove_if_unrecorded(&group_id);
+                }
+            }
+            Record::Consumer { group_id, record } => {
+                let group = self.by_id.entry(group_id.clone()).or_default();
+                group.consumer.get_or_insert_default().apply(record);
+                if group.consumer.take_if(|consumer| consumer.is_deleted()).is_some() {
+                    self.remove_if_unrecorded(&group_id);
                 }
             }
         }

@@ -1,12 +1,14 @@
-//! The operations on a group's offsets: OffsetCommit, OffsetFetch, OffsetDelete, and the removal of deleted partitions.
+//! The operations on a group's offsets: OffsetCommit, TxnOffsetCommit and markers, OffsetFetch, OffsetDelete, and the removal of deleted partitions.
 
-use ottla_base::TopicPartition;
+use ottla_base::{LeaderEpoch, Offset, ProducerId, TopicPartition};
+use ottla_records::TransactionResult;
 
 use super::members::check_group_id;
 use super::{GroupShard, Outcome};
-use crate::group::offsets::{CommitOffsets, DeleteOffsets};
-use crate::record::{CommittedOffset, Record};
-use crate::{Error, Now, PartitionWriter};
+use crate::group::Group;
+use crate::group::offsets::{CommitOffsets, DeleteOffsets, DeletedPartition, FetchedOffset};
+use crate::record::Record;
+use crate::{Error, Now, PartitionWriter, Producer};
 
 /// One result for each member, offset or partition of a request, in the request's order, or the error that refuses the whole request.
 pub type ItemResults = Result<Vec<Result<(), Error>>, Error>;
@@ -16,34 +18,79 @@ impl<W: PartitionWriter> GroupShard<W> {
     ///
     /// A commit without a generation is accepted while the group has no members, and creates the group if it does not exist. A member's
     /// commit renews its session. Errors, after which nothing is committed: `GroupNotFound`, `UnknownMember`, `FencedInstance`,
-    /// `IllegalGeneration`, `RebalanceInProgress`, `FieldTooLong`, `Append`.
+    /// `IllegalGeneration`, `StaleMemberEpoch`, `RebalanceInProgress`, `FieldTooLong`, `Append`.
     pub fn commit_offsets(&mut self, request: &CommitOffsets, now: Now) -> Outcome<ItemResults> {
         let result = self.try_commit(request, now);
         self.outcome(result, Vec::new())
     }
 
     fn try_commit(&mut self, request: &CommitOffsets, now: Now) -> ItemResults {
-        match self.groups.get_mut(&request.group_id) {
-            Some(group) => {
-                let instance_id = request.group_instance_id.as_deref();
-                group.classic.check_commit(&request.member_id, instance_id, request.generation_id)?;
-                group.classic.on_commit(&request.member_id, now.monotonic);
-            }
-            None if request.generation_id < 0 => {}
-            None => return Err(Error::GroupNotFound),
-        }
+        self.admit_commit(request, false, now)?;
         let decision = request.decide(self.config(), now.wall)?;
         self.append(decision.records, now)?;
         Ok(decision.results)
     }
 
-    /// OffsetFetch. Returns the offsets of `partitions` in their order, `None` for a partition without one; without `partitions`, all
-    /// committed offsets. A group that does not exist has none.
-    pub fn fetch_offsets(
-        &self,
-        group_id: &str,
-        partitions: Option<&[TopicPartition]>,
-    ) -> Outcome<Vec<(TopicPartition, Option<CommittedOffset>)>> {
+    /// TxnOffsetCommit. Like [`GroupShard::commit_offsets`], but the offsets are pending until [`GroupShard::end_transaction`]. The caller
+    /// has made sure that the transaction's coordinator is going to send the marker.
+    ///
+    /// A commit that names no member is accepted in any group, as producers from before KIP-447 send it. Further errors: `EmptyGroupId`,
+    /// `PendingOffsetsFull`.
+    pub fn commit_in_transaction(
+        &mut self,
+        request: &CommitOffsets,
+        producer: Producer,
+        now: Now,
+    ) -> Outcome<ItemResults> {
+        let result = self.try_commit_in_transaction(request, producer, now);
+        self.outcome(result, Vec::new())
+    }
+
+    fn try_commit_in_transaction(&mut self, request: &CommitOffsets, producer: Producer, now: Now) -> ItemResults {
+        check_group_id(&request.group_id)?;
+        if request.generation_id >= 0 || !request.member_id.is_empty() || request.group_instance_id.is_some() {
+            self.admit_commit(request, true, now)?;
+        }
+        if self.groups.transactions.is_full() {
+            return Err(Error::PendingOffsetsFull);
+        }
+        let decision = request.decide(self.config(), now.wall)?;
+        self.journal.append_pending(&mut self.groups, decision.records, producer, now.wall)?;
+        Ok(decision.results)
+    }
+
+    /// Has `append` write the marker of a producer's transaction, and then commits or drops the transaction's offsets. `append` must refuse
+    /// unless the partition is led in the epoch that it is given, and returns the offset after the marker. So does this.
+    pub fn end_transaction<E>(
+        &mut self,
+        producer_id: ProducerId,
+        result: TransactionResult,
+        append: impl FnOnce(LeaderEpoch) -> Result<Offset, E>,
+    ) -> Outcome<Result<Offset, E>> {
+        let appended = self.journal.append_marker(&mut self.groups, producer_id, result, append);
+        self.outcome(appended, Vec::new())
+    }
+
+    /// Checks that the sender of a commit of either kind is a current member of the group, or that it need not be one.
+    fn admit_commit(&mut self, request: &CommitOffsets, is_transactional: bool, now: Now) -> Result<(), Error> {
+        match self.groups.get_mut(&request.group_id) {
+            Some(Group { consumer: Some(consumer), .. }) => {
+                consumer.check_commit(&request.member_id, request.generation_id, &request.offsets)?;
+            }
+            Some(group) => {
+                let instance_id = request.group_instance_id.as_deref();
+                group.classic.check_commit(&request.member_id, instance_id, request.generation_id, is_transactional)?;
+                group.classic.on_commit(&request.member_id, now.monotonic);
+            }
+            None if request.generation_id < 0 => {}
+            None => return Err(Error::GroupNotFound),
+        }
+        Ok(())
+    }
+
+    /// OffsetFetch. Returns the offsets of `partitions` in their order; without `partitions`, all committed offsets. A group that does
+    /// not exist has none.
+    pub fn fetch_offsets(&self, group_id: &str, partitions: Option<&[TopicPartition]>) -> Outcome<Vec<FetchedOffset>> {
         let fetched = match self.groups.get(group_id) {
             Some(group) => group.offsets.fetch(partitions),
             None => crate::group::offsets::Offsets::default().fetch(partitions),
@@ -68,13 +115,13 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     /// Deletes the offsets of deleted partitions in all groups. Errors: `Append`, after which some offsets may be left; the caller can try
     /// again.
-    pub fn forget_partitions(&mut self, partitions: &[TopicPartition], now: Now) -> Outcome<Result<(), Error>> {
+    pub fn forget_partitions(&mut self, partitions: &[DeletedPartition], now: Now) -> Outcome<Result<(), Error>> {
         let mut tombstones = Vec::new();
         for (group_id, group) in self.groups.iter() {
-            let known = partitions.iter().filter(|partition| group.offsets.get(partition).is_some());
-            tombstones.extend(known.map(|partition| Record::offset_tombstone(group_id, partition)));
+            let known = partitions.iter().filter(|deleted| group.offsets.are_of(deleted));
+            tombstones.extend(known.map(|deleted| Record::offset_tombstone(group_id, &deleted.topic_partition)));
         }
-        let result = self.append_tombstones(tombstones, now).map_err(Error::from);
+        let result = self.append_in_parts(tombstones, now).map_err(Error::from);
         self.outcome(result, Vec::new())
     }
 }

@@ -8,7 +8,9 @@ use ottla_protocol::messages::*;
 use ottla_protocol::{ApiKey, ErrorCode, Request, ResourceType};
 use ottla_security::acl::Resource;
 
-use super::testing::{GROUP, OWNER, Right, TOKEN, TOPIC, World, batch, group, message, topic};
+use super::testing::{
+    GROUP, OWNER, Right, TOKEN, TOPIC, TRANSACTION, World, batch, group, message, topic, transactional_batch,
+};
 use crate::wire::{text, topic_name};
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;
@@ -26,6 +28,7 @@ pub(super) struct Case {
     /// The answer to a client that lacks the last of them, unless it is the error of that right's resource.
     pub(super) refusal: Option<Refusal>,
     pub(super) first_version: i16,
+    pub(super) last_version: i16,
     pub(super) send: Box<SendFn>,
 }
 
@@ -33,7 +36,7 @@ pub(super) struct Case {
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Refusal {
     Error(ErrorCode),
-    /// A listing does not have this name.
+    /// A listing does not have this text, such as a name.
     LeftOut(&'static str),
 }
 
@@ -43,7 +46,15 @@ impl Case {
             let response = world.call(user, version, request(version, world.topic_id));
             Box::pin(async { format!("{:?}", response.await) })
         });
-        Case { api: R::KEY, remark: "", needs: needs.to_vec(), refusal: None, first_version: 0, send }
+        Case {
+            api: R::KEY,
+            remark: "",
+            needs: needs.to_vec(),
+            refusal: None,
+            first_version: 0,
+            last_version: i16::MAX,
+            send,
+        }
     }
 
     fn of(self, remark: &'static str) -> Case {
@@ -54,12 +65,20 @@ impl Case {
         Case { first_version, ..self }
     }
 
+    fn until(self, last_version: i16) -> Case {
+        Case { last_version, ..self }
+    }
+
     fn refused_for(self, resource: Resource<'_>) -> Case {
         Case { refusal: Some(Refusal::Error(resource.error_code())), ..self }
     }
 
     fn hiding(self, resource: Resource<'static>) -> Case {
-        Case { refusal: Some(Refusal::LeftOut(resource.name)), ..self }
+        self.leaving_out(resource.name)
+    }
+
+    fn leaving_out(self, text: &'static str) -> Case {
+        Case { refusal: Some(Refusal::LeftOut(text)), ..self }
     }
 }
 
@@ -71,10 +90,11 @@ macro_rules! case {
 
 /// All cases, by the keys of their APIs.
 pub(super) fn cases() -> Vec<Case> {
-    let mut cases: Vec<_> = [of_records(), of_topics(), of_groups(), of_settings(), of_cluster(), of_security()]
-        .into_iter()
-        .flatten()
-        .collect();
+    let mut cases: Vec<_> =
+        [of_records(), of_topics(), of_groups(), of_transactions(), of_settings(), of_cluster(), of_security()]
+            .into_iter()
+            .flatten()
+            .collect();
     cases.sort_by_key(|case| case.api);
     cases
 }
@@ -82,9 +102,18 @@ pub(super) fn cases() -> Vec<Case> {
 #[rustfmt::skip]
 fn of_records() -> Vec<Case> {
     let epoch_end = |needs: Right| case!([needs], OffsetForLeaderEpochRequest { topics [topic = topic(); partitions []] });
+    let markers = |needs: Right| case!([needs], WriteTxnMarkersRequest { markers [topics [name = topic(); partition_indexes []]] });
     let producer_id = |needs: Right| case!([needs], InitProducerIdRequest { transactional_id = None });
     vec![
-        case!([(Write, TOPIC)], ProduceRequest { acks = 1; topic_data [name = topic(); partition_data [records = batch()]] }),
+        case!([(Write, TOPIC)], |_, id| ProduceRequest {
+            acks = 1; topic_data [name = topic(); topic_id = id; partition_data [records = batch()]]
+        }),
+        case!([(Write, TOPIC), (Write, TRANSACTION)], |_, id| ProduceRequest {
+            acks = 1; transactional_id = Some(text("payments").into());
+            topic_data [name = topic(); topic_id = id; partition_data [records = transactional_batch()]]
+        }).of("in a transaction"),
+        markers((ClusterAction, CLUSTER)),
+        markers((Alter, CLUSTER)),
         case!([(Read, TOPIC)], |_, id| FetchRequest { topics [topic = topic(); topic_id = id; partitions []] }),
         case!([(ClusterAction, CLUSTER)], |version, id| FetchRequest {
             topics [topic = topic(); topic_id = id; partitions []]
@@ -132,18 +161,24 @@ fn of_topics() -> Vec<Case> {
 #[rustfmt::skip]
 fn of_groups() -> Vec<Case> {
     vec![
-        case!([(Read, GROUP), (Read, TOPIC)], OffsetCommitRequest { group_id = group(); topics [name = topic(); partitions []] }),
+        case!([(Read, GROUP), (Read, TOPIC)], |_, id| OffsetCommitRequest {
+            group_id = group(); topics [name = topic(); topic_id = id; partitions []]
+        }),
+        case!([(Write, Resource::transactional_id("payments")), (Read, GROUP), (Read, TOPIC)], TxnOffsetCommitRequest {
+            transactional_id = text("payments").into(); group_id = group(); topics [name = topic(); partitions []]
+        }),
         case!([(Delete, GROUP), (Read, TOPIC)], OffsetDeleteRequest { group_id = group(); topics [name = topic(); partitions []] }),
-        case!([(Describe, GROUP), (Describe, TOPIC)], |version, _| OffsetFetchRequest {
+        case!([(Describe, GROUP), (Describe, TOPIC)], |version, id| OffsetFetchRequest {
             if (version < 8) {
                 group_id = group(); topics = Some(vec![message!(OffsetFetchRequestTopic { name = topic(); partition_indexes [] })])
             } else { groups [
-                group_id = group(); topics = Some(vec![message!(OffsetFetchRequestTopics { name = topic(); partition_indexes [] })])
+                group_id = group();
+                topics = Some(vec![message!(OffsetFetchRequestTopics { name = topic(); topic_id = id; partition_indexes [] })])
             ] }
         }),
         case!([(Describe, GROUP), (Describe, TOPIC)], |version, _| OffsetFetchRequest {
             if (version < 8) { group_id = group(); topics = None } else { groups [group_id = group(); topics = None] }
-        }).of("of all topics").since(2).hiding(TOPIC),
+        }).of("of all topics").since(2).leaving_out("committed_offset"),
         case!([(Describe, GROUP)], |version, _| FindCoordinatorRequest {
             if (version < 4) { key = group().0 } else { coordinator_keys = vec![group().0] }
         }),
@@ -152,9 +187,35 @@ fn of_groups() -> Vec<Case> {
         case!([(Read, GROUP)], LeaveGroupRequest { group_id = group() }),
         case!([(Read, GROUP)], SyncGroupRequest { group_id = group() }),
         case!([(Describe, GROUP)], DescribeGroupsRequest { groups = vec![group()] }),
+        case!([(Read, GROUP), (Describe, TOPIC)], ConsumerGroupHeartbeatRequest {
+            group_id = group(); subscribed_topic_names = Some(vec![topic()])
+        }),
+        case!([(Describe, GROUP)], ConsumerGroupDescribeRequest { group_ids = vec![group()] }),
         case!([(Describe, GROUP)], ListGroupsRequest {}).hiding(GROUP),
         case!([(Describe, CLUSTER)], ListGroupsRequest {}).hiding(GROUP),
         case!([(Delete, GROUP)], DeleteGroupsRequest { groups_names = vec![group()] }),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_transactions() -> Vec<Case> {
+    let id = || TransactionalId(text(TRANSACTION.name));
+    let of_id = "of a transactional id";
+    vec![
+        case!([(Describe, TRANSACTION)], |version, _| FindCoordinatorRequest {
+            key_type = 1; if (version < 4) { key = id().0 } else { coordinator_keys = vec![id().0] }
+        }).of(of_id).since(1),
+        case!([(Write, TRANSACTION)], InitProducerIdRequest { transactional_id = Some(id()); transaction_timeout_ms = 1000 }).of(of_id),
+        case!([(Write, TRANSACTION), (Write, TOPIC)], AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id = id(); v3_and_below_topics [name = topic(); partitions []]
+        }).until(3),
+        case!([(ClusterAction, CLUSTER)], AddPartitionsToTxnRequest {
+            transactions [transactional_id = id(); topics [name = topic(); partitions []]]
+        }).of("of a broker").since(4),
+        case!([(Write, TRANSACTION), (Read, GROUP)], AddOffsetsToTxnRequest { transactional_id = id(); group_id = group() }),
+        case!([(Write, TRANSACTION)], EndTxnRequest { transactional_id = id() }),
+        case!([(Describe, TRANSACTION)], DescribeTransactionsRequest { transactional_ids = vec![id()] }),
+        case!([(Describe, TRANSACTION)], ListTransactionsRequest {}).hiding(TRANSACTION),
     ]
 }
 

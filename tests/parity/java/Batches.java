@@ -5,6 +5,7 @@ import java.util.Arrays;
 import java.util.List;
 import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.record.TimestampType;
+import org.apache.kafka.common.record.internal.EndTransactionMarker;
 import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.utils.Crc32C;
 import org.apache.kafka.common.utils.Utils;
@@ -33,7 +34,8 @@ final class Batches {
         var builder = MemoryRecords.builder(ByteBuffer.allocate(256), magic, codec, TimestampType.CREATE_TIME, baseOffset);
         if (batch.has("producerId")) {
             short epoch = (short) batch.path("epoch").asInt();
-            builder.setProducerState(batch.get("producerId").asLong(), epoch, batch.path("sequence").asInt(), false);
+            boolean isTransactional = batch.path("transactional").asBoolean();
+            builder.setProducerState(batch.get("producerId").asLong(), epoch, batch.path("sequence").asInt(), isTransactional);
         }
         // A broker forgets the producers of old records.
         long timestamp = batch.has("producerId") ? System.currentTimeMillis() : DEFAULT_TIMESTAMP;
@@ -74,9 +76,17 @@ final class Batches {
                 tree.put("producerId", batch.producerId()).put("epoch", batch.producerEpoch());
                 tree.put("sequence", batch.baseSequence());
             }
+            if (batch.isTransactional()) {
+                tree.put("transactional", true);
+            }
             for (var record : batch) {
                 tree.withArrayProperty("offsets").add(record.offset());
                 tree.withArrayProperty("timestamps").add(record.timestamp());
+                if (batch.isControlBatch()) {
+                    var marker = EndTransactionMarker.deserialize(record);
+                    tree.put("marker", marker.controlType().name()).put("coordinatorEpoch", marker.coordinatorEpoch());
+                    continue;
+                }
                 tree.withArrayProperty("keys").add(record.hasKey() ? Utils.utf8(record.key()) : null);
                 tree.withArrayProperty("values").add(record.hasValue() ? Utils.utf8(record.value()) : null);
             }

@@ -93,7 +93,7 @@ impl Node {
     /// future is dropped, leaves none behind.
     pub async fn start(environment: Environment, loaded: Configuration) -> anyhow::Result<Node> {
         let scope = TaskScope::new("node", environment.control.clone(), environment.entropy.clone());
-        let mut guard = StartGuard(Some(scope.clone()));
+        let mut guard = AbortGuard(Some(scope.clone()));
         let started = scope.enter(start(&scope, environment, loaded)).await;
         if started.is_ok() {
             guard.0 = None;
@@ -137,9 +137,11 @@ impl Node {
         }
     }
 
-    /// Stops the node in order. Afterwards every acknowledged record is on disk and the next start has nothing to recover.
+    /// Stops the node in order. Afterwards every acknowledged record is on disk and the next start has nothing to recover. If the future
+    /// is dropped before that, the node ends as in a crash.
     pub async fn stop(self) {
         tracing::info!("stopping");
+        let _guard = AbortGuard(Some(self.scope.clone()));
         if let Some(member) = &self.member {
             member.leave().await;
         }
@@ -183,7 +185,6 @@ impl Node {
         if is_clean {
             tracing::info!("stopped, with everything on disk");
         }
-        self.scope.abort();
     }
 
     /// Ends the node as a crash does: no log is closed and no checkpoint is written.
@@ -204,10 +205,10 @@ async fn run_within(
     done.unwrap_or_else(|_| Err(anyhow!("the disk hangs")))
 }
 
-/// Aborts the tasks of a start that fails or is dropped.
-struct StartGuard(Option<TaskScope>);
+/// Aborts a node's tasks when it is dropped, so that a start or a stop that does not finish leaves none behind.
+struct AbortGuard(Option<TaskScope>);
 
-impl Drop for StartGuard {
+impl Drop for AbortGuard {
     fn drop(&mut self) {
         if let Some(scope) = &self.0 {
             scope.abort();

@@ -5,6 +5,7 @@
 //! - `options.rs`: settings, workload and faults, as the seed chooses them. `client/`: the clients. `nemesis/`: fault injection.
 //! - `group_options.rs`, `group_run.rs`, `group_finale.rs`, `group_ledger.rs`: the same for groups: their options and clients, the
 //!   behaviour that they must show after the last fault, and their history.
+//! - `transaction_options.rs`, `transaction_run.rs`: the same for transactions.
 //! - `power_cut.rs`: the options and the fault of worlds in which all nodes lose their power at once.
 //! - `journal.rs`: the recorded events. `invariants/`: the properties that must hold. `verdict.rs`: the history for the checker of
 //!   `tests/history`. `stored.rs`: reads the replicas from the disks after the end.
@@ -27,12 +28,15 @@ mod power_cut;
 mod run;
 mod seeds;
 mod stored;
+mod transaction_options;
+mod transaction_run;
 mod verdict;
 mod workers;
 mod world;
 
 pub use client::group::messages::Versions;
-pub use client::{BatchView, Connection, View};
+pub use client::transaction::{Protocol, Session};
+pub use client::{BatchView, Connection, View, views};
 pub use clock::SimClock;
 pub use group_options::{GroupPlan, GroupsPlan, MemberPlan};
 pub use invariants::PartitionContents;
@@ -43,5 +47,6 @@ pub use options::{Options, ProducerPlan, Promise, TopicPlan};
 pub use run::{Kind, Outcome, Workload, record_panics, run};
 pub use seeds::{Summary, first_difference, run_guarded, run_seeds};
 pub use stored::read_replica;
+pub use transaction_options::{ApplicationPlan, TransactionsPlan};
 pub use workers::SimWorkers;
 pub use world::{World, simulate};

@@ -89,10 +89,10 @@ fn run_many(arguments: &Arguments) -> ExitCode {
         let is_found = arguments.until_found && failed > 0;
         !is_found && time.is_none_or(|time| begin.elapsed() < time)
     });
-    let Summary { seeds, failed, simulated, acknowledged, polled, committed, faults } = summary;
+    let Summary { seeds, failed, simulated, acknowledged, polled, committed, excused, faults } = summary;
     println!(
         "{seeds} seeds, {simulated:?} simulated in {:?}: {acknowledged} acknowledged, {polled} polled, \
-         {committed} committed, {faults} faults, {} failed",
+         {committed} committed, {excused} excused, {faults} faults, {} failed",
         begin.elapsed(),
         failed.len()
     );

@@ -13,6 +13,7 @@ use ottla_storage::disk::sim::SimOptions as DiskOptions;
 use crate::group_options::GroupsPlan;
 use crate::nemesis::Fault;
 use crate::node::NodeOptions;
+use crate::transaction_options::TransactionsPlan;
 
 /// The capacity of a disk without faults.
 const DISK_BYTES: u64 = 256 << 20;
@@ -40,6 +41,8 @@ pub struct Options {
     pub misbehaving_clients: usize,
     /// The groups, in a world that has them.
     pub groups: Option<GroupsPlan>,
+    /// The transactions, in a world that has them.
+    pub transactions: Option<TransactionsPlan>,
     /// The kinds of faults that may occur, without duplicates.
     pub faults: Vec<Fault>,
     /// The duration of the phase with faults.
@@ -108,6 +111,7 @@ impl Options {
             admins: 0,
             misbehaving_clients: 0,
             groups: None,
+            transactions: None,
             faults: Vec::new(),
             fault_duration: Duration::ZERO,
             fault_pause_max: Duration::ZERO,
@@ -169,6 +173,7 @@ impl Options {
             admins: entropy.below(2) as usize,
             misbehaving_clients: entropy.below(3) as usize,
             groups: None,
+            transactions: None,
             faults,
             fault_duration: Duration::from_secs(60),
             fault_pause_max: Duration::from_millis(one_of(&[1000, 3000, 8000])),

@@ -4,14 +4,16 @@
 //! start ► create topics ► clients and faults ► end faults ► every client is served ► finale of groups ► drain
 //! ► power cut ► drain ► stop ► compare disks
 //! ```
+//!
+//! In a world of transactions, `transaction_run.rs` has the steps between the clients and the stop.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::panic;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use history::measures::Measures;
 use history::{Report, replicas};
 use ottla_base::SeededEntropy;
 use ottla_net::timer;
@@ -25,6 +27,7 @@ use crate::journal::{PartitionId, trace_hash};
 use crate::nemesis::{Nemesis, has_fault};
 use crate::node::SimNode;
 use crate::options::{Options, Promise};
+use crate::transaction_run::TransactionRun;
 use crate::world::{World, simulate};
 use crate::{power_cut, stored, verdict};
 
@@ -54,8 +57,10 @@ pub struct Outcome {
     pub acknowledged: usize,
     /// The number of records read.
     pub polled: usize,
-    /// The number of acknowledged offset commits.
+    /// The number of acknowledged commits of offsets or of transactions.
     pub committed: usize,
+    /// The number of anomalies that the flaw of the older transaction protocol explains.
+    pub excused: usize,
     /// The number of injected faults.
     pub faults: usize,
 }
@@ -83,6 +88,8 @@ pub enum Kind {
     Moves,
     /// Groups and their committed offsets, with only a few records.
     Groups,
+    /// Transactions in both generations of the protocol, whose requests also arrive late and twice.
+    Transactions,
     /// All nodes lose their power under load, and return, often one of them late.
     PowerCut,
     /// All nodes lose their power under load, and one never returns.
@@ -107,13 +114,16 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             Kind::Records => Options::draw(&entropy, workload.nodes),
             Kind::Moves => Operator::draw_options(&entropy, workload.nodes),
             Kind::Groups => Options::draw_with_groups(&entropy, workload.nodes),
+            Kind::Transactions => Options::draw_with_transactions(&entropy, workload.nodes),
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
         let mut world = World::new(options, entropy, prints);
         world.journal.trace(format_args!("seed {seed}: {:?}", world.options));
         let monitor = Monitor::new(world.journal.clone());
         let groups = world.options.groups.clone().map(|plan| GroupRun::new(&world, plan, monitor.clone()));
-        let mut run = Run { kind: workload.kind, monitor, groups, drains: Vec::new() };
+        let transactions =
+            world.options.transactions.clone().map(|plan| TransactionRun::new(&world, plan, monitor.clone()));
+        let mut run = Run { kind: workload.kind, monitor, groups, transactions, drains: Vec::new() };
         let report = run.execute(&mut world).await;
         let committed = run.groups.map_or(0, |groups| groups.ledger.counts().0);
         outcome(seed, &world, report, committed)
@@ -124,6 +134,7 @@ struct Run {
     kind: Kind,
     monitor: Monitor,
     groups: Option<GroupRun>,
+    transactions: Option<TransactionRun>,
     /// The start time and the contents of each drain.
     drains: Vec<(Duration, BTreeMap<PartitionId, PartitionContents>)>,
 }
@@ -141,7 +152,9 @@ impl Run {
         let mut nemesis = Nemesis::new(world, addresses);
         let until = world.elapsed() + world.options.fault_duration;
         match self.kind {
-            Kind::Records | Kind::Moves | Kind::Groups => Box::pin(nemesis.inject_faults(world, until)).await,
+            Kind::Records | Kind::Moves | Kind::Groups | Kind::Transactions => {
+                Box::pin(nemesis.inject_faults(world, until)).await
+            }
             Kind::PowerCut | Kind::PowerCutWithLoss => {
                 Box::pin(power_cut::inject(world, &mut nemesis, self.kind)).await
             }
@@ -162,13 +175,20 @@ impl Run {
             Box::pin(Finale::new(groups, world, &mut nemesis).run()).await;
             groups.judge(world);
         }
+        if let Some(transactions) = &self.transactions {
+            let (report, ends) = Box::pin(transactions.finish(world, &mut nemesis)).await;
+            let stopped = Box::pin(nemesis.stop_all(world)).await;
+            judge_disks(world, &stopped, ends.into_iter().flatten());
+            return Some(report);
+        }
         self.drain(world).await?;
         let report = self.judge_history(world);
         Box::pin(nemesis.power_cycle(world)).await;
         self.drain(world).await?;
         self.judge_last_drain(world);
         let stopped = Box::pin(nemesis.stop_all(world)).await;
-        self.judge_disks(world, &stopped);
+        let (_, held) = self.drains.last().expect("it comes after a drain");
+        judge_disks(world, &stopped, held.iter().map(|(partition, held)| (*partition, held.high_watermark)));
         report
     }
 
@@ -184,6 +204,9 @@ impl Run {
         }
         if let Some(groups) = &self.groups {
             groups.begin(world).await;
+        }
+        if let Some(transactions) = &self.transactions {
+            transactions.begin(world).await;
         }
     }
 
@@ -229,13 +252,15 @@ impl Run {
         if let Some(groups) = &self.groups {
             clients.extend(groups.start_clients(world, phase));
         }
+        if let Some(transactions) = &self.transactions {
+            clients.extend(transactions.start_clients(world, phase));
+        }
         clients.into_iter().map(|(name, address, task)| (address, (name, task))).collect()
     }
 
     /// Reads all partitions. Returns `None` if that exceeds the time limit.
     async fn drain(&mut self, world: &mut World) -> Option<()> {
-        world.clients =
-            ottla_net::TaskScope::new("drain", tokio::runtime::Handle::current(), Arc::new(world.entropy.fork()));
+        world.renew_clients();
         let begin = world.elapsed();
         let (_phase, healed) = watch::channel(Phase::Healed);
         let mut context = ClientContext::new(world, "drain".to_owned(), &self.monitor, healed);
@@ -272,22 +297,6 @@ impl Run {
         }
     }
 
-    /// Checks the replicas on the disks of the nodes `stopped`, which were running at the last drain.
-    fn judge_disks(&self, world: &World, stopped: &[usize]) {
-        let (_, held) = self.drains.last().expect("it comes after a drain");
-        for (partition, held) in held {
-            let folder = format!("{}-{}", world.options.topics[partition.topic].name, partition.partition);
-            let read = stopped.iter().map(|node| stored::read_replica(world.nodes[*node].disk(), *node, &folder));
-            let violations = match read.collect::<Result<Vec<_>, _>>() {
-                Ok(found) => replicas::check(&Vec::from_iter(found.into_iter().flatten()), held.high_watermark),
-                Err(damage) => vec![damage],
-            };
-            for what in violations {
-                world.journal.violation(format_args!("{partition}: {what}"));
-            }
-        }
-    }
-
     /// Checks the contents of all drains, including the one after the last power cut.
     fn judge_last_drain(&self, world: &World) {
         let topics = &world.options.topics;
@@ -318,12 +327,27 @@ impl Run {
 
 type Client = (std::net::IpAddr, (String, tokio::task::JoinHandle<()>));
 
+/// Checks the replicas on the disks of the nodes `stopped`, which were running when each partition had its high watermark.
+fn judge_disks(world: &World, stopped: &[usize], ends: impl Iterator<Item = (PartitionId, i64)>) {
+    for (partition, high_watermark) in ends {
+        let folder = format!("{}-{}", world.options.topics[partition.topic].name, partition.partition);
+        let read = stopped.iter().map(|node| stored::read_replica(world.nodes[*node].disk(), *node, &folder));
+        let violations = match read.collect::<Result<Vec<_>, _>>() {
+            Ok(found) => replicas::check(&Vec::from_iter(found.into_iter().flatten()), high_watermark),
+            Err(damage) => vec![damage],
+        };
+        for what in violations {
+            world.journal.violation(format_args!("{partition}: {what}"));
+        }
+    }
+}
+
 fn outcome(seed: u64, world: &World, report: Option<Report>, committed: usize) -> Outcome {
     for panic in PANICS.take() {
         world.journal.violation(format_args!("{panic}"));
     }
-    let (acknowledged, polled, faults) = report
-        .map_or((0, 0, 0), |report| (report.measures.acknowledged, report.measures.polled, report.measures.faults));
+    let (measures, excused) = report.map(|report| (report.measures, report.excused.len())).unwrap_or_default();
+    let Measures { acknowledged, polled, transactions, faults, .. } = measures;
     world.journal.with_log(|log| Outcome {
         seed,
         violations: log.violations.clone(),
@@ -332,7 +356,8 @@ fn outcome(seed: u64, world: &World, report: Option<Report>, committed: usize) -
         simulated: world.elapsed(),
         acknowledged,
         polled,
-        committed,
+        committed: committed + transactions,
+        excused,
         faults,
     })
 }

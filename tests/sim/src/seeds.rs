@@ -22,8 +22,10 @@ pub struct Summary {
     pub acknowledged: usize,
     /// The number of records read.
     pub polled: usize,
-    /// The number of acknowledged offset commits.
+    /// The number of acknowledged commits of offsets or of transactions.
     pub committed: usize,
+    /// The number of anomalies that the flaw of the older transaction protocol explains.
+    pub excused: usize,
     /// The number of injected faults.
     pub faults: usize,
 }
@@ -35,6 +37,7 @@ impl Summary {
         self.acknowledged += outcome.acknowledged;
         self.polled += outcome.polled;
         self.committed += outcome.committed;
+        self.excused += outcome.excused;
         self.faults += outcome.faults;
         if !outcome.violations.is_empty() {
             self.failed.push((outcome.seed, outcome.violations.clone()));

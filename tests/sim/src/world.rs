@@ -92,6 +92,11 @@ impl World {
         self.network.host(&format!("client-{}", self.client_count), address)
     }
 
+    /// Makes room for new clients after all earlier ones were ended.
+    pub(crate) fn renew_clients(&mut self) {
+        self.clients = TaskScope::new("drain", Handle::current(), Arc::new(self.entropy.fork()));
+    }
+
     /// Ends every client, and cuts the power of every node for good.
     pub async fn end(&mut self) {
         self.clients.abort();

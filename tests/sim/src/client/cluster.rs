@@ -79,6 +79,16 @@ impl ClusterClient {
         self.nodes.iter_mut().for_each(Connection::close);
     }
 
+    /// Drops the connection to one node.
+    pub(crate) fn close_node(&mut self, node: usize) {
+        self.nodes[node].close();
+    }
+
+    /// The id of a topic whose leaders were looked up.
+    pub(crate) fn topic_id(&self, topic: &str) -> Uuid {
+        self.leaders.get(&(topic.to_owned(), 0)).map(|leader| leader.topic_id).unwrap_or_default()
+    }
+
     /// Pauses before a retry.
     pub(crate) async fn back_off(&self) {
         self.nodes[0].back_off().await;

@@ -30,6 +30,11 @@ impl Connection {
         Connection { host, peer, scope, entropy, client: None }
     }
 
+    /// Creates another connection from the same host to the same node, without connecting.
+    pub(crate) fn another(&self) -> Connection {
+        Connection::new(self.host.clone(), self.peer, self.scope.clone(), self.entropy.fork())
+    }
+
     /// The client's address.
     pub fn address(&self) -> IpAddr {
         self.host.address()

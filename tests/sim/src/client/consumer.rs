@@ -182,13 +182,13 @@ impl Consumer {
 }
 
 /// Sends a Fetch to each of `leaders`, once. Returns the response for each partition, and the position from which it was read.
-async fn fetch(
+pub(super) async fn fetch(
     context: &ClientContext,
     leaders: &[LeaderConnection],
     offsets: &BTreeMap<PartitionId, i64>,
     terms: FetchTerms,
 ) -> BTreeMap<PartitionId, (Position, View)> {
-    let parts = leaders.iter().map(|LeaderConnection { client, led }| async move {
+    let parts = leaders.iter().map(|LeaderConnection { client, led, .. }| async move {
         let position =
             |(id, epoch): (&PartitionId, &i32)| (*id, Position { offset: offsets[id], leader_epoch: *epoch });
         let positions: Vec<_> = led.iter().map(position).collect();

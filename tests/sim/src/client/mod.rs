@@ -13,6 +13,7 @@ mod operator;
 mod producer;
 mod reading;
 pub(crate) mod topics;
+pub(crate) mod transaction;
 mod value;
 
 use std::collections::BTreeMap;
@@ -26,7 +27,7 @@ use ottla_protocol::Request;
 use tokio::sync::watch;
 
 pub use connection::Connection;
-pub use reading::{BatchView, View};
+pub use reading::{BatchView, View, views};
 
 pub(crate) use admin::Admin;
 pub(crate) use consumer::Consumer;
@@ -66,6 +67,7 @@ pub(crate) struct ClientContext {
 
 /// The connection to a node, with the partitions that it leads and their leader epochs.
 pub(crate) struct LeaderConnection {
+    pub(crate) node: usize,
     pub(crate) client: Client,
     pub(crate) led: BTreeMap<PartitionId, i32>,
 }
@@ -87,6 +89,23 @@ impl ClientContext {
             monitor: monitor.clone(),
             phase,
             entropy: world.entropy.fork(),
+        }
+    }
+
+    /// Creates another client on the same host, with connections of its own.
+    pub(crate) fn another(&self, name: String) -> ClientContext {
+        ClientContext {
+            name,
+            cluster: ClusterClient::new(
+                self.journal.clone(),
+                self.cluster.nodes().iter().map(Connection::another).collect(),
+            ),
+            topics: self.topics.clone(),
+            journal: self.journal.clone(),
+            clock: self.clock.clone(),
+            monitor: self.monitor.clone(),
+            phase: self.phase.clone(),
+            entropy: self.entropy.fork(),
         }
     }
 
@@ -124,7 +143,7 @@ impl ClientContext {
         let mut leaders = Vec::new();
         for (node, led) in led {
             match self.cluster.connect(node).await {
-                Some(client) => leaders.push(LeaderConnection { client, led }),
+                Some(client) => leaders.push(LeaderConnection { node, client, led }),
                 None => led.keys().for_each(|partition| self.doubt_leader(*partition)),
             }
         }

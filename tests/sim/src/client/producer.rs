@@ -199,7 +199,7 @@ impl Producer {
     async fn send_without_answer(&self, leaders: &[LeaderConnection], requests: &[Vec<Outgoing>]) -> bool {
         let mut sent = 0;
         for request in requests {
-            for LeaderConnection { client, led } in leaders {
+            for LeaderConnection { client, led, .. } in leaders {
                 let batches: Vec<_> = request.iter().filter(|batch| led.contains_key(&batch.partition)).collect();
                 let request = self.request(&batches);
                 if client.send(messages::PRODUCE, &request, self.plan.response_timeout).await.is_err() {
@@ -293,7 +293,7 @@ impl Producer {
 
     /// Sends the open batches of one request, each to the leader of its partition.
     async fn send(&self, leaders: &[LeaderConnection], request: &[Outgoing]) -> Vec<BatchOutcome> {
-        let parts = leaders.iter().map(|LeaderConnection { client, led }| async move {
+        let parts = leaders.iter().map(|LeaderConnection { client, led, .. }| async move {
             let open = request.iter().filter(|batch| !batch.acknowledged && led.contains_key(&batch.partition));
             let open: Vec<_> = open.collect();
             if open.is_empty() {

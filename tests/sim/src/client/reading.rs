@@ -1,11 +1,13 @@
 //! [`View`]: one partition of a Fetch response, decoded.
 
+use std::collections::BTreeSet;
+
 use history::Value;
-use ottla_base::LeaderEpoch;
+use ottla_base::{LeaderEpoch, ProducerId};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::FetchResponse;
 use ottla_protocol::messages::fetch_response::PartitionData;
-use ottla_records::{Malformed, batches};
+use ottla_records::{Batch, EndTxnMarker, Malformed, TransactionResult, batches};
 
 use super::value;
 
@@ -25,6 +27,8 @@ pub struct View {
     pub high_watermark: i64,
     /// The complete batches, in order.
     pub batches: Vec<BatchView>,
+    /// The first offset and the producer of each aborted transaction among them, for `read_committed`.
+    pub aborted: Vec<(i64, ProducerId)>,
     /// A description of damaged bytes, if there are any.
     pub damage: Option<String>,
 }
@@ -38,6 +42,10 @@ pub struct BatchView {
     pub last_offset: i64,
     /// The epoch of the leader that appended it.
     pub leader_epoch: LeaderEpoch,
+    /// The producer that wrote it.
+    pub producer_id: ProducerId,
+    /// The end of a transaction, if the batch is a marker. It has no records then.
+    pub marker: Option<TransactionResult>,
     /// The offset and number of each record.
     pub records: Vec<(i64, Value)>,
 }
@@ -49,6 +57,24 @@ impl View {
         records.filter(move |(offset, _)| *offset >= position)
     }
 
+    /// The same without those of aborted transactions. As in Kafka's clients, a producer's batches are left out from the first offset of such
+    /// a transaction to the next marker that aborts.
+    pub fn committed_from(&self, position: i64) -> Vec<(i64, Value)> {
+        let mut ahead = self.aborted.clone();
+        let mut aborting = BTreeSet::new();
+        let mut records = Vec::new();
+        for batch in &self.batches {
+            aborting
+                .extend(ahead.extract_if(.., |(first, _)| *first <= batch.last_offset).map(|(_, producer)| producer));
+            if batch.marker == Some(TransactionResult::Abort) {
+                aborting.remove(&batch.producer_id);
+            } else if !aborting.contains(&batch.producer_id) {
+                records.extend(batch.records.iter().filter(|(offset, _)| *offset >= position));
+            }
+        }
+        records
+    }
+
     /// The offset after the last batch, if there is any.
     pub fn end_offset(&self) -> Option<i64> {
         self.batches.last().map(|batch| batch.last_offset + 1)
@@ -56,7 +82,7 @@ impl View {
 }
 
 /// Decodes the partitions of `response`, in their order.
-pub(crate) fn views(response: &FetchResponse) -> Vec<View> {
+pub fn views(response: &FetchResponse) -> Vec<View> {
     response.responses.iter().flat_map(|topic| &topic.partitions).map(view).collect()
 }
 
@@ -67,18 +93,19 @@ fn view(data: &PartitionData) -> View {
         last_stable_offset: data.last_stable_offset,
         high_watermark: data.high_watermark,
         batches: Vec::new(),
+        aborted: data
+            .aborted_transactions
+            .iter()
+            .flatten()
+            .map(|it| (it.first_offset, ProducerId(it.producer_id.0)))
+            .collect(),
         damage: None,
     };
     for batch in batches(data.records.clone().unwrap_or_default()) {
         match batch {
             Ok(batch) if !batch.crc_is_valid() => view.damage = Some("a batch with a wrong checksum".to_owned()),
-            Ok(batch) => match records(&batch) {
-                Ok(records) => view.batches.push(BatchView {
-                    base_offset: batch.header().base_offset.0,
-                    last_offset: batch.header().last_offset().0,
-                    leader_epoch: batch.header().leader_epoch,
-                    records,
-                }),
+            Ok(batch) => match batch_view(&batch) {
+                Ok(batch) => view.batches.push(batch),
                 Err(damage) => view.damage = Some(damage),
             },
             // The last batch of a response may be cut.
@@ -89,7 +116,23 @@ fn view(data: &PartitionData) -> View {
     view
 }
 
-fn records(batch: &ottla_records::Batch) -> Result<Vec<(i64, Value)>, String> {
+fn batch_view(batch: &Batch) -> Result<BatchView, String> {
+    let header = batch.header();
+    let (marker, records) = match header.attributes.is_control() {
+        true => (Some(EndTxnMarker::of(batch).map_err(|error| error.to_string())?.result), Vec::new()),
+        false => (None, records(batch)?),
+    };
+    Ok(BatchView {
+        base_offset: header.base_offset.0,
+        last_offset: header.last_offset().0,
+        leader_epoch: header.leader_epoch,
+        producer_id: header.producer_id,
+        marker,
+        records,
+    })
+}
+
+fn records(batch: &Batch) -> Result<Vec<(i64, Value)>, String> {
     let numbered = batch.records(DECODED_BYTES_MAX).map(|record| {
         let record = record.map_err(|error| error.to_string())?;
         let number = value::number(record.value.as_ref()).ok_or("a record that nobody can have sent")?;

@@ -157,6 +157,7 @@ mod tests {
                 last_stable_offset: high_watermark,
                 high_watermark,
                 batches: Vec::new(),
+                aborted: Vec::new(),
                 damage: None,
             };
             let from = Position { offset: 0, leader_epoch };

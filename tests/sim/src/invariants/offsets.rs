@@ -1,7 +1,7 @@
 //! Offsets: `log start <= last stable <= high watermark`, a Fetch returns only the requested offsets, and there are no gaps.
 //!
-//! Source: Kafka's `UnifiedLog` (offsets are assigned one by one; gaps come only from compaction and control batches, which do not occur
-//! here), `FetchRequest.json`, and KIP-98 for the last stable offset.
+//! Source: Kafka's `UnifiedLog` (offsets are assigned one by one; gaps come only from compaction, which does not occur here),
+//! `FetchRequest.json`, and KIP-98 for the last stable offset.
 
 use super::PartitionContents;
 use crate::client::View;
@@ -27,7 +27,7 @@ pub(crate) fn check_view(position: i64, view: &View) -> Result<(), String> {
             return Err(format!("batch {base}..={last} reaches past the high watermark {high}"));
         }
         let offsets = batch.records.iter().map(|(offset, _)| *offset);
-        if !offsets.eq(base..=last) {
+        if batch.marker.is_none() && !offsets.eq(base..=last) {
             return Err(format!("batch {base}..={last} holds other offsets"));
         }
     }

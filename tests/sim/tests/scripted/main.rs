@@ -6,3 +6,4 @@ mod cluster;
 mod disks;
 mod leaders;
 mod recovery;
+mod transactions;

@@ -25,7 +25,7 @@ pub(crate) fn assert_no_violations(workload: Workload, few: u64) {
         print_violations(&flags, outcome);
         true
     });
-    let Summary { seeds, failed, simulated, acknowledged, polled, committed, faults } = summary;
+    let Summary { seeds, failed, simulated, acknowledged, polled, committed, excused, faults } = summary;
     println!(
         "{seeds} seeds, {simulated:?} simulated: {acknowledged} records acknowledged, {polled} read, {faults} faults"
     );
@@ -33,6 +33,10 @@ pub(crate) fn assert_no_violations(workload: Workload, few: u64) {
     proof::report("faults", faults as u128);
     if kind == Kind::Groups {
         proof::report("commits", committed as u128);
+    }
+    if kind == Kind::Transactions {
+        proof::report("committed transactions", committed as u128);
+        proof::report("anomalies of the older protocol's flaw", excused as u128);
     }
     assert!(failed.is_empty(), "violations in {} of {seeds} seeds", failed.len());
 }

@@ -1,5 +1,6 @@
 //! `ottla cluster upgrade`.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use anyhow::{Context as _, ensure};
@@ -22,7 +23,8 @@ const LEVEL_OF_ONE: i16 = 1;
 #[command(after_help = "A node that was alone needs this once, before others can join it.
 
 After all nodes run a new version, the cluster still keeps its metadata in the old form, so that you can go back. This
-command ends that: older versions cannot start on the new form. It is refused while a node does not know the new form.
+command ends that, and turns on what all nodes must know, such as transactions: older versions cannot join any more. It is
+refused while a node does not know the new form.
 
 Example:
     ottla cluster upgrade --yes")]
@@ -44,34 +46,49 @@ struct Upgraded {
     upgraded: bool,
     level: i16,
     previous_level: i16,
+    /// The other features that were raised, with their new levels.
+    features: BTreeMap<String, i16>,
 }
 
 pub(super) fn run(upgrade: &Upgrade) -> anyhow::Result<()> {
     upgrade.connect.run(async |session| {
         let known = session.retrying(async || features(session).await).await?;
-        let metadata = known.into_iter().find(|feature| feature.name == METADATA_FEATURE);
-        let Feature { supported, level: previous_level, .. } = metadata.context("this is no cluster of Ottla")?;
-        let level = *supported.end();
-        if level <= previous_level {
-            let done = Upgraded { upgraded: false, level: previous_level, previous_level };
+        let metadata = known.iter().find(|feature| feature.name == METADATA_FEATURE);
+        let metadata = metadata.context("this is no cluster of Ottla")?;
+        let (previous_level, level) = (metadata.level, metadata.level.max(*metadata.supported.end()));
+        let behind: Vec<_> = known.iter().filter(|feature| feature.level < *feature.supported.end()).collect();
+        let others = behind.iter().filter(|feature| feature.name != METADATA_FEATURE);
+        let features = others.map(|feature| (feature.name.clone(), *feature.supported.end())).collect();
+        let done = Upgraded { upgraded: !behind.is_empty(), level, previous_level, features };
+        if behind.is_empty() {
             let words = format_args!("the metadata has level {previous_level}, the newest that this node knows\n");
             return upgrade.output.show(&done, &words);
         }
         if previous_level == LEVEL_OF_ONE {
             check_addresses(session).await?;
         }
-        let update = async |validate_only| update_feature(session, METADATA_FEATURE, level, validate_only).await;
+        let update = async |validate_only| {
+            for Feature { name, supported, .. } in &behind {
+                update_feature(session, name, *supported.end(), validate_only).await?;
+            }
+            Ok(())
+        };
         session.retrying(async || update(true).await).await?;
+        let steps = behind.iter().map(|feature| step(feature)).collect::<Vec<_>>().join(", ");
         if !upgrade.yes {
             confirm(&format!(
-                "this raises the metadata from level {previous_level} to {level}, and there is no way back: versions that know only level \
-                 {previous_level} will not start any more"
+                "this raises {steps}, and there is no way back: versions that do not know that will not start any more"
             ))?;
         }
         session.retrying(async || update(false).await).await?;
-        let words = format_args!("raised the metadata from level {previous_level} to {level}\n");
-        upgrade.output.show(&Upgraded { upgraded: true, level, previous_level }, &words)
+        upgrade.output.show(&done, &format_args!("raised {steps}\n"))
     })
+}
+
+/// The rise of a feature to its newest level, in words.
+fn step(Feature { name, supported, level, .. }: &Feature) -> String {
+    let name = if name == METADATA_FEATURE { "the metadata" } else { name };
+    format!("{name} from level {level} to {}", supported.end())
 }
 
 /// Refuses a single node that does not know its own host: it would send other nodes, and their clients, to 0.0.0.0.

@@ -1,8 +1,8 @@
 //! TxnOffsetCommit (key 28): commits a group's offsets as part of a transaction. They count once the transaction commits (KIP-98).
 //!
 //! Versions 0 to 5. 2 adds the leader epoch (KIP-320); 3 is flexible and names the member, so that one that has lost its partitions is
-//! fenced (KIP-447); 4 knows TRANSACTION_ABORTABLE. With 5 the broker adds the group's partition of `__consumer_offsets` to the transaction;
-//! with earlier ones it verifies that the producer has done so with AddOffsetsToTxn (KIP-890).
+//! fenced (KIP-447); 4 knows TRANSACTION_ABORTABLE. With 5 the broker adds the group's partition of `__consumer_offsets` to the
+//! transaction; with earlier ones it verifies that the producer has done so with AddOffsetsToTxn (KIP-890).
 
 use std::sync::Arc;
 

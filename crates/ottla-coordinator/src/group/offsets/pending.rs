@@ -1,7 +1,9 @@
 //! The offsets that open transactions have committed. They count once their transaction commits (KIP-98).
 //!
 //! Of two offsets for a partition, the one that is later in the log wins, in whichever order they come to count. Compaction keeps that one,
-//! so any other rule would give a shard other offsets after its next load. Source: Kafka `OffsetMetadataManager.replayEndTransactionMarker`.
+//! so any other rule would give a shard other offsets after its next load.
+//!
+//! Source: Kafka `OffsetMetadataManager.replayEndTransactionMarker`.
 
 use ottla_base::{ProducerId, TopicPartition};
 use ottla_records::TransactionResult;

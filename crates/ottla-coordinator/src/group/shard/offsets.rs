@@ -1,4 +1,4 @@
-//! The operations on a group's offsets: OffsetCommit, TxnOffsetCommit and markers, OffsetFetch, OffsetDelete, and the removal of deleted partitions.
+//! The operations on a group's offsets: commits of both kinds, markers, OffsetFetch, OffsetDelete, and the removal of deleted partitions.
 
 use ottla_base::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 use ottla_records::TransactionResult;

@@ -18,3 +18,5 @@ mod settings;
 mod start;
 #[path = "cli/topics.rs"]
 mod topics;
+#[path = "cli/transactions.rs"]
+mod transactions;

@@ -1,4 +1,4 @@
-//! Finding the broker that coordinates a group.
+//! Finding the broker that coordinates a group, or the transactions of an id.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -13,10 +13,11 @@ use crate::transport::Endpoint;
 /// (KIP-699).
 const VERSIONS: RangeInclusive<i16> = 1..=3;
 
-/// The key type of a group id, as opposed to a transactional id. Source: Kafka `FindCoordinatorRequest.CoordinatorType`.
+/// The key types of a group id and of a transactional id. Source: Kafka `FindCoordinatorRequest.CoordinatorType`.
 const GROUP: i8 = 0;
+const TRANSACTION: i8 = 1;
 
-/// The reason that a group's coordinator was not found.
+/// The reason that a coordinator was not found.
 #[derive(Debug, thiserror::Error)]
 pub enum CoordinatorError {
     /// No broker has answered.
@@ -39,8 +40,17 @@ impl ClusterClient {
     /// The coordinator may move at any time. The caller then gets `NOT_COORDINATOR` or the like from the old one, and calls this again.
     /// Errors: see [`CoordinatorError`]. If no broker can be reached, that is reported at once.
     pub async fn coordinator(&self, group: &str, within: Duration) -> Result<Endpoint, CoordinatorError> {
-        let key = StrBytes::from_string(group.to_owned());
-        let request = FindCoordinatorRequest::default().with_key(key).with_key_type(GROUP);
+        self.find_coordinator(GROUP, group, within).await
+    }
+
+    /// Like [`ClusterClient::coordinator`], for a transactional id.
+    pub async fn transaction_coordinator(&self, id: &str, within: Duration) -> Result<Endpoint, CoordinatorError> {
+        self.find_coordinator(TRANSACTION, id, within).await
+    }
+
+    async fn find_coordinator(&self, key_type: i8, key: &str, within: Duration) -> Result<Endpoint, CoordinatorError> {
+        let key = StrBytes::from_string(key.to_owned());
+        let request = FindCoordinatorRequest::default().with_key(key).with_key_type(key_type);
         let mut retry = Retry::within(within);
         loop {
             let response = self.call_any(VERSIONS, &request).await?;

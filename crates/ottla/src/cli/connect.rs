@@ -134,13 +134,13 @@ impl Session {
 
     /// The address of the broker that coordinates `group` now.
     pub(super) async fn coordinator_endpoint(&self, group: &str) -> anyhow::Result<Endpoint> {
-        self.cluster.coordinator(group, self.timeout).await.map_err(|error| match error {
-            CoordinatorError::Cluster(error) => error.into(),
-            CoordinatorError::Refused { code, words } => match Refusal::check(code, words.as_ref()) {
-                Err(refusal) => refusal.into(),
-                Ok(()) => unreachable!("a refusal has an error's code"),
-            },
-        })
+        self.cluster.coordinator(group, self.timeout).await.map_err(without_coordinator)
+    }
+
+    /// The broker that coordinates the transactions of `transactional_id` now.
+    pub(super) async fn transaction_coordinator(&self, transactional_id: &str) -> anyhow::Result<BrokerClient> {
+        let found = self.cluster.transaction_coordinator(transactional_id, self.timeout).await;
+        Ok(self.cluster.connection(&found.map_err(without_coordinator)?).await.map_err(ClusterError::from)?)
     }
 
     /// Repeats `operation` until it succeeds, fails permanently, or the timeout is over. If no operation has succeeded yet and no broker
@@ -207,6 +207,17 @@ impl Session {
         let is_refused_for_now = error.downcast_ref::<Refusal>().is_some_and(Refusal::is_transient);
         let may_recover = self.has_succeeded.get() || !is_unreachable;
         is_refused_for_now || (may_recover && is_network_failure(error))
+    }
+}
+
+/// The error of a command that finds no coordinator.
+fn without_coordinator(error: CoordinatorError) -> anyhow::Error {
+    match error {
+        CoordinatorError::Cluster(error) => error.into(),
+        CoordinatorError::Refused { code, words } => match Refusal::check(code, words.as_ref()) {
+            Err(refusal) => refusal.into(),
+            Ok(()) => unreachable!("a refusal has an error's code"),
+        },
     }
 }
 

@@ -40,6 +40,7 @@ mod stop_signal;
 mod table;
 mod time;
 mod topic;
+mod transaction;
 mod user;
 
 use clap::{Parser, Subcommand};
@@ -78,6 +79,8 @@ enum Subcommands {
     Consume(consume::Consume),
     /// List, describe, reset and delete consumer groups
     Group(group::Group),
+    /// List, describe and abort transactions, and find those that hang
+    Transaction(transaction::Transaction),
     /// Move partitions between brokers, and elect their leaders
     Partition(partition::Partition),
     /// Describe the cluster and its health, rebalance it, or upgrade its metadata
@@ -113,6 +116,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Some(Subcommands::Produce(produce)) => produce::run(&produce),
         Some(Subcommands::Consume(consume)) => consume::run(&consume),
         Some(Subcommands::Group(group)) => group::run(group),
+        Some(Subcommands::Transaction(transaction)) => transaction::run(transaction),
         Some(Subcommands::Partition(partition)) => partition::run(partition),
         Some(Subcommands::Cluster(cluster)) => cluster::run(cluster),
         Some(Subcommands::Broker(broker)) => broker::run(broker),
@@ -164,6 +168,7 @@ mod tests {
             "ottla group reset-offsets g --to -5",
             "ottla partition elect-leader t --partition -1",
             "ottla partition reassign t --partition -1 --to 1",
+            "ottla transaction abort --topic t --partition 0 --start-offset -1",
             "ottla quorum remove -1",
             "ottla broker unregister -1",
             "ottla broker drain -1",

@@ -65,7 +65,7 @@ impl Refusal {
 
     /// Returns true if Kafka's clients retry after this code.
     pub(super) fn is_retriable(&self) -> bool {
-        self.code().is_some_and(ErrorCode::is_retriable)
+        self.code().is_some_and(|code| code.is_retriable() || code == ErrorCode::ConcurrentTransactions)
     }
 }
 
@@ -91,8 +91,11 @@ fn plain_words(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::InconsistentGroupProtocol => {
             "its members assign partitions in no way that this command knows (range)"
         }
+        ErrorCode::ConcurrentTransactions => "the last transaction of the id has not ended yet",
+        ErrorCode::UnstableOffsetCommit => "a transaction has committed the offset, and has not ended yet",
         ErrorCode::TopicAuthorizationFailed => "the ACLs of the topic do not allow this",
         ErrorCode::GroupAuthorizationFailed => "the ACLs of the group do not allow this",
+        ErrorCode::TransactionalIdAuthorizationFailed => "the ACLs of the transactional id do not allow this",
         ErrorCode::ClusterAuthorizationFailed => "the ACLs of the cluster do not allow this",
         ErrorCode::UnsupportedVersion => "the broker is too old for this",
         _ => return None,

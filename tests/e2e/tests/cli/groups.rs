@@ -13,7 +13,7 @@ use testkit::{Broker, OttlaCli, RunningCommand, wait};
 
 const POLL: Duration = Duration::from_millis(20);
 
-fn run_json(cli: &OttlaCli, arguments: &[&str]) -> Value {
+pub(crate) fn run_json(cli: &OttlaCli, arguments: &[&str]) -> Value {
     let arguments: Vec<&str> = arguments.iter().copied().chain(["--json"]).collect();
     let written = cli.run(&arguments, b"").expect("it succeeds");
     serde_json::from_str(&written).expect("one JSON value")
@@ -390,4 +390,36 @@ fn a_member_survives_a_kill_of_the_broker() {
     assert_eq!(member.read(100).concat(), numbers(100..200).replace('\n', ""), "nothing is shown twice");
     assert_eq!(member.stop(), [""; 0]);
     assert_eq!(describe(&cli, "survivors")["lag"], 0);
+}
+
+#[test]
+fn a_group_whose_coordinator_assigns_the_partitions_is_described_like_any_other() {
+    let target = Target::start();
+    let cli = OttlaCli::new(target.bootstrap());
+    let topic = target.create_topic("newer", 2, &[]);
+    let group = target.unused_topic_name("group");
+    cli.run(&["produce", &topic], numbers(0..3).as_bytes()).expect("written");
+    cli.run(&["group", "reset-offsets", &group, "--topic", &topic, "--to", "beginning", "--execute"], b"")
+        .expect("set");
+    let settings = [("group.id", &*group), ("group.protocol", "consumer"), ("enable.auto.commit", "false")];
+    let consumer: BaseConsumer = config(target.bootstrap(), &settings).create().expect("a consumer");
+    consumer.subscribe(&[&topic]).expect("it subscribes");
+    wait::until("the member has both partitions", || {
+        // Polled records and errors do not matter here.
+        let _ = consumer.poll(POLL);
+        (shares(&cli, &group) == [2]).then_some(())
+    });
+
+    let described = describe(&cli, &group);
+    let summary = ["group_type", "protocol_type", "protocol", "lag"].map(|field| described[field].clone());
+    assert_eq!(summary, [json!("consumer"), json!("consumer"), json!("uniform"), json!(3)]);
+    let member = &described["members"][0];
+    assert_eq!((&member["partitions"][&topic], &member["host"]), (&json!([0, 1]), &json!("127.0.0.1")));
+    assert_eq!(described["partitions"][1]["member_id"], member["member_id"]);
+    let listed = run_json(&cli, &["group", "list"]);
+    let ours = listed.as_array().expect("groups").iter().find(|listed| listed["group"] == group.as_str());
+    assert_eq!(ours.expect("it is listed")["group_type"], "consumer");
+    let reset = ["group", "reset-offsets", &group, "--to", "end", "--execute"];
+    let refusal = cli.refusal(&reset, b"").expect("it has a member");
+    assert!(refusal.contains("has members"), "{refusal}");
 }

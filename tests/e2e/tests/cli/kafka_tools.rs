@@ -184,6 +184,8 @@ fn records_and_groups_are_handled_as_by_kafkas_tools() {
 
     let groups = |line: &str| tools.output("kafka-consumer-groups.sh", line);
     assert_eq!(groups("--list"), "g\n");
+    assert_eq!(words(&groups("--list --type --state")), [["GROUP", "TYPE", "STATE"], ["g", "Classic", "Empty"]]);
+    assert_eq!(words(&groups("--list --type consumer")), [["GROUP", "TYPE"]]);
     let described = groups("--describe --group g");
     let heading = "GROUP TOPIC PARTITION CURRENT-OFFSET LOG-END-OFFSET LAG CONSUMER-ID HOST CLIENT-ID";
     let heading: Vec<&str> = heading.split(' ').collect();

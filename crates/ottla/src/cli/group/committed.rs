@@ -39,6 +39,9 @@ impl Identity {
 
 /// The offsets that `group` has committed for `partitions`, or for all partitions if that is `None`. Partitions without a committed offset
 /// are left out.
+///
+/// A consumer names its partitions, and is refused for now while a transaction is about to change their offsets. A report on all
+/// partitions is not: in a group that always has a transaction open, it would never be made.
 pub(in crate::cli) async fn fetch(
     coordinator: &BrokerClient,
     group: &str,
@@ -50,8 +53,7 @@ pub(in crate::cli) async fn fetch(
     let request = OffsetFetchRequest::default()
         .with_group_id(group_id(group))
         .with_topics(partitions.map(|partitions| partitions.iter().map(topic).collect()))
-        // An offset that a transaction is about to commit counts only once the transaction has ended.
-        .with_require_stable(true);
+        .with_require_stable(partitions.is_some());
     let response = coordinator.call(FETCH_VERSIONS, &request).await?;
     Refusal::check(response.error_code, None)?;
     let mut committed = ByPartition::new();

@@ -41,6 +41,7 @@ pub(super) struct Describe {
 struct Description {
     group: String,
     state: String,
+    group_type: &'static str,
     protocol_type: String,
     protocol: String,
     /// The sum over all partitions; `None` if the lag of one is not known.
@@ -73,17 +74,18 @@ pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
 async fn describe_group(session: &Session, group: &str) -> anyhow::Result<Description> {
     let mut members = Members::of(session, group).await?;
     if members.is_dead() {
-        members.state = state_of_newer_group(session, group).await?;
+        members.state = state_of_other_group(session, group).await?;
+        members.group_type = "other";
     }
     let committed = committed::all(session, group).await?;
     let ends = ends(session, &partitions(&members.members, &committed)).await?;
     Ok(Description::new(group, members, &committed, &ends))
 }
 
-/// The state of a group that does not use the classic protocol. Errors: there is no such group.
-async fn state_of_newer_group(session: &Session, group: &str) -> anyhow::Result<String> {
+/// The state of a group that Kafka has for shares or for streams. Errors: there is no such group.
+async fn state_of_other_group(session: &Session, group: &str) -> anyhow::Result<String> {
     let listed = list::find(session, group).await?;
-    note(format_args!("group {group} is of a newer protocol (KIP-848), whose members are not shown"));
+    note(format_args!("group {group} is of another protocol, whose members are not shown"));
     Ok(listed.state)
 }
 
@@ -142,6 +144,7 @@ impl Description {
         Description {
             group: group.to_owned(),
             state: members.state,
+            group_type: members.group_type,
             protocol_type: members.protocol_type,
             protocol: members.protocol,
             lag: partitions.iter().map(|partition| partition.lag).sum(),

@@ -35,6 +35,8 @@ pub(in crate::cli) struct Summary {
     pub(in crate::cli) group: String,
     pub(in crate::cli) state: String,
     protocol_type: String,
+    /// `classic`, or `consumer` if the coordinator assigns the partitions (KIP-848).
+    pub(in crate::cli) group_type: String,
 }
 
 pub(super) fn run(list: &List) -> anyhow::Result<()> {
@@ -83,5 +85,7 @@ fn summary(group: &ListedGroup) -> Summary {
         group: group.group_id.to_string(),
         state: group.group_state.to_string(),
         protocol_type: group.protocol_type.to_string(),
+        // Brokers that do not tell the type have no other.
+        group_type: if group.group_type.is_empty() { "classic".to_owned() } else { group.group_type.to_lowercase() },
     }
 }

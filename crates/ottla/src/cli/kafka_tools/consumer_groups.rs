@@ -52,6 +52,10 @@ pub(super) struct ConsumerGroups {
     #[arg(long, value_name = "STATES", num_args = 0..=1, default_missing_value = "", value_delimiter = ',')]
     state: Option<Vec<String>>,
 
+    /// List the groups with their types, or only groups of these types: classic, consumer
+    #[arg(long = "type", value_name = "TYPES", num_args = 0..=1, default_missing_value = "", value_delimiter = ',')]
+    group_type: Option<Vec<String>>,
+
     /// Show offsets, which is the default
     #[arg(long)]
     offsets: bool,
@@ -119,14 +123,16 @@ impl ConsumerGroups {
     async fn list(&self, session: &Session) -> anyhow::Result<String> {
         let mut groups = list::all(session).await?;
         groups.sort_by(|one, other| one.group.cmp(&other.group));
-        let Some(states) = &self.state else {
+        let (has_type, has_state) = (self.group_type.is_some(), self.state.is_some());
+        if !has_type && !has_state {
             return Ok(groups.iter().map(|group| format!("{}\n", group.group)).collect());
-        };
-        let is_any = states.iter().all(String::is_empty);
-        let is_chosen = |state: &str| is_any || states.iter().any(|chosen| chosen.eq_ignore_ascii_case(state));
-        let mut table = Columns::new(&[("GROUP", 25), ("STATE", 20)]);
-        for group in groups.iter().filter(|group| is_chosen(&group.state)) {
-            table.row([group.group.clone(), group.state.clone()]);
+        }
+        groups.retain(|group| is_chosen(&self.state, &group.state) && is_chosen(&self.group_type, &group.group_type));
+        let heading = [Some(("GROUP", 25)), has_type.then_some(("TYPE", 20)), has_state.then_some(("STATE", 20))];
+        let mut table = Columns::new(&heading.into_iter().flatten().collect::<Vec<_>>());
+        for list::Summary { group, state, mut group_type, .. } in groups {
+            group_type.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
+            table.row([Some(group), has_type.then_some(group_type), has_state.then_some(state)].into_iter().flatten());
         }
         Ok(table.to_string())
     }
@@ -198,6 +204,12 @@ impl ConsumerGroups {
         });
         Ok(format!("Request succeeded for deleting offsets from group {group}.\n\n{table}"))
     }
+}
+
+/// Returns true if `value` is among those of an option, or if the option has none.
+fn is_chosen(option: &Option<Vec<String>>, value: &str) -> bool {
+    let mut chosen = option.iter().flatten();
+    chosen.clone().all(String::is_empty) || chosen.any(|chosen| chosen.eq_ignore_ascii_case(value))
 }
 
 /// The address and id of the broker that coordinates `group`.

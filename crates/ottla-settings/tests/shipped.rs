@@ -205,19 +205,12 @@ fn settings_without_effect_warn() {
         "num.io.threads",
         "socket.send.buffer.bytes",
         "socket.receive.buffer.bytes",
-        "transaction.state.log.replication.factor",
-        "transaction.state.log.min.isr",
         "share.coordinator.state.topic.replication.factor",
         "share.coordinator.state.topic.min.isr",
     ];
     assert_eq!(without_effect(&server), expected);
     let one = load("", &[COMPOSE, ONE_NODE].concat());
-    let expected = [
-        "share.coordinator.state.topic.min.isr",
-        "share.coordinator.state.topic.replication.factor",
-        "transaction.state.log.min.isr",
-        "transaction.state.log.replication.factor",
-    ];
+    let expected = ["share.coordinator.state.topic.min.isr", "share.coordinator.state.topic.replication.factor"];
     assert_eq!(without_effect(&one), expected);
 }
 

@@ -34,17 +34,18 @@ pub(crate) async fn create_topic(broker: &Broker, name: &str) -> Result<(), Fail
 fn new_topic(broker: &Broker, name: &str) -> NewTopic {
     let (groups, transactions) = (&broker.settings().groups, &broker.settings().transactions);
     let (partitions, replicas, configs) = if name == TRANSACTION_STATE {
-        let configs = vec![
+        let replicas = transactions.transaction_state_log_replication_factor;
+        let min_isr = transactions.transaction_state_log_min_isr;
+        let mut configs = vec![
             ("compression.type", "uncompressed".to_owned()),
-            ("min.insync.replicas", transactions.transaction_state_log_min_isr.to_string()),
             ("segment.bytes", transactions.transaction_state_log_segment_bytes.to_string()),
             ("unclean.leader.election.enable", "false".to_owned()),
         ];
-        (
-            transactions.transaction_state_log_num_partitions,
-            transactions.transaction_state_log_replication_factor,
-            configs,
-        )
+        // Kafka's sample files have 1 for both. A cluster keeps more replicas all the same, and its own minimum applies to them.
+        if replicas > 1 || min_isr > 1 {
+            configs.push(("min.insync.replicas", min_isr.to_string()));
+        }
+        (transactions.transaction_state_log_num_partitions, replicas, configs)
     } else {
         let configs = vec![
             ("compression.type", "producer".to_owned()),

@@ -23,6 +23,7 @@ enum Judge {
 
 const RECORDS: Judge = Judge::World { kind: "records", nodes: 1 };
 const GROUPS: Judge = Judge::World { kind: "groups", nodes: 1 };
+const TRANSACTIONS: Judge = Judge::World { kind: "transactions", nodes: 3 };
 const REPLICATION: Judge = Judge::Stories { package: "ottla-replica", module: "stories" };
 
 /// The known bugs, by the names of their patches.
@@ -33,6 +34,9 @@ const PLANTED: &[(&str, Judge)] = &[
     ("static-slot-for-ever", GROUPS),
     // The coordinator's property test, which replays the log after every step, finds this bug too.
     ("expiry-anew-after-load", GROUPS),
+    ("late-end-in-next-epoch", TRANSACTIONS),
+    ("no-timeout-after-load", TRANSACTIONS),
+    ("markers-before-decision", TRANSACTIONS),
     ("follower-counts-before-sync", Judge::World { kind: "power-cut-with-loss", nodes: 3 }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),

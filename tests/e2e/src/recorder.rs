@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use history::groups::Group;
 use history::{Action, History, Key, MicroOp, Outcome, Process, Record};
@@ -62,6 +62,12 @@ impl Recorder {
     pub fn fault(&self, name: &str) {
         let mut state = self.state();
         state.history.fault(self.now_ns(), name).expect("the workload is well formed");
+    }
+
+    /// Records that all faults are over, and that no transaction may stay open for longer than `open_max`.
+    pub fn heal(&self, open_max: Duration) {
+        let mut state = self.state();
+        state.history.heal(self.now_ns(), open_max).expect("the workload is well formed");
     }
 
     /// Records what a group member has read with one poll; an empty poll is not recorded.

@@ -1,13 +1,17 @@
 //! Kafka's tools work with Ottla's groups: the group tool lists, describes, resets and deletes them, and the log dumper decodes their
-//! records on disk.
+//! records on disk, and those of transactions.
 
 use std::path::Path;
+use std::time::Duration;
 
 use e2e::{config, log_files, produce, samples};
+use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use ottla_protocol::messages::{GroupId, OffsetCommitRequest};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
+use rdkafka::producer::{BaseProducer, Producer as _};
 use rdkafka::{Offset, TopicPartitionList};
 use serde_json::Value;
-use testkit::{Broker, KafkaTools, Launcher, wait};
+use testkit::{Broker, KafkaTools, Launcher, OttlaCli, requests, wait};
 
 const GROUPS: &str = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand";
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -48,12 +52,16 @@ fn commit(bootstrap: &str, group: &str, offset: i64, metadata: &str) {
 
 /// A static member that has its assignment.
 fn member(bootstrap: &str, group: &str) -> BaseConsumer {
-    let settings = [("group.id", group), ("group.instance.id", "desk-1"), ("client.id", "desk")];
-    let consumer: BaseConsumer = config(bootstrap, &settings).create().expect("a consumer");
-    consumer.subscribe(&[TOPIC]).expect("it subscribes");
+    reader(bootstrap, TOPIC, &[("group.id", group), ("group.instance.id", "desk-1"), ("client.id", "desk")])
+}
+
+/// A member with these settings that has the one partition of `subscription`.
+fn reader(bootstrap: &str, subscription: &str, settings: &[(&str, &str)]) -> BaseConsumer {
+    let consumer: BaseConsumer = config(bootstrap, settings).create().expect("a consumer");
+    consumer.subscribe(&[subscription]).expect("it subscribes");
     wait::until("the member has its partition", || {
         // Polled records and errors do not matter here.
-        let _ = consumer.poll(std::time::Duration::from_millis(20));
+        let _ = consumer.poll(Duration::from_millis(20));
         (consumer.assignment().expect("its assignment").count() == 1).then_some(())
     });
     consumer
@@ -70,7 +78,45 @@ fn kafkas_tools_manage_groups_and_decode_their_records() {
     let reports = member(&bootstrap, "reports");
     over_the_wire(&GroupTool { tools: &tools, bootstrap: &bootstrap });
     drop(reports);
+    upgrade(&GroupTool { tools: &tools, bootstrap: &bootstrap });
+    commit_in_transaction(&bootstrap, "audit", 2);
+    commit_with_retention(&broker, "legacy");
     on_disk(&tools, broker, folder.path());
+    transactions_on_disk(&tools, folder.path());
+}
+
+/// Has a member of the newer protocol, with a regular expression, take the place of a classic one in the group `shipping`.
+fn upgrade(groups: &GroupTool<'_>) {
+    drop(member(groups.bootstrap, "shipping"));
+    let settings = [("group.id", "shipping"), ("group.instance.id", "desk-1"), ("group.protocol", "consumer")];
+    let _newer = reader(groups.bootstrap, "^ord.*", &settings);
+    let state = groups.line(&["--describe", "--group", "shipping", "--state"], &["shipping"]);
+    assert_eq!(state[state.len() - 3..], ["uniform", "Stable", "1"]);
+}
+
+/// Commits an offset in a transaction of the id `payments`, and waits until that is complete.
+fn commit_in_transaction(bootstrap: &str, group: &str, offset: i64) {
+    const TIMEOUT: Duration = Duration::from_secs(30);
+    let consumer: BaseConsumer = config(bootstrap, &[("group.id", group)]).create().expect("a consumer");
+    let producer: BaseProducer = config(bootstrap, &[("transactional.id", "payments")]).create().expect("a producer");
+    let mut offsets = TopicPartitionList::new();
+    offsets.add_partition_offset(TOPIC, 0, Offset::Offset(offset)).expect("an offset");
+    producer.init_transactions(TIMEOUT).and_then(|()| producer.begin_transaction()).expect("it begins");
+    let metadata = consumer.group_metadata().expect("it has a group");
+    producer.send_offsets_to_transaction(&offsets, &metadata, TIMEOUT).expect("sent");
+    producer.commit_transaction(TIMEOUT).expect("committed");
+    let describe = || OttlaCli::new(bootstrap).run(&["transaction", "describe", "payments"], b"").expect("described");
+    wait::until("the markers are written", || describe().contains("CompleteCommit").then_some(()));
+}
+
+/// Commits an offset with a retention time of its own, whose record is followed by the topic's id.
+fn commit_with_retention(broker: &Broker, group: &'static str) {
+    let topic = OffsetCommitRequestTopic::default()
+        .with_name(requests::topic_name(TOPIC))
+        .with_partitions(vec![OffsetCommitRequestPartition::default().with_committed_offset(4)]);
+    let request = OffsetCommitRequest::default().with_group_id(GroupId(group.into())).with_retention_time_ms(600_000);
+    let response = broker.client().expect("it listens").call(2, &request.with_topics(vec![topic])).expect("answered");
+    assert_eq!(response.topics[0].partitions[0].error_code, 0);
 }
 
 fn over_the_wire(groups: &GroupTool<'_>) {
@@ -114,10 +160,38 @@ fn on_disk(tools: &KafkaTools, mut broker: Broker, data_dir: &Path) {
     let commits: Vec<&str> = of("1", "billing").collect();
     assert!(commits[0].contains("\"offset\":3,") && commits[0].contains("checked by Ada"), "{commits:?}");
     assert_eq!(commits.last(), Some(&"<DELETE>"), "{commits:?}");
+    assert!(of("1", "audit").any(|commit| commit.contains("\"offset\":2,")) && words.contains("endTxnMarker: COMMIT"));
+    assert!(of("1", "legacy").any(|commit| commit.contains("\"offset\":4,") && commit.contains("expireTimestamp")));
     let stable = of("2", "reports").find(|payload| payload.contains("desk-1-")).expect("the member is recorded");
     for part in ["\"protocolType\":\"consumer\"", "\"groupInstanceId\":\"desk-1\"", "\"topics\":[\"orders\"]"] {
         assert!(stable.contains(part), "{part} is not in {stable}");
     }
+    let of_consumers = [
+        ("3", "\"metadataHash\":"),
+        ("5", "\"sessionTimeoutMs\":45000"),
+        ("6", "\"assignmentTimestamp\":"),
+        ("7", "\"partitions\":[0]"),
+        ("8", "\"assignmentEpochs\":[1]"),
+        ("16", "\"topics\":[\"orders\"]"),
+    ];
+    for (kind, part) in of_consumers {
+        let is_of_kind = |key: &Value| key["type"] == kind && key["data"]["groupId"] == "shipping";
+        assert!(records.iter().any(|(key, payload)| is_of_kind(key) && payload.contains(part)), "{part} is not in {words}");
+    }
+}
+
+/// Checks the dumper's output for the records of the transaction.
+fn transactions_on_disk(tools: &KafkaTools, data_dir: &Path) {
+    let words = tools.dump_log(&["--transaction-log-decoder"], &log_files(data_dir, "__transaction_state", "log"));
+    let words = words.expect("it is decoded");
+    let value = |(key, payload): (Value, &str)| {
+        assert_eq!(key["data"]["transactionalId"], "payments");
+        serde_json::from_str::<Value>(payload).expect("a value that is decoded")["data"].take()
+    };
+    let values: Vec<Value> = words.lines().filter_map(record).map(value).collect();
+    let states: Vec<_> = values.iter().map(|value| &value["transactionStatus"]).collect();
+    assert_eq!(states[..3], [0, 1, 2], "Empty, Ongoing, PrepareCommit: {words}");
+    assert_eq!(values[1]["transactionPartitions"][0]["topic"], OFFSETS_TOPIC);
 }
 
 /// Parses `| offset: 0 ... key: {...} payload: {...}`.

@@ -29,7 +29,8 @@ final class Tools {
         Map.entry("kafka-log-dirs", PACKAGE + "LogDirsCommand"),
         Map.entry("kafka-metadata-quorum", PACKAGE + "MetadataQuorumCommand"),
         Map.entry("kafka-reassign-partitions", PACKAGE + "reassign.ReassignPartitionsCommand"),
-        Map.entry("kafka-topics", PACKAGE + "TopicCommand"));
+        Map.entry("kafka-topics", PACKAGE + "TopicCommand"),
+        Map.entry("kafka-transactions", PACKAGE + "TransactionsCommand"));
     private static final Pattern WORD = Pattern.compile("'([^']*)'|\\S+");
     private static final ByteArrayOutputStream OUTPUT = new ByteArrayOutputStream();
 

@@ -81,6 +81,7 @@ fn an_open_transaction_is_shown_and_aborted() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "the test writes to a file of a broker that has stopped")]
 fn a_hanging_transaction_is_found_and_aborted() {
     let folder = tempfile::tempdir().expect("a folder");
     let (mut broker, cli) = start(Launcher::default().data_dir(folder.path()));

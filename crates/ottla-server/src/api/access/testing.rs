@@ -3,23 +3,24 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Principal, Timestamp};
+use ottla_base::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Principal, ProducerEpoch, ProducerId, Timestamp};
 use ottla_metadata::{
     Acl, AclOperation, AclPermission, CreateAcls, CreateDelegationToken, DelegationToken, PatternType,
 };
 use ottla_net::{Authenticated, Reply, timer};
-use ottla_protocol::messages::{GroupId, OffsetCommitRequest, TopicName, Uuid};
+use ottla_protocol::messages::{GroupId, InitProducerIdRequest, OffsetCommitRequest, TopicName, Uuid};
 use ottla_protocol::{Request, Response};
 use ottla_records::BatchBuilder;
 use ottla_security::acl::Resource;
 use ottla_security::credentials::{TokenKey, fingerprint};
 
-use crate::internal_topics::CONSUMER_OFFSETS;
+use crate::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use crate::testing::{LedPartition, TestBroker, connection_to};
 use crate::wire;
 
 pub(super) const TOPIC: Resource<'_> = Resource::topic("orders");
 pub(super) const GROUP: Resource<'_> = Resource::group("billing");
+pub(super) const TRANSACTION: Resource<'_> = Resource::transactional_id("payments");
 pub(super) const TOKEN: Resource<'_> = Resource::token("nightly-job");
 pub(super) const OWNER: Resource<'_> = Resource::user("User:owner");
 pub(super) const SUPER_USER: &str = "root";
@@ -70,6 +71,12 @@ pub(super) fn batch() -> Option<Bytes> {
     Some(batch.build().bytes())
 }
 
+pub(super) fn transactional_batch() -> Option<Bytes> {
+    let mut batch = BatchBuilder::default().producer(ProducerId(1), ProducerEpoch(0), 0).transactional();
+    batch.append(Timestamp(1), None, Some(b"a record"));
+    Some(batch.build().bytes())
+}
+
 fn token() -> DelegationToken {
     DelegationToken {
         token_id: TOKEN.name.to_owned(),
@@ -84,11 +91,11 @@ fn token() -> DelegationToken {
     }
 }
 
-/// A broker that leads [`TOPIC`], and coordinates [`GROUP`], which has an offset of it. [`OWNER`] has [`TOKEN`].
+/// A broker that leads [`TOPIC`], and coordinates [`TRANSACTION`] and [`GROUP`], which has an offset of it. [`OWNER`] has [`TOKEN`].
 pub(super) struct World {
     pub(super) broker: TestBroker,
     pub(super) topic_id: Uuid,
-    partitions: [LedPartition; 2],
+    partitions: [LedPartition; 3],
 }
 
 impl World {
@@ -109,12 +116,16 @@ impl World {
             broker.replicas().insert(led.partition.clone());
             led
         };
-        let partitions = [lead(TOPIC.name).await, lead(CONSUMER_OFFSETS).await];
-        broker.coordinators().lead(&partitions[1].partition, LeaderEpoch(0));
+        let partitions = [lead(TOPIC.name).await, lead(CONSUMER_OFFSETS).await, lead(TRANSACTION_STATE).await];
+        partitions.iter().for_each(|led| broker.coordinators().lead(&led.partition, LeaderEpoch(0)));
         let world = World { broker, topic_id: wire::topic_id(partitions[0].partition.topic_id()), partitions };
         world.settle().await;
         let commit = message!(OffsetCommitRequest { group_id = group(); topics [name = topic(); partitions []] });
         assert_eq!(world.call(SUPER_USER, 8, commit).await.topics[0].partitions[0].error_code, 0);
+        let init = message!(InitProducerIdRequest {
+            transactional_id = Some(wire::text(TRANSACTION.name).into()); transaction_timeout_ms = 1000
+        });
+        assert_eq!(world.call(SUPER_USER, 4, init).await.error_code, 0);
         world
     }
 
@@ -161,8 +172,8 @@ impl World {
         }
     }
 
-    /// The ends of the metadata log, of the topic and of the groups' log.
-    pub(super) async fn ends(&self) -> (Offset, [Offset; 2]) {
+    /// The ends of the metadata log, of the topic and of the coordinators' logs.
+    pub(super) async fn ends(&self) -> (Offset, [Offset; 3]) {
         self.settle().await;
         (
             self.broker.image().metadata_offset,

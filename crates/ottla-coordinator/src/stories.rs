@@ -1,4 +1,4 @@
-//! Tests of groups through [`crate::GroupShard`], one behaviour each. After every step the log is replayed and compared with the live shard.
+//! Tests of groups through their shard, one behaviour each. After every step the log is replayed and compared with the live shard.
 
 mod consumers;
 mod failures;

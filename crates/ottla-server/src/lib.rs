@@ -61,4 +61,5 @@ pub use quotas::{QuotaFigures, Quotas};
 pub use request_errors::RequestErrors;
 pub use request_times::RequestTimes;
 pub use telemetry::{Report, Series, Telemetry};
+pub use transactions::{TransactionFigures, end_transactions};
 pub use unserved::Unserved;

@@ -30,6 +30,8 @@ fn full_memory_expires_the_oldest_ids_but_none_that_was_used_lately() {
     assert_eq!(init(&mut coordinator, "e"), Err(TransactionError::MemoryFull));
     assert_eq!(init(&mut coordinator, "a"), Ok(()), "an id that is there goes on");
     assert_eq!(coordinator.add(producer(2, 1), 0), Ok(()), "its transactions have room");
+    coordinator.end(producer(2, 1), TransactionResult::Commit, TransactionVersion::V1).unwrap();
+    coordinator.write_markers();
     coordinator.advance(TIMEOUT_MAX);
     assert_eq!(init(&mut coordinator, "e"), Ok(()));
     assert_eq!(coordinator.shard.iter().map(|(id, _)| &id[..1]).collect::<String>(), "abde");

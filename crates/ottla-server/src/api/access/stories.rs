@@ -162,7 +162,8 @@ fn every_response_to_a_change_waits_for_the_audit_log() {
         run(async {
             let (world, began_at) = (World::new().await, timer::now());
             world.set(Allow, "allowed", &case.needs).await;
-            (case.send)(&world, "allowed", *crate::api::table::served_versions(case.api).end()).await;
+            let version = case.last_version.min(*crate::api::table::served_versions(case.api).end());
+            (case.send)(&world, "allowed", version).await;
             let has_changed = !world.broker.audit().take(Stream::Changes).is_empty();
             assert!(!has_changed || began_at.elapsed() >= Duration::from_secs(2), "{} {}", case.api, case.remark);
         });

@@ -1,13 +1,15 @@
 //! Every API in every version, as an anonymous, a wrong, a denied, an allowed and a super user. `docs/acls.md` has the same cases.
 
-use ottla_metadata::AclOperation::{self, All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
+use ottla_metadata::AclOperation::{
+    self, All, Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, Read, Write,
+};
 use ottla_metadata::AclPermission::{Allow, Deny};
 use ottla_protocol::{ApiKey, ErrorCode};
 use ottla_security::acl::Resource;
 use ottla_security::audit::Stream;
 
 use super::cases::{Case, Refusal, cases};
-use super::testing::{ANONYMOUS, Right, SUPER_USER, World};
+use super::testing::{ANONYMOUS, Right, SUPER_USER, TRANSACTION, World};
 use crate::api::TABLE;
 use crate::api::docs_tests::assert_fresh;
 use crate::testing::run;
@@ -18,7 +20,10 @@ fn every_api_and_version_answers_each_kind_of_user_as_the_table_says() {
     let cases = cases();
     for api in TABLE {
         for version in api.served.clone() {
-            let mut cases = cases.iter().filter(|case| case.api == api.key && case.first_version <= version).peekable();
+            let mut cases = cases
+                .iter()
+                .filter(|case| case.api == api.key && (case.first_version..=case.last_version).contains(&version))
+                .peekable();
             assert!(cases.peek().is_some(), "{} {version} needs a case in access/cases.rs", api.key);
             cases.for_each(|case| run(check(case, version)));
         }
@@ -56,9 +61,14 @@ fn wrong_rights(case: &Case, lacking @ (operation, resource): Right) -> Vec<Righ
             (All, _) | (Read | Write | Delete | Alter, Describe) | (AlterConfigs, DescribeConfigs)
         )
     };
-    let others = AclOperation::ALL.iter().filter(|other| !implies(**other)).map(|other| (*other, resource));
+    let is_alternative = |other| case.api == ApiKey::WriteTxnMarkers && matches!(other, Alter | ClusterAction);
+    let others = AclOperation::ALL
+        .iter()
+        .filter(|other| !implies(**other) && !is_alternative(**other))
+        .map(|other| (*other, resource));
     // For a producer id, any topic will do.
-    let elsewhere = (case.api != ApiKey::InitProducerId).then_some((operation, Resource { name: "other", ..resource }));
+    let elsewhere = (case.api != ApiKey::InitProducerId || resource == TRANSACTION)
+        .then_some((operation, Resource { name: "other", ..resource }));
     others.chain(elsewhere).chain(case.needs.clone()).filter(|right| *right != lacking).collect()
 }
 
@@ -105,6 +115,7 @@ fn refusal(case: &Case, lacking: Right) -> Refusal {
 /// The different errors anywhere in a response.
 fn error_codes(response: &str) -> Vec<ErrorCode> {
     let code = |rest: &str| ErrorCode::from_code(rest.split_once([',', ' '])?.0.parse().ok()?);
+    let response = response.replace("partition_error_code", "error_code");
     let codes = response.split(" error_code: ").skip(1).map(|rest| code(rest).unwrap());
     wire::distinct(codes.filter(|code| *code != ErrorCode::None))
 }

@@ -361,7 +361,8 @@ impl Story {
             let terms = MarkerTerms { leader_epoch: Some(leader_epoch), ..MarkerTerms::default() };
             Ok(partition.append_marker(&marker, terms, true, now).expect("it is appended").end_offset)
         };
-        write_marker(self.broker.broker(), partition.topic_partition().partition, producer_id, result, append).expect("loaded");
+        write_marker(self.broker.broker(), partition.topic_partition().partition, producer_id, result, append)
+            .expect("loaded");
     }
 
     /// The offset for a consumer that needs a stable one, with its error.

@@ -26,13 +26,14 @@ fn start_producers(broker: &MeasuredBroker) -> Vec<Producer> {
     requests::make_topic(&mut broker.client(), TOPIC, CROWDS[1] as i32, &[]);
     let start = |number| {
         let id = format!("cost-{number}");
-        let producer: Producer = config(&broker.bootstrap(), &[("transactional.id", &id)]).create().unwrap();
+        let producer: Producer =
+            config(&broker.bootstrap(), &[("transactional.id", &id)]).create().expect("a producer");
         producer.init_transactions(wait::TIMEOUT).expect("it gets an id");
         producer
     };
     thread::scope(|scope| {
         let starts: Vec<_> = (0..CROWDS[1]).map(|number| scope.spawn(move || start(number))).collect();
-        starts.into_iter().map(|start| start.join().unwrap()).collect()
+        starts.into_iter().map(|start| start.join().expect("it starts")).collect()
     })
 }
 
@@ -58,7 +59,7 @@ fn measure(broker: &MeasuredBroker, producers: &[Producer], span: Duration) -> [
         thread::scope(|scope| {
             let runs: Vec<_> =
                 producers.iter().zip(0..).map(|(it, number)| scope.spawn(move || run(it, number))).collect();
-            records = runs.into_iter().map(|run| run.join().unwrap() as u128).sum();
+            records = runs.into_iter().map(|run| run.join().expect("it commits") as u128).sum();
         });
     });
     [cpu_time, began_at.elapsed()].map(|time| records * 1_000_000 / time.as_micros().max(1))

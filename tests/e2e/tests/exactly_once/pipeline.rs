@@ -37,25 +37,18 @@ fn copy_under_faults(program: ClientProgram) {
     let mut cluster = support::start(&[FROM, TO]);
     let mut offsets = StableOffsets::new(&mut cluster, TO);
     let mut pipeline = Pipeline::start(cluster, program, inputs);
-    let (running, ended) = mpsc::channel::<()>();
-    let watcher = thread::spawn(move || {
-        while ended.recv_timeout(Duration::from_millis(100)) == Err(RecvTimeoutError::Timeout) {
-            offsets.look();
-        }
-        wait::until("no transaction is open", || offsets.look().then_some(()));
-        offsets.held_max
+    thread::scope(|scope| {
+        let (_running, ended) = mpsc::sync_channel::<()>(0);
+        let offsets = &mut offsets;
+        scope.spawn(move || {
+            while ended.recv_timeout(Duration::from_millis(100)) == Err(RecvTimeoutError::Timeout) {
+                offsets.look();
+            }
+        });
+        pipeline.run(rounds);
     });
-    for round in 0..rounds {
-        let (first, end) = (inputs * round / rounds, inputs * (round + 1) / rounds);
-        support::write(&pipeline.cluster, FROM, (first..end).map(|number| number.to_string()));
-        // The fault comes while most of this round's inputs are still to be copied.
-        pipeline.wait_for_outputs(first + 1);
-        pipeline.inflict(round);
-    }
-    pipeline.wait_for_outputs(inputs);
-    pipeline.workers.iter_mut().for_each(Worker::stop);
-    drop(running);
-    let held_max = watcher.join().expect("all transactions end");
+    wait::until("no transaction is open", || offsets.look().then_some(()));
+    let held_max = offsets.held_max;
 
     // A reader that comes later has to skip the same records.
     let (mut copies, mut written) = (vec![0; inputs], 0);
@@ -102,6 +95,20 @@ impl Pipeline {
         let workers = ["first", "second"].map(|name| Worker::start(program, &cluster, name.to_owned()));
         let reader = Reader::new(&cluster, TO, "read_committed");
         Pipeline { workers, reader, cluster, is_copied: vec![false; inputs], outputs: 0, fenced: 0 }
+    }
+
+    /// Has all inputs copied, with a fault in each round.
+    fn run(&mut self, rounds: usize) {
+        let inputs = self.is_copied.len();
+        for round in 0..rounds {
+            let (first, end) = (inputs * round / rounds, inputs * (round + 1) / rounds);
+            support::write(&self.cluster, FROM, (first..end).map(|number| number.to_string()));
+            // The fault comes while most of this round's inputs are still to be copied.
+            self.wait_for_outputs(first + 1);
+            self.inflict(round);
+        }
+        self.wait_for_outputs(inputs);
+        self.workers.iter_mut().for_each(Worker::stop);
     }
 
     fn inflict(&mut self, round: usize) {

@@ -197,7 +197,9 @@ mod tests {
                 let Encoded { key, value } = damaged.encode();
                 prop_assert_eq!(Record::decode(Some(&key), value.as_deref()), Ok(damaged));
             }
-            prop_assert!(Record::decode(Some(&key), Some(&value[..at])).is_err());
+            // Only the topic's id that follows a value of version 1 may be missing.
+            let may_end = matches!(record, Record::OffsetCommit { .. }) && value[..2] == [0, 1] && at + 16 >= value.len();
+            prop_assert!(may_end || Record::decode(Some(&key), Some(&value[..at])).is_err());
         }
     }
 }

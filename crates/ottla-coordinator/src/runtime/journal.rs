@@ -10,7 +10,7 @@ use super::{PartitionWriter, Producer, StateMachine};
 use crate::AppendError;
 use crate::record::Encoded;
 
-/// Size in bytes at which a batch of [`Journal::append_in_parts`] is closed and the next one begins. It is well below any `max.message.bytes`.
+/// Size in bytes at which [`Journal::append_in_parts`] closes a batch and begins the next. It is well below any `max.message.bytes`.
 const PART_BYTES: usize = 256 << 10;
 
 /// Delay after which a deadline is handled again if its record could not be appended.

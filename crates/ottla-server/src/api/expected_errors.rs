@@ -159,6 +159,7 @@ mod tests {
             (ApiKey::OffsetCommit, NEVER, CoordinatorLoadInProgress),
             (ApiKey::JoinGroup, NEVER, NotCoordinator),
             (ApiKey::SyncGroup, NEVER, NotCoordinator),
+            (ApiKey::Heartbeat, NEVER, ErrorCode::None),
         ];
         check(Error::Append(AppendError::DiskFull), KafkaStorageError, &to_members);
         check(Error::Append(AppendError::NotEnoughReplicas), CoordinatorNotAvailable, &to_offset_fetch);

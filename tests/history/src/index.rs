@@ -108,8 +108,8 @@ impl<'h> Index<'h> {
         index
     }
 
-    /// True if `send`, a step of operation `id`, definitely took place. Outside of a transaction each record has an outcome of its own, and an
-    /// offset is an acknowledgement. A transaction of unknown outcome took place if anything of it was seen.
+    /// True if `send`, a step of operation `id`, definitely took place. Outside of a transaction each record has an outcome of its own,
+    /// and an offset is an acknowledgement. A transaction of unknown outcome took place if anything of it was seen.
     pub fn is_committed(&self, id: OperationId, send: &Send) -> bool {
         let operation = &self.operations[id];
         match (operation.outcome(), operation.action()) {

@@ -57,8 +57,8 @@ impl View {
         records.filter(move |(offset, _)| *offset >= position)
     }
 
-    /// The same without those of aborted transactions. As in Kafka's clients, a producer's batches are left out from the first offset of such
-    /// a transaction to the next marker that aborts.
+    /// The same without those of aborted transactions. As in Kafka's clients, a producer's batches are left out from the first offset of
+    /// such a transaction to the next marker that aborts.
     pub fn committed_from(&self, position: i64) -> Vec<(i64, Value)> {
         let mut ahead = self.aborted.clone();
         let mut aborting = BTreeSet::new();

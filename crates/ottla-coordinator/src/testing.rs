@@ -16,9 +16,9 @@ pub(crate) use cluster::{HEARTBEAT_INTERVAL, TestCluster};
 
 use crate::group::classic::Member;
 use crate::{
-    AppendError, CommitOffsets, Config, Error, GroupShard, Heartbeat, JoinGroup, JoinedGroup, LeaveGroup,
-    LeavingMember, MemberMemory, Now, OffsetToCommit, Outcome, ParkedReply, PartitionWriter, Protocol, ReadError,
-    SyncGroup, SyncedGroup, Ticket,
+    AppendError, CommitOffsets, Config, ConsumerHeartbeat, ConsumerReply, Error, GroupShard, Heartbeat, JoinGroup,
+    JoinedGroup, LeaveGroup, LeavingMember, MemberMemory, Now, OffsetToCommit, Outcome, ParkedReply, PartitionWriter,
+    Protocol, ReadError, SyncGroup, SyncedGroup, Ticket,
 };
 
 pub(crate) const GROUP: &str = "billing-service";
@@ -211,6 +211,15 @@ impl Coordinator {
             assert_eq!(self.completed.insert(completion.ticket, completion.reply), None, "completed once");
         }
         outcome.response
+    }
+
+    /// Sends the heartbeat of a client that may describe every topic but `orders-secret`, without a replay.
+    pub(crate) fn consumer_heartbeat(&mut self, request: &ConsumerHeartbeat) -> Result<ConsumerReply, Error> {
+        let began_at = self.shard.writer().end_offset;
+        let outcome = self.shard.consumer_heartbeat(request, &|topic| topic != "orders-secret", self.now);
+        let wait_for = self.shard.writer().end_offset;
+        assert!(outcome.wait_for == wait_for || began_at == wait_for, "a response waits for its own records");
+        self.note(Outcome { wait_for, ..outcome })
     }
 
     /// Advances the time by `span`, from deadline to deadline. Replays the log after each deadline that has recorded something, and at the

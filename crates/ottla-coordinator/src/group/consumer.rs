@@ -50,10 +50,14 @@ use index::Index;
 pub(crate) struct ConsumerGroup {
     recorded: Recorded,
     index: Index,
+    /// The offset after the group's last record, not counting those of its offsets.
+    end_offset: Offset,
     /// The time at which each member is removed unless it is heard of before.
     sessions: Deadlines,
     /// The time by which a member must have given up partitions, or a classic one must have joined or synced.
     rebalances: Deadlines,
+    /// The members that have not said yet that they read what they were told, each with the time until which that is awaited.
+    unconfirmed: BTreeMap<Arc<str>, Instant>,
     /// The offset of the metadata with which the hash of the topics was last compared; `None` once subscriptions have changed.
     checked_at: Option<Offset>,
     /// The offset of the metadata and the time at which each regular expression was last matched.
@@ -80,7 +84,8 @@ struct Recorded {
 
 impl ConsumerGroup {
     /// Applies a record. The result depends only on the last record of each key, and not on their order.
-    pub(crate) fn apply(&mut self, record: ConsumerRecord) {
+    pub(crate) fn apply(&mut self, record: ConsumerRecord, offset: Offset) {
+        self.end_offset = offset + 1;
         let (recorded, index) = (&mut self.recorded, &mut self.index);
         match record {
             ConsumerRecord::GroupEpoch(value) => recorded.group_epoch = value,
@@ -91,6 +96,7 @@ impl ConsumerGroup {
                 if value.is_none() {
                     self.sessions.set(&member_id, None);
                     self.rebalances.set(&member_id, None);
+                    self.unconfirmed.remove(&member_id);
                 }
                 index.replace(&mut recorded.members, member_id, value);
             }
@@ -118,6 +124,11 @@ impl ConsumerGroup {
     /// True if the log has no record of the group any more.
     pub(crate) fn is_deleted(&self) -> bool {
         self.recorded == Recorded::default()
+    }
+
+    /// The offset after the last record that the members' assignments depend on.
+    pub(crate) fn end_offset(&self) -> Offset {
+        self.end_offset
     }
 
     /// True if the group has no members.

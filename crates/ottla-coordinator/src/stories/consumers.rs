@@ -36,11 +36,10 @@ impl World {
         World { coordinator: self.coordinator.fail_over_with(self.config.clone()), ..self }
     }
 
-    /// Sends a heartbeat of a client that may describe every topic but `orders-secret`.
     fn send(&mut self, request: &ConsumerHeartbeat) -> Result<ConsumerReply, Error> {
-        let Coordinator { shard, now, .. } = &mut self.coordinator;
-        let outcome = shard.consumer_heartbeat(request, &|topic| topic != "orders-secret", *now);
-        self.coordinator.step(outcome)
+        let reply = self.coordinator.consumer_heartbeat(request);
+        self.coordinator.shard.assert_replays(self.coordinator.now);
+        reply
     }
 
     /// Sends a heartbeat, and returns the member's epoch and the indexes that it is told.
@@ -59,9 +58,10 @@ impl World {
     fn pair(&mut self, a: &ConsumerHeartbeat, b: &ConsumerHeartbeat) {
         self.told(a);
         self.told(b);
-        self.told(&beat(&a.member_id, 2));
+        self.told(&self.owning(&a.member_id, 2, &[0, 1, 2, 3]));
         self.told(&self.owning(&a.member_id, 2, &[0, 1]));
         assert_eq!(self.told(&beat(&b.member_id, 3)), (3, Some(vec![2, 3])));
+        self.told(&self.owning(&b.member_id, 3, &[2, 3]));
     }
 
     fn commit(&mut self, member_id: &str, epoch: i32, index: i32) -> Result<(), Error> {

@@ -16,8 +16,9 @@ pub(crate) const LEAVE_EPOCH: i32 = -1;
 /// The epoch with which a static member stops. Its partitions wait for its successor until its session ends.
 pub(crate) const PAUSE_EPOCH: i32 = -2;
 
-/// The heartbeat interval of a member that waits for partitions, unless the group is large.
-const WAITING_INTERVAL: Duration = Duration::from_millis(100);
+/// The heartbeat interval of a member that waits for partitions, unless the group is large. It cannot be much shorter, because
+/// librdkafka takes it as the timeout of its next heartbeat.
+const WAITING_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A ConsumerGroupHeartbeat request. What is `None` has not changed since the member's last one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,7 +60,7 @@ pub struct ConsumerReply {
     pub member_epoch: i32,
     /// The time until the member's next heartbeat; zero if it has left.
     pub heartbeat_interval: Duration,
-    /// The partitions that the member may read, unless it knows them.
+    /// The partitions that the member may read, unless it has confirmed them.
     pub assignment: Option<Partitions>,
 }
 
@@ -150,7 +151,7 @@ impl ConsumerGroup {
                 |owned: &Partitions| owned.iter().all(|partition| current.assigned.contains_key(partition));
             request.member_epoch == current.previous_epoch
                 && current.epoch != PAUSE_EPOCH
-                && request.owned.as_ref().is_some_and(is_assigned)
+                && request.owned.as_ref().is_none_or(is_assigned)
         };
         if request.member_epoch < 0 || request.member_epoch == current.epoch || has_missed_response() {
             Ok(())
@@ -160,13 +161,17 @@ impl ConsumerGroup {
     }
 
     /// The response to a member's heartbeat. A member that waits for partitions is told to ask again soon.
-    pub(crate) fn reply(&self, member_id: Arc<str>, with_assignment: bool, config: &ConsumerConfig) -> ConsumerReply {
+    ///
+    /// The assignment is repeated until the member has confirmed it, because librdkafka does not ask for it after a timeout.
+    pub(crate) fn reply(&self, member_id: Arc<str>, is_told: bool, config: &ConsumerConfig) -> ConsumerReply {
         let current = self.current(&member_id);
-        let heartbeat_interval = match current.progress == Progress::Stable && !self.is_assignment_stale() {
+        let heartbeat_interval = match (current.progress, current.epoch) == (Progress::Stable, self.group_epoch().epoch)
+        {
             true => config.heartbeat_interval,
             false => config.heartbeat_interval.min(WAITING_INTERVAL.max(self.pace())),
         };
-        let assignment = with_assignment.then(|| current.assigned.keys().copied().collect());
+        let is_unconfirmed = self.unconfirmed.contains_key(&member_id) || !current.revoking.is_empty();
+        let assignment = (is_told || is_unconfirmed).then(|| current.assigned.keys().copied().collect());
         ConsumerReply { member_id, member_epoch: current.epoch, heartbeat_interval, assignment }
     }
 }

@@ -1,14 +1,50 @@
 //! A member's way to its target assignment. It gets a partition only when no other member may be reading that.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::Instant;
 
 use super::ConsumerGroup;
 use crate::partitions::Partitions;
 use crate::record::{CurrentAssignment, Held, Progress};
 
+/// The longest wait for a member to say that it reads what it was given. Kafka leaves it as much time, by its heartbeat interval.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
+
 impl ConsumerGroup {
-    /// The member's next step, if it can take one, and true if that changes the partitions that it may read. `owned` are the partitions that
-    /// it reads, if it has said so.
+    /// Notes what a member says that it reads, and returns true if it is to lose partitions and must not hear of that yet.
+    ///
+    /// Nothing is taken from a member before it has confirmed what it was given. A Java consumer that does not name a partition may be just
+    /// about to read it, and librdkafka never confirms that it has given up what it had not begun to read.
+    pub(crate) fn awaits_confirmation(
+        &mut self,
+        member_id: &Arc<str>,
+        owned: Option<&Partitions>,
+        now: Instant,
+    ) -> bool {
+        match owned {
+            Some(owned) if self.is_confirmed_by(member_id, owned) => _ = self.unconfirmed.remove(member_id),
+            Some(_) => _ = self.unconfirmed.entry(member_id.clone()).or_insert(now + CONFIRMATION_TIMEOUT),
+            None => {}
+        }
+        let is_to_lose = || self.current(member_id).assigned.keys().any(|it| !self.target(member_id).contains(it));
+        self.unconfirmed.get(member_id).is_some_and(|until| now < *until) && is_to_lose()
+    }
+
+    /// Notes that a member is being told its partitions.
+    pub(crate) fn on_told(&mut self, member_id: &Arc<str>, owned: Option<&Partitions>, now: Instant) {
+        if !owned.is_some_and(|owned| self.is_confirmed_by(member_id, owned)) {
+            self.unconfirmed.insert(member_id.clone(), now + CONFIRMATION_TIMEOUT);
+        }
+    }
+
+    fn is_confirmed_by(&self, member_id: &str, owned: &Partitions) -> bool {
+        self.current(member_id).assigned.keys().all(|partition| owned.contains(partition))
+    }
+
+    /// The member's next step, if it can take one, and true if that changes the partitions that it may read. `owned` are the partitions
+    /// that it reads, if it has said so.
     pub(crate) fn reconcile(
         &self,
         member_id: &Arc<str>,

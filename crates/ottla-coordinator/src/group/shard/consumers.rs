@@ -1,6 +1,7 @@
 //! The operations on consumer groups: ConsumerGroupHeartbeat, ConsumerGroupDescribe, and the classic requests of their members.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::Uuid;
 
@@ -43,7 +44,11 @@ impl<W: PartitionWriter> GroupShard<W> {
             heartbeat(&mut steps, member_id, request, may_describe)
         });
         steps.finish();
-        self.outcome(result, completed)
+        // librdkafka gives a heartbeat no more time than its interval, so the response does not wait for the commits of others.
+        let own_end =
+            self.consumer_group(&request.group_id).ok().filter(|_| result.is_ok()).map(ConsumerGroup::end_offset);
+        let outcome = self.outcome(result, completed);
+        Outcome { wait_for: own_end.unwrap_or(outcome.wait_for), ..outcome }
     }
 
     /// ConsumerGroupDescribe. Errors: `GroupNotFound`, `OtherGroupType`.
@@ -145,20 +150,36 @@ fn heartbeat<W: PartitionWriter>(
     match request.member_epoch {
         LEAVE_EPOCH => steps.remove(std::slice::from_ref(&member_id))?,
         PAUSE_EPOCH => steps.pause(&member_id)?,
-        _ => {
-            steps.put_member(&member_id, request.member(steps.group().member(&member_id).map(Arc::as_ref)))?;
-            steps.match_expression(&member_id, may_describe)?;
-            steps.assign()?;
-            let is_new = steps.reconcile(&member_id, request.owned.as_ref())?;
-            return Ok(steps.group().reply(member_id, is_new || request.is_full(), &steps.config));
-        }
+        _ => return stay(steps, member_id, request, may_describe),
     }
     Ok(ConsumerReply {
         member_id,
         member_epoch: request.member_epoch,
-        heartbeat_interval: Default::default(),
+        heartbeat_interval: Duration::ZERO,
         assignment: None,
     })
+}
+
+/// The heartbeat of a member that joins or stays.
+fn stay<W: PartitionWriter>(
+    steps: &mut Steps<'_, W>,
+    member_id: Arc<str>,
+    request: &ConsumerHeartbeat,
+    may_describe: &dyn Fn(&str) -> bool,
+) -> Result<ConsumerReply, Error> {
+    let (owned, now) = (request.owned.as_ref(), steps.now.monotonic);
+    steps.put_member(&member_id, request.member(steps.group().member(&member_id).map(Arc::as_ref)))?;
+    steps.match_expression(&member_id, may_describe)?;
+    steps.assign()?;
+    if request.member_epoch != JOIN_EPOCH && steps.group_mut().awaits_confirmation(&member_id, owned, now) {
+        return Ok(steps.group().reply(member_id, true, &steps.config));
+    }
+    let has_missed_response = steps.group().check_epoch(&member_id, request.member_epoch).is_err();
+    let is_told = steps.reconcile(&member_id, owned)? || request.is_full() || has_missed_response;
+    if is_told {
+        steps.group_mut().on_told(&member_id, owned, now);
+    }
+    Ok(steps.group().reply(member_id, is_told, &steps.config))
 }
 
 /// Makes a consumer group of a classic one, or of none. Returns the parked requests of the classic members, which are to join again.
@@ -171,6 +192,7 @@ fn upgrade<W: PartitionWriter>(steps: &mut Steps<'_, W>) -> Result<Completions, 
     steps.shard.append(tombstone.into_iter().chain(Record::of_consumers(&group_id, records)).collect(), steps.now)?;
     steps.start_timeouts();
     let mut effects = Effects::default();
-    classic.complete_all(&Error::RebalanceInProgress, &mut effects);
+    // librdkafka would report REBALANCE_IN_PROGRESS for a join to its application. At this error all clients join again in silence.
+    classic.complete_all(&Error::NotCoordinator, &mut effects);
     Ok(effects.completions)
 }

@@ -105,7 +105,7 @@ impl StateMachine for Groups {
         }
     }
 
-    fn apply(&mut self, record: Record, _: Offset) {
+    fn apply(&mut self, record: Record, record_offset: Offset) {
         match record {
             Record::OffsetCommit { group_id, topic_partition, value: Some(offset) } => {
                 self.by_id.entry(group_id).or_default().offsets.put(topic_partition, offset);
@@ -130,7 +130,7 @@ impl StateMachine for Groups {
             }
             Record::Consumer { group_id, record } => {
                 let group = self.by_id.entry(group_id.clone()).or_default();
-                group.consumer.get_or_insert_default().apply(record);
+                group.consumer.get_or_insert_default().apply(record, record_offset);
                 if group.consumer.take_if(|consumer| consumer.is_deleted()).is_some() {
                     self.remove_if_unrecorded(&group_id);
                 }

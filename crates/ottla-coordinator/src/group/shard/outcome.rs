@@ -42,7 +42,7 @@ pub struct Outcome<R> {
     pub response: R,
     /// The parked requests that the operation has completed, which may include its own.
     pub completions: Vec<Completion>,
-    /// The end offset of all records that the shard has applied.
+    /// The end offset of all records that the shard has applied; for the heartbeat of a consumer group's member, of that group's records.
     pub wait_for: Offset,
 }
 

@@ -27,6 +27,7 @@ fn a_topic_that_is_created_grown_and_made_again_is_assigned_anew() {
     world.cluster.put("later", 2);
     assert_eq!(world.told(&beat("a", 3)), (4, Some(vec![0, 1])));
 
+    world.coordinator.advance(seconds(5));
     world.cluster.delete("later");
     let new_id = world.cluster.put("later", 2);
     assert_eq!(world.told(&beat("a", 4)), (4, Some(vec![])));

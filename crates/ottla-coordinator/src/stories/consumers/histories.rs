@@ -9,10 +9,7 @@ use ottla_base::{Entropy, Instant, PartitionIndex, SeededEntropy};
 use super::{World, join, join_classic, orders_assignment};
 use crate::record::embedded::Subscription;
 use crate::testing::{Coordinator, GROUP, SESSION, heartbeat, seconds, syncing};
-use crate::{
-    AppendError, Cluster, ConsumerHeartbeat, Error, JoinedGroup, LeaveGroup, LeavingMember, ParkedReply, Partitions,
-    SyncGroup, Ticket,
-};
+use crate::{AppendError, Cluster, ConsumerHeartbeat, Error, JoinedGroup, ParkedReply, Partitions, SyncGroup, Ticket};
 
 const SEEDS: u64 = 40;
 const STEPS: usize = 600;
@@ -34,8 +31,10 @@ enum Protocol {
 struct Newer {
     /// Its full request, with its epoch.
     request: ConsumerHeartbeat,
-    /// The assignment that it has been told and has not taken up yet.
+    /// The assignment that it has been told and has not begun to take up.
     told: Option<Partitions>,
+    /// The assignment that it is going to read, whatever it hears meanwhile.
+    taking: Option<Partitions>,
     /// True if its next request says everything.
     is_unsure: bool,
     /// True if its next request says what it reads.
@@ -105,7 +104,7 @@ impl History {
             true => (String::new(), Protocol::Classic(Classic::Join)),
             false => (
                 request.member_id.clone(),
-                Protocol::Newer(Newer { request, told: None, is_unsure: true, has_news: false }),
+                Protocol::Newer(Newer { request, told: None, taking: None, is_unsure: true, has_news: false }),
             ),
         };
         self.clients.push(Client {
@@ -117,20 +116,15 @@ impl History {
     }
 
     fn leave(&mut self, client: &Client) {
-        let Coordinator { shard, now, .. } = &mut self.world.coordinator;
-        let outcome = match &client.protocol {
+        let coordinator = &mut self.world.coordinator;
+        // A client leaves once, whatever the answer.
+        let _ = match &client.protocol {
             Protocol::Newer(Newer { request, .. }) => {
                 let member_epoch = if request.instance_id.is_some() { -2 } else { -1 };
-                shard
-                    .consumer_heartbeat(&ConsumerHeartbeat { member_epoch, ..request.clone() }, &|_| true, *now)
-                    .map(drop)
+                coordinator.consumer_heartbeat(&ConsumerHeartbeat { member_epoch, ..request.clone() }).map(drop)
             }
-            Protocol::Classic(_) => {
-                let members = vec![LeavingMember { member_id: client.member_id.clone(), group_instance_id: None }];
-                shard.leave_group(&LeaveGroup { group_id: GROUP.to_owned(), members }, *now).map(drop)
-            }
+            Protocol::Classic(_) => coordinator.leave(&[(&client.member_id, None)]).map(drop),
         };
-        self.world.coordinator.note(outcome);
     }
 
     fn reload(&mut self) {
@@ -150,8 +144,13 @@ impl History {
         self.advance(Duration::from_millis(1));
     }
 
-    /// Lets time pass. A client whose session may be over stops reading, and joins again.
+    /// Lets time pass, in which clients take up what they were told. One whose session may be over stops reading, and joins again.
     fn advance(&mut self, span: Duration) {
+        for client in &mut self.clients {
+            if let Protocol::Newer(newer) = &mut client.protocol {
+                (0..3).for_each(|_| newer.take_up(&mut client.reads));
+            }
+        }
         self.world.coordinator.advance(span);
         let now = self.world.coordinator.now.monotonic;
         for client in self.clients.iter_mut().filter(|client| client.renewed_at + SESSION <= now) {
@@ -183,9 +182,8 @@ impl History {
     }
 
     fn act_as_newer(&mut self, client: &mut Client, mut newer: Newer) -> Newer {
-        // A member that names its partitions has taken up its assignment, or is not going to before the response.
-        if let Some(told) = newer.told.take_if(|_| self.entropy.one_in(2)) {
-            (client.reads, newer.has_news) = (told, true);
+        if (newer.told.is_some() || newer.taking.is_some()) && self.entropy.one_in(2) {
+            newer.take_up(&mut client.reads);
             return newer;
         }
         let owned = (newer.is_unsure || newer.has_news).then(|| client.reads.clone());
@@ -193,13 +191,14 @@ impl History {
             true => ConsumerHeartbeat { owned, ..newer.request.clone() },
             false => ConsumerHeartbeat { owned, ..super::beat(&client.member_id, newer.request.member_epoch) },
         };
-        let Coordinator { shard, now, .. } = &mut self.world.coordinator;
-        let (sent_at, outcome) = (now.monotonic, shard.consumer_heartbeat(&request, &|_| true, *now));
-        match self.world.coordinator.note(outcome) {
+        let sent_at = self.world.coordinator.now.monotonic;
+        match self.world.coordinator.consumer_heartbeat(&request) {
             Ok(reply) if !self.is_response_lost() => {
                 (newer.request.member_epoch, client.renewed_at) = (reply.member_epoch, sent_at);
                 (newer.told, newer.is_unsure, newer.has_news) = (reply.assignment.or(newer.told), false, false);
             }
+            // After a timeout, librdkafka only repeats its request.
+            Ok(_) if self.entropy.one_in(2) => {}
             Ok(_) | Err(Error::Append(_) | Error::UnreleasedInstance) => (newer.told, newer.is_unsure) = (None, true),
             Err(Error::FencedMemberEpoch { .. } | Error::UnknownMember) => {
                 client.reads.clear();
@@ -298,7 +297,15 @@ impl History {
 
 impl Newer {
     fn begin_anew(&mut self) {
-        (self.request.member_epoch, self.told, self.is_unsure) = (0, None, true);
+        (self.request.member_epoch, self.told, self.taking, self.is_unsure) = (0, None, None, true);
+    }
+
+    /// Finishes to take up an assignment, or begins to.
+    fn take_up(&mut self, reads: &mut Partitions) {
+        match self.taking.take() {
+            Some(taken) => (*reads, self.has_news) = (taken, true),
+            None => self.taking = self.told.take(),
+        }
     }
 }
 

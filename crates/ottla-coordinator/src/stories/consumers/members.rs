@@ -14,9 +14,10 @@ fn as_static(instance_id: &str, request: ConsumerHeartbeat) -> ConsumerHeartbeat
 fn a_partition_is_assigned_only_after_its_owner_has_given_it_up() {
     let mut world = World::new();
     assert_eq!(world.told(&join("a")), (2, Some(vec![0, 1, 2, 3])));
+    assert_eq!(world.told(&world.owning("a", 2, &[0, 1, 2, 3])), (2, None));
     assert_eq!(world.told(&join("b")), (3, Some(vec![])));
     assert_eq!(world.told(&beat("a", 2)), (2, Some(vec![0, 1])));
-    assert_eq!(world.told(&world.owning("a", 2, &[0, 1, 2])), (2, None));
+    assert_eq!(world.told(&world.owning("a", 2, &[0, 1, 2])), (2, Some(vec![0, 1])));
     assert_eq!(world.told(&beat("b", 3)), (3, None));
     assert_eq!(world.listed(), Some(("consumer", "Reconciling")));
 
@@ -27,17 +28,41 @@ fn a_partition_is_assigned_only_after_its_owner_has_given_it_up() {
     assert_eq!(world.listed(), Some(("consumer", "Stable")));
 }
 
+/// A Java consumer confirms one assignment while it is taking up the next.
+#[test]
+fn a_partition_that_a_member_may_be_taking_up_is_not_free() {
+    let mut world = World::new();
+    world.told(&join("a"));
+    world.told(&join("b"));
+    for request in [world.owning("a", 2, &[]), beat("a", 2)] {
+        assert_eq!(world.told(&request), (2, Some(vec![0, 1, 2, 3])));
+    }
+    assert_eq!(world.told(&beat("b", 3)), (3, None));
+    assert_eq!(world.told(&world.owning("a", 2, &[0, 1, 2, 3])), (2, Some(vec![0, 1])));
+}
+
+#[test]
+fn a_member_that_confirms_nothing_is_not_waited_for_long() {
+    let mut world = World::new();
+    world.told(&join("a"));
+    world.told(&join("b"));
+    world.coordinator.advance(seconds(5));
+    assert_eq!(world.told(&world.owning("a", 2, &[])), (3, Some(vec![0, 1])));
+    assert_eq!(world.told(&beat("b", 3)), (3, Some(vec![2, 3])));
+}
+
 #[test]
 fn a_member_that_waits_is_told_to_ask_again_soon() {
     let mut world = World::new();
     assert_eq!(world.send(&join("a")).unwrap().heartbeat_interval, HEARTBEAT_INTERVAL);
-    assert_eq!(world.send(&join("b")).unwrap().heartbeat_interval, Duration::from_millis(100));
+    assert_eq!(world.send(&join("b")).unwrap().heartbeat_interval, Duration::from_millis(200));
 }
 
 #[test]
 fn heartbeats_that_change_nothing_append_nothing() {
     let mut world = World::new();
     world.told(&join("a"));
+    world.told(&world.owning("a", 2, &[0, 1, 2, 3]));
     world.told(&join("b"));
     world.coordinator.fail_appends(Some(AppendError::DiskFull));
     world.cluster.put("unrelated", 1);
@@ -48,12 +73,23 @@ fn heartbeats_that_change_nothing_append_nothing() {
 }
 
 #[test]
+fn a_heartbeat_does_not_wait_for_commits() {
+    let mut world = World::new();
+    world.told(&join("a"));
+    let before_commit = world.coordinator.shard.list_groups().wait_for;
+    world.commit("a", 2, 0).unwrap();
+    let outcome = world.coordinator.shard.consumer_heartbeat(&beat("a", 2), &|_| true, world.coordinator.now);
+    assert_eq!(outcome.wait_for, before_commit);
+}
+
+#[test]
 fn a_member_that_missed_a_response_goes_on_and_any_other_epoch_is_fenced() {
     let mut world = World::new();
     world.pair(&join("a"), &join("b"));
     let again = ConsumerHeartbeat { member_epoch: 2, owned: world.owning("a", 2, &[0, 1]).owned, ..join("a") };
     assert_eq!(world.told(&again), (3, Some(vec![0, 1])));
-    for stale in [beat("a", 2), world.owning("a", 2, &[0, 2]), world.owning("a", 1, &[0]), beat("a", 4)] {
+    assert_eq!(world.told(&beat("a", 2)), (3, Some(vec![0, 1])));
+    for stale in [world.owning("a", 2, &[0, 2]), world.owning("a", 1, &[0]), beat("a", 4)] {
         assert_eq!(world.send(&stale), Err(Error::FencedMemberEpoch { current: 3 }));
     }
     assert_eq!(world.told(&join("a")), (3, Some(vec![0, 1])));
@@ -88,6 +124,7 @@ fn a_member_is_removed_as_soon_as_that_can_be_recorded() {
 fn a_member_that_keeps_its_partitions_is_removed_after_its_rebalance_timeout() {
     let mut world = World::new();
     world.told(&join("a"));
+    world.told(&world.owning("a", 2, &[0, 1, 2, 3]));
     world.told(&join("b"));
     for _ in 0..REBALANCE.as_secs() / 5 {
         assert_eq!(world.told(&beat("a", 2)).0, 2);

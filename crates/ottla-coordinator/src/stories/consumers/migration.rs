@@ -76,7 +76,7 @@ fn an_upgrade_in_the_middle_of_a_rebalance_spares_what_members_still_read() {
     world.coordinator.joined(&join_classic(&old.member_id, &[0, 1, 2, 3])).unwrap();
     let parked = world.coordinator.join(&join_classic("", &[]));
     assert_eq!(world.told(&join("new")).1, Some(vec![]));
-    assert_eq!(world.coordinator.join_result(parked), Err(Error::RebalanceInProgress));
+    assert_eq!(world.coordinator.join_result(parked), Err(Error::NotCoordinator));
 }
 
 #[test]

@@ -34,6 +34,8 @@ macro_rules! with_every_client {
 
 #[path = "every_client/codecs.rs"]
 mod codecs;
+#[path = "every_client/consumer_groups.rs"]
+mod consumer_groups;
 #[path = "every_client/groups.rs"]
 mod groups;
 #[path = "every_client/kafkas_tools.rs"]

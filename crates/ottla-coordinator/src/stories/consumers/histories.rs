@@ -248,7 +248,7 @@ impl History {
                 Error::MemberIdRequired { member_id } => client.member_id = member_id,
                 Error::UnknownMember => (client.member_id, client.reads) = Default::default(),
                 Error::IllegalGeneration { .. } => client.reads.clear(),
-                Error::RebalanceInProgress | Error::Superseded | Error::Append(_) => {}
+                Error::RebalanceInProgress | Error::Superseded | Error::NotCoordinator | Error::Append(_) => {}
                 error => panic!("seed {}: {error}", self.seed),
             }
             Classic::Join

@@ -87,3 +87,21 @@ fn is_duration(text: &str) -> bool {
     let form = Pattern::new(r"(?i)P(\d+D)?(T(\d+H)?(\d+M)?(\d+([.,]\d{0,9})?S)?)?");
     !text.ends_with(['P', 'p', 'T', 't']) && form.expect("a valid expression").matches(text)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::load;
+
+    #[test]
+    fn the_heartbeat_interval_is_short_unless_the_broker_or_the_group_sets_one() {
+        let interval_ms = |overrides: &[String], configs: Option<&BTreeMap<String, String>>| {
+            load(None, overrides).unwrap().broker.consumer_groups.times_of(configs).heartbeat_interval.as_millis()
+        };
+        let of_broker = ["group.consumer.heartbeat.interval.ms=5000".to_owned()];
+        let own = BTreeMap::from([("consumer.heartbeat.interval.ms".to_owned(), "7000".to_owned())]);
+        assert_eq!(interval_ms(&[], None), 500);
+        assert_eq!(interval_ms(&of_broker, None), 5000);
+        assert_eq!(interval_ms(&of_broker, Some(&own)), 7000);
+    }
+}

@@ -16,9 +16,9 @@ use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartiti
 use ottla_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use ottla_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use ottla_protocol::messages::{
-    CreateTopicsRequest, DeleteTopicsRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId, HeartbeatRequest,
-    JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
-    StrBytes, SyncGroupRequest,
+    ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, CreateTopicsRequest, DeleteTopicsRequest,
+    DescribeGroupsRequest, FindCoordinatorRequest, GroupId, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse,
+    LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest, StrBytes, SyncGroupRequest,
 };
 use ottla_records::TransactionResult;
 use ottla_replica::{Marker, MarkerTerms, TransactionGuard};
@@ -471,5 +471,16 @@ fn repeated_groups_and_partitions_are_answered_once() {
             story.broker.call(5, request.with_topics(Some(vec![orders(vec![0, 0, 1]), orders(vec![1, 2])]))).await;
         let partitions = fetched.topics.iter().flat_map(|topic| &topic.partitions);
         assert_eq!(partitions.map(|partition| partition.partition_index).collect::<Vec<_>>(), [0, 1, 2]);
+    });
+}
+
+/// At this code, admin clients fall back to DescribeGroups.
+#[test]
+fn consumer_groups_that_are_switched_off_are_of_an_unsupported_version() {
+    run(async {
+        let broker = TestBroker::start(&["group.coordinator.rebalance.protocols=classic"]).await;
+        let joined = broker.call(1, ConsumerGroupHeartbeatRequest::default().with_group_id(group())).await;
+        let described = broker.call(1, ConsumerGroupDescribeRequest::default().with_group_ids(vec![group()])).await;
+        assert_eq!([joined.error_code, described.groups[0].error_code], [ErrorCode::UnsupportedVersion.code(); 2]);
     });
 }

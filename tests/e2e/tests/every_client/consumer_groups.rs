@@ -2,8 +2,8 @@
 //! and goes back. By the members' own events, no partition ever has two owners.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{Read as _, Write as _};
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
 use std::process::{Child, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -22,7 +22,7 @@ const CLASSIC: &str = "classic";
 const CONSUMER: &str = "consumer";
 
 /// The time between two records of a partition.
-const RECORD_INTERVAL: Duration = Duration::from_millis(200);
+const RECORD_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The longest time for which a rolling restart may stop a partition: from its revocation to the first record that its next owner gets.
 const STOP_MS_MAX: u64 = 1000;
@@ -195,7 +195,10 @@ impl Fleet<'_> {
 impl Drop for Fleet<'_> {
     fn drop(&mut self) {
         if thread::panicking() {
-            eprintln!("--- events of the members\n{}", fs::read_to_string(self.events.path()).unwrap_or_default());
+            eprintln!(
+                "--- events of the members\n{}",
+                self.events.reopen().and_then(io::read_to_string).unwrap_or_default()
+            );
         }
         for process in &mut self.processes {
             // It may have been killed before.
@@ -231,7 +234,7 @@ fn write(bootstrap: &str, partition_count: usize, is_done: &AtomicBool) {
 fn a_group_migrates_restarts_and_loses_members_and_no_partition_has_two_owners() {
     let (member_count, partition_count) = if proof::is_proving() { (50, 200) } else { (10, 40) };
     let broker = Launcher::default().setting("group.consumer.min.session.timeout.ms", 1).start().expect("it starts");
-    let cli = |arguments: &[&str]| OttlaCli::new(&broker.bootstrap()).run(arguments, b"").expect("it succeeds");
+    let cli = |arguments: &[&str]| OttlaCli::new(broker.bootstrap()).run(arguments, b"").expect("it succeeds");
     let time_sessions =
         |ms: u32| cli(&["config", "alter", "--group", GROUP, "--set", &format!("consumer.session.timeout.ms={ms}")]);
     cli(&["topic", "create", TOPIC, "--partitions", &partition_count.to_string()]);

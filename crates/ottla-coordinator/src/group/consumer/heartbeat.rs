@@ -16,9 +16,9 @@ pub(crate) const LEAVE_EPOCH: i32 = -1;
 /// The epoch with which a static member stops. Its partitions wait for its successor until its session ends.
 pub(crate) const PAUSE_EPOCH: i32 = -2;
 
-/// The heartbeat interval of a member that waits for partitions, unless the group is large. It cannot be much shorter, because
-/// librdkafka takes it as the timeout of its next heartbeat.
-const WAITING_INTERVAL: Duration = Duration::from_millis(200);
+/// The heartbeat interval of a member that waits for partitions, as a share of the usual one, unless the group is large. librdkafka takes
+/// it as the timeout of its next heartbeat, so it has to grow with an interval that was set for a slow network.
+const WAITING_PERCENT: u32 = 40;
 
 /// A ConsumerGroupHeartbeat request. What is `None` has not changed since the member's last one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -165,11 +165,10 @@ impl ConsumerGroup {
     /// The assignment is repeated until the member has confirmed it, because librdkafka does not ask for it after a timeout.
     pub(crate) fn reply(&self, member_id: Arc<str>, is_told: bool, config: &ConsumerConfig) -> ConsumerReply {
         let current = self.current(&member_id);
-        let heartbeat_interval = match (current.progress, current.epoch) == (Progress::Stable, self.group_epoch().epoch)
-        {
-            true => config.heartbeat_interval,
-            false => config.heartbeat_interval.min(WAITING_INTERVAL.max(self.pace())),
-        };
+        let usual = config.heartbeat_interval;
+        let is_settled = (current.progress, current.epoch) == (Progress::Stable, self.group_epoch().epoch);
+        let heartbeat_interval =
+            if is_settled { usual } else { self.pace().clamp(usual * WAITING_PERCENT / 100, usual) };
         let is_unconfirmed = self.unconfirmed.contains_key(&member_id) || !current.revoking.is_empty();
         let assignment = (is_told || is_unconfirmed).then(|| current.assigned.keys().copied().collect());
         ConsumerReply { member_id, member_epoch: current.epoch, heartbeat_interval, assignment }

@@ -1,7 +1,5 @@
 //! Members join, hand partitions over, fall silent, commit and leave.
 
-use std::time::Duration;
-
 use super::{World, beat, join};
 use crate::testing::{CHECK_INTERVAL, GROUP, HEARTBEAT_INTERVAL, REBALANCE, RETENTION, SESSION, partition, seconds};
 use crate::{AppendError, Config, ConsumerHeartbeat, DeleteOffsets, Error, MemberMemory};
@@ -55,7 +53,7 @@ fn a_member_that_confirms_nothing_is_not_waited_for_long() {
 fn a_member_that_waits_is_told_to_ask_again_soon() {
     let mut world = World::new();
     assert_eq!(world.send(&join("a")).unwrap().heartbeat_interval, HEARTBEAT_INTERVAL);
-    assert_eq!(world.send(&join("b")).unwrap().heartbeat_interval, Duration::from_millis(200));
+    assert_eq!(world.send(&join("b")).unwrap().heartbeat_interval, HEARTBEAT_INTERVAL * 2 / 5);
 }
 
 #[test]

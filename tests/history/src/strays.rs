@@ -6,6 +6,7 @@
 //! | request that strays | effect | what it explains |
 //! |---|---|---|
 //! | EndTxn that commits | commits what the later transaction has written so far | that one is seen, wholly or in part, without a commit |
+//! | | | or, if it commits later, its records are seen before its offsets |
 //! | EndTxn that aborts | aborts the same | records or offsets of that one are missing |
 //! | TxnOffsetCommit | its offset is committed with the later transaction | a fetch returns this very offset |
 //!
@@ -25,6 +26,8 @@ pub struct Strays<'i, 'h> {
     index: &'i Index<'h>,
     /// Transactions that a stray EndTxn may have committed, and whose producers were not told of a commit.
     committed: BTreeSet<u64>,
+    /// Transactions of which a stray EndTxn may have committed a part, before their producers committed the rest.
+    hastened: BTreeSet<u64>,
     /// Transactions that a stray EndTxn may have aborted.
     aborted: BTreeSet<u64>,
     /// Transactions whose offsets may have strayed into a later one.
@@ -38,7 +41,8 @@ impl<'i, 'h> Strays<'i, 'h> {
         for operation in index.operations.iter().filter(|operation| matches!(operation.action(), Action::Txn(_))) {
             transactions.entry(operation.process()).or_default().push(operation);
         }
-        let mut strays = Self { index, committed: BTreeSet::new(), aborted: BTreeSet::new(), offsets: BTreeSet::new() };
+        let (committed, hastened, aborted, offsets) = Default::default();
+        let mut strays = Self { index, committed, hastened, aborted, offsets };
         for request in index.operations.iter().filter(|operation| operation.outcome() != Outcome::Fail) {
             let Action::Request { producer, transaction, kind } = *request.action() else { continue };
             let all = transactions.get(&producer).map_or(&[][..], Vec::as_slice);
@@ -46,7 +50,7 @@ impl<'i, 'h> Strays<'i, 'h> {
             let Some((own, later)) = from_own.split_first() else { continue };
             for met in met_by(request, later) {
                 match kind {
-                    RequestKind::Commit if met.is_ok() => false,
+                    RequestKind::Commit if met.is_ok() => strays.hastened.insert(met.event().index),
                     RequestKind::Commit => strays.committed.insert(met.event().index),
                     RequestKind::Abort => strays.aborted.insert(met.event().index),
                     RequestKind::Offsets => strays.offsets.insert(own.event().index),
@@ -64,10 +68,18 @@ impl<'i, 'h> Strays<'i, 'h> {
             Anomaly::LostWrite { writer, .. } | Anomaly::Unseen { writer, .. } => self.aborted.contains(writer),
             Anomaly::Torn { writer, .. } => is_split(writer),
             Anomaly::AbortedOffset { writer, .. } => self.committed.contains(writer) || self.offsets.contains(writer),
-            Anomaly::MissingOffset(step) => is_split(&step.writer) || self.has_fetched_stray(step),
+            Anomaly::MissingOffset(step) => {
+                is_split(&step.writer) || self.has_fetched_stray(step) || self.has_fetched_early(step)
+            }
             Anomaly::NonmonotonicOffset(step) => self.has_fetched_stray(step),
             _ => false,
         }
+    }
+
+    /// True if the fetch began between a stray commit and the producer's own.
+    fn has_fetched_early(&self, step: &OffsetStep) -> bool {
+        let is_early = |it: &Operation<'_>| it.event().index == step.reader && it.invocation().index < step.writer;
+        self.hastened.contains(&step.writer) && self.index.operations.iter().any(is_early)
     }
 
     fn has_fetched_stray(&self, step: &OffsetStep) -> bool {

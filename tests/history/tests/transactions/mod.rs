@@ -207,6 +207,31 @@ fn a_stray_end_excuses_only_what_it_can_cause() {
 }
 
 #[test]
+fn a_stray_commit_excuses_a_missing_offset_only_until_the_real_one() {
+    let fetching = |is_early: bool| {
+        verdict(|run| {
+            let (late, key) = (LateRequest::send(run, RequestKind::Commit), Key(99));
+            let (value, sent) = (run.value(), MicroOp::SendOffset(SentOffset { key: OFFSET_KEY, value: run.value() }));
+            let action = |offset| Action::Txn(vec![MicroOp::Send(Send { key, value, offset }), sent.clone()]);
+            run.invoke(late.producer, action(None));
+            let offset = run.append(key, value);
+            late.end(run, Outcome::Ok);
+            let records = run.records(key, offset, 1);
+            observe(run, MicroOp::Poll(records));
+            if is_early {
+                fetch(run, None);
+            }
+            run.complete(late.producer, Outcome::Ok, action(Some(offset)));
+            if !is_early {
+                fetch(run, None);
+            }
+        })
+    };
+    assert_eq!(fetching(true), (vec![], vec!["missing-offset"]));
+    assert_eq!(fetching(false), (vec!["missing-offset"], vec![]));
+}
+
+#[test]
 fn a_stray_offset_excuses_only_its_own_fetch() {
     let fetching = |is_stray: bool| {
         verdict(|run| {

@@ -8,7 +8,7 @@ use e2e::MeasuredBroker;
 use ottla_base::Offset;
 use ottla_records::{Compression, batches};
 use testkit::certificates::Authority;
-use testkit::{Client, Kafka, KafkaTools, TlsClient, proof, requests};
+use testkit::{Client, Kafka, KafkaTools, TlsClient, page_cache, proof, requests};
 
 use super::{Node, free_address};
 
@@ -43,7 +43,7 @@ fn read(client: &mut Client, numbers: Range<usize>, batch_len: usize) {
 
 #[test]
 fn records_pass_intact_and_cheaply_and_no_mapped_page_is_touched() {
-    let (rounds, count) = if proof::is_proving() { (6, 1000) } else { (2, 32) };
+    let (rounds, count) = if proof::is_proving() { (12, 400) } else { (2, 32) };
     let Node { broker, authority, addresses } = Node::start(&["SSL"], SUITE);
     let mut brokers = vec![(MeasuredBroker::Ottla(Box::new(broker)), addresses["SSL"])];
     brokers.extend(proof::is_proving().then(|| start_kafka(&authority)));
@@ -54,6 +54,10 @@ fn records_pass_intact_and_cheaply_and_no_mapped_page_is_touched() {
     let mut costs: Vec<Vec<[Duration; 2]>> = vec![Vec::new(); brokers.len()];
     for round in 0..rounds {
         for ((broker, address), costs) in brokers.iter().zip(&mut costs) {
+            if proof::is_proving() {
+                assert!(page_cache::reset(), "a proof of what is written needs root, to drop the page cache");
+                page_cache::warm(tempfile::tempdir().unwrap().path(), (count * batch.len()) as u64).unwrap();
+            }
             let mut client = Client::over_tls(*address, &TlsClient::new(&authority, None)).unwrap();
             let (produce, _) = broker.cost_of(|| {
                 // With acks=1 neither broker waits for its disk.
@@ -71,8 +75,8 @@ fn records_pass_intact_and_cheaply_and_no_mapped_page_is_touched() {
                 broker.cost_of(|| read(&mut client, round * count..(round + 1) * count, batch.len()));
             // Each page of a map that the node touched would become resident.
             assert!(matches!(broker, MeasuredBroker::Kafka(_)) || resident_bytes < 16 << 20, "{resident_bytes} bytes");
-            // The first round is a warm-up.
-            costs.extend((round > 0).then_some([produce, fetch]));
+            // The first rounds are a warm-up.
+            costs.extend((round >= rounds / 4).then_some([produce, fetch]));
         }
     }
     let medians = [(0, "produced"), (1, "fetched")].map(|(column, what)| {

@@ -1,5 +1,7 @@
 //! Connections that have not authenticated: the memory and the time that they get, and the cost of many new ones to their neighbours.
 
+use std::io::Read as _;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::thread;
 use std::time::Duration;
 
@@ -81,6 +83,16 @@ fn p99(client: &mut Client, span: Duration) -> Duration {
     waits[waits.len() * 99 / 100]
 }
 
+/// A listener that only accepts and closes. Connections to it show what the clients and the kernel cost a neighbour on the same cores.
+#[expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "a listener of the test's own")]
+fn bare_listener() -> SocketAddr {
+    let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
+    rustix::net::listen(&listener, 1024).expect("the node's backlog");
+    let address = listener.local_addr().expect("it is bound");
+    thread::spawn(move || listener.incoming().flatten().for_each(|mut client| _ = client.read(&mut [0])));
+    address
+}
+
 #[test]
 #[ignore = "measures for a minute: cargo xtask prove strangers"]
 fn a_storm_of_connections_doubles_a_neighbours_p99_at_most() {
@@ -89,25 +101,28 @@ fn a_storm_of_connections_doubles_a_neighbours_p99_at_most() {
     let tls = TlsClient::new(&node.authority, None);
     let mut neighbour = node.connect("SSL", &tls).unwrap();
     requests::make_topic(&mut neighbour, "t", 1, &[]);
+    let bare = bare_listener();
     let connect = |listener: &str| match listener {
+        "a bare listener" => Client::connect(bare),
         "SASL_SSL" => node.connect(listener, &tls),
         _ => Client::connect(node.addresses[listener]),
     };
-    let outcomes = [("SASL_PLAINTEXT", 5000), ("SASL_SSL", 300)].map(|(listener, rate)| {
-        let round = |_| {
-            let alone = p99(&mut neighbour, span);
-            thread::scope(|scope| {
-                let storm = scope.spawn(|| pace(rate, span, || drop(connect(listener).unwrap())));
-                [alone.as_micros(), p99(&mut neighbour, span).as_micros(), storm.join().unwrap().into()]
-            })
-        };
-        let mut figures: Vec<_> = (0..rounds).map(round).collect();
-        let [alone, beside, reached] =
-            [0, 1, 2].map(|column| figures.select_nth_unstable_by_key(rounds / 2, |it| it[column]).1[column]);
-        proof::report(&format!("connections a second ({listener})"), reached);
-        proof::report(&format!("µs of p99 without them ({listener})"), alone);
-        proof::report(&format!("µs of p99 beside them ({listener})"), beside);
-        beside <= 2 * alone && reached * 100 >= u128::from(rate) * 99
-    });
-    assert!(!proof::is_proving() || outcomes == [true, true]);
+    let [plain, encrypted, _] =
+        [("SASL_PLAINTEXT", 5000), ("SASL_SSL", 300), ("a bare listener", 5000)].map(|(listener, rate)| {
+            let round = |_| {
+                let alone = p99(&mut neighbour, span);
+                thread::scope(|scope| {
+                    let storm = scope.spawn(|| pace(rate, span, || drop(connect(listener).unwrap())));
+                    [alone.as_micros(), p99(&mut neighbour, span).as_micros(), storm.join().unwrap().into()]
+                })
+            };
+            let mut figures: Vec<_> = (0..rounds).map(round).collect();
+            let [alone, beside, reached] =
+                [0, 1, 2].map(|column| figures.select_nth_unstable_by_key(rounds / 2, |it| it[column]).1[column]);
+            proof::report(&format!("connections a second ({listener})"), reached);
+            proof::report(&format!("µs of p99 without them ({listener})"), alone);
+            proof::report(&format!("µs of p99 beside them ({listener})"), beside);
+            beside <= 2 * alone && reached * 100 >= u128::from(rate) * 99
+        });
+    assert!(!proof::is_proving() || (plain && encrypted));
 }

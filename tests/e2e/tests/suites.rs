@@ -27,7 +27,7 @@ fn assert_all_but_the_listed_pass(suite: ClientSuite, passing: usize) {
 
 #[test]
 fn kafka_python() {
-    assert_all_but_the_listed_pass(ClientSuite::KafkaPython, 64);
+    assert_all_but_the_listed_pass(ClientSuite::KafkaPython, 66);
 }
 
 // CI has no time for these, since each builds librdkafka first. A proof runs them all.
@@ -35,7 +35,7 @@ fn kafka_python() {
 #[test]
 #[ignore = "builds librdkafka: `cargo xtask prove suites` runs it"]
 fn rdkafka() {
-    assert_all_but_the_listed_pass(ClientSuite::Rdkafka, 48);
+    assert_all_but_the_listed_pass(ClientSuite::Rdkafka, 50);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use e2e::config;
 use ottla_protocol::messages::ListGroupsRequest;
-use rdkafka::producer::{BaseProducer, BaseRecord};
+use rdkafka::producer::{BaseRecord, DefaultProducerContext, ThreadedProducer};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use testkit::{Broker, ClientProgram, Launcher, OttlaCli, proof, wait};
@@ -112,6 +112,7 @@ impl Fleet<'_> {
         self.processes.len() - 1
     }
 
+    #[expect(clippy::disallowed_methods, reason = "what members write goes to a file, outside of any simulation")]
     fn appender(&self) -> File {
         File::options().append(true).open(self.events.path()).expect("the file of events")
     }
@@ -218,15 +219,12 @@ impl Drop for Done<'_> {
 
 /// Writes to every partition until `is_done`.
 fn write(bootstrap: &str, partition_count: usize, is_done: &AtomicBool) {
-    let producer: BaseProducer = config(bootstrap, &[]).create().expect("a producer");
+    let producer: ThreadedProducer<DefaultProducerContext> = config(bootstrap, &[]).create().expect("a producer");
     while !is_done.load(Ordering::Relaxed) {
         for partition in 0..partition_count as i32 {
             producer.send(BaseRecord::<(), _>::to(TOPIC).partition(partition).payload("work")).expect("there is room");
         }
-        wait::observe(RECORD_INTERVAL, || {
-            producer.poll(Duration::ZERO);
-            is_done.load(Ordering::Relaxed).then_some(())
-        });
+        wait::observe(RECORD_INTERVAL, || is_done.load(Ordering::Relaxed).then_some(()));
     }
 }
 

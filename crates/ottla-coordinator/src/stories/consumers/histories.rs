@@ -24,7 +24,7 @@ struct Client {
 }
 
 enum Protocol {
-    Newer(Newer),
+    Newer(Box<Newer>),
     Classic(Classic),
 }
 
@@ -104,7 +104,13 @@ impl History {
             true => (String::new(), Protocol::Classic(Classic::Join)),
             false => (
                 request.member_id.clone(),
-                Protocol::Newer(Newer { request, told: None, taking: None, is_unsure: true, has_news: false }),
+                Protocol::Newer(Box::new(Newer {
+                    request,
+                    told: None,
+                    taking: None,
+                    is_unsure: true,
+                    has_news: false,
+                })),
             ),
         };
         self.clients.push(Client {
@@ -119,7 +125,8 @@ impl History {
         let coordinator = &mut self.world.coordinator;
         // A client leaves once, whatever the answer.
         let _ = match &client.protocol {
-            Protocol::Newer(Newer { request, .. }) => {
+            Protocol::Newer(newer) => {
+                let request = &newer.request;
                 let member_epoch = if request.instance_id.is_some() { -2 } else { -1 };
                 coordinator.consumer_heartbeat(&ConsumerHeartbeat { member_epoch, ..request.clone() }).map(drop)
             }
@@ -181,7 +188,7 @@ impl History {
         self.clients.push(client);
     }
 
-    fn act_as_newer(&mut self, client: &mut Client, mut newer: Newer) -> Newer {
+    fn act_as_newer(&mut self, client: &mut Client, mut newer: Box<Newer>) -> Box<Newer> {
         if (newer.told.is_some() || newer.taking.is_some()) && self.entropy.one_in(2) {
             newer.take_up(&mut client.reads);
             return newer;

@@ -176,7 +176,10 @@ fn on_disk(tools: &KafkaTools, mut broker: Broker, data_dir: &Path) {
     ];
     for (kind, part) in of_consumers {
         let is_of_kind = |key: &Value| key["type"] == kind && key["data"]["groupId"] == "shipping";
-        assert!(records.iter().any(|(key, payload)| is_of_kind(key) && payload.contains(part)), "{part} is not in {words}");
+        assert!(
+            records.iter().any(|(key, payload)| is_of_kind(key) && payload.contains(part)),
+            "{part} is not in {words}"
+        );
     }
 }
 

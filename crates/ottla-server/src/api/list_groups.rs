@@ -41,7 +41,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListGroupsRequest) -> O
         for reply in replies {
             match reply {
                 Ok(groups) => {
-                    let passes = |group: &Listed| passes(&states, group.state.as_str()) && passes(&types, group.group_type);
+                    let passes =
+                        |group: &Listed| passes(&states, group.state.as_str()) && passes(&types, group.group_type);
                     response.groups.extend(groups.into_iter().filter(passes).filter(&is_visible).map(listed));
                 }
                 // The shard has moved to another node, which lists its groups.

@@ -1,7 +1,6 @@
 //! Three controllers on a simulated network: founding, elections, cuts in one direction, resets and power cuts, all from a seed.
 //! `PROVE_CASES=FIRST..END` sets the range of seeds.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +9,7 @@ use futures_util::FutureExt;
 use futures_util::future::join;
 use ottla_base::{BrokerId, DirectoryId, Entropy, Incarnation, Offset, SeededEntropy, Uuid};
 use ottla_controller::{Answer, Error, Submit};
-use ottla_metadata::{Decide, Image, Listener, RegisterBroker, Request};
+use ottla_metadata::{Decide, Image, Listener, RegisterBroker, Request, supported_features};
 use ottla_net::transport::Endpoint;
 use ottla_net::{Client, ClientOptions, TaskScope, timer};
 use parking_lot::Mutex;
@@ -72,7 +71,7 @@ fn registration(start: u64) -> RegisterBroker {
             security_protocol: None,
         }],
         rack: None,
-        features: BTreeMap::new(),
+        features: supported_features(),
         is_dialable: false,
     }
 }

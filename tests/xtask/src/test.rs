@@ -44,7 +44,7 @@ pub(crate) fn tests(arguments: &[&str]) -> Command {
     command::cargo(&[&["test", "--profile", "checked", "--workspace"], arguments].concat())
 }
 
-/// The steps in their order; those that fail fast come first.
+/// The steps in their order; those that fail fast come first. A step runs all its tests, so that one run names every failure.
 ///
 /// All of them select the same packages: another selection would have other features, and cargo would compile most crates once more. For
 /// the same reason the clients talk to the binary that the tests' profile has built.
@@ -59,7 +59,7 @@ fn steps(with_clients: bool) -> Vec<(&'static str, Command)> {
     vec![
         ("format", command::cargo(&["fmt", "--all", "--check"])),
         ("lint", cargo("clippy", &["--all-targets", "--", "-D", "warnings"])),
-        ("unit and crash tests", cargo("test", &["--lib", "--bins"])),
-        ("simulation, tidiness and real clients", cargo("test", &["--test", "*"])),
+        ("unit and crash tests", cargo("test", &["--no-fail-fast", "--lib", "--bins"])),
+        ("simulation, tidiness and real clients", cargo("test", &["--no-fail-fast", "--test", "*"])),
     ]
 }

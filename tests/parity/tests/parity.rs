@@ -5,6 +5,7 @@ use parity::Suite;
 
 /// Folders of conversations, each with its number of nodes.
 const NODE: (&str, u8) = ("node", 1);
+const QUOTA: (&str, u8) = ("quota", 1);
 const ACLS: (&str, u8) = ("acls", 1);
 const CLUSTER: (&str, u8) = ("cluster", 3);
 const TOOLS: (&str, u8) = ("tools", 3);
@@ -19,6 +20,11 @@ fn finds_nothing((name, nodes): (&str, u8), action: fn(&Suite) -> Result<String>
 #[test]
 fn conversations_with_a_node_go_as_with_kafka() -> Result<()> {
     finds_nothing(NODE, Suite::replay)
+}
+
+#[test]
+fn a_conversation_beyond_a_quota_goes_as_with_kafka() -> Result<()> {
+    finds_nothing(QUOTA, Suite::replay)
 }
 
 #[test]
@@ -55,5 +61,5 @@ fn planted_differences_and_gaps_are_found() -> Result<()> {
 #[test]
 #[ignore = "writes to the tree: cargo xtask parity record"]
 fn record() -> Result<()> {
-    [NODE, ACLS, CLUSTER, TOOLS].into_iter().try_for_each(|folder| finds_nothing(folder, Suite::record))
+    [NODE, QUOTA, ACLS, CLUSTER, TOOLS].into_iter().try_for_each(|folder| finds_nothing(folder, Suite::record))
 }

@@ -151,6 +151,8 @@ impl EndTransaction {
     ) -> Result<Option<Transaction>, TransactionError> {
         match last.state {
             Empty | Ongoing => Err(Fenced),
+            // The timeout was faster than the commit. Applications recover from being fenced, and from no other error (KAFKA-20785).
+            Prepare(Abort) | Complete(Abort) if self.result != Abort => Err(Fenced),
             Prepare(result) | Complete(result) if result != self.result => Err(InvalidState),
             _ if !last.needs_new_id() => Ok(None),
             // A timeout has used up the epochs.

@@ -37,10 +37,11 @@ fn repeated_end_gets_the_same_answer_and_the_opposite_is_refused() {
         for (result, opposite) in [(Commit, Abort), (Abort, Commit)] {
             let mut coordinator = Coordinator::new();
             let first = coordinator.begin();
+            let refusal = if (version, result) == (V2, Abort) { Fenced } else { InvalidState };
             let ends = |it: &mut Coordinator| [result, result, opposite].map(|result| it.end(first, result, version));
-            assert_eq!(ends(&mut coordinator), [Ok(next), Ok(next), Err(InvalidState)]);
+            assert_eq!(ends(&mut coordinator), [Ok(next), Ok(next), Err(refusal)]);
             assert_eq!(coordinator.write_markers(), (next, result));
-            assert_eq!(ends(&mut coordinator), [Ok(next), Ok(next), Err(InvalidState)]);
+            assert_eq!(ends(&mut coordinator), [Ok(next), Ok(next), Err(refusal)]);
             assert_eq!(coordinator.shard.take_endings(), []);
         }
     }
@@ -103,7 +104,7 @@ fn transaction_is_aborted_at_its_timeout_whatever_happens_meanwhile() {
     assert_eq!(coordinator.write_markers(), (producer(1, 1), Abort));
     assert_eq!(coordinator.config.tally.timed_out(), 1);
     assert_eq!((coordinator.add(first, 0), coordinator.end(first, Commit, V1)), (Err(Fenced), Err(Fenced)));
-    assert_eq!(coordinator.end(first, Commit, V2), Err(InvalidState));
+    assert_eq!(coordinator.end(first, Commit, V2), Err(Fenced));
     assert_eq!(coordinator.end(first, Abort, V2), Ok(producer(1, 1)));
 }
 

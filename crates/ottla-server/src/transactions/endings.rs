@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use ottla_coordinator::{Ending, TransactionVersion};
+use ottla_metadata::Image;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_replica::Marker;
@@ -73,11 +74,18 @@ async fn end(broker: &Arc<Broker>, ending: Ending, leadership: &Leadership) -> R
     let Ending { transactional_id, producer, result, version, partitions, wait_for } = ending;
     // Until then a failover can erase the decision, and the next coordinator may take the other one.
     leadership.reaches(wait_for).await?;
+    // A shard begins before the node publishes the image that made it the leader. An older image may lack a topic of the transaction, which
+    // would count as deleted and get no marker.
+    let (topic_id, index) = (leadership.partition.topic_id(), leadership.partition.topic_partition().partition);
+    let leader_epoch = leadership.leader_epoch;
+    let has_leadership =
+        move |image: &Image| image.partition(topic_id, index).is_some_and(|it| it.leader_epoch >= leader_epoch);
+    broker.published().satisfies(has_leadership).await;
     let marker = Marker {
         producer_id: producer.id,
         producer_epoch: producer.epoch,
         result,
-        coordinator_epoch: leadership.leader_epoch.0,
+        coordinator_epoch: leader_epoch.0,
         has_raised_epoch: version == TransactionVersion::V2,
     };
     loop {
@@ -96,8 +104,8 @@ async fn end(broker: &Arc<Broker>, ending: Ending, leadership: &Leadership) -> R
             }
         }
     }
-    let hosted = broker.coordinators().transactions.of_partition(leadership.partition.topic_partition().partition)?;
-    if hosted.leadership().leader_epoch != leadership.leader_epoch {
+    let hosted = broker.coordinators().transactions.of_partition(index)?;
+    if hosted.leadership().leader_epoch != leader_epoch {
         return Err(ErrorCode::NotCoordinator);
     }
     hosted.operate(|coordinator, now| coordinator.complete(&transactional_id, now))

@@ -58,6 +58,8 @@ pub(crate) struct ConsumerGroup {
     rebalances: Deadlines,
     /// The members that have not said yet that they read what they were told, each with the time until which that is awaited.
     unconfirmed: BTreeMap<Arc<str>, Instant>,
+    /// The time at which this node took the group over, unless the group began here.
+    loaded_at: Option<Instant>,
     /// The offset of the metadata with which the hash of the topics was last compared; `None` once subscriptions have changed.
     checked_at: Option<Offset>,
     /// The offset of the metadata and the time at which each regular expression was last matched.
@@ -208,6 +210,12 @@ impl ConsumerGroup {
         if let Some((member_id, member)) = self.recorded.members.get_key_value(member_id) {
             self.rebalances.set(member_id, since.map(|since| since + millis(member.rebalance_timeout_ms)));
         }
+    }
+
+    /// Takes over a group that was loaded from the log.
+    pub(crate) fn on_loaded(&mut self, config: &ConsumerConfig, now: Instant) {
+        self.loaded_at = Some(now);
+        self.start_timeouts(config, now);
     }
 
     /// Gives every member its full timeouts, because this node does not know when it was last heard of.

@@ -99,7 +99,7 @@ pub type Held = BTreeMap<PartitionId, i32>;
 pub struct CurrentAssignment {
     /// The member epoch: that of the last target assignment for which the member has given up all that it had to.
     pub epoch: i32,
-    /// The epoch that the member has if the last response was lost.
+    /// The earliest epoch that the member may still have, if responses were lost.
     pub previous_epoch: i32,
     /// What the member waits for.
     pub progress: Progress,

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_base::Instant;
+
 use super::ConsumerGroup;
 use super::members::distinct;
 use crate::partitions::Partitions;
@@ -147,11 +149,10 @@ impl ConsumerGroup {
         }
         let current = self.current(member_id);
         let has_missed_response = || {
-            let is_assigned =
-                |owned: &Partitions| owned.iter().all(|partition| current.assigned.contains_key(partition));
-            request.member_epoch == current.previous_epoch
+            let holds = |it| current.assigned.contains_key(it) || current.revoking.contains_key(it);
+            (current.previous_epoch..current.epoch).contains(&request.member_epoch)
                 && current.epoch != PAUSE_EPOCH
-                && request.owned.as_ref().is_none_or(is_assigned)
+                && request.owned.as_ref().is_none_or(|owned| owned.iter().all(holds))
         };
         if request.member_epoch < 0 || request.member_epoch == current.epoch || has_missed_response() {
             Ok(())
@@ -162,15 +163,23 @@ impl ConsumerGroup {
 
     /// The response to a member's heartbeat. A member that waits for partitions is told to ask again soon.
     ///
-    /// The assignment is repeated until the member has confirmed it, because librdkafka does not ask for it after a timeout.
-    pub(crate) fn reply(&self, member_id: Arc<str>, is_told: bool, config: &ConsumerConfig) -> ConsumerReply {
+    /// The assignment is repeated until the member has confirmed it, because librdkafka does not ask for it after a timeout. A new
+    /// coordinator does not know what was confirmed, and repeats it to every member for the length of a session.
+    pub(crate) fn reply(
+        &self,
+        member_id: Arc<str>,
+        is_told: bool,
+        config: &ConsumerConfig,
+        now: Instant,
+    ) -> ConsumerReply {
         let current = self.current(&member_id);
         let usual = config.heartbeat_interval;
         let is_settled = (current.progress, current.epoch) == (Progress::Stable, self.group_epoch().epoch);
         let heartbeat_interval =
             if is_settled { usual } else { self.pace().clamp(usual * WAITING_PERCENT / 100, usual) };
         let is_unconfirmed = self.unconfirmed.contains_key(&member_id) || !current.revoking.is_empty();
-        let assignment = (is_told || is_unconfirmed).then(|| current.assigned.keys().copied().collect());
+        let is_new_here = self.loaded_at.is_some_and(|loaded_at| now < loaded_at + config.session_timeout);
+        let assignment = (is_told || is_unconfirmed || is_new_here).then(|| current.assigned.keys().copied().collect());
         ConsumerReply { member_id, member_epoch: current.epoch, heartbeat_interval, assignment }
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ottla_base::Instant;
 
 use super::ConsumerGroup;
+use crate::Topics;
 use crate::partitions::Partitions;
 use crate::record::{CurrentAssignment, Held, Progress};
 
@@ -44,11 +45,13 @@ impl ConsumerGroup {
     }
 
     /// The member's next step, if it can take one, and true if that changes the partitions that it may read. `owned` are the partitions
-    /// that it reads, if it has said so.
+    /// that it reads, and `named_epoch` is the epoch that it believes to have, if it has said so.
     pub(crate) fn reconcile(
         &self,
         member_id: &Arc<str>,
         owned: Option<&Partitions>,
+        named_epoch: Option<i32>,
+        topics: &dyn Topics,
     ) -> Option<(CurrentAssignment, bool)> {
         let (current, epoch) = (self.current(member_id), self.assignment_epoch());
         let reads_any = |held: &Held| held.keys().any(|partition| owned.is_none_or(|owned| owned.contains(partition)));
@@ -56,8 +59,14 @@ impl ConsumerGroup {
             return None;
         }
         let target = self.target(member_id);
-        let (mut assigned, revoking): (Held, Held) = current.assigned.iter().partition(|(it, _)| target.contains(it));
-        let previous_epoch = current.epoch;
+        let (mut assigned, mut revoking): (Held, Held) =
+            current.assigned.iter().partition(|(it, _)| target.contains(it));
+        if self.unconfirmed.contains_key(member_id) {
+            // A client may never have learnt the name of a topic that was deleted meanwhile. It then sees no change, and confirms none.
+            revoking.retain(|(topic_id, _), _| topics.name_of(*topic_id).is_some());
+        }
+        // The member's own epoch stays valid, however many responses it misses.
+        let previous_epoch = named_epoch.unwrap_or(current.epoch);
         let next = if reads_any(&revoking) {
             CurrentAssignment {
                 epoch: current.epoch,

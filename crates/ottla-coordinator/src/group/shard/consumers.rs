@@ -95,7 +95,7 @@ impl<W: PartitionWriter> GroupShard<W> {
             };
             steps.put_member(&member_id, member)?;
             steps.assign()?;
-            steps.reconcile(&member_id, Some(&owned))?;
+            steps.reconcile(&member_id, Some(&owned), None)?;
             steps.group_mut().time_rebalance(&member_id, Some(now.monotonic));
             Ok(steps.group().joined(member_id, request))
         })
@@ -171,15 +171,16 @@ fn stay<W: PartitionWriter>(
     steps.put_member(&member_id, request.member(steps.group().member(&member_id).map(Arc::as_ref)))?;
     steps.match_expression(&member_id, may_describe)?;
     steps.assign()?;
-    if request.member_epoch != JOIN_EPOCH && steps.group_mut().awaits_confirmation(&member_id, owned, now) {
-        return Ok(steps.group().reply(member_id, true, &steps.config));
+    let named_epoch = Some(request.member_epoch).filter(|epoch| *epoch != JOIN_EPOCH);
+    if named_epoch.is_some() && steps.group_mut().awaits_confirmation(&member_id, owned, now) {
+        return Ok(steps.group().reply(member_id, true, &steps.config, now));
     }
     let has_missed_response = steps.group().check_epoch(&member_id, request.member_epoch).is_err();
-    let is_told = steps.reconcile(&member_id, owned)? || request.is_full() || has_missed_response;
+    let is_told = steps.reconcile(&member_id, owned, named_epoch)? || request.is_full() || has_missed_response;
     if is_told {
         steps.group_mut().on_told(&member_id, owned, now);
     }
-    Ok(steps.group().reply(member_id, is_told, &steps.config))
+    Ok(steps.group().reply(member_id, is_told, &steps.config, now))
 }
 
 /// Makes a consumer group of a classic one, or of none. Returns the parked requests of the classic members, which are to join again.

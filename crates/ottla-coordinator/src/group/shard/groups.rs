@@ -70,7 +70,7 @@ impl Groups {
         for (group_id, group) in &mut self.by_id {
             group.classic.on_loaded(context);
             if let Some(consumer) = &mut group.consumer {
-                consumer.start_timeouts(&context.config.cluster.consumer_config(group_id), context.now.monotonic);
+                consumer.on_loaded(&context.config.cluster.consumer_config(group_id), context.now.monotonic);
                 consumer.recharge(&context.config.member_memory);
             }
         }

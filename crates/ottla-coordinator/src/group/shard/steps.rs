@@ -127,8 +127,14 @@ impl<'a, W: PartitionWriter> Steps<'a, W> {
     }
 
     /// Takes a member as far towards its target as it can go. Returns true if the partitions that it may read have changed.
-    pub(super) fn reconcile(&mut self, member_id: &Arc<str>, owned: Option<&Partitions>) -> Result<bool, Error> {
-        let Some((next, is_new)) = self.group().reconcile(member_id, owned) else { return Ok(false) };
+    pub(super) fn reconcile(
+        &mut self,
+        member_id: &Arc<str>,
+        owned: Option<&Partitions>,
+        named_epoch: Option<i32>,
+    ) -> Result<bool, Error> {
+        let step = self.group().reconcile(member_id, owned, named_epoch, &*self.topics);
+        let Some((next, is_new)) = step else { return Ok(false) };
         let revoking_since = (!next.revoking.is_empty()).then_some(self.now.monotonic);
         self.append(vec![ConsumerRecord::Current(member_id.clone(), Some(next))])?;
         self.group_mut().time_rebalance(member_id, revoking_since);

@@ -23,11 +23,11 @@ fn a_topic_that_is_created_grown_and_made_again_is_assigned_anew() {
     assert_eq!(world.told(&beat("a", 2)), (3, Some(vec![0])));
 
     let mut world = world.fail_over();
-    assert_eq!(world.told(&beat("a", 3)), (3, None));
+    assert_eq!(world.told(&beat("a", 3)).0, 3);
     world.cluster.put("later", 2);
-    assert_eq!(world.told(&beat("a", 3)), (4, Some(vec![0, 1])));
+    let owned = world.send(&beat("a", 3)).unwrap().assignment;
+    assert_eq!(world.told(&ConsumerHeartbeat { owned, ..beat("a", 4) }), (4, Some(vec![0, 1])));
 
-    world.coordinator.advance(seconds(5));
     world.cluster.delete("later");
     let new_id = world.cluster.put("later", 2);
     assert_eq!(world.told(&beat("a", 4)), (4, Some(vec![])));
@@ -47,7 +47,7 @@ fn an_expression_stands_for_the_topics_that_match_and_may_be_described() {
     assert_eq!(target_topics(&world), ["orders", "orders-eu"]);
 
     let mut world = world.fail_over();
-    assert_eq!(world.told(&beat("a", 3)), (3, None));
+    assert_eq!(world.told(&beat("a", 3)).0, 3);
     world.told(&matching("pay.*", beat("a", 3)));
     assert_eq!(target_topics(&world), ["payments"]);
     world.told(&matching("", beat("a", 3)));

@@ -142,7 +142,8 @@ impl History {
         self.world.coordinator = loaded;
         for client in &mut self.clients {
             match &mut client.protocol {
-                Protocol::Newer(newer) => newer.is_unsure = true,
+                // librdkafka may find the next coordinator without having seen an error.
+                Protocol::Newer(newer) => newer.is_unsure |= self.entropy.one_in(2),
                 Protocol::Classic(step @ (Classic::AwaitJoin(_) | Classic::AwaitSync(..))) => *step = Classic::Join,
                 Protocol::Classic(_) => {}
             }

@@ -20,8 +20,8 @@ fn a_partition_is_assigned_only_after_its_owner_has_given_it_up() {
     assert_eq!(world.listed(), Some(("consumer", "Reconciling")));
 
     let mut world = world.fail_over();
-    assert_eq!(world.told(&beat("b", 3)), (3, None));
-    assert_eq!(world.told(&world.owning("a", 2, &[0, 1])), (3, None));
+    assert_eq!(world.told(&beat("b", 3)), (3, Some(vec![])));
+    assert_eq!(world.told(&world.owning("a", 2, &[0, 1])), (3, Some(vec![0, 1])));
     assert_eq!(world.told(&beat("b", 3)), (3, Some(vec![2, 3])));
     assert_eq!(world.listed(), Some(("consumer", "Stable")));
 }
@@ -92,6 +92,40 @@ fn a_member_that_missed_a_response_goes_on_and_any_other_epoch_is_fenced() {
     }
     assert_eq!(world.told(&join("a")), (3, Some(vec![0, 1])));
     assert_eq!(world.send(&beat("stranger", 3)), Err(Error::UnknownMember));
+}
+
+#[test]
+fn a_member_that_misses_several_responses_in_a_row_is_not_fenced() {
+    let mut world = World::new();
+    world.pair(&join("a"), &join("b"));
+    world.told(&beat("b", -1));
+    assert_eq!(world.told(&beat("a", 3)), (4, Some(vec![0, 1, 2, 3])));
+    world.cluster.put("orders", 5);
+    for _ in 0..2 {
+        assert_eq!(world.told(&beat("a", 3)), (5, Some(vec![0, 1, 2, 3, 4])));
+    }
+}
+
+#[test]
+fn a_new_coordinator_repeats_an_assignment_that_may_have_been_missed() {
+    let mut world = World::new();
+    world.pair(&join("a"), &join("b"));
+    let mut world = world.fail_over();
+    world.coordinator.advance(SESSION / 2);
+    assert_eq!(world.told(&beat("a", 3)), (3, Some(vec![0, 1])));
+    assert_eq!(world.told(&beat("b", 3)), (3, Some(vec![2, 3])));
+    world.coordinator.advance(SESSION / 2);
+    assert_eq!(world.told(&beat("b", 3)), (3, None));
+}
+
+#[test]
+fn a_member_need_not_give_up_a_deleted_topic_that_it_has_never_confirmed() {
+    let mut world = World::new();
+    world.told(&join("a"));
+    world.cluster.delete("orders");
+    world.cluster.put("orders", 1);
+    world.coordinator.advance(seconds(5));
+    assert_eq!(world.told(&beat("a", 2)), (3, Some(vec![0])));
 }
 
 #[test]

@@ -40,7 +40,7 @@ fn a_classic_member_hands_partitions_to_a_newer_one_and_gets_its_group_back() {
     assert_eq!(world.rejoin(&mut old, &[0, 1, 2, 3]), [0, 1]);
 
     let mut world = world.fail_over();
-    assert_eq!(world.told(&beat("new", 2)), (2, None));
+    assert_eq!(world.told(&beat("new", 2)), (2, Some(vec![])));
     assert_eq!(world.rejoin(&mut old, &[0, 1]), [0, 1]);
     assert_eq!(world.told(&beat("new", 2)), (2, Some(vec![2, 3])));
     assert_eq!((world.coordinator.heartbeat(&old), world.listed()), (Ok(()), Some(("consumer", "Stable"))));

@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn malformed_and_huge_expressions_are_refused() {
-        for wrong in ["x", "x=y", "client_id=", "client_id=a)(b", "client_id=(a{9999}){9999}", "client_id=.*a.{30}"] {
+        for wrong in ["x", "x=y", "client_id=", "client_id=a)(b", "client_id=(a{9999}){9999}", "client_id=.*a.{300}"] {
             assert!(matching(wrong).is_err(), "{wrong}");
         }
     }

@@ -124,8 +124,13 @@ mod tests {
         );
         assert!(!matches("orders", "orders-eu") && !matches("eu", "orders-eu") && matches("a|ab", "ab"));
         assert!(matches(r"\Qa.b\E.*", "a.b-1") && !matches(r"\Qa.b", "a-b") && !matches(r"\\Qa", "a"));
+        let with_uuid = ".*-[0-9a-f-]{36}";
+        assert!(
+            matches(with_uuid, "replies-0e3c1f6a-52b7-4c1d-9a80-7f2e64d5b913") && !matches(with_uuid, "replies-0e")
+        );
         let names: Vec<String> = (0..100).map(|number| format!("service-{number}.events.version-{number}")).collect();
-        assert!(compile_expression(&names.join("|")).is_some_and(|pattern| pattern.matches(&names[57])));
+        let list = compile_expression(&names.join("|")).expect("it fits");
+        assert!(list.matches(&names[57]) && !list.matches(&format!("{}0", names[57])));
     }
 
     #[test]

@@ -84,6 +84,8 @@ impl Kafka {
             format!("log.dirs={}", folder.path().join("data").display()),
             // A single node cannot hold more replicas.
             "offsets.topic.replication.factor=1".to_owned(),
+            "transaction.state.log.replication.factor=1".to_owned(),
+            "transaction.state.log.min.isr=1".to_owned(),
             properties.replace("listeners+=", &format!("{listeners},")),
         ];
         write_file(&settings, &lines.join("\n"))?;

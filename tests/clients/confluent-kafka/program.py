@@ -99,6 +99,8 @@ def members(bootstrap, group_id, topic):
 
 def read_as_member(bootstrap, group_id, topic, name, protocol, leaving):
     config = {"bootstrap.servers": bootstrap, "group.id": group_id, "group.protocol": protocol}
+    # On a busy machine, the default lets a few slow heartbeats add up to more than a short session.
+    config["reconnect.backoff.max.ms"] = 500
     if protocol == "classic":
         config |= {"partition.assignment.strategy": "cooperative-sticky", "heartbeat.interval.ms": 300}
     consumer = Consumer(config)
@@ -124,6 +126,7 @@ def read_as_member(bootstrap, group_id, topic, name, protocol, leaving):
         if message is not None and message.partition() in unread:
             unread.remove(message.partition())
             print_event("reading", [message.partition()])
+    print_event("closing", [])
     consumer.close()
     print_event("left", [])
 

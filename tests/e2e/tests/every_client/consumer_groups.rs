@@ -50,6 +50,8 @@ struct Ownership {
     read: BTreeSet<u64>,
     /// The members that have been told to leave.
     leaving: BTreeSet<String>,
+    /// Those of them that poll no more.
+    closing: BTreeSet<String>,
     gone: BTreeSet<String>,
     /// The time from which each partition that is not being read has been stopped.
     stopped_at: BTreeMap<u64, u64>,
@@ -62,6 +64,7 @@ impl Ownership {
         let (member, millis) = (event["member"].as_str().expect("a member"), event["millis"].as_u64());
         let partitions = event["partitions"].as_array().into_iter().flatten().filter_map(Value::as_u64);
         match event["event"].as_str().expect("an event") {
+            "assigned" if self.closing.contains(member) => {}
             "assigned" => partitions.for_each(|partition| {
                 let other = self.owners.insert(partition, member.to_owned());
                 assert!(other.as_ref().is_none_or(|other| other == member), "{event} while {other:?} has {partition}");
@@ -75,17 +78,21 @@ impl Ownership {
                 self.stops
                     .extend(self.stopped_at.remove(&partition).zip(millis).map(|(from, to)| to.saturating_sub(from)));
             }),
+            "closing" => {
+                self.release_all(member, millis);
+                self.closing.insert(member.to_owned());
+            }
             "left" | "killed" => {
-                self.owners
-                    .keys()
-                    .copied()
-                    .collect::<Vec<_>>()
-                    .into_iter()
-                    .for_each(|it| self.release(member, it, millis));
+                self.release_all(member, millis);
                 self.gone.insert(member.to_owned());
             }
             _ => assert_eq!(partitions.count(), 0, "a running member is fenced: {event}"),
         }
+    }
+
+    fn release_all(&mut self, member: &str, millis: Option<u64>) {
+        let partitions: Vec<u64> = self.owners.keys().copied().collect();
+        partitions.into_iter().for_each(|partition| self.release(member, partition, millis));
     }
 
     fn release(&mut self, member: &str, partition: u64, millis: Option<u64>) {

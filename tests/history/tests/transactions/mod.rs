@@ -219,11 +219,11 @@ fn a_stray_commit_excuses_a_missing_offset_only_until_the_real_one() {
             let records = run.records(key, offset, 1);
             observe(run, MicroOp::Poll(records));
             if is_early {
-                fetch(run, None);
+                fetch(run, Some(late.offset));
             }
             run.complete(late.producer, Outcome::Ok, action(Some(offset)));
             if !is_early {
-                fetch(run, None);
+                fetch(run, Some(late.offset));
             }
         })
     };

@@ -20,7 +20,7 @@ mod transaction_log;
 
 use std::sync::Arc;
 
-use ottla_base::TopicPartition;
+use ottla_base::{PartitionIndex, TopicName, TopicPartition};
 
 pub use codec::DecodeError;
 use codec::Reader;
@@ -80,6 +80,12 @@ impl Record {
     /// The tombstone that deletes an offset.
     pub(crate) fn offset_tombstone(group_id: &Arc<str>, partition: &TopicPartition) -> Record {
         Record::OffsetCommit { group_id: group_id.clone(), topic_partition: partition.clone(), value: None }
+    }
+
+    /// A record that changes nothing, here and in Kafka: the tombstone of an offset for a partition that cannot exist.
+    pub(crate) fn without_effect() -> Record {
+        let topic = TopicName::new("__consumer_offsets").expect("the name is one that a topic can have");
+        Record::offset_tombstone(&Arc::default(), &TopicPartition::new(topic, PartitionIndex(-1)))
     }
 
     /// The tombstone that deletes a group.

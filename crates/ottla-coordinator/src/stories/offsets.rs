@@ -13,6 +13,16 @@ fn delete(coordinator: &mut Coordinator, topics: &[&str]) -> crate::ItemResults 
 }
 
 #[test]
+fn fetch_waits_for_a_confirmation_of_the_leadership_which_leaves_no_trace() {
+    let mut coordinator = Coordinator::new();
+    let before = coordinator.shard.fetch_offsets(GROUP, None).wait_for;
+    coordinator.shard.confirm_leadership(coordinator.now);
+    assert_eq!(coordinator.shard.fetch_offsets(GROUP, None).wait_for, before + 1);
+    assert_eq!(coordinator.shard.group_count(), 0);
+    coordinator.shard.assert_replays(coordinator.now);
+}
+
+#[test]
 fn committed_offset_is_fetched_with_all_its_fields() {
     let mut coordinator = Coordinator::new();
     let mut request = committing(partition("orders", 1), 42);

@@ -26,8 +26,9 @@ use ottla_security::acl::{Resource, Rights};
 
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond_to_all};
+use crate::coordinators::{Query, partition_of, respond_to_all};
 use crate::error::Failure;
+use crate::internal_topics::CONSUMER_OFFSETS;
 use crate::{Broker, wire};
 
 /// The first version that has a list of groups.
@@ -94,10 +95,15 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> 
         requires_stable: request.require_stable,
     };
     let groups = read(&view.image, version, request);
+    let mut confirmed = BTreeSet::new();
     let query = |group: &GroupRequest| {
         let partitions = group.topics.as_deref().map(partitions);
         match view.rights.check(AclOperation::Describe, Resource::group(&group.group_id)) {
-            Ok(()) => Query::on_group(broker, &group.group_id, |shard, _| {
+            Ok(()) => Query::on_group(broker, &group.group_id, |shard, now| {
+                let replicated = replicated_shard(&view.image, &group.group_id).filter(|_| view.requires_stable);
+                if replicated.is_some_and(|index| confirmed.insert(index)) {
+                    shard.confirm_leadership(now);
+                }
                 let (member_id, member_epoch) = &group.member;
                 let checked = shard.check_fetching_member(&group.group_id, member_id.as_deref(), *member_epoch);
                 shard.fetch_offsets(&group.group_id, partitions.as_deref()).map(|fetched| checked.map(|()| fetched))
@@ -118,6 +124,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> 
         let (group, offsets) = results.next().expect("the request names one group");
         single_response(version, group, offsets)
     })
+}
+
+/// The partition that holds a group, if it has further replicas, one of which may have become the coordinator.
+fn replicated_shard(image: &Image, group_id: &str) -> Option<PartitionIndex> {
+    let index = partition_of(CONSUMER_OFFSETS, group_id, image)?;
+    (image.topics.by_name(CONSUMER_OFFSETS)?.partition(index)?.replicas.len() > 1).then_some(index)
 }
 
 fn read(image: &Image, version: i16, request: OffsetFetchRequest) -> Vec<GroupRequest> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ottla_base::{Clock, Offset};
 use ottla_net::timer;
-use ottla_protocol::messages::{EndTxnRequest, FindCoordinatorRequest, StrBytes, Uuid};
+use ottla_protocol::messages::{EndTxnRequest, FindCoordinatorRequest, GroupId, OffsetFetchRequest, StrBytes, Uuid};
 use ottla_protocol::{ErrorCode, Request};
 use sim::{Protocol, Session, views};
 use testkit::requests;
@@ -36,6 +36,29 @@ fn a_late_commit_tears_the_next_transaction_in_the_older_protocol() {
 fn a_late_commit_is_fenced_in_the_newer_protocol() {
     run_seeds(1, async |cluster| {
         assert_eq!(commit_twice(cluster, Protocol::NEWER).await, (Err(ErrorCode::ProducerFenced), vec![1]));
+    });
+}
+
+/// The offsets of a node that is cut off may be older than those that a transaction has committed with its successor.
+#[test]
+fn a_coordinator_that_is_cut_off_gives_no_stable_offsets() {
+    run_seeds(1, async |cluster| {
+        for id in 1..=3 {
+            cluster.node(id).settings_mut().push("offsets.topic.num.partitions=1".to_owned());
+        }
+        cluster.start(&[1, 2, 3]).await;
+        let group = StrBytes::from_static_str("billing");
+        let find = FindCoordinatorRequest::default().with_key(group.clone());
+        let found = ask(cluster, LEADER, 3, &find, |found| found.error_code).await;
+        let coordinator = found.expect("a coordinator").node_id.0;
+        let any = OffsetFetchRequest::default().with_group_id(GroupId(group));
+        let stable = any.clone().with_require_stable(true);
+        ask(cluster, coordinator, 7, &stable, |fetched| fetched.error_code).await.expect("it is answered");
+
+        cluster.cut(coordinator, &Vec::from_iter((1..=3).filter(|id| *id != coordinator)));
+        assert_eq!(check(cluster.call(coordinator, 7, &any).await.error_code), Ok(()));
+        let refusal = check(cluster.call(coordinator, 7, &stable).await.error_code);
+        assert!(matches!(refusal, Err(ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator)), "{refusal:?}");
     });
 }
 

@@ -88,6 +88,13 @@ impl<W: PartitionWriter> GroupShard<W> {
         Ok(())
     }
 
+    /// Makes the responses that follow wait until every in-sync replica has shown that it still follows this node. A coordinator that was
+    /// replaced without knowing it then tells nobody of offsets that its successor has moved on.
+    pub fn confirm_leadership(&mut self, now: Now) {
+        // With a full disk or too few replicas nothing can be confirmed, and consumers are to go on all the same.
+        let _ = self.append(vec![Record::without_effect()], now);
+    }
+
     /// OffsetFetch. Returns the offsets of `partitions` in their order; without `partitions`, all committed offsets. A group that does
     /// not exist has none.
     pub fn fetch_offsets(&self, group_id: &str, partitions: Option<&[TopicPartition]>) -> Outcome<Vec<FetchedOffset>> {

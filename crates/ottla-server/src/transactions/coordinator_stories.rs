@@ -4,6 +4,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use ottla_base::{BrokerId, LeaderEpoch, PartitionIndex};
+use ottla_metadata::FenceBroker;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -27,15 +28,19 @@ struct Story {
 
 impl Story {
     async fn begin() -> Story {
-        let broker = TestBroker::start(&[]).await;
+        Story::begin_on(TestBroker::start(&[]).await, &[BrokerId(1)]).await
+    }
+
+    /// The coordinator's partition has `replicas` in the metadata. `broker` plays its leader in any case.
+    async fn begin_on(broker: TestBroker, replicas: &[BrokerId]) -> Story {
         broker.follow_metadata();
-        let lead = async |name| {
-            let topic_id = broker.create_topic(name, 1, &[BrokerId(1)]).await;
+        let lead = async |name, replicas: &[BrokerId]| {
+            let topic_id = broker.create_topic(name, 1, replicas).await;
             let led = LedPartition::of_topic((name, topic_id), PartitionIndex(0), LeaderEpoch(0));
             broker.replicas().insert(led.partition.clone());
             led
         };
-        let (state, orders) = (lead(TRANSACTION_STATE).await, lead("orders").await);
+        let (state, orders) = (lead(TRANSACTION_STATE, replicas).await, lead("orders", &[BrokerId(1)]).await);
         broker.coordinators().lead(&state.partition, LeaderEpoch(0));
         timer::sleep(MOMENT).await;
         let mut story = Story { broker, state, orders, producer_id: ProducerId(-1) };
@@ -118,14 +123,18 @@ fn new_producer_is_answered_when_the_transaction_of_the_old_one_is_aborted() {
 }
 
 #[test]
-fn next_coordinator_ends_a_decided_transaction_unasked() {
+fn next_coordinator_ends_a_decided_transaction_unasked_once_it_has_the_metadata_of_its_election() {
     run(async {
-        let story = Story::begin().await;
+        let (broker, first) = (TestBroker::start(&[]).await, BrokerId(2));
+        let broker_epoch = broker.register(first).await;
+        let story = Story::begin_on(broker, &[first, BrokerId(1)]).await;
         assert_eq!(story.commit().await, ErrorCode::CoordinatorNotAvailable.code());
         story.state.lead(LeaderEpoch(1));
         story.broker.coordinators().lead(&story.state.partition, LeaderEpoch(1));
         assert_eq!(story.marker_count().await, 0);
         story.state.syncs.run_all();
+        assert_eq!(story.marker_count().await, 0);
+        story.broker.decide(FenceBroker { broker_id: first, broker_epoch }).await.expect("it is registered");
         assert_eq!(story.marker_count().await, 1);
     });
 }

@@ -7,11 +7,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Clock, Instant, Lane, Offset, PartitionIndex, TopicId, Workers};
+use ottla_base::{Clock, Instant, Lane, Offset, PartitionIndex, Timestamp, TopicId, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, Replicas};
 use ottla_settings::BrokerSettings;
-use ottla_storage::{Checkpoint, ReplaceError};
+use ottla_storage::{Checkpoint, Deletion, ReplaceError};
 
 use crate::logs::{DirectoryLogs, Removal};
 
@@ -138,7 +138,7 @@ impl Housekeeping {
     /// Writes the log starts, and deletes the segments below those that have moved.
     fn save_log_starts(&self) -> Result<(), ReplaceError> {
         let moved = self.write_log_start_offsets()?;
-        self.retain(moved, self.clock.now());
+        self.delete_segments(moved, Partition::trim_to_log_start, self.clock.now());
         Ok(())
     }
 
@@ -200,13 +200,18 @@ impl Housekeeping {
         self.partitions().iter().map(progress_of).collect()
     }
 
-    /// Applies retention to `partitions`. Expired segments leave their log now; their files are removed after `file.delete.delay.ms`.
-    fn retain(&self, partitions: Vec<Arc<Partition>>, now: Instant) {
+    /// Applies `rule` to `partitions`. Its segments leave their log now; their files are removed after `file.delete.delay.ms`.
+    fn delete_segments(
+        &self,
+        partitions: Vec<Arc<Partition>>,
+        rule: impl Fn(&Partition, Timestamp) -> Result<Deletion, ottla_replica::Error>,
+        now: Instant,
+    ) {
         for partition in partitions {
-            let mut retained = partition.retain(self.clock.wall());
+            let mut retained = rule(&partition, self.clock.wall());
             if retained.as_ref().is_err_and(ottla_replica::Error::is_no_space) && self.logs.release_ballast() {
                 // A segment may have to be closed before it can be deleted, which takes a little room.
-                retained = partition.retain(self.clock.wall());
+                retained = rule(&partition, self.clock.wall());
             }
             match retained {
                 Err(ottla_replica::Error::Deleted) => {}
@@ -289,7 +294,7 @@ impl Round {
         self.housekeeping.logs.restore_ballast();
         if now >= self.retention_at() {
             self.retained_at = now;
-            self.housekeeping.retain(self.housekeeping.partitions(), now);
+            self.housekeeping.delete_segments(self.housekeeping.partitions(), Partition::retain, now);
         }
         if now >= self.flush_at {
             self.flush_at = now + FLUSH_INTERVAL;

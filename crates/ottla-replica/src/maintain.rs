@@ -27,13 +27,23 @@ impl Partition {
     ///
     /// The segments' files are renamed before this returns; the caller deletes them later. Errors: `Deleted`, `Log`.
     pub fn retain(&self, now: Timestamp) -> Result<Deletion, Error> {
+        self.delete_segments(true, now)
+    }
+
+    /// Like [`Partition::retain`], but only for the segments below the log start. Whoever deletes some records expects to find the others,
+    /// however old their timestamps are, until retention has its turn.
+    pub fn trim_to_log_start(&self, now: Timestamp) -> Result<Deletion, Error> {
+        self.delete_segments(false, now)
+    }
+
+    fn delete_segments(&self, by_retention: bool, now: Timestamp) -> Result<Deletion, Error> {
         let _folder = self.lock_folder()?;
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
         state.log.expire_producers(now);
         let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.duty {
-            Duty::Lead(_) => state.log.delete_old_segments(high_watermark, now),
-            Duty::Follow(_) | Duty::None => Ok(state.log.delete_below_log_start(high_watermark)),
+            Duty::Lead(_) if by_retention => state.log.delete_old_segments(high_watermark, now),
+            Duty::Lead(_) | Duty::Follow(_) | Duty::None => Ok(state.log.delete_below_log_start(high_watermark)),
         });
         self.publish_progress(state);
         let renamed = deleted.and_then(|deletion| deletion.rename().map(|()| deletion));

@@ -47,5 +47,5 @@ fn rskafka() {
 #[test]
 #[ignore = "builds librdkafka: `cargo xtask prove suites` runs it"]
 fn node_rdkafka() {
-    assert_all_but_the_listed_pass(ClientSuite::NodeRdkafka, 36);
+    assert_all_but_the_listed_pass(ClientSuite::NodeRdkafka, 42);
 }

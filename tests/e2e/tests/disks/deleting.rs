@@ -4,6 +4,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use ottla_protocol::messages::describe_producers_request::TopicRequest;
 use ottla_protocol::messages::{DeleteRecordsRequest, DescribeLogDirsRequest, DescribeProducersRequest};
+use ottla_records::Compression;
 use testkit::{Broker, Client, ClusterPlan, Launcher, OttlaCli, requests, wait};
 
 /// With this setting, no periodic checkpoint comes to the aid of a deletion.
@@ -41,6 +42,18 @@ fn deleted_records_stay_deleted_after_a_kill_and_free_their_room() {
     let topic = TopicRequest::default().with_name(requests::topic_name("t")).with_partition_indexes(vec![0]);
     let described = client.call(0, &DescribeProducersRequest::default().with_topics(vec![topic])).unwrap();
     assert_eq!(described.topics[0].partitions[0].active_producers[0].last_sequence, 2, "it outlives its records");
+}
+
+/// The records are from 1970, and retention takes them at its next check.
+#[test]
+fn a_deletion_takes_no_other_records_however_old_they_are() {
+    let broker = Broker::start_default().unwrap();
+    let mut client = broker.client().unwrap();
+    requests::make_topic(&mut client, "t", 1, &[]);
+    let records = requests::batch(Compression::None, [b"old".as_slice(); 4]);
+    client.call(requests::PRODUCE_VERSION, &requests::produce("t", 0, records, -1)).unwrap();
+    // Each deletion is answered after the segments of the one before were looked at.
+    assert_eq!([1, 2, 3].map(|offset| delete(&mut client, "t", offset)), [Ok(1), Ok(2), Ok(3)]);
 }
 
 #[test]

@@ -87,7 +87,7 @@ fn a_single_node_takes_others_in_once_it_knows_its_host() {
             let voters = [1, 2, 3].map(|id| format!("{id}@{}", network.socket(id, 9093))).join(",");
             let voter = |id| node(id).setting("controller.quorum.voters", &voters);
             let first = voter(1).start().expect("it starts without the others");
-            assert!(first.stderr().contains("run `ottla cluster upgrade`"), "{}", first.stderr());
+            first.wait_for_log("run `ottla cluster upgrade`");
             let mut others = [2, 3].map(|id| voter(id).spawn().expect("it starts"));
             cli.run(&upgrade, b"").expect("the voters tell its host");
             for (other, id) in others.iter_mut().zip(["2", "3"]) {

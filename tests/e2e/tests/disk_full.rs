@@ -216,7 +216,7 @@ fn a_full_disk_is_told_to_operators_and_a_stop_on_it_is_clean() {
     let full = format!("ottla_log_directory_full{{directory=\"{directory}\"}}");
     assert!(metrics.contains(&format!("{full} 1")), "{metrics}");
     let warning = "the disk is full: writes are refused";
-    let log = wait::until("a warning", || Some(broker.stderr()).filter(|log| log.contains(warning)));
+    let log = broker.wait_for_log(warning);
     let line = log.lines().find(|line| line.contains(warning)).expect("it was found");
     assert!(line.contains(&directory) && line.contains("largest=\"large "), "{line}");
 

@@ -152,8 +152,7 @@ fn a_directory_that_fails_takes_only_its_own_partitions_offline() {
     assert_eq!(refusal, ErrorCode::KafkaStorageError);
     assert_eq!(write(&mut client, "spread", 0, "kept"), Ok(1), "the other goes on");
     assert!(broker.is_running());
-    let stderr = broker.stderr();
-    assert!(stderr.contains("the log directory is offline") && stderr.contains(&b.display().to_string()), "{stderr}");
+    broker.wait_for_log(&format!("the log directory is offline directory={}", b.display()));
 
     let mut attempt = 0;
     wait::until("new partitions go where they can be", || {

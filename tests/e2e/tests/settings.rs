@@ -122,7 +122,7 @@ fn the_environment_of_kafkas_image_configures_a_node() {
     assert_eq!(row("log.retention.ms"), (STATIC_BROKER_CONFIG, Some("3600000")));
     assert_eq!(row("offsets.topic.replication.factor"), (STATIC_BROKER_CONFIG, Some("1")));
     assert_eq!(row("num.partitions"), (STATIC_BROKER_CONFIG, Some("5")), "--override wins");
-    assert!(broker.stderr().contains("cluster_id=4L6g3nShT-eMCtK--X86sw"), "{}", broker.stderr());
+    broker.wait_for_log("cluster_id=4L6g3nShT-eMCtK--X86sw");
 }
 
 #[test]
@@ -139,7 +139,6 @@ fn settings_that_lose_records_are_named_in_the_log() {
     assert!(format!("{refused:#}").contains("log.retention.hours (0) would delete every record"), "{refused:#}");
     let broker = Launcher::default().setting("log.retention.ms", 999).start().expect("Kafka starts too");
     requests::make_topic(&mut broker.client().expect("the broker listens"), "short", 1, &[("retention.ms", "0")]);
-    let log = broker.stderr();
-    assert!(log.contains("log.retention.ms (999) deletes records after so many milliseconds"), "{log}");
-    assert!(log.contains("retention.ms (0) deletes every record"), "{log}");
+    broker.wait_for_log("log.retention.ms (999) deletes records after so many milliseconds");
+    broker.wait_for_log("retention.ms (0) deletes every record");
 }

@@ -230,7 +230,13 @@ impl Broker {
         self.child.as_mut().is_some_and(|child| matches!(child.try_wait(), Ok(None)))
     }
 
-    /// Standard error of all runs of this broker.
+    /// Waits until the log has `text`, and returns all of the log. A running broker may answer a client before it logs what it did.
+    #[track_caller]
+    pub fn wait_for_log(&self, text: &str) -> String {
+        wait::until(&format!("the log has {text:?}"), || Some(self.stderr()).filter(|log| log.contains(text)))
+    }
+
+    /// Standard error of all runs of this broker, so far.
     #[expect(clippy::disallowed_methods, reason = "a test reads what the process under test wrote")]
     pub fn stderr(&self) -> String {
         let written = fs::read(self.stderr_path());

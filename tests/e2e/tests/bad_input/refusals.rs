@@ -2,7 +2,7 @@
 
 use bytes::{BufMut as _, BytesMut};
 use ottla_protocol::ApiKey;
-use testkit::{Launcher, wait};
+use testkit::Launcher;
 
 use crate::support::{header, send_alone};
 
@@ -35,7 +35,7 @@ fn the_log_names_clients_that_are_turned_away() {
     let held: Vec<_> = (0..30).map(|_| broker.client()).collect();
 
     let line = |part: &str| {
-        let log = wait::until(part, || Some(broker.stderr()).filter(|log| log.contains(part)));
+        let log = broker.wait_for_log(part);
         let mut lines = log.lines().filter(|line| line.contains(part));
         let line = lines.next().expect("it was found").to_owned();
         assert_eq!(lines.next(), None, "one line for each kind");

@@ -51,7 +51,7 @@ fn a_shorter_retention_deletes_stored_records() {
     assert_eq!(stored().as_deref(), Some("old\n"));
     run(&cli, "config alter --cluster --set log.retention.ms=1");
     wait::until("the record is gone", || stored().filter(String::is_empty));
-    assert!(broker.stderr().contains("log.retention.ms (1) deletes records"), "{}", broker.stderr());
+    broker.wait_for_log("log.retention.ms (1) deletes records");
 }
 
 #[test]

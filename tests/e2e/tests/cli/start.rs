@@ -60,7 +60,7 @@ fn a_locked_log_directory_names_the_process_that_holds_it() {
 fn a_start_prints_the_version_and_how_to_write_a_first_record() {
     let broker = Broker::start_default().expect("the broker starts");
     let address = broker.bootstrap();
-    let stderr = wait::until("it says so", || Some(broker.stderr()).filter(|stderr| stderr.contains("and read it:")));
+    let stderr = broker.wait_for_log("and read it:");
     for part in [
         "ottla 0.",
         &format!("listening on {address}"),

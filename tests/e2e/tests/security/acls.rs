@@ -49,9 +49,9 @@ fn a_cluster_serves_each_user_by_the_acls_and_all_brokers_audit_to_one_topic() -
         .setting("offsets.topic.num.partitions", 1)
         .setting("group.initial.rebalance.delay.ms", 0)
         .spawn()?;
-    wait::until("all nodes serve", || {
-        cluster.ids().all(|id| cluster.node(id).stderr().contains("listening on")).then_some(())
-    });
+    for id in cluster.ids() {
+        cluster.node(id).wait_for_log("listening on");
+    }
     let (all, properties) = (cluster.bootstrap(), tempfile::NamedTempFile::new()?);
     fs::write(&properties, format!("security.protocol=SSL\n{}", as_admin.join("\n")))?;
     let grant = "--add --allow-principal User:CN=alice --producer --consumer --topic shop. --group shop. --resource-pattern-type prefixed";
@@ -94,7 +94,7 @@ fn acls_outlast_a_restart_and_the_audit_log_has_the_whole_story() -> Result<()> 
     kafka_acls(&format!("--add {acl}"))?;
     broker.stop().and_then(|()| broker.start())?;
     assert!(kcat.run(&words("-P -t orders"), b"one\n").is_err());
-    assert!(broker.stderr().contains("User:ANONYMOUS lacks the right DESCRIBE on the topic orders"));
+    broker.wait_for_log("User:ANONYMOUS lacks the right DESCRIBE on the topic orders");
     kafka_acls(&format!("--remove --force {acl}"))?;
     kcat.run(&words("-P -t orders"), b"one\n")?;
     broker.stop()?;

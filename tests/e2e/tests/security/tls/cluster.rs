@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use testkit::certificates::Authority;
 use testkit::{Broker, Kcat, Launcher, free_port, wait};
 
-use super::{kcat, wait_for_line};
+use super::kcat;
 
 /// Nodes whose listeners can differ from one start to the next. The first three are the controllers.
 pub(super) struct Nodes {
@@ -77,7 +77,9 @@ fn nodes_with_mutual_tls_replicate_notice_a_death_and_keep_a_stranger_out() {
         replica.lag.time.max.ms=120000";
     let mut nodes = Nodes::new();
     (1..=4).for_each(|id| nodes.spawn(id, &["SSL"], &["CONTROLLER"], settings));
-    nodes.running.values().for_each(|node| wait_for_line(node, "listening on"));
+    for node in nodes.running.values() {
+        node.wait_for_log("listening on");
+    }
     let own = nodes.authority.issue("admin").keystore;
     let own = ["key", "certificate"].map(|part| format!("ssl.{part}.location={}", own.display()));
     let kcat = kcat(&nodes.address(2, "SSL"), &nodes.authority.path()).with(own);
@@ -99,6 +101,6 @@ fn nodes_with_mutual_tls_replicate_notice_a_death_and_keep_a_stranger_out() {
 
     let other = Authority::new();
     nodes.spawn(5, &["SSL"], &["CONTROLLER"], &format!("{settings}\n{}", other.issue("node-5").settings().join("\n")));
-    wait_for_line(&nodes.running[&2], "at listener CONTROLLER, its certificate is from no authority");
+    nodes.running[&2].wait_for_log("at listener CONTROLLER, its certificate is from no authority");
     assert!(!nodes.running[&5].stderr().contains("listening on"));
 }

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use testkit::certificates::{Authority, Issued};
 use testkit::{Client, Launcher, TlsClient, requests};
 
-use super::{Node, free_address, kcat, wait_for_line};
+use super::{Node, free_address, kcat};
 
 #[test]
 fn missing_expired_unknown_and_borrowed_certificates_are_refused() {
@@ -22,7 +22,7 @@ fn missing_expired_unknown_and_borrowed_certificates_are_refused() {
         }
     }
     for reason in ["it shows no certificate", "its certificate has expired", "its certificate is from no authority"] {
-        wait_for_line(&node.broker, &format!("at listener MUST, {reason}"));
+        node.broker.wait_for_log(&format!("at listener MUST, {reason}"));
     }
     assert_eq!(node.metric(r#"ottla_tls_handshakes_total{listener="MUST",outcome="accepted"}"#), 2.0);
 }
@@ -39,10 +39,10 @@ fn only_enabled_versions_and_suites_are_spoken() {
         openssl.stdin(Stdio::null()).output().expect("openssl runs").status.success()
     };
     assert!(!connects("ANY", "-tls1_1 -cipher DEFAULT@SECLEVEL=0"));
-    wait_for_line(&node.broker, "at listener ANY, it speaks no version of TLS that is enabled here");
+    node.broker.wait_for_log("at listener ANY, it speaks no version of TLS that is enabled here");
     assert!(connects("ANY", "-tls1_2") && connects("ANY", "-tls1_3") && connects("NEW", "-tls1_3"));
     assert!(!connects("NEW", "-tls1_2") && !connects("NEW", "-ciphersuites TLS_AES_256_GCM_SHA384"));
-    wait_for_line(&node.broker, "at listener NEW, it has no cipher suite");
+    node.broker.wait_for_log("at listener NEW, it has no cipher suite");
 }
 
 #[test]
@@ -59,9 +59,9 @@ fn a_client_that_offers_p384_gets_a_cheaper_key_exchange() {
 fn the_log_names_a_client_at_the_wrong_port() {
     let node = Node::start(&["SSL"], "");
     assert!(Client::connect(node.addresses["SSL"]).unwrap().api_versions().is_err());
-    wait_for_line(&node.broker, "at listener SSL, it does not speak TLS");
+    node.broker.wait_for_log("at listener SSL, it does not speak TLS");
     assert!(Client::over_tls(node.broker.address(), &TlsClient::new(&node.authority, None)).is_err());
-    wait_for_line(&node.broker, "it speaks TLS, and this listener does not");
+    node.broker.wait_for_log("it speaks TLS, and this listener does not");
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn the_mapped_name_has_the_rights() {
     };
     let outcomes = [None, Some("team-Bob"), Some("ann"), Some("team-Ann")].map(may_create);
     assert_eq!(outcomes, [Some(false), Some(false), None, Some(true)]);
-    wait_for_line(&node.broker, "none of ssl.principal.mapping.rules fits its certificate, CN=ann");
+    node.broker.wait_for_log("none of ssl.principal.mapping.rules fits its certificate, CN=ann");
 }
 
 #[test]
@@ -103,5 +103,5 @@ fn only_a_listener_that_is_needed_stops_a_start_for_its_key() {
     let fault = "ssl.keystore.location=gone.jks: No such file";
     let refused = start("SSL").unwrap_err().to_string();
     assert!(refused.contains(&format!("TLS of listener SSL: {fault}")), "{refused}");
-    wait_for_line(&start("CONTROLLER").unwrap(), fault);
+    start("CONTROLLER").unwrap().wait_for_log(fault);
 }

@@ -14,7 +14,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use testkit::certificates::Authority;
-use testkit::{Broker, Client, Kcat, Launcher, Page, TlsClient, free_port, wait};
+use testkit::{Broker, Client, Kcat, Launcher, Page, TlsClient, free_port};
 
 /// A node with a certificate, a plaintext listener, and others.
 struct Node {
@@ -58,11 +58,6 @@ impl Node {
         let page = Page::get(self.broker.admin_address(), "/metrics").expect("the page is served").body;
         page.lines().find_map(|line| line.strip_prefix(series)?.trim().parse().ok()).expect(series)
     }
-}
-
-#[track_caller]
-fn wait_for_line(broker: &Broker, text: &str) {
-    wait::until(text, || broker.stderr().contains(text).then_some(()));
 }
 
 fn free_address() -> SocketAddr {

@@ -5,7 +5,7 @@ use std::fs;
 use testkit::certificates::Authority;
 use testkit::{KafkaTools, TlsClient, wait};
 
-use super::{Node, wait_for_line};
+use super::Node;
 
 const DAYS: &str = r#"ottla_tls_certificate_expiry_days{listener="SSL",store="keystore"}"#;
 const FAILED: &str = r#"ottla_tls_reload_failed{listener="SSL"}"#;
@@ -17,14 +17,14 @@ fn a_changed_file_is_taken_unless_it_is_bad() {
     let mut lasting = node.connect("SSL", &old).unwrap();
 
     let file = node.authority.issue_for("node", &["127.0.0.1"], -1).keystore;
-    wait_for_line(&node.broker, "TLS goes on with the earlier certificates: the certificate is valid only");
+    node.broker.wait_for_log("TLS goes on with the earlier certificates: the certificate is valid only");
     fs::write(&file, "-----BEGIN CERTIFICATE-----\nMII").unwrap();
-    wait_for_line(&node.broker, "node.pem: it is cut off or damaged");
+    node.broker.wait_for_log("node.pem: it is cut off or damaged");
     assert!(node.connect("SSL", &old).is_ok());
     assert_eq!((node.metric(FAILED), node.metric(DAYS).round()), (1.0, 365.0));
 
     fs::copy(next.issue_for("node", &["127.0.0.1"], 30).keystore, &file).unwrap();
-    wait_for_line(&node.broker, "a certificate in the keystore expires within 30 days");
+    node.broker.wait_for_log("a certificate in the keystore expires within 30 days");
     assert_eq!((node.metric(FAILED), node.metric(DAYS).round()), (0.0, 30.0));
     assert!(node.connect("SSL", &new).is_ok() && node.connect("SSL", &old).is_err());
     assert!(lasting.api_versions().is_ok());

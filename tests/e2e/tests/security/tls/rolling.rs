@@ -10,7 +10,7 @@ use e2e::Load;
 use testkit::{Kcat, OttlaCli, proof};
 
 use super::cluster::{Nodes, wait_until_in_sync};
-use super::{kcat, wait_for_line};
+use super::kcat;
 
 const SETTINGS: &str =
     "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SASL_SSL,QUORUM:SASL_SSL
@@ -34,7 +34,7 @@ fn roll(nodes: &mut Nodes, of_brokers: &[&str], of_controllers: &[&str], before_
         before_each();
         nodes.running.remove(&id).expect("it runs").stop().expect("it stops as it should");
         nodes.spawn(id, of_brokers, of_controllers, &SETTINGS.replace("LOGIN", LOGIN));
-        wait_for_line(&nodes.running[&id], "listening on");
+        nodes.running[&id].wait_for_log("listening on");
         let kcat = match of_brokers[0] {
             "SECURE" => secure_kcat(nodes, id),
             plain => Kcat::new(nodes.address(id, plain)).with(["broker.address.family=v4"]),
@@ -64,7 +64,9 @@ fn produce(kcat: &Kcat, stop: &Receiver<()>) -> usize {
 fn a_cluster_under_load_changes_to_tls_with_sasl_without_a_failed_delivery() {
     let mut nodes = Nodes::new();
     (1..=3).for_each(|id| nodes.spawn(id, &["PLAINTEXT"], &["CONTROLLER"], ""));
-    nodes.running.values().for_each(|node| wait_for_line(node, "listening on"));
+    for node in nodes.running.values() {
+        node.wait_for_log("listening on");
+    }
     let plain = [1, 2, 3].map(|id| nodes.address(id, "PLAINTEXT")).join(",").replace("localhost", "127.0.0.1");
     for topic in TOPICS {
         let create =

@@ -53,6 +53,8 @@ pub enum Refusal {
     },
     /// The client has no right at all, and its request is too large to be read for a refusal.
     RequestUnread { api: &'static str },
+    /// The rules of delegation tokens forbid the request, whatever the ACLs say. `error` is the name of the code that the client gets.
+    TokenRefused { error: &'static str },
 }
 
 impl Refusal {
@@ -67,7 +69,7 @@ impl Refusal {
                 [mechanism, reason].into_iter().chain(user).for_each(cut)
             }
             Refusal::AuthorizationFailed { resource_name, .. } => cut(resource_name),
-            Refusal::RequestUnread { .. } => {}
+            Refusal::RequestUnread { .. } | Refusal::TokenRefused { .. } => {}
         }
     }
 }

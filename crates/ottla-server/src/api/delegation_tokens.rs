@@ -8,7 +8,7 @@ use ottla_metadata::SetTokenExpiry;
 use ottla_net::Authenticated;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::StrBytes;
-use ottla_security::audit::{Actor, Change};
+use ottla_security::audit::{Actor, Change, Refusal};
 use ottla_security::credentials::{TokenKey, fingerprint};
 
 use super::handler::Call;
@@ -22,7 +22,9 @@ use crate::{Broker, wire};
 pub(super) fn admit(broker: &Broker, call: &Call<'_>) -> Result<TokenKey, ErrorCode> {
     let client = call.connection.session.get::<Authenticated>();
     if client.is_none_or(|client| client.by_token || client.principal == *Principal::anonymous()) {
-        return Err(ErrorCode::DelegationTokenRequestNotAllowed);
+        let code = ErrorCode::DelegationTokenRequestNotAllowed;
+        broker.audit().refused(&Actor::of(call.connection), Refusal::TokenRefused { error: code.name() });
+        return Err(code);
     }
     TokenKey::of(broker.settings()).ok_or(ErrorCode::DelegationTokenAuthDisabled)
 }
@@ -46,6 +48,7 @@ pub(super) fn set_expiry(
     period_ms: i64,
     audited: fn(String, String) -> Change,
 ) -> impl Future<Output = (ErrorCode, Timestamp)> + use<> {
+    let actor = Actor::of(call.connection);
     let admitted = admit(broker, call).map(|_| {
         let (now, principal) = (broker.clock().wall(), call.connection.session.principal().clone());
         let (fingerprint, expires_at) = (fingerprint(hmac), (period_ms >= 0).then(|| after(now, period_ms)));
@@ -54,13 +57,16 @@ pub(super) fn set_expiry(
             // The controller may know a token that another broker has just created.
             None => audited("unknown".to_owned(), "unknown".to_owned()),
         };
-        let attempt = broker.audit().attempt(&Actor::of(call.connection), change);
+        let attempt = broker.audit().attempt(&actor, change);
         (SetTokenExpiry { fingerprint, principal, now, expires_at }, attempt)
     });
     let broker = broker.clone();
     let decided = async move {
         let (request, attempt) = admitted?;
         let outcome = decide_at_level_3(&broker, request).await.and_then(|decided| decided.map_err(Failure::from));
+        if let Err(Failure { code: code @ ErrorCode::DelegationTokenOwnerMismatch, .. }) = &outcome {
+            broker.audit().refused(&actor, Refusal::TokenRefused { error: code.name() });
+        }
         settle(attempt, &outcome);
         broker.audit().written().await;
         outcome

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use testkit::{KafkaTools, Launcher, OttlaCli, free_port};
+use testkit::{KafkaTools, Launcher, OttlaCli, free_port, wait};
 
 /// Runs `ottla` with the options of a JAAS line.
 fn ottla(port: u16, login: &str, command: &str, input: &str) -> Result<String> {
@@ -21,7 +21,7 @@ fn ottla(port: u16, login: &str, command: &str, input: &str) -> Result<String> {
 
 #[test]
 fn users_and_tokens_follow_kafkas_rules_and_survive_a_crash() -> Result<()> {
-    let (open, port) = (free_port()?, free_port()?);
+    let (open, port, folder) = (free_port()?, free_port()?, tempfile::tempdir()?);
     let mut broker = Launcher::default()
         .listen_at(([127, 0, 0, 1], open).into())
         .setting("listeners", format!("PLAINTEXT://127.0.0.1:{open},SASL_PLAINTEXT://127.0.0.1:{port}"))
@@ -34,11 +34,17 @@ fn users_and_tokens_follow_kafkas_rules_and_survive_a_crash() -> Result<()> {
         .setting("super.users", "User:admin")
         .setting("delegation.token.secret.key", "key")
         .setting("delegation.token.expiry.check.interval.ms", 100)
+        .setting("audit.log.dir", folder.path().display())
         .start()?;
-    let (folder, sources) = (tempfile::tempdir()?, Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/security/users"));
+    let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/security/users");
     let java = KafkaTools::get()?.program(&sources, "Tokens")?.arg(port.to_string()).current_dir(&folder).output()?;
     ensure!(java.status.success(), "{}", String::from_utf8_lossy(&java.stderr));
     let token = std::fs::read_to_string(folder.path().join("token"))?;
+    for error in ["DELEGATION_TOKEN_OWNER_MISMATCH", "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED"] {
+        let line = format!(r#""event":"token_refused","error":"{error}""#);
+        let refusals = || std::fs::read_to_string(folder.path().join("refusals.jsonl")).ok();
+        wait::until(&line, || refusals().filter(|refusals| refusals.contains(&line)));
+    }
 
     let (old, new) = ("username=admin password=admin", "username=admin password=\"new one\"");
     assert_eq!(ottla(port, old, "user delete first bob", "")?, "deleted user first\ndeleted user bob\n");

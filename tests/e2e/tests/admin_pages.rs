@@ -267,8 +267,10 @@ fn a_lost_node_and_a_lost_quorum_are_shown() {
 
     cluster.node(others[1]).kill().expect("it ran until it was killed");
     wait_for_sum(&mut cluster, &[active], "ottla_active_controller", 0.0);
-    let health = Page::get(cluster.node(active).admin_address(), "/healthz").expect("an answer");
-    assert!(health.body.contains("the metadata quorum has not answered"), "{health:?}");
+    wait::until("/healthz names the silent quorum", || {
+        let health = Page::get(cluster.node(active).admin_address(), "/healthz").expect("an answer");
+        health.body.contains("the metadata quorum has not answered").then_some(())
+    });
 
     others.iter().for_each(|id| cluster.node(*id).spawn().expect("it starts again"));
     cluster.wait_until_in_sync(TOPIC);

@@ -96,6 +96,8 @@ fn survives_the_loss_of_a_node(engine: &Engine, Cluster { file, victim, bootstra
     let topic =
         "/opt/kafka/bin/kafka-topics.sh --bootstrap-server localhost:19092 --create --topic events --partitions 6";
     services.execute(victim, topic).expect("Kafka's tool creates a topic");
+    // A consumer ends if it asks a broker that does not know the topic yet.
+    Kcat::new(bootstrap).run(&["-P", "-t", "events"], b"first\n").expect("all replicas have the topic");
     let mut stream = Stream::start(bootstrap, "events");
     let went_on = stream.passes(wait::TIMEOUT).and_then(|()| {
         services.kill(victim)?;

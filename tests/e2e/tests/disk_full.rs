@@ -197,6 +197,8 @@ fn find_coordinator_fails_on_a_full_disk_and_succeeds_once_there_is_room() {
 fn a_full_disk_is_told_to_operators_and_a_stop_on_it_is_clean() {
     let disk = Tmpfs::mount(DISK_MEBIBYTES).expect("root mounts a tmpfs");
     let launcher = Launcher::default().data_dir(&disk.path().join("data")).admin().expect("a free port");
+    // A checkpoint borrows the reserve for a moment, in which the disk would not count as full.
+    let launcher = launcher.setting("log.flush.offset.checkpoint.interval.ms", 600_000);
     let mut broker = launcher.start().expect("the broker starts");
     let mut client = broker.client().expect("the broker listens");
     requests::make_topic(&mut client, "large", 1, &[]);

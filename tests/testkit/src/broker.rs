@@ -1,6 +1,5 @@
 //! [`Broker`]: the real binary as a process.
 
-use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
@@ -8,7 +7,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::Mutex;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -367,22 +366,17 @@ pub(crate) fn target_dir() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(default, PathBuf::from)
 }
 
-/// Finds a port that nobody listens on. Another process may take it before the broker does; the broker then fails to start, and so does the
-/// test.
-#[expect(clippy::disallowed_types, reason = "asks the kernel for a port; no simulation runs it")]
+/// Finds a port that nobody listens on. The ports come in turn from below those that the kernel picks, so that no client or other test
+/// takes one before its broker has started.
+#[expect(clippy::disallowed_types, reason = "tries a port of the kernel's; no simulation runs it")]
 pub fn free_port() -> Result<u16> {
-    // The kernel may offer a port again before its broker has started.
-    static RECENT: Mutex<VecDeque<u16>> = Mutex::new(VecDeque::new());
-    let mut recent = RECENT.lock().expect("nobody panics holding it");
-    recent.truncate(256);
-    loop {
-        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("find a free port")?;
-        let port = listener.local_addr()?.port();
-        if !recent.contains(&port) {
-            recent.push_front(port);
-            return Ok(port);
-        }
-    }
+    const FIRST: u16 = 20_000;
+    const COUNT: u16 = 9_000;
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    // Test programs that run side by side begin at different ports.
+    let next = || std::process::id().wrapping_mul(997).wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed));
+    let mut ports = (0..COUNT).map(|_| FIRST + (next() % u32::from(COUNT)) as u16);
+    ports.find(|port| std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok()).context("find a free port")
 }
 
 #[expect(clippy::disallowed_methods, reason = "the process under test writes to a file that the test reads")]

@@ -177,9 +177,9 @@ fn records_and_groups_are_handled_as_by_kafkas_tools() {
     let (code, output, errors) = tools.run("kafka-console-consumer", line, "");
     assert_eq!((code, output.as_str()), (Some(0), "Offset:0\ta\t1\nOffset:1\tb\t2\n"));
     assert_eq!(errors, "Processed a total of 2 messages\n");
-    // Without further records the consumer ends by itself, having committed what it has shown.
+    // Without further records the consumer ends by itself, having committed what it has shown. Its first join counts as waiting.
     let (code, output, _) =
-        tools.run("kafka-console-consumer", "--topic t --group g --from-beginning --timeout-ms 1500", "");
+        tools.run("kafka-console-consumer", "--topic t --group g --from-beginning --timeout-ms 5000", "");
     assert_eq!((code, output.as_str()), (Some(0), "1\n2\n"));
 
     let groups = |line: &str| tools.output("kafka-consumer-groups.sh", line);

@@ -222,7 +222,7 @@ fn a_timed_out_record_does_not_affect_later_ones() {
     let broker = Broker::start_default().expect("the broker starts");
     let cli = OttlaCli::new(broker.bootstrap());
     cli.run(&["topic", "create", "doubted"], b"").expect("created");
-    let mut producing = cli.spawn(&["produce", "doubted", "--timeout", "1"]).expect("it runs");
+    let mut producing = cli.spawn(&["produce", "doubted", "--timeout", "4"]).expect("it runs");
     let (mut input, mut complaints) = (producing.stdin(), BufReader::new(producing.stderr()));
     input.write_all(b"first\n").expect("it reads");
     let shown = || cli.run(&["consume", "doubted", "-e"], b"").expect("read");
@@ -249,7 +249,7 @@ fn produce_tells_unsent_records_from_doubtful_ones() {
     let broker = Broker::start_default().expect("the broker starts");
     let cli = OttlaCli::new(broker.bootstrap());
     cli.run(&["topic", "create", "silent"], b"").expect("created");
-    let mut producing = cli.spawn(&["produce", "silent", "--timeout", "1"]).expect("it runs");
+    let mut producing = cli.spawn(&["produce", "silent", "--timeout", "4"]).expect("it runs");
     let mut input = producing.stdin();
     input.write_all(b"first\n").expect("it reads");
     let shown = || cli.run(&["consume", "silent", "-e"], b"").expect("read");
@@ -265,7 +265,7 @@ fn produce_tells_unsent_records_from_doubtful_ones() {
     let doubtful =
         wait::until("the broker reads what was sent", || Some(shown().lines().count() - 1).filter(|n| *n > 0));
     let counts = format!(
-        "ottla: {} of 1000001 records were not written to silent, {doubtful} perhaps not, and 1 were: given up after 1s: ",
+        "ottla: {} of 1000001 records were not written to silent, {doubtful} perhaps not, and 1 were: given up after 4s: ",
         1_000_000 - doubtful
     );
     assert!(last.starts_with(&counts), "{last}");

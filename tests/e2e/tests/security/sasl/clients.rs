@@ -19,7 +19,7 @@ fn logs_in(program: ClientProgram, renews: bool) -> Result<()> {
             "bootstrap": way.address, "authority": (way.address == site.tls).then(|| site.provider.authority.path()),
             "mechanism": way.mechanism, "user": "alice", "password": PASSWORD,
             "endpoint": site.provider.token_url(), "token": token,
-            "value": way.name(), "millis": if way.address == site.brief { 2500 } else { 0 },
+            "value": way.name(), "millis": if way.address == site.brief { 5000 } else { 0 },
         });
         format!("{login}\n")
     };

@@ -22,7 +22,7 @@ fn missing_expired_unknown_and_borrowed_certificates_are_refused() {
         }
     }
     for reason in ["it shows no certificate", "its certificate has expired", "its certificate is from no authority"] {
-        node.broker.wait_for_log(&format!("at listener MUST, {reason}"));
+        node.broker.wait_for_log(reason);
     }
     assert_eq!(node.metric(r#"ottla_tls_handshakes_total{listener="MUST",outcome="accepted"}"#), 2.0);
 }

@@ -20,6 +20,10 @@ use crate::copying::Preparation;
 use crate::partition::{Duty, State};
 use crate::{Error, Partition};
 
+/// The time for which a leader waits for a follower without room before that uses its reserve. A follower that can be spared has left the
+/// ISR by then.
+const AWAITED_MIN_MS: u64 = 1000;
+
 /// The end of a follower's log. A Fetch names it, and so does each report of what has become durable since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchPosition {
@@ -63,11 +67,13 @@ pub(crate) struct Following {
     /// True if a Fetch in this epoch has shown that the log does not diverge from the leader's.
     is_aligned: bool,
     durable_offset: OffsetWatch,
+    /// The offset of the last records that found no room, and the time at which they first did.
+    refused: Option<(Offset, Timestamp)>,
 }
 
 impl Following {
     pub(crate) fn new(leader_epoch: LeaderEpoch, durable_offset: Offset) -> Following {
-        Following { leader_epoch, is_aligned: false, durable_offset: OffsetWatch::new(durable_offset) }
+        Following { leader_epoch, is_aligned: false, durable_offset: OffsetWatch::new(durable_offset), refused: None }
     }
 
     pub(crate) fn leader_epoch(&self) -> LeaderEpoch {
@@ -76,6 +82,13 @@ impl Following {
 
     pub(crate) fn durable_offset(&self) -> &OffsetWatch {
         &self.durable_offset
+    }
+
+    /// Notes that the records at `offset` have found no room. Returns the milliseconds since they first did.
+    fn on_refused(&mut self, offset: Offset, now: Timestamp) -> u64 {
+        self.refused.take_if(|(earlier, _)| *earlier != offset);
+        let (_, since) = self.refused.get_or_insert((offset, now));
+        now.0.abs_diff(since.0)
     }
 }
 
@@ -150,6 +163,7 @@ impl Partition {
         now: Timestamp,
     ) -> Result<(), Error> {
         let room = self.check_room(fetched.records.len(), now);
+        let room = room.or_else(|refusal| self.may_use_reserve(position, &fetched, now).then_some(()).ok_or(refusal));
         let folder = self.lock_folder()?;
         let mut state = self.lock();
         let preparation = state.preparation(position, &fetched);
@@ -178,6 +192,18 @@ impl Partition {
         };
         self.publish_and_flush(state);
         followed.map_err(|error| self.on_append_error(error, now)).and(room)
+    }
+
+    /// True if records without room may use the room that is kept free, because the high watermark waits for them. Equal disks fill up
+    /// together, and without the leader's last records and markers no transaction could end.
+    fn may_use_reserve(&self, position: &FetchPosition, fetched: &Fetched, now: Timestamp) -> bool {
+        let refused_ms = match &mut self.lock().duty {
+            Duty::Follow(following) => following.on_refused(position.offset, now),
+            Duty::Lead(_) | Duty::None => return false,
+        };
+        let is_awaited = refused_ms >= AWAITED_MIN_MS && fetched.high_watermark <= position.offset;
+        let guard = self.home.load().durability.room_guard.clone();
+        is_awaited && guard.is_some_and(|guard| guard.leaves_half_of_reserve(fetched.records.len(), now))
     }
 
     /// Takes the high watermark from the leader's answer to a report of progress in `leader_epoch`.

@@ -60,6 +60,12 @@ impl RoomGuard {
         }
         Ok(())
     }
+
+    /// True if `bytes` of records leave half of the room that is kept free.
+    pub fn leaves_half_of_reserve(&self, bytes: usize, now: Timestamp) -> bool {
+        let room = self.health.measure_room(&*self.file_system, now).unwrap_or_default();
+        room.space.is_some_and(|space| space.free >= room.kept_free() / 2 + bytes as u64)
+    }
 }
 
 #[cfg(test)]
@@ -83,6 +89,7 @@ mod tests {
         }
         assert_eq!(len, 12 * MIB + 4096);
         assert!(health.room().full.is_some());
+        assert_eq!([1 << 20, 2 << 20].map(|bytes| guard.leaves_half_of_reserve(bytes, Timestamp(0))), [true, false]);
 
         guard.keep_free(Some(2 * MIB));
         guard.admit(4096, Timestamp(0)).unwrap();

@@ -62,6 +62,26 @@ fn a_coordinator_that_is_cut_off_gives_no_stable_offsets() {
     });
 }
 
+#[test]
+fn a_transaction_ends_although_all_disks_are_at_their_limit() {
+    run_seeds(1, async |cluster| {
+        for id in 1..=3 {
+            cluster.node(id).settings_mut().push(format!("log.dir.min.free.bytes={}", 64 << 20));
+        }
+        let mut producer = Producer::start(cluster, Protocol::NEWER).await;
+        producer.write(cluster, 1).await;
+        for id in 1..=3 {
+            let node = cluster.node(id);
+            node.disk().set_capacity(Some(node.used_bytes() + (60 << 20)));
+        }
+        // By then the nodes have measured their room again.
+        timer::sleep(Duration::from_secs(2)).await;
+        assert_eq!(cluster.produce(LEADER, "refused").await, Err(ErrorCode::KafkaStorageError));
+        producer.end(cluster, &producer.session.end(true)).await.expect("the commit succeeds");
+        assert_eq!(read_committed(cluster).await, [1]);
+    });
+}
+
 /// Commits record 1, and aborts a transaction with the records 2 and 3, between which the first EndTxn arrives once more. Returns the
 /// answer to that, and the records that a consumer gets.
 async fn commit_twice(cluster: &mut Cluster, protocol: Protocol) -> (Result<(), ErrorCode>, Vec<u64>) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ottla_base::testing::{HandClock, HandWorkers};
 use ottla_base::{BrokerEpoch, BrokerId, Instant, Lane, ProducerEpoch, ProducerId, SeededEntropy, TopicName, Uuid};
-use ottla_records::{BatchBuilder, Compression};
+use ottla_records::{BatchBuilder, Compression, EndTxnMarker, TransactionResult};
 use ottla_storage::disk::sim::{SimDisk, SimOptions, SyncFault};
 use ottla_storage::disk::{Disk, ensure_dir};
 use ottla_storage::{Access, DirectoryHealth, Flusher, FlusherSeams, LogConfig, LogEnvironment, LogOpenOptions};
@@ -134,16 +134,19 @@ impl Fixture {
     }
 
     fn read(&self) -> Result<ReadResult, Error> {
-        let request = ReadRequest {
-            from: Offset::ZERO,
-            bytes_max: usize::MAX,
-            at_least_one_batch: true,
-            isolation: Isolation::ReadUncommitted,
-            leader_epoch: None,
-            last_fetched_epoch: None,
-            access: Access::Map { loaded_bytes: usize::MAX, may_block: false },
-        };
-        self.partition.read(&request)
+        self.partition.read(&read_request())
+    }
+}
+
+fn read_request() -> ReadRequest {
+    ReadRequest {
+        from: Offset::ZERO,
+        bytes_max: usize::MAX,
+        at_least_one_batch: true,
+        isolation: Isolation::ReadUncommitted,
+        leader_epoch: None,
+        last_fetched_epoch: None,
+        access: Access::Map { loaded_bytes: usize::MAX, may_block: false },
     }
 }
 
@@ -423,6 +426,31 @@ fn a_batch_of_an_unknown_transaction_is_refused() {
     fixture.append(0).unwrap();
     fixture.workers.run_all();
     assert_eq!(fixture.partition.last_stable_offset(), Offset(1));
+}
+
+#[test]
+fn aborted_records_do_not_pass_for_committed_if_their_segment_is_deleted_during_the_read() {
+    let fixture = fixture(AckLevel::Appended);
+    let (partition, producer_id) = (fixture.partition.clone(), ProducerId(9));
+    let mut builder = BatchBuilder::default().producer(producer_id, ProducerEpoch(0), 0).transactional();
+    builder.append(NOW, None, Some(b"aborted"));
+    let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
+    for batch in [builder.build(), marker.to_batch(producer_id, ProducerEpoch(0), NOW)] {
+        partition.append_as_coordinator(batch.bytes(), LeaderEpoch(1), NOW).unwrap();
+    }
+    partition.lock().log.roll(NOW).unwrap();
+    fixture.workers.run_all();
+
+    fixture.disk.before_next_read(Box::new(move || {
+        drop(partition.delete_records(None).unwrap());
+        drop(partition.trim_to_log_start(NOW).unwrap());
+    }));
+    let request = ReadRequest { isolation: Isolation::ReadCommitted, access: Access::Copy, ..read_request() };
+    match fixture.partition.read(&request) {
+        Ok(read) => assert_eq!((read.record_count, read.aborted.len()), (2, 1)),
+        Err(error) => assert!(matches!(error, Error::Log(ottla_storage::Error::OffsetOutOfRange { .. })), "{error}"),
+    }
+    assert_eq!(fixture.partition.log().log_start_offset(), Offset(2));
 }
 
 #[test]

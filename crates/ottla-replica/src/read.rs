@@ -122,17 +122,19 @@ impl Partition {
         }
         let ReadRequest { bytes_max, at_least_one_batch, access, .. } = *request;
         let read_from = |from| {
-            let read = self.log().read(LogReadRequest { from, up_to, bytes_max, at_least_one_batch, access });
+            let of_log = LogReadRequest { from, up_to, bytes_max, at_least_one_batch, access };
+            let read = match request.isolation {
+                Isolation::ReadUncommitted => self.log().read(of_log).map(|read| (read, Vec::new())),
+                Isolation::ReadCommitted => self.log().read_with_aborted(of_log),
+            };
             read.map_err(|error| self.on_read_error(from, error))
         };
-        let mut read = read_from(request.from)?;
+        let (mut read, mut aborted) = read_from(request.from)?;
         // Some clients ask for the same offset again and again if a response has batches and no records.
         while read.end_offset < up_to && read.is_hollow {
-            read = read_from(read.end_offset)?;
+            (read, aborted) = read_from(read.end_offset)?;
         }
-        if request.isolation == Isolation::ReadCommitted && !read.bytes.is_empty() {
-            result.aborted = self.log().aborted_transactions(request.from..read.end_offset)?;
-        }
+        result.aborted = aborted;
         result.reaches_end = read.end_offset >= up_to;
         result.record_count = (read.end_offset - read.base_offset) as u64;
         result.records = read.bytes;

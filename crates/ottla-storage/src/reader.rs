@@ -196,51 +196,74 @@ impl LogReader {
     /// Errors: `NotInMemory` if data is not in memory and the read may not block, `OffsetOutOfRange` if `from` is below the log start
     /// offset or above the log end offset (a `from` above `up_to` is no error and returns nothing), `CorruptBatch`, `Disk`.
     pub fn read(&self, request: ReadRequest) -> Result<Read> {
-        match self.read_once(request) {
-            // A replica gives up much for damage, so a disk that has failed once is asked again.
-            Err(error) if error.needs_new_copy() && self.is_checked() => self.read_once(request).inspect_err(|error| {
-                if error.needs_new_copy() {
-                    self.shared.checks.damaged_from.lower_to(request.from);
-                }
-            }),
-            read => read,
-        }
+        self.noting_damage(request.from, |segments| self.read_batches(segments, &request))
     }
 
-    fn read_once(&self, request: ReadRequest) -> Result<Read> {
-        self.consistently(|segments| {
-            let available = self.available();
-            if request.from < available.start || request.from > available.end {
-                return Err(Error::OffsetOutOfRange { offset: request.from, available });
-            }
-            let bound = request.up_to.min(available.end);
-            for segment in segments_from(segments, request.from) {
-                if let Some(read) = self.read_segment(segment, &request, bound)? {
-                    return Ok(read);
-                }
-            }
-            Ok(Read::nothing(request.from))
+    /// Like [`LogReader::read`], and also returns the aborted transactions that have records among the batches. Both come from the same
+    /// segments: a deletion between two calls would make aborted records look committed.
+    pub fn read_with_aborted(&self, request: ReadRequest) -> Result<(Read, Vec<AbortedTxn>)> {
+        self.noting_damage(request.from, |segments| {
+            let read = self.read_batches(segments, &request)?;
+            let aborted = if read.bytes.is_empty() {
+                Vec::new()
+            } else {
+                self.find_aborted(segments, request.from..read.end_offset)?
+            };
+            Ok((read, aborted))
         })
     }
 
-    /// Returns the aborted transactions that have records in `offsets`, ordered by the offset of their marker. A marker follows its
-    /// transaction's records, so segments are searched from `offsets.start` on until an entry shows that no older transaction is open.
+    /// Returns the aborted transactions that have records in `offsets`, ordered by the offset of their marker.
     ///
-    /// Source: Kafka `LocalLog.collectAbortedTransactions`.
+    /// Errors: `InvalidFile` for a damaged index, `Disk`.
     pub fn aborted_transactions(&self, offsets: Range<Offset>) -> Result<Vec<AbortedTxn>> {
-        self.consistently(|segments| {
-            let mut found = Vec::new();
-            for segment in segments_from(segments, offsets.start) {
-                if segment.collect_aborted(&*self.shared.environment.disk, &offsets, &mut found)? {
-                    break;
-                }
+        self.noting_damage(offsets.start, |segments| self.find_aborted(segments, offsets.clone()))
+    }
+
+    fn read_batches(&self, segments: &[Arc<Segment>], request: &ReadRequest) -> Result<Read> {
+        let available = self.available();
+        if request.from < available.start || request.from > available.end {
+            return Err(Error::OffsetOutOfRange { offset: request.from, available });
+        }
+        let bound = request.up_to.min(available.end);
+        for segment in segments_from(segments, request.from) {
+            if let Some(read) = self.read_segment(segment, request, bound)? {
+                return Ok(read);
             }
-            Ok(found)
-        })
+        }
+        Ok(Read::nothing(request.from))
+    }
+
+    /// A marker follows its transaction's records, so segments are searched from `offsets.start` on until an entry shows that no older
+    /// transaction is open. Source: Kafka `LocalLog.collectAbortedTransactions`.
+    fn find_aborted(&self, segments: &[Arc<Segment>], offsets: Range<Offset>) -> Result<Vec<AbortedTxn>> {
+        let mut found = Vec::new();
+        for segment in segments_from(segments, offsets.start) {
+            if segment.collect_aborted(&*self.shared.environment.disk, &offsets, &mut found)? {
+                break;
+            }
+        }
+        Ok(found)
     }
 
     fn available(&self) -> Range<Offset> {
         self.log_start_offset()..self.log_end_offset()
+    }
+
+    /// Runs `read` [consistently](LogReader::consistently). If it meets damage that other replicas can repair, the log counts as damaged
+    /// from `from` on.
+    fn noting_damage<T>(&self, from: Offset, read: impl Fn(&[Arc<Segment>]) -> Result<T>) -> Result<T> {
+        match self.consistently(&read) {
+            // A replica gives up much for damage, so a disk that has failed once is asked again.
+            Err(error) if error.needs_new_copy() && self.is_checked() => {
+                self.consistently(&read).inspect_err(|error| {
+                    if error.needs_new_copy() {
+                        self.shared.checks.damaged_from.lower_to(from);
+                    }
+                })
+            }
+            read => read,
+        }
     }
 
     /// Runs `read` with the current segments, and repeats it if a truncation, a compaction or a deletion has interfered.

@@ -289,7 +289,7 @@ impl Recovery<'_> {
     }
 
     /// Opens all segments of the folder, each up to the base offset of the next one, the last one up to the end of its file. Rebuilds
-    /// missing indexes.
+    /// missing and damaged indexes.
     fn open_all(&self, folder: &Folder) -> Result<Vec<Arc<Segment>>> {
         let mut segments = Vec::with_capacity(folder.segments.len());
         for (at, base_offset) in folder.segments.iter().enumerate() {
@@ -301,6 +301,8 @@ impl Recovery<'_> {
             segments.push(segment.clone());
             if at + 1 < folder.segments.len() && self.lacks_index(&segment)? {
                 self.rebuild_indexes(folder, &segments)?;
+            } else if segment.has_damaged_txn_index(self.disk())? {
+                self.complete_txn_index(folder, &segments)?;
             }
         }
         Ok(segments)
@@ -318,22 +320,38 @@ impl Recovery<'_> {
         Ok(false)
     }
 
-    /// Rebuilds the indexes of the last of `segments` from its batch headers. Transactions that were open at its start come from a
-    /// snapshot, or from the headers of the segments since the newest one. Indexing stops at a damaged batch without an error; whoever
+    /// Rebuilds the indexes of the last of `segments` from its batch headers. Indexing stops at a damaged batch without an error; whoever
     /// reads that batch gets it.
     fn rebuild_indexes(&self, folder: &Folder, segments: &[Arc<Segment>]) -> Result<()> {
-        let (segment, older) = segments.split_last().expect("a segment to index");
+        let segment = segments.last().expect("a segment to index");
         tracing::warn!(segment = %segment.path(LOG).display(), "an index is missing or damaged and is rebuilt");
         segment.truncate_indexes(self.disk(), segment.base_offset())?;
+        self.replay_up_to_last(folder, segments)?.replay_segment(segment, true, Offset::MAX)?;
+        segment.write_indexes(self.disk(), true)?;
+        segment.sync_indexes(self.disk())?;
+        Ok(self.disk().sync_dir(self.directory)?)
+    }
+
+    /// Adds the aborted transactions behind the valid entries in the `.txnindex` of the last of `segments`. Those entries stay where they
+    /// are: a power cut may have torn the file, and the next one must not lose what was durable.
+    fn complete_txn_index(&self, folder: &Folder, segments: &[Arc<Segment>]) -> Result<()> {
+        let segment = segments.last().expect("a segment to index");
+        tracing::warn!(index = %segment.path(TXN_INDEX).display(), "an index is damaged and is rebuilt");
+        self.replay_up_to_last(folder, segments)?.replay_segment(segment, false, Offset::MAX)?;
+        segment.trim_txn_index(self.disk())?;
+        Ok(segment.sync_indexes(self.disk())?)
+    }
+
+    /// Returns a replay that knows the transactions which are open where the last of `segments` begins. They come from a snapshot, or from
+    /// the headers of the segments since the newest one.
+    fn replay_up_to_last(&self, folder: &Folder, segments: &[Arc<Segment>]) -> Result<Replay<'_>> {
+        let (segment, older) = segments.split_last().expect("a segment to index");
         let (from, epochs) = (segments[0].base_offset(), Some(LeaderEpochs::default()));
         let mut replay = self.start_replay(folder, segment.base_offset(), from, epochs)?;
         for older in segments_from(older, replay.snapshot_offset()) {
             replay.replay_segment(older, false, Offset::MAX)?;
         }
-        replay.replay_segment(segment, true, Offset::MAX)?;
-        segment.write_indexes(self.disk(), true)?;
-        segment.sync_indexes(self.disk())?;
-        Ok(self.disk().sync_dir(self.directory)?)
+        Ok(replay)
     }
 
     /// Finds and publishes the end offset of the last segment after a clean stop; `None` if its file is damaged.

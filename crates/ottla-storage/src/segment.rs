@@ -111,7 +111,7 @@ impl Segment {
         let indexes = Indexes {
             offsets: SortedIndex::on_file(file_len(disk, &file_names::path(&directory, base_offset, OFFSET_INDEX))?),
             times: SortedIndex::on_file(file_len(disk, &file_names::path(&directory, base_offset, TIME_INDEX))?),
-            aborted: None,
+            aborted: Aborted::of(&txn::read(disk, &file_names::path(&directory, base_offset, TXN_INDEX))?),
             is_dirty: false,
             bytes_since_entry: 0,
             largest: None,
@@ -319,13 +319,24 @@ impl Segment {
     /// Adds a transaction that was aborted by a marker in this segment to the `.txnindex` file, unless it is listed already.
     pub(crate) fn index_aborted(&self, disk: &dyn Disk, aborted: AbortedTxn) -> disk::Result<()> {
         let mut indexes = self.indexes.lock();
-        let path = self.path(TXN_INDEX);
-        let listed = self.listed_aborted(disk, &mut indexes)?;
+        let listed = indexes.aborted;
         if listed.last_offset.is_none_or(|last_offset| last_offset < aborted.last_offset) {
-            txn::append(disk, &path, listed.count, aborted)?;
-            indexes.aborted = Some(Aborted { count: listed.count + 1, last_offset: Some(aborted.last_offset) });
+            txn::append(disk, &self.path(TXN_INDEX), listed.count, aborted)?;
+            indexes.aborted = Aborted { count: listed.count + 1, last_offset: Some(aborted.last_offset) };
         }
         Ok(())
+    }
+
+    /// True if the `.txnindex` file has bytes behind its valid entries.
+    pub(crate) fn has_damaged_txn_index(&self, disk: &dyn Disk) -> disk::Result<bool> {
+        let valid_len = u64::from(self.indexes.lock().aborted.count) * txn::ENTRY_LEN as u64;
+        Ok(file_len(disk, &self.path(TXN_INDEX))?.is_some_and(|len| len != valid_len))
+    }
+
+    /// Cuts off the bytes behind the valid entries of the `.txnindex` file.
+    pub(crate) fn trim_txn_index(&self, disk: &dyn Disk) -> disk::Result<()> {
+        let count = self.indexes.lock().aborted.count;
+        txn::truncate(disk, &self.path(TXN_INDEX), count)
     }
 
     /// Removes the index entries for `end_offset` and above, in the files too. Batches behind the last remaining entry must be indexed
@@ -353,7 +364,7 @@ impl Segment {
         let aborted = txn::read(disk, &path)?;
         let kept = Aborted::of(&aborted[..aborted.partition_point(|entry| entry.last_offset < end_offset)]);
         txn::truncate(disk, &path, kept.count)?;
-        indexes.aborted = Some(kept);
+        indexes.aborted = kept;
         Ok(())
     }
 

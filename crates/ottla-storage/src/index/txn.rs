@@ -10,6 +10,7 @@ use std::path::Path;
 use ottla_base::{Offset, ProducerId};
 
 use crate::disk::{self, Disk, Open};
+use crate::error::{Error, Result};
 
 pub(crate) const ENTRY_LEN: usize = 34;
 const VERSION: i16 = 0;
@@ -62,20 +63,23 @@ pub(crate) fn read(disk: &dyn Disk, path: &Path) -> disk::Result<Vec<AbortedTxn>
 
 /// Adds those of the first `count` entries to `found` whose transactions have records in `offsets`. Returns true if no later marker can end
 /// such a transaction. Every `read_committed` Fetch comes here, so this reads only the entries from `offsets.start` on.
+///
+/// Errors: `InvalidFile` for an invalid entry, `Disk`.
 pub(crate) fn collect(
     disk: &dyn Disk,
     path: &Path,
     count: u32,
     offsets: &Range<Offset>,
     found: &mut Vec<AbortedTxn>,
-) -> disk::Result<bool> {
+) -> Result<bool> {
     let file = disk.open(path, Open::Read)?;
     let mut buffer = [0; CHUNK_ENTRIES as usize * ENTRY_LEN];
     // A truncation may have shortened the file since it was counted.
-    let mut read = |first: u32, number: u32| -> disk::Result<Vec<AbortedTxn>> {
+    let mut read = |first: u32, number: u32| -> Result<Vec<AbortedTxn>> {
         let buffer = &mut buffer[..number as usize * ENTRY_LEN];
         let len = file.read_at(buffer, u64::from(first) * ENTRY_LEN as u64)?;
-        Ok(entries(&buffer[..len]))
+        let valid = entries(&buffer[..len]);
+        if valid.len() == len / ENTRY_LEN { Ok(valid) } else { Err(Error::invalid_file(path, "an entry is damaged")) }
     };
     let (mut low, mut high) = (0, count);
     while high - low > CHUNK_ENTRIES {

@@ -239,6 +239,7 @@ impl Log {
         let environment = self.environment.clone();
         let disk = &*environment.disk;
         let base_offset = self.log_end_offset();
+        self.drop_unpublished()?;
         self.write_indexes(true)?;
         self.active.release_allocation(disk, &environment.segment_cache)?;
         self.failed_roll_offset = Some(base_offset);

@@ -57,14 +57,14 @@ impl Log {
         Ok(true)
     }
 
-    /// Cuts the active segment's file to its published size. A failed append may have left bytes behind that size, which a clean start
-    /// could not tell from a torn batch.
+    /// Cuts the active segment's file to its published size. A failed append may have left bytes behind that size, which a start
+    /// would take for a torn batch, or for one whose offsets the next segment has too.
     ///
     /// Errors: `Disk`, also if the file is no longer in its folder although its handle still works.
-    fn drop_unpublished(&mut self) -> Result<()> {
+    pub(super) fn drop_unpublished(&mut self) -> Result<()> {
         let size = self.active.published().size;
         let path = self.active.path(LOG);
-        let len = file_len(self.disk(), &path)?.ok_or_else(|| disk::Error::not_found("close", &path))?;
+        let len = file_len(self.disk(), &path)?.ok_or_else(|| disk::Error::not_found("finish", &path))?;
         if self.rot.is_none() && len != size {
             self.active.file(self.disk(), &self.environment.segment_cache)?.set_len(size)?;
             self.active.set_dirty(true);

@@ -141,6 +141,11 @@ impl Log {
             && segment.published().end_offset <= self.whole_up_to()
     }
 
+    /// The number of truncations so far.
+    pub(crate) fn truncations(&self) -> u64 {
+        self.truncations
+    }
+
     /// Puts `compacted` in the place of the segments that have its offsets.
     pub(crate) fn swap_in(&mut self, compacted: Arc<Segment>) {
         let mut segments = self.segments().to_vec();

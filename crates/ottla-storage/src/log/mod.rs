@@ -115,6 +115,8 @@ pub struct Log {
     checkpointed: Offset,
     checkpointed_log_start_max: Offset,
     compacted: Progress,
+    /// The number of truncations since the log was opened.
+    truncations: u64,
     copy_epoch: Option<LeaderEpoch>,
     rot: Option<Rot>,
     /// The offset of the first missing record that has others behind it.
@@ -233,6 +235,7 @@ impl Log {
             checkpointed: recovery_point.min(durable_offset),
             checkpointed_log_start_max: options.log_start_offset,
             compacted,
+            truncations: 0,
             copy_epoch,
             rot: recovered.rot.map(|at| Rot { at, recovery_point }),
             first_gap: recovered.missing.first().map(|gap| gap.start),

@@ -61,6 +61,7 @@ impl Log {
         self.mark_if_lacking()?;
         self.void_recovery_point(cut.end_offset)?;
         self.forget_compaction_above(last.base_offset())?;
+        self.truncations += 1;
         let before = self.hide_from_readers(&segments[..kept], &cut);
         if self.shared.mapped_end.get() <= cut.end_offset {
             self.truncate_in_place(last, cut.position).map_err(half_removed)?;

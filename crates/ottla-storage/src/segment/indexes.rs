@@ -10,8 +10,8 @@ use crate::index::{OFFSET_ENTRY_LEN, OffsetEntry, TIME_ENTRY_LEN, TimeEntry};
 pub(super) struct Indexes {
     pub(super) offsets: SortedIndex<OFFSET_ENTRY_LEN, OffsetEntry>,
     pub(super) times: SortedIndex<TIME_ENTRY_LEN, TimeEntry>,
-    /// The extent of the `.txnindex` file; `None` if it has not been read yet.
-    pub(super) aborted: Option<Aborted>,
+    /// The extent of the `.txnindex` file. It is known from the start, so that a file which is gone cannot pass for one without entries.
+    pub(super) aborted: Aborted,
     /// True if entries were written that no flush has been asked to sync yet.
     pub(super) is_dirty: bool,
     pub(super) bytes_since_entry: u64,
@@ -39,7 +39,7 @@ impl Indexes {
         Indexes {
             offsets: SortedIndex::empty(),
             times: SortedIndex::empty(),
-            aborted: Some(Aborted::default()),
+            aborted: Aborted::default(),
             is_dirty: false,
             bytes_since_entry: 0,
             largest: None,

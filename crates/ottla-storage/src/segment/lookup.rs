@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ottla_base::{Offset, Timestamp};
 use ottla_records::{HEADER_LEN, Header};
 
-use super::indexes::{Aborted, Indexes};
+use super::indexes::Aborted;
 use super::{BatchEnd, Segment};
 use crate::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch};
 use crate::disk::{self, Disk, File};
@@ -197,20 +197,12 @@ impl Segment {
         disk: &dyn Disk,
         offsets: &Range<Offset>,
         found: &mut Vec<AbortedTxn>,
-    ) -> disk::Result<bool> {
-        let Aborted { count, last_offset } = self.listed_aborted(disk, &mut self.indexes.lock())?;
+    ) -> Result<bool> {
+        let Aborted { count, last_offset } = self.indexes.lock().aborted;
         if last_offset.is_none_or(|last_offset| last_offset < offsets.start) {
             return Ok(false);
         }
         txn::collect(disk, &self.path(TXN_INDEX), count, offsets, found)
-    }
-
-    /// The extent of the `.txnindex` file, which is read the first time.
-    pub(super) fn listed_aborted(&self, disk: &dyn Disk, indexes: &mut Indexes) -> disk::Result<Aborted> {
-        match indexes.aborted {
-            Some(listed) => Ok(listed),
-            None => Ok(*indexes.aborted.insert(Aborted::of(&txn::read(disk, &self.path(TXN_INDEX))?))),
-        }
     }
 
     /// Returns the timestamp of the first batch, from which the segment's age is counted; `None` if there is no batch or it has no

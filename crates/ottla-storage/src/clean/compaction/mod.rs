@@ -89,6 +89,9 @@ pub struct Compaction {
     sources: VecDeque<Arc<Segment>>,
     /// The last segment with records in the key map. If it is truncated, the map may name records that are gone.
     newest: Arc<Segment>,
+    /// The log's truncations when the compaction was planned. A further one may remove a marker, and with it the knowledge that records
+    /// in these segments are aborted.
+    truncations: u64,
     keys: KeyMap,
     filter: Filter,
     phase: Phase,
@@ -125,6 +128,7 @@ impl Compaction {
             step_bytes: options.step_bytes,
             sources: segments.into(),
             newest,
+            truncations: log.truncations(),
             filter,
             phase: Phase::Map,
             copy_from: log.log_start_offset(),
@@ -149,7 +153,11 @@ impl Compaction {
 
     /// True if `error`, of [`Compaction::work`], only says that records were deleted from `log` or truncated meanwhile.
     pub fn was_overtaken(&self, log: &Log, error: &Error) -> bool {
-        matches!(error, Error::OffsetOutOfRange { .. }) || !log.may_compact(&self.newest)
+        matches!(error, Error::OffsetOutOfRange { .. }) || self.is_outdated(log)
+    }
+
+    fn is_outdated(&self, log: &Log) -> bool {
+        log.truncations() != self.truncations || !log.may_compact(&self.newest)
     }
 
     /// Works through [`CompactionOptions::step_bytes`] of the log. Blocks; needs no lock.
@@ -170,7 +178,8 @@ impl Compaction {
     pub fn swap<L: DerefMut<Target = Log>>(&mut self, lock: impl Fn() -> L) -> Result<(), SwapError> {
         assert_eq!(self.phase, Phase::Swap, "the new segment is complete");
         let staged = self.staged.as_ref().expect("a segment waits for its swap");
-        if ![&staged.replaced()[0], &self.newest].into_iter().all(|segment| lock().may_compact(segment)) {
+        let is_possible = |log: &Log| !self.is_outdated(log) && log.may_compact(&staged.replaced()[0]);
+        if !is_possible(&lock()) {
             self.abandon();
             return Ok(());
         }

@@ -128,6 +128,11 @@ impl SimDisk {
         self.state.lock().on_each_io(hook);
     }
 
+    /// Calls `hook` before the next read of a file, as if another thread had its turn then. The hook may use this disk.
+    pub fn before_next_read(&self, hook: Box<dyn FnOnce() + Send>) {
+        self.state.lock().before_read = Some(hook);
+    }
+
     /// Changes the capacity in bytes. Existing data stays, even if it is larger.
     pub fn set_capacity(&self, capacity: Option<u64>) {
         self.state.lock().set_capacity(capacity);
@@ -303,6 +308,8 @@ impl File for SimFile {
     }
 
     fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<usize> {
+        let hook = self.disk.lock().before_read.take();
+        hook.into_iter().for_each(|hook| hook());
         self.run("read", |state| state.read(self.inode, buffer, position))
     }
 

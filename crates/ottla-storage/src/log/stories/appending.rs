@@ -257,6 +257,19 @@ fn an_aborted_transaction_is_listed_and_a_committed_one_is_not() {
 }
 
 #[test]
+fn a_marker_whose_index_entry_fails_does_not_stay_in_a_closed_segment() {
+    let fixture = Fixture::new();
+    let mut log = fixture.create();
+    log.append(&transactional(1, 0, &["0"]), LeaderEpoch(0), NOW).unwrap();
+    fixture.disk.fail_next_open();
+    log.append(&marker(1, TransactionResult::Abort), LeaderEpoch(0), NOW).unwrap_err();
+    log.roll(NOW).unwrap();
+    append_numbers(&mut log, 1);
+    log.close().unwrap();
+    assert_eq!(read_all(&fixture.reopen().reader()), numbers(0..2));
+}
+
+#[test]
 fn compressed_batches_are_stored_unchanged() {
     let fixture = Fixture::new();
     let mut log = fixture.create();

@@ -1,7 +1,7 @@
 //! Tests of the rules of compaction. `compaction_crashes.rs` compares random logs with a model.
 
-use ottla_base::{LeaderEpoch, Offset, Timestamp};
-use ottla_records::{Batch, BatchBuilder, batches};
+use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
+use ottla_records::{Batch, BatchBuilder, TransactionResult, batches};
 use parking_lot::Mutex;
 
 use super::fixture::*;
@@ -236,6 +236,21 @@ fn a_compaction_goes_on_behind_deleted_records_and_ends_after_a_truncation() {
         log.delete_below_log_start(Offset::MAX).rename().unwrap();
     });
     assert_eq!(table.records(), "c=2");
+}
+
+#[test]
+fn aborted_records_replace_nothing_if_their_marker_is_cut_off_during_a_compaction() {
+    let table = Table::with(EAGER);
+    table.append(0, "a=committed");
+    let mut aborted = BatchBuilder::default().producer(ProducerId(1), ProducerEpoch(0), 0).transactional();
+    aborted.append(NOW, Some(b"a"), Some(b"aborted"));
+    table.log.lock().append(&validated(aborted.build()), LeaderEpoch(0), NOW).unwrap();
+    table.segment(0, "b=1");
+    table.log.lock().append(&marker(1, TransactionResult::Abort), LeaderEpoch(0), NOW).unwrap();
+    table.append(0, "b=2");
+    // After a start, the log no longer knows that a marker lies above the high watermark.
+    table.compact_after(|log| assert!(log.truncate_to(Offset(3), NOW).unwrap()));
+    assert_eq!(table.records(), "a=committed a=aborted b=1");
 }
 
 #[test]

@@ -67,13 +67,11 @@ pub(crate) struct Following {
     /// True if a Fetch in this epoch has shown that the log does not diverge from the leader's.
     is_aligned: bool,
     durable_offset: OffsetWatch,
-    /// The offset of the last records that found no room, and the time at which they first did.
-    refused: Option<(Offset, Timestamp)>,
 }
 
 impl Following {
     pub(crate) fn new(leader_epoch: LeaderEpoch, durable_offset: Offset) -> Following {
-        Following { leader_epoch, is_aligned: false, durable_offset: OffsetWatch::new(durable_offset), refused: None }
+        Following { leader_epoch, is_aligned: false, durable_offset: OffsetWatch::new(durable_offset) }
     }
 
     pub(crate) fn leader_epoch(&self) -> LeaderEpoch {
@@ -82,13 +80,6 @@ impl Following {
 
     pub(crate) fn durable_offset(&self) -> &OffsetWatch {
         &self.durable_offset
-    }
-
-    /// Notes that the records at `offset` have found no room. Returns the milliseconds since they first did.
-    fn on_refused(&mut self, offset: Offset, now: Timestamp) -> u64 {
-        self.refused.take_if(|(earlier, _)| *earlier != offset);
-        let (_, since) = self.refused.get_or_insert((offset, now));
-        now.0.abs_diff(since.0)
     }
 }
 
@@ -119,6 +110,13 @@ impl State {
             Duty::Follow(following) if current == *position => Some((&mut self.log, following)),
             _ => None,
         }
+    }
+
+    /// Notes that the records at `offset` have found no room. Returns the milliseconds since they first did.
+    fn on_refused(&mut self, offset: Offset, now: Timestamp) -> u64 {
+        self.refused.take_if(|(earlier, _)| *earlier != offset);
+        let (_, since) = self.refused.get_or_insert((offset, now));
+        now.0.abs_diff(since.0)
     }
 
     /// Moves the high watermark to that of the leader, but not past the own log end, and not before a Fetch has shown that the records
@@ -197,10 +195,7 @@ impl Partition {
     /// True if records without room may use the room that is kept free, because the high watermark waits for them. Equal disks fill up
     /// together, and without the leader's last records and markers no transaction could end.
     fn may_use_reserve(&self, position: &FetchPosition, fetched: &Fetched, now: Timestamp) -> bool {
-        let refused_ms = match &mut self.lock().duty {
-            Duty::Follow(following) => following.on_refused(position.offset, now),
-            Duty::Lead(_) | Duty::None => return false,
-        };
+        let refused_ms = self.lock().on_refused(position.offset, now);
         let is_awaited = refused_ms >= AWAITED_MIN_MS && fetched.high_watermark <= position.offset;
         let guard = self.home.load().durability.room_guard.clone();
         is_awaited && guard.is_some_and(|guard| guard.leaves_half_of_reserve(fetched.records.len(), now))

@@ -129,6 +129,8 @@ pub(crate) struct State {
     pub(crate) is_added: bool,
     /// True while a copy in another directory takes the place of the log. Appends wait for the lock of the folder meanwhile.
     pub(crate) is_switching: bool,
+    /// The offset of the last fetched records that found no room, and the time at which they first did, under whichever leader.
+    pub(crate) refused: Option<(Offset, Timestamp)>,
 }
 
 /// The part that this replica takes in the partition.
@@ -189,6 +191,7 @@ impl Partition {
                 duty: Duty::None,
                 is_added: false,
                 is_switching: false,
+                refused: None,
                 high_watermark,
                 partition_epoch: PartitionEpoch(0),
                 assigned_ack_level: AckLevel::Durable,

@@ -18,10 +18,11 @@
 //! - The producers' state is replayed from the batch headers behind the newest snapshot that is not above the recovery point. Index entries
 //!   are trusted only below that snapshot, because they are synced before the recovery point passes it; the others are rebuilt.
 //!
-//! This module knows the files of a folder and the order of the steps. `replay.rs` walks the batches, `salvage.rs` examines the bytes that
-//! are cut off.
+//! This module knows the files of a folder and the order of the steps. `indexes.rs` opens the segments and rebuilds damaged indexes,
+//! `replay.rs` walks the batches, `salvage.rs` examines the bytes that are cut off.
 
 mod folder;
+mod indexes;
 mod replay;
 mod salvage;
 
@@ -33,13 +34,12 @@ use ottla_base::Offset;
 
 use crate::LogConfig;
 use crate::clean::compaction;
-use crate::disk::{self, Disk, atomic_write, file_len, remove_if_there};
+use crate::disk::{self, Disk, atomic_write, remove_if_there};
 use crate::environment::LogEnvironment;
 use crate::epochs::LeaderEpochs;
 use crate::error::{Error, Result};
 use crate::file_copy::rewrite;
 use crate::file_names::{self, CUT, EPOCHS, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TRUNCATION, TXN_INDEX};
-use crate::index::{OFFSET_ENTRY_LEN, TIME_ENTRY_LEN};
 use crate::log::{DirtyFiles, LogOpenOptions};
 use crate::producers::Producers;
 use crate::segment::{Published, Segment, segments_from};
@@ -288,72 +288,6 @@ impl Recovery<'_> {
         Ok((self.finish(segments, replay, log_start_offset, end_offset, durable_offset, dirty_files), recovered))
     }
 
-    /// Opens all segments of the folder, each up to the base offset of the next one, the last one up to the end of its file. Rebuilds
-    /// missing and damaged indexes.
-    fn open_all(&self, folder: &Folder) -> Result<Vec<Arc<Segment>>> {
-        let mut segments = Vec::with_capacity(folder.segments.len());
-        for (at, base_offset) in folder.segments.iter().enumerate() {
-            let size = file_len(self.disk(), &file_names::path(self.directory, *base_offset, LOG))?;
-            let size = size.unwrap_or(0).min(u64::from(u32::MAX));
-            let end_offset = folder.segments.get(at + 1).copied().unwrap_or(*base_offset);
-            let published = Published { end_offset, size };
-            let segment = Arc::new(Segment::open(self.disk(), self.directory.clone(), *base_offset, published)?);
-            segments.push(segment.clone());
-            if at + 1 < folder.segments.len() && self.lacks_index(&segment)? {
-                self.rebuild_indexes(folder, &segments)?;
-            } else if segment.has_damaged_txn_index(self.disk())? {
-                self.complete_txn_index(folder, &segments)?;
-            }
-        }
-        Ok(segments)
-    }
-
-    /// True if an index file is missing or its length is not a multiple of its entries' size. Source: Kafka `LogLoader.recoverSegment`,
-    /// `OffsetIndex.sanityCheck`.
-    fn lacks_index(&self, segment: &Segment) -> Result<bool> {
-        for (suffix, entry_len) in [(OFFSET_INDEX, OFFSET_ENTRY_LEN), (TIME_INDEX, TIME_ENTRY_LEN)] {
-            let len = file_len(self.disk(), &segment.path(suffix))?;
-            if len.is_none_or(|len| len % entry_len as u64 != 0) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Rebuilds the indexes of the last of `segments` from its batch headers. Indexing stops at a damaged batch without an error; whoever
-    /// reads that batch gets it.
-    fn rebuild_indexes(&self, folder: &Folder, segments: &[Arc<Segment>]) -> Result<()> {
-        let segment = segments.last().expect("a segment to index");
-        tracing::warn!(segment = %segment.path(LOG).display(), "an index is missing or damaged and is rebuilt");
-        segment.truncate_indexes(self.disk(), segment.base_offset())?;
-        self.replay_up_to_last(folder, segments)?.replay_segment(segment, true, Offset::MAX)?;
-        segment.write_indexes(self.disk(), true)?;
-        segment.sync_indexes(self.disk())?;
-        Ok(self.disk().sync_dir(self.directory)?)
-    }
-
-    /// Adds the aborted transactions behind the valid entries in the `.txnindex` of the last of `segments`. Those entries stay where they
-    /// are: a power cut may have torn the file, and the next one must not lose what was durable.
-    fn complete_txn_index(&self, folder: &Folder, segments: &[Arc<Segment>]) -> Result<()> {
-        let segment = segments.last().expect("a segment to index");
-        tracing::warn!(index = %segment.path(TXN_INDEX).display(), "an index is damaged and is rebuilt");
-        self.replay_up_to_last(folder, segments)?.replay_segment(segment, false, Offset::MAX)?;
-        segment.trim_txn_index(self.disk())?;
-        Ok(segment.sync_indexes(self.disk())?)
-    }
-
-    /// Returns a replay that knows the transactions which are open where the last of `segments` begins. They come from a snapshot, or from
-    /// the headers of the segments since the newest one.
-    fn replay_up_to_last(&self, folder: &Folder, segments: &[Arc<Segment>]) -> Result<Replay<'_>> {
-        let (segment, older) = segments.split_last().expect("a segment to index");
-        let (from, epochs) = (segments[0].base_offset(), Some(LeaderEpochs::default()));
-        let mut replay = self.start_replay(folder, segment.base_offset(), from, epochs)?;
-        for older in segments_from(older, replay.snapshot_offset()) {
-            replay.replay_segment(older, false, Offset::MAX)?;
-        }
-        Ok(replay)
-    }
-
     /// Finds and publishes the end offset of the last segment after a clean stop; `None` if its file is damaged.
     fn find_end(&self, last: &Arc<Segment>) -> Result<Option<Offset>> {
         let file = last.file(self.disk(), &self.environment.segment_cache)?;
@@ -402,11 +336,11 @@ impl Recovery<'_> {
         Ok(end)
     }
 
-    /// Reads the leader epochs from their file; `None` if the file is damaged and they must be rebuilt from the batches.
+    /// Reads the leader epochs from their file; `None` if the file is missing or damaged and they must be rebuilt from the batches.
     fn read_epochs(&self) -> Result<Option<LeaderEpochs>> {
         let path = self.directory.join(EPOCHS);
         let Some(bytes) = disk::read_file(self.disk(), &path, u64::from(u32::MAX))? else {
-            return Ok(Some(LeaderEpochs::default()));
+            return Ok(None);
         };
         let epochs = LeaderEpochs::decode(&bytes);
         Ok(epochs

@@ -333,12 +333,6 @@ impl Segment {
         Ok(file_len(disk, &self.path(TXN_INDEX))?.is_some_and(|len| len != valid_len))
     }
 
-    /// Cuts off the bytes behind the valid entries of the `.txnindex` file.
-    pub(crate) fn trim_txn_index(&self, disk: &dyn Disk) -> disk::Result<()> {
-        let count = self.indexes.lock().aborted.count;
-        txn::truncate(disk, &self.path(TXN_INDEX), count)
-    }
-
     /// Removes the index entries for `end_offset` and above, in the files too. Batches behind the last remaining entry must be indexed
     /// again.
     pub(crate) fn truncate_indexes(&self, disk: &dyn Disk, end_offset: Offset) -> disk::Result<()> {
@@ -363,6 +357,10 @@ impl Segment {
         let path = self.path(TXN_INDEX);
         let aborted = txn::read(disk, &path)?;
         let kept = Aborted::of(&aborted[..aborted.partition_point(|entry| entry.last_offset < end_offset)]);
+        if kept.count as usize == aborted.len() && kept.count < indexes.aborted.count {
+            // Entries below the cut may be damaged. The file stays as it is, so that the next start rebuilds it.
+            return Err(disk::Error::new("read all entries of", &path, disk::Cause::UnexpectedEnd));
+        }
         txn::truncate(disk, &path, kept.count)?;
         indexes.aborted = kept;
         Ok(())

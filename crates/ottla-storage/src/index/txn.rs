@@ -74,12 +74,11 @@ pub(crate) fn collect(
 ) -> Result<bool> {
     let file = disk.open(path, Open::Read)?;
     let mut buffer = [0; CHUNK_ENTRIES as usize * ENTRY_LEN];
-    // A truncation may have shortened the file since it was counted.
     let mut read = |first: u32, number: u32| -> Result<Vec<AbortedTxn>> {
         let buffer = &mut buffer[..number as usize * ENTRY_LEN];
-        let len = file.read_at(buffer, u64::from(first) * ENTRY_LEN as u64)?;
-        let valid = entries(&buffer[..len]);
-        if valid.len() == len / ENTRY_LEN { Ok(valid) } else { Err(Error::invalid_file(path, "an entry is damaged")) }
+        file.read_exact_at(buffer, u64::from(first) * ENTRY_LEN as u64)?;
+        let valid = entries(buffer);
+        if valid.len() == number as usize { Ok(valid) } else { Err(Error::invalid_file(path, "an entry is damaged")) }
     };
     let (mut low, mut high) = (0, count);
     while high - low > CHUNK_ENTRIES {

@@ -6,7 +6,9 @@ use ottla_base::Offset;
 
 use crate::disk::{Disk, TEMPORARY_SUFFIX};
 use crate::error::{Error, Result};
-use crate::file_names::{self, CLEANED, DELETED, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TXN_INDEX, offset_of};
+use crate::file_names::{
+    self, CLEANED, DELETED, LOG, OFFSET_INDEX, REBUILDING, SNAPSHOT, TIME_INDEX, TXN_INDEX, offset_of,
+};
 
 /// The files in a partition's folder, each list in ascending order.
 pub(super) struct Folder {
@@ -31,7 +33,7 @@ impl Folder {
         }
         for entry in &entries {
             let is_rubbish = [DELETED, CLEANED, TEMPORARY_SUFFIX].iter().any(|suffix| entry.name.ends_with(suffix));
-            let is_orphan = [OFFSET_INDEX, TIME_INDEX, TXN_INDEX]
+            let is_orphan = [OFFSET_INDEX, TIME_INDEX, TXN_INDEX, REBUILDING]
                 .iter()
                 .filter_map(|suffix| offset_of(&entry.name, suffix))
                 .any(|base_offset| folder.segments.binary_search(&base_offset).is_err());

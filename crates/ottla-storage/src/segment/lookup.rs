@@ -198,7 +198,9 @@ impl Segment {
         offsets: &Range<Offset>,
         found: &mut Vec<AbortedTxn>,
     ) -> Result<bool> {
-        let Aborted { count, last_offset } = self.indexes.lock().aborted;
+        // Under the lock, the file is neither cut nor renamed.
+        let indexes = self.indexes.lock();
+        let Aborted { count, last_offset } = indexes.aborted;
         if last_offset.is_none_or(|last_offset| last_offset < offsets.start) {
             return Ok(false);
         }

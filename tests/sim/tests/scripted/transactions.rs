@@ -76,9 +76,16 @@ fn a_transaction_ends_although_all_disks_are_at_their_limit() {
         }
         // By then the nodes have measured their room again.
         timer::sleep(Duration::from_secs(2)).await;
-        assert_eq!(cluster.produce(LEADER, "refused").await, Err(ErrorCode::KafkaStorageError));
         producer.end(cluster, &producer.session.end(true)).await.expect("the commit succeeds");
-        assert_eq!(read_committed(cluster).await, [1]);
+        // Producers try again meanwhile, and each leader that refuses them hands the partition on.
+        for _ in 0..50 {
+            for id in 1..=3 {
+                cluster.produce(id, "refused").await.expect_err("no disk has room");
+            }
+            timer::sleep(Duration::from_millis(100)).await;
+        }
+        let leader = cluster.watch(LEADER, |_| true).await.and_then(|partition| partition.leader).expect("a leader");
+        assert_eq!(read_committed(cluster, leader.0, Duration::from_millis(500)).await, [1]);
     });
 }
 
@@ -94,7 +101,7 @@ async fn commit_twice(cluster: &mut Cluster, protocol: Protocol) -> (Result<(), 
     let late = producer.end(cluster, &commit).await;
     producer.write(cluster, 3).await;
     producer.end(cluster, &producer.session.end(false)).await.expect("the abort succeeds");
-    (late, read_committed(cluster).await)
+    (late, read_committed(cluster, LEADER, PATIENCE).await)
 }
 
 impl Producer {
@@ -164,15 +171,15 @@ async fn ask<R: Request>(
     }
 }
 
-/// Waits until no transaction is open, and returns the numbers in the records that a `read_committed` consumer gets.
-async fn read_committed(cluster: &mut Cluster) -> Vec<u64> {
+/// Waits until no transaction is open, and returns the numbers in the records that a `read_committed` consumer gets from node `id`.
+async fn read_committed(cluster: &mut Cluster, id: i32, patience: Duration) -> Vec<u64> {
     let (begin, request) = (timer::now(), requests::fetch(TOPIC, 0, Offset::ZERO, 1 << 20, 0).with_isolation_level(1));
     loop {
-        let view = views(&cluster.call(LEADER, requests::FETCH_VERSION, &request).await).remove(0);
+        let view = views(&cluster.call(id, requests::FETCH_VERSION, &request).await).remove(0);
         if view.error == ErrorCode::None && view.last_stable_offset == view.high_watermark {
             return view.committed_from(0).into_iter().map(|(_, value)| value.0).collect();
         }
-        assert!(begin.elapsed() < PATIENCE, "a transaction hangs: {view:?}");
+        assert!(begin.elapsed() < patience, "a transaction hangs: {view:?}");
         timer::sleep(Duration::from_millis(20)).await;
     }
 }

@@ -8,7 +8,7 @@ use ottla_base::{Offset, ProducerId};
 use ottla_records::{Batch, DecodedBatch, Header, batches};
 
 use crate::error::{Error, Result};
-use crate::{AbortedTxn, Access, LogReader, ReadRequest};
+use crate::{AbortedTxn, Access, LogReader, Read, ReadRequest};
 
 /// Limit in bytes for the decompressed records of one batch. Appending a batch has decompressed it before.
 const DECODED_BYTES_MAX: usize = 1 << 30;
@@ -31,7 +31,7 @@ impl Chunk {
             return Err(Error::OffsetOutOfRange { offset: from, available: up_to..up_to });
         }
         let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
-        let bytes = reader.read(request)?.bytes;
+        let (Read { bytes, .. }, aborted) = reader.read_with_aborted(request)?;
         let batches: Vec<Batch> = batches(bytes.clone()).collect::<Result<_, _>>()?;
         let mut end_offset = None;
         for batch in &batches {
@@ -43,8 +43,6 @@ impl Chunk {
             end_offset = Some(header.next_offset());
         }
         let end_offset = end_offset.unwrap_or(up_to);
-        let has_transactions = batches.iter().any(|batch| batch.header().attributes.is_transactional());
-        let aborted = if has_transactions { reader.aborted_transactions(from..end_offset)? } else { Vec::new() };
         let aborted =
             aborted.into_iter().map(|aborted| ((aborted.producer_id, aborted.last_offset), aborted)).collect();
         Ok(Chunk { batches, bytes: bytes.len() as u64, end_offset, aborted })

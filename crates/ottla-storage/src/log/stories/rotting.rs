@@ -80,37 +80,72 @@ fn log_with_aborts() -> (Fixture, Log) {
     (fixture, log)
 }
 
+/// Ways in which a segment's indexes come to harm.
+const HARMS: [fn(&Fixture); 4] = [
+    |fixture| fixture.disk.rot(&fixture.path(TXN_INDEX), 34, 1).unwrap(),
+    |fixture| fixture.disk.open(&fixture.path(TXN_INDEX), Open::Write).unwrap().set_len(40).unwrap(),
+    |fixture| fixture.disk.fail_reads(&fixture.path(TXN_INDEX), 0..1).unwrap(),
+    |fixture| {
+        let indexes = fixture.names().into_iter().filter(|name| name.ends_with("index"));
+        indexes.for_each(|name| fixture.disk.remove_file(&fixture.path(&name)).unwrap());
+    },
+];
+
 #[test]
-fn a_start_rebuilds_a_damaged_index_of_aborted_transactions() {
-    for (is_closed, is_cut, was_clean) in (0..8).map(|bits| (bits & 1 > 0, bits & 2 > 0, bits & 4 > 0)) {
-        let (fixture, mut log) = log_with_aborts();
-        if is_closed {
-            log.roll(NOW).unwrap();
+fn a_start_rebuilds_the_index_of_aborted_transactions_wherever_it_is_interrupted() {
+    for (harm, is_closed) in HARMS.into_iter().flat_map(|harm| [(harm, true), (harm, false)]) {
+        for interrupted_at in 0.. {
+            let (fixture, mut log) = log_with_aborts();
+            if is_closed {
+                log.roll(NOW).unwrap();
+            }
+            log.close().unwrap();
+            let (sound, fixture) = (fixture.read_file(TXN_INDEX), fixture.after_kill());
+            harm(&fixture);
+            fixture.disk.fail_io_at(fixture.disk.io_count() + interrupted_at);
+            let options = crate::LogOpenOptions { was_clean: true, ..fixture.open_options(6) };
+            let is_done = Log::open(&environment(fixture.disk.clone()), Path::new(DIRECTORY), options).is_ok();
+            fixture.disk.fail_io_at(u64::MAX);
+
+            let (log, _) = fixture.recover(6);
+            assert_eq!(log.reader().aborted_transactions(Offset(0)..Offset(6)).unwrap().len(), 3);
+            assert_eq!(fixture.read_file(TXN_INDEX), sound);
+            if is_done {
+                assert!(interrupted_at > 5, "the rebuild was interrupted");
+                break;
+            }
         }
-        log.close().unwrap();
-        let (path, sound) = (fixture.path(TXN_INDEX), fixture.read_file(TXN_INDEX));
-        match is_cut {
-            true => fixture.disk.open(&path, Open::Write).unwrap().set_len(40).unwrap(),
-            false => fixture.disk.rot(&path, 34, 1).unwrap(),
-        }
-        let fixture = fixture.after_kill();
-        let log = if was_clean { fixture.reopen() } else { fixture.recover(6).0 };
-        assert_eq!(log.reader().aborted_transactions(Offset(0)..Offset(6)).unwrap().len(), 3);
-        assert_eq!(fixture.read_file(TXN_INDEX), sound);
     }
 }
 
 #[test]
+fn a_truncation_does_not_hide_damage_in_the_index_of_aborted_transactions() {
+    let (fixture, mut log) = log_with_aborts();
+    log.close().unwrap();
+    let mut log = fixture.reopen();
+    append_numbers(&mut log, 1);
+    HARMS[0](&fixture);
+    assert!(log.truncate_to(Offset(6), NOW).unwrap_err().directory_failure().is_some());
+    let (log, _) = fixture.after_kill().recover(6);
+    assert_eq!(log.reader().aborted_transactions(Offset(0)..Offset(6)).unwrap().len(), 3);
+}
+
+#[test]
+fn leader_epochs_whose_file_is_gone_are_rebuilt() {
+    let (fixture, mut log) = log_with_aborts();
+    log.close().unwrap();
+    fixture.disk.remove_file(&fixture.path("leader-epoch-checkpoint")).unwrap();
+    assert_eq!(fixture.reopen().epoch_at(Offset(0)), Some(LeaderEpoch(0)));
+}
+
+#[test]
 fn aborted_records_do_not_pass_for_committed_if_their_index_is_lost_or_damaged() {
-    for is_lost in [true, false] {
+    for harm in HARMS {
         let (fixture, mut log) = log_with_aborts();
         log.close().unwrap();
         let reader = fixture.reopen().reader();
         reader.set_checked(true);
-        match is_lost {
-            true => fixture.disk.remove_file(&fixture.path(TXN_INDEX)).unwrap(),
-            false => fixture.disk.rot(&fixture.path(TXN_INDEX), 34, 1).unwrap(),
-        }
+        harm(&fixture);
         assert!(reader.aborted_transactions(Offset(0)..Offset(6)).unwrap_err().is_damage());
         assert_eq!(reader.damaged_from(), Some(Offset(0)));
     }

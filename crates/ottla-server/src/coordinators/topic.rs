@@ -33,16 +33,18 @@ pub(crate) async fn create_topic(broker: &Broker, name: &str) -> Result<(), Fail
 /// broker if there are fewer brokers; Kafka would wait for more brokers instead.
 fn new_topic(broker: &Broker, name: &str) -> NewTopic {
     let (groups, transactions) = (&broker.settings().groups, &broker.settings().transactions);
+    let factor = |replicas| internal_replication_factor(&broker.image(), replicas);
     let (partitions, replicas, configs) = if name == TRANSACTION_STATE {
-        let replicas = transactions.transaction_state_log_replication_factor;
+        let replicas = i16::try_from(transactions.transaction_state_log_replication_factor).unwrap_or(i16::MAX);
         let min_isr = transactions.transaction_state_log_min_isr;
         let mut configs = vec![
             ("compression.type", "uncompressed".to_owned()),
             ("segment.bytes", transactions.transaction_state_log_segment_bytes.to_string()),
             ("unclean.leader.election.enable", "false".to_owned()),
         ];
-        // Kafka's sample files have 1 for both. A cluster keeps more replicas all the same, and its own minimum applies to them.
-        if replicas > 1 || min_isr > 1 {
+        // The minimum is meant for the replicas in the settings, and the cluster's own applies to others: to more than the 1 of Kafka's
+        // sample files, and to fewer, of which none could otherwise restart.
+        if (replicas > 1 || min_isr > 1) && factor(replicas) >= replicas {
             configs.push(("min.insync.replicas", min_isr.to_string()));
         }
         (transactions.transaction_state_log_num_partitions, replicas, configs)
@@ -51,13 +53,14 @@ fn new_topic(broker: &Broker, name: &str) -> NewTopic {
             ("compression.type", "producer".to_owned()),
             ("segment.bytes", groups.offsets_topic_segment_bytes.to_string()),
         ];
-        (groups.offsets_topic_num_partitions, groups.offsets_topic_replication_factor, configs)
+        let replicas = i16::try_from(groups.offsets_topic_replication_factor).unwrap_or(i16::MAX);
+        (groups.offsets_topic_num_partitions, replicas, configs)
     };
     let configs = configs.into_iter().chain([("cleanup.policy", "compact".to_owned())]);
     NewTopic {
         name: TopicName::new(name).expect("the name is one that a topic can have"),
         partitions,
-        replication_factor: internal_replication_factor(&broker.image(), i16::try_from(replicas).unwrap_or(i16::MAX)),
+        replication_factor: factor(replicas),
         assignments: Vec::new(),
         configs: configs.map(|(name, value)| (name.to_owned(), value)).collect(),
     }

@@ -17,8 +17,8 @@ settings! {
         transaction_state_log_replication_factor: i32 =
             Setting::short("transaction.state.log.replication.factor").default("3").at_least(1);
 
-        /// Number of replicas of `__transaction_state` that must be in sync for it to be written, or all if it has fewer. If
-        /// this and the number of replicas are both 1, `min.insync.replicas` applies.
+        /// Number of replicas of `__transaction_state` that must be in sync for it to be written. `min.insync.replicas` applies
+        /// instead if this and the number of replicas are both 1, or if there are too few brokers for that number.
         transaction_state_log_min_isr: i32 = Setting::int("transaction.state.log.min.isr").default("2").at_least(1);
 
         /// Size at which a segment of `__transaction_state` is closed.

@@ -11,7 +11,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use rdkafka::{Offset, TopicPartitionList};
 use serde_json::json;
-use testkit::{Broker, KafkaTools, Launcher, OttlaCli};
+use testkit::{Broker, Cluster, ClusterPlan, KafkaTools, Launcher, OttlaCli, wait};
 
 use crate::groups::run_json;
 
@@ -41,13 +41,61 @@ fn begin(bootstrap: &str, producer: &BaseProducer, value: &str, offset: i64) {
     producer.send_offsets_to_transaction(&offsets, &group, TIMEOUT).expect("sent");
 }
 
+fn producer(bootstrap: &str) -> BaseProducer {
+    let producer: BaseProducer = config(bootstrap, &[("transactional.id", "payments")]).create().expect("a producer");
+    producer.init_transactions(TIMEOUT).expect("it has an id");
+    producer
+}
+
+/// A controller and the brokers 1 and 2, with `orders` on both, and a producer. The internal topics have one partition.
+fn start_two_brokers() -> (Cluster, OttlaCli, BaseProducer) {
+    let plan = ClusterPlan::dedicated(2, 1).setting("offsets.topic.num.partitions", 1);
+    let cluster = plan.setting("transaction.state.log.num.partitions", 1).start().expect("the cluster starts");
+    let cli = OttlaCli::new(cluster.bootstrap());
+    cli.run(&["topic", "create", "orders", "--partitions", "1", "--replication-factor", "2"], b"").expect("created");
+    let producer = producer(&cluster.bootstrap());
+    (cluster, cli, producer)
+}
+
+#[test]
+fn transactions_go_on_while_one_of_two_brokers_is_stopped() {
+    let (mut cluster, cli, producer) = start_two_brokers();
+    begin(&cluster.bootstrap(), &producer, "paid", 1);
+    cluster.node(2).stop().expect("it stops");
+    producer.commit_transaction(TIMEOUT).expect("committed");
+    wait::until("the record is shown", || cli.run(&READ_COMMITTED, b"").ok().filter(|shown| shown == "paid\n"));
+}
+
+#[test]
+fn a_transaction_whose_coordinator_is_away_is_not_taken_for_hanging() {
+    let (mut cluster, cli, producer) = start_two_brokers();
+    cli.run(&["topic", "alter", "__transaction_state", "--replication-factor", "1", "--yes"], b"").expect("altered");
+    begin(&cluster.bootstrap(), &producer, "doubtful", 1);
+    let coordinator = cluster.leader("__transaction_state", 0);
+    cluster.node(coordinator).stop().expect("it stops");
+    let abort = "transaction abort --topic orders --partition 0 --start-offset 0 --timeout 3";
+    let refusal = cli.refusal(&Vec::from_iter(abort.split(' ')), b"").expect("it could be torn");
+    assert!(refusal.starts_with("ottla: ask all coordinators: one that is away may still commit: "), "{refusal}");
+}
+
+#[test]
+fn a_committed_reader_that_begins_at_the_end_gets_the_transaction_that_is_open() {
+    let (broker, cli) = start(Launcher::default());
+    cli.run(&["produce", "orders"], b"old\n").expect("written");
+    let producer = producer(&broker.bootstrap());
+    begin(&broker.bootstrap(), &producer, "paid", 1);
+    let from_end = [&READ_COMMITTED[..], &["--group", "audit", "--from", "end"]].concat();
+    assert_eq!(cli.run(&from_end, b"").expect("read"), "");
+    producer.commit_transaction(TIMEOUT).expect("committed");
+    wait::until("the record is shown", || cli.run(&from_end, b"").ok().filter(|shown| shown == "paid\n"));
+}
+
 #[test]
 fn an_open_transaction_is_shown_and_aborted() {
     let (broker, cli) = start(Launcher::default());
     assert_eq!(cli.run(&["transaction", "list"], b"").expect("listed"), "there are no transactional ids\n");
     let bootstrap = broker.bootstrap();
-    let producer: BaseProducer = config(&bootstrap, &[("transactional.id", "payments")]).create().expect("a producer");
-    producer.init_transactions(TIMEOUT).expect("it has an id");
+    let producer = producer(&bootstrap);
     begin(&bootstrap, &producer, "paid", 1);
     producer.commit_transaction(TIMEOUT).expect("committed");
     begin(&bootstrap, &producer, "doubtful", 2);

@@ -6,7 +6,7 @@ mod group;
 mod isolation;
 mod printer;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
 use ottla_records::Record;
@@ -17,7 +17,7 @@ use self::isolation::Isolation;
 use self::printer::Printer;
 use super::connect::{Connect, Session};
 use super::kafka_tools::Console;
-use super::offsets;
+use super::offsets::{self, Position};
 use super::output::{Stdout, check_reader_of_stdout};
 use super::place::Place;
 use super::topic;
@@ -100,6 +100,20 @@ pub(super) struct Consume {
 }
 
 impl Consume {
+    /// The offsets of `--from`. For `read_committed`, the end lies before the records of open transactions, which may yet be committed.
+    async fn starts(&self, session: &Session, partitions: &[i32]) -> anyhow::Result<BTreeMap<i32, i64>> {
+        let may_be_end = matches!(self.from, Place::Position(Position::End | Position::Time(_)));
+        let ends = match self.isolation.end() {
+            end @ Position::StableEnd if may_be_end => offsets::find(session, &self.topic, partitions, end).await?,
+            _ => BTreeMap::new(),
+        };
+        let mut starts = self.from.find(session, &self.topic, partitions).await?;
+        for (partition, end) in ends {
+            starts.entry(partition).and_modify(|start| *start = end.min(*start));
+        }
+        Ok(starts)
+    }
+
     fn format(&self) -> Format {
         match (self.json, self.format, &self.key_separator) {
             (true, _, _) => Format::Json,
@@ -134,7 +148,7 @@ async fn partitions(session: &Session, consume: &Consume) -> anyhow::Result<Vec<
 
 /// Reads until all records that were there at the start are shown (`--exit`), or as many as `--max-messages` says.
 async fn read(session: &Session, consume: &Consume, partitions: &[i32]) -> anyhow::Result<()> {
-    let positions = consume.from.find(session, &consume.topic, partitions).await?;
+    let positions = consume.starts(session, partitions).await?;
     let ends = match consume.exit {
         true => Some(offsets::find(session, &consume.topic, partitions, consume.isolation.end()).await?),
         false => None,

@@ -27,7 +27,8 @@ const MARKER_VERSIONS: RangeInclusive<i16> = 1..=1;
 #[command(
     after_help = "With an id, the coordinator aborts the transaction in all its partitions, and fences the producer, which has to start anew.
 
-With --topic, a hanging transaction is aborted in one partition. `ottla transaction find-hanging` shows the three values.
+With --topic, a hanging transaction is aborted in one partition. `ottla transaction find-hanging` shows the three values. With
+ACLs, both need DESCRIBE on the topic __transaction_state and on all transactional ids: one that they cannot see seems to hang.
 
 Examples:
     ottla transaction abort payments-1

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use futures_util::future::try_join_all;
 use ottla_net::Topics;
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_producers_request::TopicRequest;
 use ottla_protocol::messages::{BrokerId, DescribeProducersRequest, ListTransactionsRequest, ProducerId};
 use serde::Serialize;
@@ -18,6 +19,8 @@ use crate::cli::topic::topic_name;
 
 /// All versions.
 const VERSIONS: RangeInclusive<i16> = 0..=0;
+
+const TRANSACTION_STATE: &str = "__transaction_state";
 
 /// A transaction that has records in a partition, and no marker yet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -79,7 +82,8 @@ async fn of_leader(session: &Session, leader: Option<BrokerId>, partitions: Part
     Ok(open)
 }
 
-/// Pairs each of `open` with the transactional id whose coordinator is going to end it, if there is one.
+/// Pairs each of `open` with the transactional id whose coordinator is going to end it, if there is one. Errors: not all coordinators
+/// answer.
 pub(super) async fn with_owners(session: &Session, open: Vec<Open>) -> anyhow::Result<Vec<(Open, Option<String>)>> {
     // Without a filter, all ids would be listed.
     if open.is_empty() {
@@ -87,8 +91,15 @@ pub(super) async fn with_owners(session: &Session, open: Vec<Open>) -> anyhow::R
     }
     let producers: BTreeSet<ProducerId> = open.iter().map(|open| ProducerId(open.producer_id)).collect();
     let request = ListTransactionsRequest::default().with_producer_id_filters(producers.into_iter().collect());
+    let list_all = async || {
+        let before = coordinator_epochs(session).await?;
+        let listed = list::matching(session, &request).await?;
+        ensure!(coordinator_epochs(session).await? == before, Refusal::no_leader());
+        Ok(listed)
+    };
+    let listed = session.retrying(list_all).await.context("ask all coordinators: one that is away may still commit")?;
     let mut known = BTreeMap::new();
-    for listed in list::matching(session, &request).await? {
+    for listed in listed {
         if let Some(described) = describe::find(session, &listed.transactional_id).await? {
             known.insert(listed.producer_id, (listed.transactional_id, described.partitions));
         }
@@ -98,4 +109,16 @@ pub(super) async fn with_owners(session: &Session, open: Vec<Open>) -> anyhow::R
         partitions.get(&open.topic)?.contains(&open.partition).then(|| id.clone())
     };
     Ok(open.into_iter().map(|open| (open.clone(), owner(&open))).collect())
+}
+
+/// The leader epoch of each partition of [`TRANSACTION_STATE`]. Errors: one has no leader, so that no broker lists its ids.
+async fn coordinator_epochs(session: &Session) -> anyhow::Result<BTreeMap<i32, i32>> {
+    let metadata = session.cluster.metadata(Topics::Named(&[TRANSACTION_STATE])).await?;
+    let mut epochs = BTreeMap::new();
+    for topic in metadata.topics.iter().filter(|it| it.error_code != ErrorCode::UnknownTopicOrPartition.code()) {
+        Refusal::check(topic.error_code, None).context(TRANSACTION_STATE)?;
+        ensure!(topic.partitions.iter().all(|partition| partition.leader_id.0 >= 0), Refusal::no_leader());
+        epochs.extend(topic.partitions.iter().map(|partition| (partition.partition_index, partition.leader_epoch)));
+    }
+    Ok(epochs)
 }

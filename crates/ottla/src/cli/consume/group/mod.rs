@@ -109,7 +109,7 @@ impl<'a> Member<'a> {
         let (session, topic, isolation) = (self.session, &self.consume.topic, self.consume.isolation);
         let mut positions = self.seat.committed(&partitions).await?;
         let new: Vec<i32> = partitions.into_iter().filter(|partition| !positions.contains_key(partition)).collect();
-        positions.extend(self.consume.from.find(session, topic, &new).await?);
+        positions.extend(self.consume.starts(session, &new).await?);
         if self.consume.exit {
             let is_unbounded = |partition: &&i32| !self.ends.contains_key(partition);
             let unbounded: Vec<i32> = positions.keys().filter(is_unbounded).copied().collect();

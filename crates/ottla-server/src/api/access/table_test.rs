@@ -99,8 +99,10 @@ async fn served(world: &World, case: &Case, version: i16, user: &str) -> Vec<Err
         Refusal::Error(code) => error_codes(&response).contains(&code),
     });
     let audited = world.broker.audit().take(Stream::Refusals);
+    // The rules of tokens refuse an anonymous client whatever its rights, and that has a line of its own.
+    let lines = usize::from(error_codes(&response).contains(&ErrorCode::DelegationTokenRequestNotAllowed));
     assert!(
-        !is_refused && audited.is_empty(),
+        !is_refused && audited.len() == lines,
         "{} {version} {} as {user}: {response} {audited:?}",
         case.api,
         case.remark

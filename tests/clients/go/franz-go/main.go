@@ -17,6 +17,9 @@ import (
 	"ottla.tests/clients/lines"
 )
 
+// Without this, franz-go takes a broker that is killed during the first request of a connection for one that wants SASL, and gives up.
+var survivingKills = kgo.AlwaysRetryEOF()
+
 func main() {
 	command, bootstrap, rest := os.Args[1], os.Args[2], os.Args[3:]
 	commands := map[string]func(string, []string) error{
@@ -46,6 +49,7 @@ func produce(bootstrap string, arguments []string) error {
 			kgo.SeedBrokers(strings.Split(bootstrap, ",")...),
 			kgo.ProducerBatchCompression(codecs[topic.With]),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			survivingKills,
 		)
 		if err != nil {
 			return err
@@ -134,6 +138,7 @@ func group(bootstrap string, arguments []string) error {
 	}
 	options := []kgo.Opt{
 		kgo.SeedBrokers(strings.Split(bootstrap, ",")...),
+		survivingKills,
 		kgo.ConsumerGroup(group),
 		kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),

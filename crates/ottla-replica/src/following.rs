@@ -20,8 +20,8 @@ use crate::copying::Preparation;
 use crate::partition::{Duty, State};
 use crate::{Error, Partition};
 
-/// The time for which a leader waits for a follower without room before that uses its reserve. A follower that can be spared has left the
-/// ISR by then.
+/// The time for which a follower without room refuses records before it uses its reserve. If the partition can spare the follower, it has
+/// left the ISR by then.
 const AWAITED_MIN_MS: u64 = 1000;
 
 /// The end of a follower's log. A Fetch names it, and so does each report of what has become durable since.

@@ -213,7 +213,8 @@ impl LogReader {
         })
     }
 
-    /// Returns the aborted transactions that have records in `offsets`, ordered by the offset of their marker.
+    /// Returns the aborted transactions that have records in `offsets`, ordered by the offset of their marker. For checks of a log;
+    /// whoever passes records on uses [`LogReader::read_with_aborted`].
     ///
     /// Errors: `InvalidFile` for a damaged index, `Disk`.
     pub fn aborted_transactions(&self, offsets: Range<Offset>) -> Result<Vec<AbortedTxn>> {

@@ -42,8 +42,8 @@ fn new_topic(broker: &Broker, name: &str) -> NewTopic {
             ("segment.bytes", transactions.transaction_state_log_segment_bytes.to_string()),
             ("unclean.leader.election.enable", "false".to_owned()),
         ];
-        // The minimum is meant for the replicas in the settings, and the cluster's own applies to others: to more than the 1 of Kafka's
-        // sample files, and to fewer, of which none could otherwise restart.
+        // In two cases the cluster's own minimum applies. Kafka's sample files have 1 for both settings, but a cluster keeps more replicas.
+        // And with too few brokers, this minimum could need every replica, so that no broker could restart.
         if (replicas > 1 || min_isr > 1) && factor(replicas) >= replicas {
             configs.push(("min.insync.replicas", min_isr.to_string()));
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{Fatal, InitializeError, RaftError};
 use openraft::storage::RaftLogStorage;
@@ -53,7 +54,16 @@ impl Handle {
     /// The first request founds the cluster.
     ///
     /// Must be called on the control runtime. Errors: [`StartError`]; every one of them is final.
-    pub async fn start_voter(options: Options, seams: Seams, peers: Arc<dyn Peers>) -> Result<Handle, StartError> {
+    pub fn start_voter(
+        options: Options,
+        seams: Seams,
+        peers: Arc<dyn Peers>,
+    ) -> BoxFuture<'static, Result<Handle, StartError>> {
+        // A future is compiled in the crate that polls it. Without the box, each crate that starts a controller would compile all of Raft.
+        Box::pin(Handle::start_raft(options, seams, peers))
+    }
+
+    async fn start_raft(options: Options, seams: Seams, peers: Arc<dyn Peers>) -> Result<Handle, StartError> {
         let scope = seams.scope.child("controller", runtime::Handle::current());
         let Opened { mut store, machine, is_abstaining } = repair::open(&options, &seams)?;
         let (images, upkeep, files) = (machine.images(), machine.upkeep(), store.files());

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use futures_util::future::join_all;
+use futures_util::future::{LocalBoxFuture, join_all};
 use ottla_base::{BrokerEpoch, Clock, Entropy, Lane, Workers};
 use ottla_controller::Submit;
 use ottla_metadata::Image;
@@ -91,14 +91,17 @@ pub struct Node {
 impl Node {
     /// Starts a node. When this returns, clients are served. All of the node's tasks run in one scope, so that a start that fails, or whose
     /// future is dropped, leaves none behind.
-    pub async fn start(environment: Environment, loaded: Configuration) -> anyhow::Result<Node> {
-        let scope = TaskScope::new("node", environment.control.clone(), environment.entropy.clone());
-        let mut guard = AbortGuard(Some(scope.clone()));
-        let started = scope.enter(start(&scope, environment, loaded)).await;
-        if started.is_ok() {
-            guard.0 = None;
-        }
-        started
+    pub fn start(environment: Environment, loaded: Configuration) -> LocalBoxFuture<'static, anyhow::Result<Node>> {
+        // A future is compiled in the crate that polls it. Without the box, each crate that starts a node would compile its tasks.
+        Box::pin(async move {
+            let scope = TaskScope::new("node", environment.control.clone(), environment.entropy.clone());
+            let mut guard = AbortGuard(Some(scope.clone()));
+            let started = scope.enter(start(&scope, environment, loaded)).await;
+            if started.is_ok() {
+                guard.0 = None;
+            }
+            started
+        })
     }
 
     /// The addresses where clients are served.

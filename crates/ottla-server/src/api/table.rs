@@ -28,7 +28,8 @@ use super::{
 use crate::Broker;
 
 /// The served APIs, sorted by key: each row names the handler and the versions that it serves. An API without a row is not advertised.
-pub(crate) const TABLE: &[Api] = &[
+// As a `const`, it would have all handlers compiled again in each crate into which a use of it is inlined.
+pub(crate) static TABLE: &[Api] = &[
     Api::new::<produce::Produce>(3..=13).advertised_from(0),
     Api::new::<fetch::Fetch>(4..=18),
     Api::new::<list_offsets::ListOffsets>(1..=11),

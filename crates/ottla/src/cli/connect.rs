@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::path::PathBuf;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use ottla_net::{
 };
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{BrokerId, SaslHandshakeRequest};
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 
 use super::advice;
 use super::client_settings::ClientSettings;
@@ -78,6 +79,13 @@ impl Connect {
         timeout: Duration,
         command: impl AsyncFnOnce(&Session) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
+        let (runtime, session) = self.open(timeout)?;
+        let mut output = None;
+        session.run_on(&runtime, pin!(async { command(&session).await.map(|value| output = Some(value)) }))?;
+        Ok(output.expect("the command has succeeded"))
+    }
+
+    fn open(&self, timeout: Duration) -> anyhow::Result<(Runtime, Session)> {
         let runtime = Builder::new_current_thread().enable_all().build().context("start the runtime")?;
         let timeout = self.timeout.unwrap_or(timeout);
         let scope = TaskScope::new("command", runtime.handle().clone(), Arc::new(OsEntropy));
@@ -90,11 +98,7 @@ impl Connect {
             request_max: timeout,
         };
         let cluster = ClusterClient::new(settings.security()?.wrap(Arc::new(TcpTransport)), options, scope);
-        let session = Session { cluster, timeout, bootstrap, settings, has_succeeded: Cell::new(false) };
-        runtime.block_on(command(&session)).or_else(|error| {
-            runtime.block_on(session.check_for_login(&error))?;
-            Err(session.advise(error))
-        })
+        Ok((runtime, Session { cluster, timeout, bootstrap, settings, has_succeeded: Cell::new(false) }))
     }
 
     fn bootstrap(&self, settings: &ClientSettings) -> anyhow::Result<Vec<Endpoint>> {
@@ -109,6 +113,18 @@ impl Connect {
 }
 
 impl Session {
+    /// Not generic, so that the runtime's loop is compiled once and not for each command.
+    fn run_on(
+        &self,
+        runtime: &Runtime,
+        command: Pin<&mut dyn Future<Output = anyhow::Result<()>>>,
+    ) -> anyhow::Result<()> {
+        runtime.block_on(command).or_else(|error| {
+            runtime.block_on(self.check_for_login(&error))?;
+            Err(self.advise(error))
+        })
+    }
+
     /// The timeout in milliseconds, as requests carry it.
     pub(super) fn timeout_ms(&self) -> i32 {
         i32::try_from(self.timeout.as_millis()).unwrap_or(i32::MAX)

@@ -87,7 +87,7 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
     let controller_listeners: Vec<String> = loaded.broker.controller_listeners().map(ToString::to_string).collect();
     let is_plaintext = |listener: &str| loaded.broker.protocol(listener) == Some(SecurityProtocol::Plaintext);
     let is_open = loaded.broker.client_listeners().all(|endpoint| is_plaintext(&endpoint.listener));
-    let mut start = Box::pin(Node::start(environment, loaded));
+    let mut start = Node::start(environment, loaded);
     let node = tokio::select! {
         biased;
         () = stop.received() => match timer::timeout(START_REST_MAX, start).await {

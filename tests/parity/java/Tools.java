@@ -1,18 +1,21 @@
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
+import java.io.InputStream;
+import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.util.ArrayList;
-import java.util.List;
+import java.util.Arrays;
+import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import java.util.regex.Pattern;
 import org.apache.kafka.common.utils.Exit;
 
-/** Runs Kafka's console tools in this JVM, which saves a second for each command. */
+/**
+ * Runs Kafka's console tools in this JVM, which saves a second for each command. A line of standard input is a command,
+ * with tabs between its words. The answer has both outputs of the tool and its exit code, and ends with a zero byte.
+ */
 final class Tools {
     private static final String PACKAGE = "org.apache.kafka.tools.";
     /** The classes that the scripts in Kafka's bin folder start. */
@@ -31,31 +34,30 @@ final class Tools {
         Map.entry("kafka-reassign-partitions", PACKAGE + "reassign.ReassignPartitionsCommand"),
         Map.entry("kafka-topics", PACKAGE + "TopicCommand"),
         Map.entry("kafka-transactions", PACKAGE + "TransactionsCommand"));
-    private static final Pattern WORD = Pattern.compile("'([^']*)'|\\S+");
     private static final ByteArrayOutputStream OUTPUT = new ByteArrayOutputStream();
 
-    static {
+    public static void main(String[] unused) throws Exception {
+        Locale.setDefault(Locale.ROOT);
+        var commands = new BufferedReader(new InputStreamReader(System.in, UTF_8));
+        var answers = new PrintStream(System.out, false, UTF_8);
         // Scala keeps the streams that it sees first, so they are replaced once and for all.
+        System.setIn(InputStream.nullInputStream());
         System.setOut(new PrintStream(OUTPUT, true, UTF_8));
         System.setErr(System.out);
-    }
-
-    /**
-     * Runs a command, and returns the lines of both its outputs and its exit code. Stack frames are left out, and so
-     * is padding, which depends on ids. An argument in JSON is written to a file in {@code folder}.
-     */
-    static List<String> run(String command, String bootstrap, Path folder) throws Exception {
-        List<String> words = new ArrayList<>();
-        for (var match : WORD.matcher(command).results().toList()) {
-            String word = match.group(1) == null ? match.group() : match.group(1);
-            words.add(word.startsWith("{") ? Files.writeString(folder.resolve("argument.json"), word).toString() : word);
+        try {
+            for (String command; (command = commands.readLine()) != null; ) {
+                String[] words = command.split("\t", -1);
+                var tool = Class.forName(CLASSES.getOrDefault(words[0], words[0]));
+                answers.print(call(tool, Arrays.copyOfRange(words, 1, words.length)) + "\0");
+                answers.flush();
+            }
+        } catch (ReflectiveOperationException error) {
+            answers.println(error);
+            answers.flush();
+        } finally {
+            // Tools leave threads behind.
+            Runtime.getRuntime().halt(0);
         }
-        String tool = words.remove(0);
-        words.addAll(tool.equals("kafka-cluster") ? 1 : 0, List.of("--bootstrap-server", bootstrap));
-        var lines = call(Class.forName(CLASSES.getOrDefault(tool, tool)), words.toArray(String[]::new)).lines();
-        return lines.filter(line -> !line.matches("\\s*|\t(at|\\.\\.\\.) .*"))
-            .map(line -> line.strip().replaceAll("\\s+", " "))
-            .toList();
     }
 
     private static String call(Class<?> tool, String[] arguments) throws ReflectiveOperationException {

@@ -1,5 +1,5 @@
-# The image. `docker build -t ottla .` needs nothing but Docker. `cargo xtask image` makes the same image from a binary that it builds
-# outside of a container: it reads the last stage of this file.
+# The image. `docker build -t ottla .` needs nothing but Docker. `cargo xtask image` and the tests make the same image from a binary that
+# is built outside of a container: packaging/image/context.sh reads the last stage of this file.
 
 FROM rust:1.95.0-bookworm AS build
 # Without this, rustup would first get what only development needs.

@@ -1,7 +1,7 @@
 # The three nodes of docker-compose.yml with TLS, passwords and ACLs. The second line copies the files with which clients connect as admin:
 #
-#   docker build -t ottla . && docker-compose -f docker-compose.secure.yml up -d
-#   docker-compose -f docker-compose.secure.yml run --rm -T init tar -cC / secure/admin | tar -x
+#   docker compose -f docker-compose.secure.yml up -d
+#   docker compose -f docker-compose.secure.yml run --rm -T init tar -cC / secure/admin | tar -x
 #   kcat -F secure/admin/librdkafka.properties -L
 #
 # Clients in other containers of this project connect to ottla-1:19092, ottla-2:19092 or ottla-3:19092. docs/security.md tells how to add
@@ -9,6 +9,7 @@
 
 x-node: &node
   image: ottla
+  pull_policy: never
   restart: unless-stopped
   depends_on:
     init: {condition: service_completed_successfully}
@@ -24,6 +25,8 @@ services:
   # Only this container sees the key of the CA and the admin's password.
   init:
     image: ottla
+    pull_policy: never
+    build: .
     user: root
     network_mode: none
     healthcheck: {disable: true}

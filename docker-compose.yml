@@ -1,6 +1,6 @@
 # Three nodes that hold every partition three times, and go on without any one of them:
 #
-#   docker build -t ottla . && docker-compose up -d
+#   docker compose up
 #
 # Clients on this machine connect to localhost:9092, localhost:9192 or localhost:9292, and those in other containers of this project to
 # ottla-1:19092, ottla-2:19092 or ottla-3:19092. Nobody has to log in, so the ports are open to this machine only.
@@ -8,6 +8,7 @@
 
 x-node: &node
   image: ottla
+  pull_policy: never
   restart: unless-stopped
 
 x-environment: &environment
@@ -18,6 +19,8 @@ x-environment: &environment
 services:
   ottla-1:
     <<: *node
+    # Builds the image of all three, unless it is there. `up --build` builds it anew.
+    build: .
     ports: ["127.0.0.1:9092:9092"]
     volumes: ["data-1:/var/lib/kafka/data"]
     environment:

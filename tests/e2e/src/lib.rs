@@ -1,9 +1,9 @@
-//! Real clients against the real binary: helpers that the test files under `tests/` share.
+//! Real clients against the real binary: helpers of the tests in `tests/wide` and in the package `smoke`.
 //!
 //! Each test file covers one subject. Tests of behaviour that every Kafka broker has take their broker from [`Target`], so that they can
 //! also run against Apache Kafka, which defines what they expect. Tests of promises that only Ottla makes start it with [`testkit`].
 //!
-//! `OTTLA_BIN` names the binary (default: the release build), `OTTLA_E2E_BOOTSTRAP` another broker to test instead, and `KCAT` the kcat
+//! `OTTLA_BIN` names the binary (default: the debug build), `OTTLA_E2E_BOOTSTRAP` another broker to test instead, and `KCAT` the kcat
 //! program if it is not on the path.
 //!
 //! **Architecture invariant:** the tests know the broker from outside only and share nothing of its code but the codecs. They expect what
@@ -38,4 +38,4 @@ pub use measured::MeasuredBroker;
 pub use recorder::{Recorder, keep};
 pub use sample::{Sample, assert_same, samples};
 pub use target::Target;
-pub use under_load::{PARTITIONS, TOPIC, under_load};
+pub use under_load::{PARTITIONS, TOPIC, under_librdkafka_load, under_load};

@@ -24,11 +24,20 @@ pub const PARTITIONS: u32 = 4;
 /// # Panics
 /// If any of that does not hold. The recording is kept in a file whose name begins with `name`.
 pub fn under_load(cluster: &mut Cluster, name: &str, faults: impl FnOnce(&mut Cluster, &Load)) {
+    let load = Load::new(cluster.bootstrap(), TOPIC.into(), PARTITIONS).with_java_and_groups();
+    run_and_judge(cluster, load, name, faults);
+}
+
+/// Like [`under_load`], without Java and groups.
+pub fn under_librdkafka_load(cluster: &mut Cluster, name: &str, faults: impl FnOnce(&mut Cluster, &Load)) {
+    run_and_judge(cluster, Load::new(cluster.bootstrap(), TOPIC.into(), PARTITIONS), name, faults);
+}
+
+fn run_and_judge(cluster: &mut Cluster, load: Load, name: &str, faults: impl FnOnce(&mut Cluster, &Load)) {
     let mut client = cluster.node(1).client().expect("the first broker listens");
     let (partitions, replicas) = (PARTITIONS as i32, cluster.broker_ids().count() as i16);
     requests::make_replicated_topic(&mut client, TOPIC, partitions, replicas, &[("min.insync.replicas", "2")]);
     cluster.wait_until_in_sync(TOPIC);
-    let load = Load::new(cluster.bootstrap(), TOPIC.into(), PARTITIONS).with_java_and_groups();
     thread::scope(|scope| {
         let workers = load.start(scope);
         faults(cluster, &load);

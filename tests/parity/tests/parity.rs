@@ -30,7 +30,7 @@ fn every_served_version_has_a_conversation() -> Result<()> {
     Ok(())
 }
 
-// `with_java.rs` also looks for the differences that are planted in the output of tools.
+// A wide test also looks for the differences that are planted in the output of tools.
 #[test]
 fn planted_differences_in_responses_are_found() -> Result<()> {
     let lines: Vec<&str> = include_str!("../conversations/planted/expected.out").split_inclusive('\n').collect();

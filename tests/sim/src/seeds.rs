@@ -1,13 +1,12 @@
 //! Runs of many seeds: each on a thread of its own with a limit of real time, and several in parallel.
 
-use std::ops::Range;
 use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::run::{Outcome, Workload, run};
 
-/// Time limit for one seed, in real time. A run that exceeds it hangs.
-const REAL_TIME_MAX: Duration = Duration::from_secs(120);
+/// Time limit for one seed, in real time, with room for an unoptimised build on a busy machine. A run that exceeds it hangs.
+const REAL_TIME_MAX: Duration = Duration::from_secs(300);
 
 /// The summed results of many seeds.
 #[derive(Debug, Default)]
@@ -62,13 +61,13 @@ pub fn run_guarded(workload: Workload, seed: u64, prints: bool) -> Outcome {
 /// Like [`run_guarded`].
 pub fn run_seeds(
     workload: Workload,
-    seeds: Range<u64>,
+    seeds: impl IntoIterator<Item = u64>,
     threads: usize,
     mut on_outcome: impl FnMut(&Outcome) -> bool,
 ) -> Summary {
     let mut summary = Summary::default();
     let mut running = std::collections::VecDeque::new();
-    let mut waiting = seeds;
+    let mut waiting = seeds.into_iter();
     loop {
         while running.len() < threads.max(1)
             && let Some(seed) = waiting.next()

@@ -12,10 +12,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with, sockopt};
+use rustix::process::{Pid, Resource, Rlimit, Signal, WaitId, WaitIdOptions};
+use rustix::process::{getrlimit, kill_process, setrlimit, waitid};
 use tempfile::TempDir;
 
-use crate::{Client, wait};
+use crate::{Client, binary, wait};
 
 /// Time limit for a stop after SIGTERM: Docker kills after ten seconds.
 const STOP_LIMIT: Duration = Duration::from_secs(10);
@@ -116,6 +118,9 @@ impl Launcher {
 
     /// Starts the binary without waiting until it is ready.
     pub fn spawn(self) -> Result<Broker> {
+        // Tests that run side by side hold thousands of connections.
+        let maximum = getrlimit(Resource::Nofile).maximum;
+        setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).context("raise the limit on open files")?;
         let folder = tempfile::tempdir().context("make a folder for the broker")?;
         let data_dir = self.data_dir.clone().unwrap_or_else(|| folder.path().join("data"));
         let address = match self.address {
@@ -352,23 +357,8 @@ impl Drop for Broker {
     }
 }
 
-/// The binary under test: `OTTLA_BIN`, or the release build.
-pub fn binary() -> PathBuf {
-    let built = || target_dir().join("release/ottla");
-    let path = std::env::var_os("OTTLA_BIN").map_or_else(built, PathBuf::from);
-    assert!(path.exists(), "{} is not there: run `cargo build --release`, or set OTTLA_BIN", path.display());
-    path
-}
-
-/// Cargo's target directory.
-pub(crate) fn target_dir() -> PathBuf {
-    let default = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target");
-    std::env::var_os("CARGO_TARGET_DIR").map_or_else(default, PathBuf::from)
-}
-
 /// Finds a port that nobody listens on. The ports come in turn from below those that the kernel picks, so that no client or other test
 /// takes one before its broker has started.
-#[expect(clippy::disallowed_types, reason = "tries a port of the kernel's; no simulation runs it")]
 pub fn free_port() -> Result<u16> {
     const FIRST: u16 = 20_000;
     const COUNT: u16 = 9_000;
@@ -376,7 +366,14 @@ pub fn free_port() -> Result<u16> {
     // Test programs that run side by side begin at different ports.
     let next = || std::process::id().wrapping_mul(997).wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed));
     let mut ports = (0..COUNT).map(|_| FIRST + (next() % u32::from(COUNT)) as u16);
-    ports.find(|port| std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok()).context("find a free port")
+    ports.find(|port| try_port(*port).is_ok()).context("find a free port")
+}
+
+/// The socket does not listen: a child that another thread is starting has a copy of it for a moment, which would keep the broker out.
+fn try_port(port: u16) -> rustix::io::Result<()> {
+    let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+    sockopt::set_socket_reuseaddr(&socket, true)?;
+    bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
 }
 
 #[expect(clippy::disallowed_methods, reason = "the process under test writes to a file that the test reads")]

@@ -104,6 +104,11 @@ impl ClientSuite {
         }
     }
 
+    /// Installs the suite of kafka-python ahead of its run. The others are built by their runs.
+    pub fn install_kafka_python() -> Result<()> {
+        pytest::install(Self::KafkaPython, &Self::KafkaPython.home())
+    }
+
     /// Runs the whole suite against the broker at `bootstrap`, after installing and building it if necessary. Errors: the suite cannot be
     /// run. A failing test is not an error.
     pub fn run(self, bootstrap: &str) -> Result<Outcomes> {

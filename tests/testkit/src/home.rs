@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use rustix::fs::{FlockOperation, flock};
 
-use crate::broker::target_dir;
+use crate::build::target_dir;
 
 /// Debian's Python. Another one that comes first on the path would have none of Debian's packages.
 pub(crate) const PYTHON: &str = "/usr/bin/python3";

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context as _, Result, ensure};
 use rustix::fs::{FlockOperation, flock};
 
-use crate::broker::target_dir;
+use crate::build::target_dir;
 use crate::home::{Home, text_files};
 
 const VERSION: &str = "4.3.1";

@@ -1,6 +1,7 @@
 //! Launchers, clients and fixtures that the test crates share.
 //!
 //! - [`Broker`]: the real binary as a process with a folder of its own. It can be stopped, killed and started again.
+//! - [`build`]: that binary, and other programs of the workspace.
 //! - [`Cluster`]: several of them that form one cluster. [`network`]: hosts for them, and connections that can be cut.
 //! - [`Client`]: Kafka's protocol over a plain socket, request by request or byte by byte. [`requests`] builds the common requests.
 //! - [`certificates`]: keys and certificates for TLS. [`TlsClient`]: a [`Client`]'s use of them.
@@ -16,6 +17,7 @@
 //! **Architecture invariant:** the testkit knows the broker from outside only: its command line, its port and its folder.
 
 mod broker;
+pub mod build;
 pub mod certificates;
 mod client;
 mod client_program;
@@ -38,7 +40,8 @@ mod tls_client;
 mod tmpfs;
 pub mod wait;
 
-pub use broker::{Broker, Launcher, binary, free_port};
+pub use broker::{Broker, Launcher, free_port};
+pub use build::binary;
 pub use client::{Client, Reply};
 pub use client_program::ClientProgram;
 pub use client_suite::{ClientSuite, Outcomes};

@@ -7,12 +7,14 @@
 //! A cut gives the packets from one host to another a hardware address that nobody has. They vanish without an error, as behind a broken
 //! switch, and open connections stay open.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 use rustix::process::geteuid;
+
+use crate::build::{OTTLA_BIN, binary};
 
 /// Set in the process that has a network of its own.
 const IS_IN_OWN_NETWORK: &str = "TESTKIT_IS_IN_OWN_NETWORK";
@@ -35,24 +37,20 @@ pub enum Protocol {
 /// Runs `test` in a new process whose network has no connection to any other: the process runs the calling test once more. `prepare` runs
 /// before that, with the usual network, to install what the test needs.
 ///
-/// Where the system does not permit such networks, the test is skipped, and standard error says so even if the output of tests is captured.
-///
 /// # Panics
-/// If the test fails in the new process.
+/// If the system does not permit such networks, or the test fails in the new process.
 pub fn in_own_network(prepare: impl FnOnce(), test: impl FnOnce()) {
     if std::env::var_os(IS_IN_OWN_NETWORK).is_some() {
         return test();
     }
     let thread = std::thread::current();
     let name = thread.name().filter(|name| *name != "main").expect("a test's thread has its name");
-    if let Err(error) = run(unshared().arg("true")) {
-        let _ = writeln!(std::io::stderr(), "\nSKIPPED, NOTHING TESTED: {name} needs network namespaces: {error:#}\n");
-        return;
-    }
+    run(unshared().arg("true")).expect("the system permits network namespaces");
     prepare();
     let mut command = unshared();
     command.args(["sh", "-c", "exec \"$0\" \"$@\" 2>&1"]).arg(std::env::current_exe().expect("a test is a program"));
     command.args([name, "--exact", "--include-ignored", "--nocapture"]).env(IS_IN_OWN_NETWORK, "1");
+    command.env(OTTLA_BIN, binary());
     let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().expect("the test's program runs");
     let mut has_passed = false;
     for line in BufReader::new(child.stdout.take().expect("it was asked for")).lines() {
@@ -203,47 +201,4 @@ fn run(command: &mut Command) -> Result<()> {
     let output = command.output().with_context(|| format!("run {command:?}"))?;
     ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr).trim_end());
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// True if a program on `host` can connect to a port of the test's own host, to which a packet in each direction is needed.
-    fn connects(network: &Network, host: u8, port: u16) -> bool {
-        let command = network.command_on(host);
-        let connect = format!("exec 3<>/dev/tcp/{}/{port}", network.address(CLIENTS));
-        let mut program = Command::new(&command[0]);
-        program.args(&command[1..]).args(["timeout", "0.3", "bash", "-c", &connect]).stderr(Stdio::null());
-        program.status().expect("bash runs").success()
-    }
-
-    #[test]
-    fn a_cut_separates_two_hosts_until_it_is_healed() {
-        in_own_network(
-            || {},
-            || {
-                for protocol in [Protocol::V4, Protocol::V6] {
-                    in_a_network(protocol);
-                }
-            },
-        );
-    }
-
-    #[expect(clippy::disallowed_types, reason = "listens for programs that the test starts; no simulation runs it")]
-    fn in_a_network(protocol: Protocol) {
-        let network = Network::new(2, protocol).expect("a network");
-        let listener = std::net::TcpListener::bind(network.socket(CLIENTS, 0)).expect("a free port");
-        let port = listener.local_addr().expect("an address").port();
-        let connected = || [1, 2].map(|host| connects(&network, host, port));
-        assert_eq!(connected(), [true, true], "{protocol:?}");
-        for (from, to) in [(1, CLIENTS), (CLIENTS, 1)] {
-            network.lose(from, to).expect("a cut");
-            assert_eq!(connected(), [false, true], "{protocol:?}, {from} to {to}");
-            network.heal().expect("no cut");
-            assert_eq!(connected(), [true, true], "{protocol:?}, healed");
-        }
-        network.cut(2, &[1, CLIENTS]).expect("a cut");
-        assert_eq!(connected(), [true, false], "{protocol:?}");
-    }
 }

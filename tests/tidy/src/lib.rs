@@ -1,7 +1,7 @@
 //! Tests of the source itself: layering, seams, conventions, documents.
 //!
-//! The tests are in `tests/`, with one file for each subject. This library has their common parts: the workspace's files as text, and its
-//! crates.
+//! The tests are in `tests/tidy`, with one file for each subject. This library has their common parts: the workspace's files as text,
+//! and its crates.
 //!
 //! **Architecture invariant:** tidy reads the tree and never writes to it.
 #![expect(clippy::disallowed_methods, reason = "reads the source tree; no simulation runs it")]

@@ -1,6 +1,7 @@
 //! `cargo xtask bench NAME`: builds the release binary and runs the bench program, which defines the benchmarks and their options.
 
 use crate::command::{cargo, execute};
+use crate::workspace;
 
 /// The benchmark and its options.
 #[derive(Debug, clap::Args)]
@@ -11,6 +12,11 @@ pub(crate) struct Options {
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
-    execute(&mut cargo(&["build", "--release", "--package", "ottla", "--package", "bench"]))?;
-    execute(cargo(&["run", "--quiet", "--release", "--package", "bench", "--"]).args(&options.arguments))
+    // Alone, so that it gets no features that only the benchmark needs, and is the binary that `cargo install` makes.
+    execute(&mut cargo(&["build", "--release", "--package", "ottla"]))?;
+    let mut bench = cargo(&["run", "--quiet", "--release", "--package", "bench", "--"]);
+    if std::env::var_os("OTTLA_BIN").is_none() {
+        bench.env("OTTLA_BIN", workspace::target_dir().join("release/ottla"));
+    }
+    execute(bench.args(&options.arguments))
 }

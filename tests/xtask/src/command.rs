@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
+pub(crate) use testkit::build::cargo;
 
 use crate::workspace;
 
@@ -15,18 +16,17 @@ pub(crate) fn command(program: &str, arguments: &[&str]) -> Command {
     command
 }
 
-/// The `cargo` that built this program, with `arguments`.
-///
-/// It does not get the variables that describe this package. The build script of ring watches them, so half of the workspace would be
-/// built anew at each change between `cargo xtask` and `cargo`.
-pub(crate) fn cargo(arguments: &[&str]) -> Command {
-    let mut cargo = command(&std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments);
-    for name in std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
-        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
-            cargo.env_remove(name);
-        }
+/// `command` as a process that gets only the CPU time that others leave.
+pub(crate) fn with_low_priority(command: &Command) -> Command {
+    let mut nice = self::command("nice", &["--adjustment=19"]);
+    nice.arg(command.get_program()).args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => nice.env(name, value),
+            None => nice.env_remove(name),
+        };
     }
-    cargo
+    nice
 }
 
 /// The command as it would be typed.

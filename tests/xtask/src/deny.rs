@@ -1,6 +1,6 @@
 //! `cargo xtask deny`: checks the dependencies against `deny.toml`.
 //!
-//! This is not part of `test`, because building cargo-deny takes five minutes, a seventh of the time that continuous integration may take.
+//! It runs nightly and not in `.ci/run`: building cargo-deny takes five minutes, and new advisories come without a change of the tree.
 
 use anyhow::ensure;
 

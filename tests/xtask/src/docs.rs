@@ -2,8 +2,7 @@
 
 use anyhow::Context;
 
-use crate::command::execute;
-use crate::test::tests;
+use crate::command::{cargo, execute};
 use crate::{prove, workspace};
 
 pub(crate) fn run() -> anyhow::Result<()> {
@@ -14,5 +13,6 @@ pub(crate) fn run() -> anyhow::Result<()> {
     // Tests of the server write the tables of APIs: this binary does not depend on the server, so that it is built quickly.
     let apis = "api::docs_tests::the_table_of_served_apis_is_fresh";
     let rights = "api::access::table_test::the_table_of_rights_is_fresh";
-    execute(tests(&["--lib", "--", "--exact", apis, rights]).env("OTTLA_WRITE_DOCS", "1"))
+    let tests = ["test", "--package", "ottla-server", "--lib", "--", "--exact", apis, rights];
+    execute(cargo(&tests).env("OTTLA_WRITE_DOCS", "1"))
 }

@@ -1,15 +1,15 @@
 //! The project's chores, one file for each: `cargo xtask test`, `prove`, `planted`, `parity`, `bench`, `docs`, `deny`, `image`,
 //! `package`.
 //!
-//! Continuous integration runs `test`. Chores that check something never write to the tree; `docs`, `prove` and `parity record` do. They
-//! share `command` (running programs), `packages` (the packages that the tests need), `static_binary` (what is shipped) and `workspace`
-//! (paths and files).
+//! Chores that check something never write to the tree; `docs`, `prove` and `parity record` do. They share `command` (running programs),
+//! `packages` and `clients` (what the wide tests need), `static_binary` (what is shipped) and `workspace` (paths and files).
 
 use std::process::ExitCode;
 
 use clap::Parser;
 
 mod bench;
+mod clients;
 mod command;
 mod deny;
 mod docs;
@@ -26,7 +26,7 @@ mod workspace;
 #[derive(Parser)]
 #[command(name = "cargo xtask", about = "The project's chores", version)]
 enum Chore {
-    /// Checks everything: format, lints, unit, simulation and crash tests, and real clients against the release binary
+    /// Runs the wide tests, which `cargo test` leaves out: other clients, network namespaces, compose, more seeds
     Test(test::Options),
     /// Runs a proof at full size and adds its results to the page of proofs
     Prove(prove::Options),

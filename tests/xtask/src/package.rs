@@ -31,7 +31,7 @@ const COMPLETIONS: &[(&str, &str)] = &[
 const SCRIPTS: &[&str] = &["postinst", "prerm", "postrm"];
 
 pub(crate) fn run() -> anyhow::Result<()> {
-    let ottla = static_binary::build(static_binary::Profile::Release)?;
+    let ottla = static_binary::build()?;
     let folder = workspace::target_dir().join("package");
     let root = folder.join("root");
     execute(&mut command("rm", &["-rf", &folder.to_string_lossy()]))?;

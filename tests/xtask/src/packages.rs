@@ -1,6 +1,8 @@
-//! The packages that the end-to-end tests need besides Rust and a C compiler, and their installation.
+//! The Debian packages that the wide tests need, and their installation.
 
 use std::io::{IsTerminal, Write};
+
+use anyhow::ensure;
 
 use crate::command::{command, execute, output};
 
@@ -15,26 +17,14 @@ struct RequiredPackage {
 const REQUIRED: &[RequiredPackage] = &[
     RequiredPackage { package: "kcat", purpose: "a client on an older librdkafka", probe: &["kcat", "-V"] },
     RequiredPackage {
-        package: "cmake",
-        purpose: "builds librdkafka for the rdkafka client",
-        probe: &["cmake", "--version"],
-    },
-    RequiredPackage {
         package: "openssl",
         purpose: "makes key stores, and speaks old TLS",
         probe: &["openssl", "version"],
     },
-    RequiredPackage { package: "pkg-config", purpose: "builds librdkafka", probe: &["pkg-config", "--version"] },
-    RequiredPackage { package: "zlib1g-dev", purpose: "builds librdkafka", probe: &["pkg-config", "--exists", "zlib"] },
-    RequiredPackage {
-        package: "libcurl4-openssl-dev",
-        purpose: "builds librdkafka",
-        probe: &["pkg-config", "--exists", "libcurl"],
-    },
     RequiredPackage {
         package: "default-jdk-headless",
         purpose: "runs Kafka's own tools",
-        probe: &["java", "-version"],
+        probe: &["javac", "-version"],
     },
     RequiredPackage { package: "maven", purpose: "gets Kafka's own tools and client", probe: &["mvn", "--version"] },
     // The full path matters: another Python that comes first on the path has none of Debian's packages.
@@ -60,34 +50,41 @@ const REQUIRED: &[RequiredPackage] = &[
     RequiredPackage { package: "npm", purpose: "gets the client in JavaScript", probe: &["npm", "--version"] },
 ];
 
-/// Installs missing packages, after asking unless `yes`. Returns the packages that are still missing, so that the tests that need them can
-/// be skipped.
-pub(crate) fn ensure_installed(yes: bool) -> anyhow::Result<Vec<&'static str>> {
-    let missing: Vec<&RequiredPackage> = REQUIRED.iter().filter(|required| !is_installed(required)).collect();
-    println!("The end-to-end tests get once, into the target directory:");
+/// The missing packages, once the user has agreed to their installation. Nobody is asked with `yes`, or under `CI=true`. Errors: they may
+/// not be installed.
+pub(crate) fn confirm_missing(yes: bool) -> anyhow::Result<Vec<&'static str>> {
+    println!("The wide tests download once, into the target directory:");
     println!("  Apache Kafka (about 75 MB) and its client, with Maven");
     println!(
         "  client libraries for Python, JavaScript and Go, and Go itself (about 500 MB unpacked), with pip, npm and go"
     );
+    let missing: Vec<&RequiredPackage> = REQUIRED.iter().filter(|required| !is_installed(required)).collect();
+    let names: Vec<&'static str> = missing.iter().map(|required| required.package).collect();
     if missing.is_empty() {
-        return Ok(Vec::new());
+        return Ok(names);
     }
     println!("They also need these Debian packages, which are not installed:");
-    for RequiredPackage { package, purpose, .. } in &missing {
+    for RequiredPackage { package, purpose, .. } in missing {
         println!("  {package}: {purpose}");
     }
-    let names: Vec<&'static str> = missing.iter().map(|required| required.package).collect();
-    if !rustix::process::geteuid().is_root() || output(&mut command("apt-get", &["--version"])).is_none() {
-        println!("To install them: apt-get install {} (as root)", names.join(" "));
-        return Ok(names);
-    }
-    if !yes && !confirm("Install them with apt-get?")? {
-        return Ok(names);
+    let is_possible = rustix::process::geteuid().is_root() && output(&mut command("apt-get", &["--version"])).is_some();
+    let is_agreed = yes || std::env::var("CI").is_ok_and(|value| value == "true");
+    ensure!(
+        is_possible && (is_agreed || confirm("Install them with apt-get?")?),
+        "packages are missing; as root: apt-get install {}",
+        names.join(" ")
+    );
+    Ok(names)
+}
+
+/// Installs `packages` with apt-get.
+pub(crate) fn install(packages: &[&str]) -> anyhow::Result<()> {
+    if packages.is_empty() {
+        return Ok(());
     }
     execute(&mut command("apt-get", &["update", "--quiet"]))?;
     let install = ["install", "--yes", "--quiet", "--no-install-recommends"];
-    execute(command("apt-get", &[&install, names.as_slice()].concat()).env("DEBIAN_FRONTEND", "noninteractive"))?;
-    Ok(missing.into_iter().filter(|required| !is_installed(required)).map(|required| required.package).collect())
+    execute(command("apt-get", &install).args(packages).env("DEBIAN_FRONTEND", "noninteractive"))
 }
 
 fn is_installed(required: &RequiredPackage) -> bool {

@@ -1,8 +1,6 @@
 //! `cargo xtask parity`: plays the conversations of `tests/parity` with Apache Kafka or with Ottla.
 
 use crate::command::{cargo, execute};
-use crate::test::tests;
-use crate::workspace;
 
 /// The options of the chore.
 #[derive(Debug, clap::Args)]
@@ -21,14 +19,10 @@ enum Action {
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
-    let selection = match options.action {
-        Action::Record => "--ignored",
-        Action::Replay => {
-            execute(&mut cargo(&["build", "--profile", "checked", "--workspace", "--bin", "ottla"]))?;
-            "as_with_kafka"
-        }
+    let tests = match options.action {
+        Action::Record => ["--ignored", "recorded::record"],
+        Action::Replay => ["--nocapture", "as_with_kafka"],
     };
-    let mut command = tests(&["--test", "parity", "--", "--nocapture", selection]);
-    command.env("OTTLA_BIN", workspace::target_dir().join("checked/ottla"));
-    execute(command.env("PARITY_ONLY", options.only.join(" ")))
+    let mut command = cargo(&["test", "--package=parity", "--package=e2e", "--test=parity", "--test=wide", "--"]);
+    execute(command.args(tests).env("PARITY_ONLY", options.only.join(" ")))
 }

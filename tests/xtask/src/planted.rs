@@ -1,5 +1,5 @@
-//! `cargo xtask planted`: checks the tests. It applies each known bug of `tests/sim/planted` to a copy of the committed tree, and the
-//! simulation or a test must find the bug; otherwise the chore fails. `PLANTED=NAME,NAME` chooses some of the patches.
+//! `cargo xtask planted`: checks the tests. It applies each known bug of `tests/sim/planted` to a copy of the committed tree, and a test
+//! that `.ci/run` runs must find the bug; otherwise the chore fails. `PLANTED=NAME,NAME` chooses some of the patches.
 //!
 //! One patch is no bug: `next-version` adds a field to the metadata, and nodes with and without it must work as one cluster.
 
@@ -13,17 +13,17 @@ use crate::workspace;
 
 /// The test that must find a bug.
 enum Judge {
-    /// Seeds of the simulation of whole nodes, until one has a violation.
-    World { kind: &'static str, nodes: u8 },
+    /// The fixed seeds of a random world of `tests/sim`.
+    World { name: &'static str },
     /// A scripted world, by a part of its name, and the words with which it must fail.
     Script { test: &'static str, verdict: &'static str },
     /// The stories among the unit tests of a package.
     Stories { package: &'static str, module: &'static str },
 }
 
-const RECORDS: Judge = Judge::World { kind: "records", nodes: 1 };
-const GROUPS: Judge = Judge::World { kind: "groups", nodes: 1 };
-const TRANSACTIONS: Judge = Judge::World { kind: "transactions", nodes: 3 };
+const RECORDS: Judge = Judge::World { name: "node_records" };
+const GROUPS: Judge = Judge::World { name: "node_groups" };
+const TRANSACTIONS: Judge = Judge::World { name: "cluster_transactions" };
 const REPLICATION: Judge = Judge::Stories { package: "ottla-replica", module: "stories" };
 
 /// The known bugs, by the names of their patches.
@@ -37,7 +37,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("late-end-in-next-epoch", TRANSACTIONS),
     ("no-timeout-after-load", TRANSACTIONS),
     ("markers-before-decision", TRANSACTIONS),
-    ("follower-counts-before-sync", Judge::World { kind: "power-cut-with-loss", nodes: 3 }),
+    ("follower-counts-before-sync", Judge::World { name: "power_cut_with_loss" }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),
     ("loss-forgotten-at-restart", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),
@@ -83,7 +83,10 @@ fn check(name: &str, tree: &Path) -> anyhow::Result<()> {
     apply(name, tree)?;
     let mut is_found = false;
     let outcome = execute_reading(in_copy(tree, &mut judge.command()), |line| is_found |= judge.is_verdict(line));
-    ensure!(outcome.is_err(), "nobody found the bug");
+    ensure!(
+        outcome.is_err(),
+        "no test found the bug; if `cargo run -p sim -- --until-found` does, add its seed to the fixed ones"
+    );
     ensure!(is_found, "the run failed without a verdict of the judge");
     println!("found: {name}");
     Ok(())
@@ -93,13 +96,13 @@ fn check(name: &str, tree: &Path) -> anyhow::Result<()> {
 fn check_next_version(tree: &Path) -> anyhow::Result<()> {
     let built = workspace::target_dir().join("planted/debug/ottla");
     let unpatched = built.with_file_name("ottla-unpatched");
-    let build = || execute(in_copy(tree, &mut cargo(&["build", "--package", "ottla"])));
+    let build = || execute(in_copy(tree, &mut cargo(&["test", "--no-run", "--package", "ottla", "--test", "binary"])));
     build()?;
     execute(command("cp", &[]).args([&built, &unpatched]))?;
     apply(NEXT_VERSION, tree)?;
     build()?;
     restore(tree)?;
-    let mut test = cargo(&["test", "--package", "sim", "--test", "next_version", "--", "--ignored"]);
+    let mut test = cargo(&["test", "--package", "sim", "--test", "sim", "--", "--ignored", "next_version::"]);
     execute(in_copy(tree, &mut test).env("OTTLA_BIN", unpatched).env("OTTLA_NEXT_BIN", built))
 }
 
@@ -113,13 +116,13 @@ fn apply(name: &str, tree: &Path) -> anyhow::Result<()> {
 }
 
 impl Judge {
-    /// The command that builds and runs the judge. It is not optimised, which would take longer than the judges need for their bugs.
+    /// The command that builds and runs the judge.
     fn command(&self) -> Command {
         let line = match self {
-            Judge::World { kind, nodes } => {
-                format!("run --package sim -- --kind {kind} --nodes {nodes} --seeds 0..300 --until-found")
+            Judge::World { name } => {
+                format!("test --package sim --test sim -- --ignored --exact worlds::fixed_seeds::{name}")
             }
-            Judge::Script { test, .. } => format!("test --package sim --test scripted {test}"),
+            Judge::Script { test, .. } => format!("test --package sim --test sim {test}"),
             Judge::Stories { package, module } => format!("test --package {package} --lib {module}"),
         };
         cargo(&Vec::from_iter(line.split(' ')))
@@ -143,10 +146,7 @@ impl Judge {
 /// Sets `command` up for the copy, with a target directory of its own. Cargo does not distinguish two copies of one package, and must not
 /// reuse the build of the buggy one.
 fn in_copy<'a>(tree: &Path, command: &'a mut Command) -> &'a mut Command {
-    command
-        .current_dir(tree)
-        .env("CARGO_TARGET_DIR", workspace::target_dir().join("planted"))
-        .env("CARGO_PROFILE_DEV_DEBUG", "false")
+    command.current_dir(tree).env("CARGO_TARGET_DIR", workspace::target_dir().join("planted"))
 }
 
 #[cfg(test)]

@@ -1,65 +1,65 @@
-//! `cargo xtask test`: all checks that must pass before a change lands.
+//! `cargo xtask test`: the wide tests, which `cargo test` leaves out because they need more than Rust, or minutes.
 //!
-//! Tests with real clients need Debian packages (`packages`). Without them, the other checks run and the missing packages are named. With
-//! `CI=true`, the packages are installed without asking, and to go without them is a failure.
+//! They are the tests of `tests/e2e` and `tests/bench`, and more seeds of the simulation. Tests of real processes mostly wait, so several
+//! run at once, and the simulation gets the CPU time that they leave.
 
+use std::io::Write as _;
 use std::process::Command;
+use std::thread;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 
-use crate::command::{self, execute, now};
-use crate::{packages, workspace};
+use crate::command::{cargo, execute, with_low_priority};
+use crate::{clients, packages};
+
+/// Tests of real processes that run at once, for each two cores.
+const TESTS_FOR_TWO_CORES: usize = 3;
+
+const PROCESSES: &[&str] = &["test", "--locked", "--no-fail-fast", "--package", "e2e", "--package", "bench"];
+const SIMULATION: &[&str] = &["test", "--locked", "--package", "sim", "--test", "sim"];
 
 /// The options of the chore.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
+    /// Only the tests of real processes that have one of these in their names, such as `compose` or `security::tls`
+    filters: Vec<String>,
     /// Install what is missing without asking
     #[arg(long)]
     yes: bool,
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
-    let in_ci = std::env::var("CI").is_ok_and(|value| value == "true");
-    let missing = packages::ensure_installed(options.yes || in_ci)?;
-    let mut times = Vec::new();
-    for (step, mut command) in steps(missing.is_empty()) {
-        println!("\n== {step}");
-        let started = now();
-        execute(&mut command)?;
-        times.push((step, started.elapsed()));
+    prepare(options.yes)?;
+    let cores = thread::available_parallelism().map_or(1, usize::from);
+    let mut processes = cargo(PROCESSES);
+    processes.args(["--", &format!("--test-threads={}", (cores * TESTS_FOR_TWO_CORES).div_ceil(2))]);
+    if !options.filters.is_empty() {
+        return execute(processes.args(&options.filters));
     }
-    println!();
-    for (step, took) in times {
-        println!("{:>5} s  {step}", took.as_secs());
-    }
-    if !missing.is_empty() {
-        println!("skipped  real clients: they need {}", missing.join(", "));
-    }
-    ensure!(!in_ci || missing.is_empty(), "CI may skip nothing");
-    Ok(())
+    thread::scope(|scope| {
+        let simulation = scope.spawn(|| simulation().output());
+        let outcome = execute(&mut processes);
+        // Printed last, so that the lines of the two do not mix.
+        let simulation = simulation.join().expect("it only waits").context("run the simulation")?;
+        std::io::stderr().write_all(&simulation.stderr)?;
+        std::io::stdout().write_all(&simulation.stdout)?;
+        ensure!(simulation.status.success(), "the simulation failed: {}", simulation.status);
+        outcome
+    })
 }
 
-/// `cargo test` with the profile and the packages of [`steps`], so that other chores compile nothing once more with other features.
-pub(crate) fn tests(arguments: &[&str]) -> Command {
-    command::cargo(&[&["test", "--profile", "checked", "--workspace"], arguments].concat())
+/// Installs what the tests need while they are compiled.
+fn prepare(yes: bool) -> anyhow::Result<()> {
+    let missing = packages::confirm_missing(yes)?;
+    thread::scope(|scope| {
+        let downloads = scope.spawn(|| packages::install(&missing).and_then(|()| clients::install()));
+        [PROCESSES, SIMULATION].into_iter().try_for_each(|tests| execute(cargo(tests).arg("--no-run")))?;
+        downloads.join().expect("an installation ends with a result")
+    })
 }
 
-/// The steps in their order; those that fail fast come first. A step runs all its tests, so that one run names every failure.
-///
-/// All of them select the same packages: another selection would have other features, and cargo would compile most crates once more. For
-/// the same reason the clients talk to the binary that the tests' profile has built.
-fn steps(with_clients: bool) -> Vec<(&'static str, Command)> {
-    let scope: &[&str] =
-        if with_clients { &["--workspace"] } else { &["--workspace", "--exclude", "e2e", "--exclude", "parity"] };
-    let cargo = |subcommand: &str, targets: &[&str]| {
-        let mut command = command::cargo(&[&[subcommand, "--profile", "checked"], scope, targets].concat());
-        command.env("OTTLA_BIN", workspace::target_dir().join("checked/ottla"));
-        command
-    };
-    vec![
-        ("format", command::cargo(&["fmt", "--all", "--check"])),
-        ("lint", cargo("clippy", &["--all-targets", "--", "-D", "warnings"])),
-        ("unit and crash tests", cargo("test", &["--no-fail-fast", "--lib", "--bins"])),
-        ("simulation, tidiness and real clients", cargo("test", &["--no-fail-fast", "--test", "*"])),
-    ]
+fn simulation() -> Command {
+    let mut simulation = cargo(SIMULATION);
+    simulation.args(["--", "--ignored", "--test-threads=1", "worlds::fixed_seeds::"]);
+    with_low_priority(&simulation)
 }

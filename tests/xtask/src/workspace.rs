@@ -1,17 +1,9 @@
 //! Paths of the workspace, and file access for the chores.
 #![expect(clippy::disallowed_methods, reason = "chores are no part of a node and need no simulated disk")]
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-/// The folder of the workspace's `Cargo.toml`.
-pub(crate) fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("this crate lies two folders deep").to_owned()
-}
-
-/// Cargo's target directory.
-pub(crate) fn target_dir() -> PathBuf {
-    std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
-}
+pub(crate) use testkit::build::{target_dir, workspace_dir as root};
 
 /// Writes a file, and creates its folder if necessary.
 pub(crate) fn write(path: &Path, text: &str) -> std::io::Result<()> {

@@ -65,7 +65,7 @@ fn parse(text: &str) -> Result<Outcomes> {
     Ok(outcomes)
 }
 
-fn install(suite: ClientSuite, home: &Home) -> Result<()> {
+pub(super) fn install(suite: ClientSuite, home: &Home) -> Result<()> {
     let sources = suite.sources();
     home.install(&text_files(&sources, &["txt", "py"])?, || {
         home.python_packages(&sources.join("requirements.txt"))?;

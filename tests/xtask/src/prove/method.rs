@@ -3,21 +3,20 @@
 use std::ops::Range;
 use std::process::Command;
 
-use crate::command::cargo;
-use crate::test::tests;
+use anyhow::{Context as _, ensure};
+
+use crate::command::{cargo, execute, output};
 use crate::workspace;
 
-/// The test that runs the cases.
+/// The test that runs the cases. Tests are built in the `checked` profile.
 pub(crate) enum Method {
-    /// The tests in one file, in the `checked` profile.
-    Test { file: &'static str },
-    /// One unit test, by its path in its crate, in the same profile.
-    Unit { test: &'static str },
-    /// The tests in one file of `tests/e2e`, against the release binary. This includes tests that are ignored by default because they take
-    /// long.
-    RealBinary { file: &'static str },
-    /// The same for the tests in one module of such a file, one after the other, so that they can measure times.
-    RealBinaryAlone { file: &'static str, module: &'static str },
+    /// The random worlds of `tests/sim` whose names begin like this.
+    World { name: &'static str },
+    /// One unit test, by its path in its package.
+    Unit { package: &'static str, test: &'static str },
+    /// The tests in one module of `tests/e2e`, against the release binary, ignored ones included. They run one after the other, so that
+    /// they can measure times.
+    RealBinary { module: &'static str },
     /// A target of `tests/fuzz`, which needs cargo-fuzz. A case is one second.
     Fuzz { target: &'static str },
 }
@@ -25,34 +24,43 @@ pub(crate) enum Method {
 impl Method {
     /// True if the proof needs the packages of [`crate::packages`].
     pub(crate) fn needs_clients(&self) -> bool {
-        matches!(self, Method::RealBinary { .. } | Method::RealBinaryAlone { .. })
+        matches!(self, Method::RealBinary { .. })
     }
 
     /// The command that must run before the first round, if there is any.
     pub(crate) fn preparation(&self) -> Option<Command> {
         match self {
-            Method::RealBinary { .. } | Method::RealBinaryAlone { .. } => {
-                Some(cargo(&["build", "--release", "--package", "ottla"]))
-            }
-            Method::Test { .. } | Method::Unit { .. } | Method::Fuzz { .. } => None,
+            Method::RealBinary { .. } => Some(cargo(&["build", "--release", "--package", "ottla"])),
+            Method::World { .. } | Method::Unit { .. } | Method::Fuzz { .. } => None,
         }
     }
 
-    /// The command that runs these cases. Errors: the folder for a fuzz target's corpus cannot be created.
-    pub(crate) fn round(&self, cases: Range<u64>) -> std::io::Result<Command> {
+    /// The command that runs these cases. Errors: there is no such test, or the folder for a fuzz target's corpus cannot be created.
+    pub(crate) fn round(&self, cases: Range<u64>) -> anyhow::Result<Command> {
         let mut command = match self {
-            Method::Test { file } => tests(&["--test", file, "--", "--nocapture"]),
-            Method::Unit { test } => tests(&["--lib", test, "--", "--exact", "--nocapture"]),
-            Method::RealBinary { file } => tests(&["--test", file, "--", "--nocapture", "--include-ignored"]),
-            Method::RealBinaryAlone { file, module } => {
-                tests(&["--test", file, "--", module, "--nocapture", "--include-ignored", "--test-threads=1"])
-            }
+            Method::World { name } => tests("sim", "--test=sim", &format!("worlds::fixed_seeds::{name}"))?,
+            Method::Unit { package, test } => tests(package, "--lib", test)?,
+            Method::RealBinary { module } => tests("e2e", "--test=wide", &format!("{module}::"))?,
             Method::Fuzz { target } => fuzz(target, cases.end - cases.start)?,
         };
         command.env("PROVE_CASES", format!("{}..{}", cases.start, cases.end));
         command.env("OTTLA_BIN", workspace::target_dir().join("release/ottla"));
         Ok(command)
     }
+}
+
+/// Builds a target of `package`, and returns the command that runs the tests whose paths begin with `prefix`. A plain filter would match in
+/// the middle of a path too, and pass if it matches nothing.
+fn tests(package: &str, target: &str, prefix: &str) -> anyhow::Result<Command> {
+    let harness = || cargo(&["test", "--profile", "checked", "--package", package, target]);
+    execute(harness().arg("--no-run"))?;
+    let list = output(harness().args(["--", "--list"])).context("list the tests")?;
+    let paths = list.lines().filter_map(|line| line.strip_suffix(": test"));
+    let paths: Vec<&str> = paths.filter(|path| path.starts_with(prefix)).collect();
+    ensure!(!paths.is_empty(), "{package} has no test {prefix}");
+    let mut tests = harness();
+    tests.args(["--", "--exact", "--nocapture", "--include-ignored", "--test-threads=1"]).args(paths);
+    Ok(tests)
 }
 
 /// The command has no limit on single allocations, because the targets limit their allocations themselves.

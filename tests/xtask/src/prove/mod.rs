@@ -13,7 +13,7 @@ mod totals;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
 
 use self::registry::{PROOFS, Proof};
 use self::totals::{Total, Totals};
@@ -77,8 +77,7 @@ fn prove(proof: &Proof, options: &Options) -> anyhow::Result<()> {
         return Ok(());
     }
     if proof.method.needs_clients() {
-        let missing = packages::ensure_installed(options.yes)?;
-        ensure!(missing.is_empty(), "{} needs {} (--yes installs what is missing)", proof.name, missing.join(", "));
+        packages::install(&packages::confirm_missing(options.yes)?)?;
     }
     if let Some(mut preparation) = proof.method.preparation() {
         execute(&mut preparation)?;

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
     use crate::prove::method::Method;
 
-    const METHOD: Method = Method::Test { file: "p" };
+    const METHOD: Method = Method::World { name: "p" };
     const COUNTS: Proof =
         Proof { name: "c", shows: "It holds.", method: METHOD, counted: "images", goal: 100, round: 10 };
     const MEASURES: Proof = Proof { name: "m", counted: "cases", goal: 1, round: 1, ..COUNTS };

@@ -1,0 +1,17 @@
+#!/bin/sh
+# Makes a build context for the image from a binary that is already built: context.sh OTTLA FOLDER
+# Its Dockerfile is the last stage of the project's, so it needs no base image. It needs Debian's package busybox-static.
+set -eu
+ottla=$1 context=$2
+here=$(dirname "$0")
+
+if [ ! -x /bin/busybox ] || ldd /bin/busybox >/dev/null 2>&1; then
+    echo "there is no static /bin/busybox: apt-get install busybox-static" >&2
+    exit 1
+fi
+"$here/root.sh" "$ottla" /bin/busybox "$context/image"
+# The shipped binary is static. The one that the tests have built is not.
+for library in $(ldd "$ottla" 2>/dev/null | grep -o '/[^ ]*'); do
+    install -D -m 755 "$library" "$context/image$library"
+done
+sed -n 's|--from=build /image|image|; /^FROM scratch$/,$p' "$here/../../Dockerfile" >"$context/Dockerfile"

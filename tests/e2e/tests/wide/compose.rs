@@ -1,0 +1,114 @@
+//! The image in compose files: the README's two, and Kafka's own with nothing but the image's name replaced. kcat connects
+//! from the host. Of three nodes, one is killed while kcat produces and consumes.
+#![expect(clippy::disallowed_methods, reason = "talks to Docker's engine and its files, outside of any simulation")]
+
+mod engine;
+mod stream;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use testkit::build::workspace_dir;
+use testkit::network::in_own_network;
+use testkit::{Kcat, wait};
+
+use engine::{Engine, Services};
+use stream::Stream;
+
+const IMAGE: &str = "ottla";
+
+/// The time in which clients have to go on after a node is gone. It takes them five seconds at most on two cores that do nothing else; the
+/// rest is for a busy machine.
+const PAUSE_MAX: Duration = Duration::from_secs(25);
+
+/// A compose file with three brokers.
+struct Cluster {
+    file: PathBuf,
+    /// The broker to kill, and the addresses of all on the host.
+    victim: &'static str,
+    bootstrap: &'static str,
+}
+
+fn of_kafka(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("data/compose").join(name)
+}
+
+#[test]
+fn compose_files_start_nodes_that_clients_can_use() {
+    in_own_network(
+        || (),
+        || {
+            let engine = Engine::start().expect("Docker's engine runs");
+            // Each of our own files builds the image if it is missing.
+            serves_only_its_admin(&engine);
+            if std::env::var_os("OTTLA_IMAGE").is_none() {
+                engine.docker(&["image", "rm", IMAGE]).expect("the image was built");
+            }
+            for cluster in [
+                Cluster {
+                    file: workspace_dir().join("docker-compose.yml"),
+                    victim: "ottla-1",
+                    bootstrap: "localhost:9092,localhost:9192,localhost:9292",
+                },
+                Cluster {
+                    file: of_kafka("cluster-combined-plaintext.yml"),
+                    victim: "kafka-1",
+                    bootstrap: "localhost:29092,localhost:39092,localhost:49092",
+                },
+                Cluster {
+                    file: of_kafka("cluster-isolated-plaintext.yml"),
+                    victim: "kafka-1",
+                    bootstrap: "localhost:29092,localhost:39092,localhost:49092",
+                },
+            ] {
+                survives_the_loss_of_a_node(&engine, cluster);
+            }
+            serves_alone(&engine, of_kafka("single-node-plaintext.yml"));
+        },
+    );
+}
+
+fn serves_alone(engine: &Engine, file: PathBuf) {
+    let services = Services::up(engine, file, IMAGE).expect("the service is healthy");
+    let kcat = Kcat::new("localhost:9092");
+    kcat.run(&["-P", "-t", "events"], b"one\ntwo\n").expect("kcat produces");
+    let read = kcat.run_text(&["-C", "-t", "events", "-e", "-q"], b"").expect("kcat consumes");
+    assert_eq!(read, "one\ntwo\n", "{}", services.logs().unwrap_or_default());
+}
+
+fn serves_only_its_admin(engine: &Engine) {
+    let file = workspace_dir().join("docker-compose.secure.yml");
+    let services = Services::up(engine, file, IMAGE).expect("the services are healthy");
+    let folder = tempfile::tempdir().expect("an empty folder");
+    let commands = "docker-compose run --rm -T init tar -cC / secure/admin | tar -x
+        echo one | timeout 60 kcat -F secure/admin/librdkafka.properties -P -t events
+        timeout 60 kcat -F secure/admin/librdkafka.properties -C -t events -e -q
+        kcat -F secure/admin/librdkafka.properties -X sasl.password=wrong -L -m 2 || echo refused";
+    let output = services.shell(folder.path(), commands).unwrap_or_else(|error| format!("{error:#}"));
+    assert_eq!(output, "one\nrefused\n", "{}", services.logs().unwrap_or_default());
+}
+
+fn survives_the_loss_of_a_node(engine: &Engine, Cluster { file, victim, bootstrap }: Cluster) {
+    let name = file.display().to_string();
+    let services = Services::up(engine, file, IMAGE).unwrap_or_else(|error| panic!("{name}: {error:#}"));
+    let listed = Kcat::new(bootstrap).run_text(&["-L"], b"").expect("kcat lists the brokers");
+    assert!(listed.contains("\n 3 brokers:\n"), "{name}: {listed}");
+
+    // Some partitions are led by the node that is killed.
+    let topic =
+        "/opt/kafka/bin/kafka-topics.sh --bootstrap-server localhost:19092 --create --topic events --partitions 6";
+    services.execute(victim, topic).expect("Kafka's tool creates a topic");
+    // A consumer ends if it asks a broker that does not know the topic yet.
+    Kcat::new(bootstrap).run(&["-P", "-t", "events"], b"first\n").expect("all replicas have the topic");
+    let mut stream = Stream::start(bootstrap, "events");
+    let went_on = stream.passes(wait::TIMEOUT).and_then(|()| {
+        services.kill(victim)?;
+        let killed = wait::now();
+        stream.passes(PAUSE_MAX)?;
+        println!("{name}: went on {} ms after the kill", (wait::now() - killed).as_millis());
+        Ok(())
+    });
+    if let Err(error) = went_on {
+        panic!("{name}: {error:#}\n{}", services.logs().unwrap_or_default());
+    }
+}

@@ -1,0 +1,4 @@
+//! Records and disks as an operator keeps them in order.
+
+mod deleting;
+mod moving;

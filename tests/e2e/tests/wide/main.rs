@@ -1,0 +1,47 @@
+//! The wide tests: real processes with other clients, Kafka's tools, network namespaces and containers. `cargo xtask test` installs what
+//! they need and runs them.
+//!
+//! They are one program, and run side by side. So a test asserts a time only with room for a busy machine, or only in a proof, which runs
+//! its tests alone. One that does nothing but measure is ignored here, and names its proof.
+
+mod admin;
+mod admin_pages;
+mod bad_input;
+mod cli;
+mod clients;
+mod cluster;
+mod compaction;
+mod compaction_cost;
+mod compose;
+mod cost;
+mod data_folders;
+mod disk_format;
+mod disk_full;
+mod disks;
+mod every_client;
+mod exactly_once;
+mod fetch_cost;
+mod first_hour;
+mod kafka_reads_groups;
+mod kill;
+mod log_dirs;
+mod memory;
+mod moving;
+mod neighbours;
+mod network;
+mod readme;
+mod recorded;
+mod scale;
+mod security;
+mod settings;
+mod start;
+mod suites;
+mod terminal;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Waits until no other test uses a node's default ports, which pages of the manual and others' suites demand.
+fn default_ports() -> MutexGuard<'static, ()> {
+    static DEFAULT_PORTS: Mutex<()> = Mutex::new(());
+    DEFAULT_PORTS.lock().unwrap_or_else(PoisonError::into_inner)
+}

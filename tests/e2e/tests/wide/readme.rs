@@ -1,0 +1,37 @@
+//! The nodes of the README, started and used word for word in an empty folder.
+
+use testkit::network::in_own_network;
+
+use crate::terminal::Terminal;
+
+const README: &str = include_str!("../../../../README.md");
+
+/// The blocks of commands below `heading`.
+fn commands(heading: &str) -> Vec<&'static str> {
+    let section = README.split("\n## ").find(|section| section.starts_with(heading)).expect("the README has it");
+    section.split("```").filter_map(|block| block.strip_prefix("sh\n")).collect()
+}
+
+#[test]
+fn one_node_and_three_work_as_written() {
+    in_own_network(
+        || (),
+        || {
+            let folder = tempfile::tempdir().expect("an empty folder");
+            let succeed = |commands: &str| {
+                let mut terminal = Terminal::run(folder.path(), commands);
+                assert_eq!(terminal.end(), 0, "{commands}");
+                terminal
+            };
+            succeed("ip link set lo up");
+
+            let [start, write_and_read] = commands("One node")[..] else { panic!("two blocks") };
+            let node = Terminal::run(folder.path(), start);
+            node.wait_for("listening on");
+            assert!(succeed(write_and_read).output().lines().any(|line| line == "hello"));
+            node.interrupt();
+
+            assert!(succeed(&commands("Three nodes").concat()).output().contains("before\nafter\n"));
+        },
+    );
+}

@@ -1,0 +1,9 @@
+//! Scripted worlds: sequences that would lose records or split a cluster, and that random faults hardly ever bring about.
+//!
+//! `scripted/cluster.rs` has the nodes and the steps of a script. The seed chooses only delays, and what a power cut leaves.
+
+mod cluster;
+mod disks;
+mod leaders;
+mod recovery;
+mod transactions;

@@ -1,0 +1,93 @@
+//! Random worlds. `cargo test` runs one seed of each, `cargo xtask test` all its fixed seeds, and a proof (`PROVE_CASES`) as many as it
+//! asks for.
+//!
+//! A seed that has found a bug is added to the fixed ones. A change to the nodes can make another world of it, so the bug also gets a
+//! test of its own.
+
+use clap::ValueEnum;
+use sim::{Kind, Outcome, Summary, Workload, first_difference, record_panics, run_guarded, run_seeds};
+use testkit::proof;
+
+const THREADS: usize = 2;
+
+/// Makes two tests of each row. The fixed seeds are those that have found a bug, and the `first` ones.
+macro_rules! worlds {
+    ($($name:ident: $kind:ident on $nodes:literal, found_bugs $found_bugs:expr, first $first:literal;)+) => {
+        mod one_seed {
+            $(#[test]
+            fn $name() {
+                super::assert_clean_and_deterministic(sim::Workload { kind: sim::Kind::$kind, nodes: $nodes });
+            })+
+        }
+
+        mod fixed_seeds {
+            $(#[test]
+            #[ignore = "takes up to minutes: cargo xtask test"]
+            fn $name() {
+                let seeds = super::seeds(&$found_bugs, $first);
+                super::assert_no_violations(sim::Workload { kind: sim::Kind::$kind, nodes: $nodes }, seeds);
+            })+
+        }
+    };
+}
+
+worlds! {
+    node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], first 40;
+    node_groups: Groups on 1, found_bugs [], first 40;
+    cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], first 15;
+    cluster_groups: Groups on 3, found_bugs [], first 15;
+    // Seeds 15 and 46 have found bugs that are still open: see docs/proof.md.
+    cluster_moves: Moves on 4, found_bugs [], first 4;
+    cluster_transactions: Transactions on 3, found_bugs [1, 2, 50, 102, 340], first 20;
+    power_cut: PowerCut on 3, found_bugs [62], first 10;
+    power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62], first 10;
+}
+
+fn seeds(found_bugs: &[u64], first: u64) -> Vec<u64> {
+    let found_bugs = if proof::is_proving() { &[] } else { found_bugs };
+    found_bugs.iter().copied().chain(proof::cases(first).filter(|seed| !found_bugs.contains(seed))).collect()
+}
+
+/// A run without operations or without faults is a violation too. Only a proof goes on after the first seed with one.
+fn assert_no_violations(workload: Workload, seeds: Vec<u64>) {
+    record_panics();
+    let summary = run_seeds(workload, seeds, THREADS, |outcome| {
+        print_violations(workload, outcome);
+        outcome.violations.is_empty() || proof::is_proving()
+    });
+    let Summary { seeds, failed, simulated, acknowledged, polled, committed, excused, faults } = summary;
+    println!(
+        "{seeds} seeds, {simulated:?} simulated: {acknowledged} records acknowledged, {polled} read, {faults} faults"
+    );
+    proof::report("simulated seconds", simulated.as_secs().into());
+    proof::report("faults", faults as u128);
+    if workload.kind == Kind::Groups {
+        proof::report("commits", committed as u128);
+    }
+    if workload.kind == Kind::Transactions {
+        proof::report("committed transactions", committed as u128);
+        proof::report("anomalies of the older protocol's flaw", excused as u128);
+    }
+    assert!(failed.is_empty(), "violations in {} of {seeds} seeds", failed.len());
+}
+
+fn print_violations(Workload { kind, nodes }: Workload, Outcome { seed, violations, .. }: &Outcome) {
+    if !violations.is_empty() {
+        violations.iter().take(10).for_each(|violation| println!("seed {seed}: {violation}"));
+        let kind = kind.to_possible_value().expect("none is hidden");
+        println!("to see it: cargo run -p sim -- --kind {} --nodes {nodes} --seed {seed} --trace", kind.get_name());
+    }
+}
+
+/// Runs one seed twice and compares the traces. This is enough to detect a dependency on real time, threads or hash order.
+fn assert_clean_and_deterministic(workload: Workload) {
+    const SEED: u64 = 1;
+    record_panics();
+    let (one, other) = (run_guarded(workload, SEED, false), run_guarded(workload, SEED, false));
+    print_violations(workload, &one);
+    assert!(one.violations.is_empty());
+    if let Some((line, one, other)) = first_difference(&one.trace, &other.trace) {
+        panic!("the traces differ at line {line}:\n{one}\n{other}");
+    }
+    assert_eq!(one.trace_hash, other.trace_hash);
+}

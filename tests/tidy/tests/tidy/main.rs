@@ -1,0 +1,8 @@
+//! The rules, one file for each subject.
+
+mod conventions;
+mod dependencies;
+mod documents;
+mod layering;
+mod seams;
+mod settings;

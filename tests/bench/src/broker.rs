@@ -12,6 +12,8 @@ use crate::case::Acks;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Ottla,
+    /// Another build of Ottla, to compare with.
+    Baseline,
     Kafka,
 }
 
@@ -28,7 +30,7 @@ pub(crate) struct Broker {
 impl Broker {
     /// Starts an Ottla binary with its data in `data`. Topics acknowledge from the page cache unless their configs demand more. `overrides`
     /// are further settings as `name=value`.
-    pub(crate) fn start(binary: Option<&Path>, data: &Path, overrides: &[String]) -> Result<Broker> {
+    pub(crate) fn start(kind: Kind, binary: Option<&Path>, data: &Path, overrides: &[String]) -> Result<Broker> {
         let mut launcher = Launcher::default().data_dir(data).setting("log.write.caching", true);
         if let Some(binary) = binary {
             // The broker runs in a directory of its own, so a relative path would not work.
@@ -39,7 +41,7 @@ impl Broker {
             launcher = launcher.setting(name, value);
         }
         let started = launcher.start()?;
-        Ok(Broker { kind: Kind::Ottla, address: started.address(), pid: started.pid(), started: Some(started) })
+        Ok(Broker { kind, address: started.address(), pid: started.pid(), started: Some(started) })
     }
 
     /// An Apache Kafka of one node that is already running on this machine.
@@ -56,7 +58,7 @@ impl Broker {
     pub(crate) fn topic_configs(&self, acks: Acks) -> &'static [(&'static str, &'static str)] {
         match (self.kind, acks) {
             (_, Acks::Cached) => &[],
-            (Kind::Ottla, Acks::Durable) => &[("write.caching", "false")],
+            (Kind::Ottla | Kind::Baseline, Acks::Durable) => &[("write.caching", "false")],
             (Kind::Kafka, Acks::Durable) => &[("flush.messages", "1")],
         }
     }

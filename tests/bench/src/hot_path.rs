@@ -6,23 +6,23 @@
 //! round after the last is for the profiler.
 
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
-use testkit::{CpuTime, page_cache};
+use testkit::page_cache;
 
-use crate::broker::Broker;
+use crate::broker::{Broker, Kind};
 use crate::case::{CASES, Case, Load};
-use crate::machine::{self, Machine, MachineTime};
+use crate::machine::{self, Machine};
 use crate::measurement::Measurement;
 use crate::process::ChildGuard;
 use crate::profile::Profiler;
-use crate::replay::Replayer;
 use crate::report::{CaseReport, Report, Subject};
 use crate::workload::{self, Workload};
-use crate::{batches, disk, topics};
+use crate::{batches, disk, topics, window};
 
 /// The number of appends in each round of the fdatasync probe.
 const PROBE_APPENDS: usize = 500;
@@ -30,9 +30,12 @@ const PROBE_APPENDS: usize = 500;
 /// The options of the benchmark.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// The broker's binary; by default what `OTTLA_BIN` names or `cargo build --release` made
+    /// The broker's binary; by default what `OTTLA_BIN` names
     #[arg(long, value_name = "PATH")]
     broker: Option<PathBuf>,
+    /// Another binary of Ottla that takes turns with it, such as that before a change
+    #[arg(long, value_name = "PATH")]
+    baseline: Option<PathBuf>,
     /// Measure no Ottla: only the floor, and Apache Kafka if it is given
     #[arg(long, conflicts_with = "broker")]
     without_broker: bool,
@@ -102,7 +105,10 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 fn brokers(options: &Options, data: &Path) -> Result<Vec<Broker>> {
     let mut brokers = Vec::new();
     if !options.without_broker {
-        brokers.push(Broker::start(options.broker.as_deref(), &data.join("ottla"), &options.overrides)?);
+        brokers.push(Broker::start(Kind::Ottla, options.broker.as_deref(), &data.join("ottla"), &options.overrides)?);
+    }
+    if let Some(binary) = &options.baseline {
+        brokers.push(Broker::start(Kind::Baseline, Some(binary), &data.join("baseline"), &options.overrides)?);
     }
     if let (Some(address), Some(pid)) = (options.kafka, options.kafka_pid) {
         brokers.push(Broker::external(address, pid));
@@ -140,20 +146,22 @@ impl Bench {
     }
 
     fn measure_all(&mut self, index: usize, case: &Case, round: usize) -> Result<()> {
-        let subjects = self.brokers.len() + 1;
-        for turn in 0..subjects {
-            // The first subject changes with each round.
-            match (turn + round) % subjects {
+        // Builds of Ottla share a window. Kafka has its own, because a JVM goes on working when its turn is over.
+        let builds = self.brokers.iter().filter(|broker| broker.is_started_here()).count();
+        // The first subject changes with each round.
+        for turn in round..round + 3 {
+            match turn % 3 {
                 0 if case.has_floor() => self.measure_floor(index, case, round)?,
                 0 => self.probe_disk(index, case, round)?,
-                other => self.measure_broker(index, case, round, other - 1)?,
+                1 => self.measure_brokers(index, case, round, 0..builds)?,
+                _ => self.measure_brokers(index, case, round, builds..self.brokers.len())?,
             }
         }
         Ok(())
     }
 
     fn probe_disk(&mut self, index: usize, case: &Case, round: usize) -> Result<()> {
-        self.levelled &= reset_page_cache(self.data.path(), case)?;
+        self.levelled &= reset_page_cache(self.data.path(), case, 1)?;
         let latency = machine::probe_fdatasync(self.data.path(), PROBE_APPENDS)?;
         if self.is_counted(round) {
             self.reports[index].fdatasync.push(latency);
@@ -165,36 +173,47 @@ impl Bench {
         let workload = Workload::new(case, round)?;
         let written = self.data.path().join("floor");
         disk::create(&written)?;
-        self.levelled &= reset_page_cache(self.data.path(), case)?;
+        self.levelled &= reset_page_cache(self.data.path(), case, 1)?;
         let (floor, address) = self.start_floor(case, &workload, &written)?;
-        let measurement = measure(case, address, floor.pid(), &workload)
-            .with_context(|| format!("measure the floor, {}", case.name))?;
+        let measurement = window::measure(case, &[(address, floor.pid())], &workload)
+            .with_context(|| format!("measure the floor, {}", case.name))?
+            .remove(0);
         drop(floor);
         disk::remove(&written)?;
         self.record(index, case, round, Subject::Floor, measurement);
         Ok(())
     }
 
-    fn measure_broker(&mut self, index: usize, case: &Case, round: usize, broker: usize) -> Result<()> {
-        let broker = &self.brokers[broker];
-        let subject = Subject::from(broker.kind);
+    fn measure_brokers(&mut self, index: usize, case: &Case, round: usize, brokers: Range<usize>) -> Result<()> {
+        let mut brokers: Vec<&Broker> = self.brokers[brokers].iter().collect();
+        if brokers.is_empty() {
+            return Ok(());
+        }
+        if round % 2 == 1 {
+            brokers.reverse();
+        }
         if let Load::Produce { batch, partitions, acks } = case.load {
-            let configs = broker.topic_configs(acks);
-            let topic = workload::topic(case, round);
-            topics::create(broker.address, &topic, partitions, configs, &batches::build(batch)?)?;
+            let (topic, batch) = (workload::topic(case, round), batches::build(batch)?);
+            for broker in &brokers {
+                topics::create(broker.address, &topic, partitions, broker.topic_configs(acks), &batch)?;
+            }
         }
         let workload = Workload::new(case, round)?;
-        self.levelled &= reset_page_cache(self.data.path(), case)?;
-        let recording = match &self.profiler {
-            Some(profiler) if round > self.runs => Some(profiler.record(broker.pid, case.name, subject)?),
-            _ => None,
-        };
-        let measurement = measure(case, broker.address, broker.pid, &workload)
-            .with_context(|| format!("measure {subject}, {}", case.name))?;
-        if let Some(recording) = recording {
-            recording.finish()?;
+        self.levelled &= reset_page_cache(self.data.path(), case, brokers.len())?;
+        let subjects: Vec<Subject> = brokers.iter().map(|broker| broker.kind.into()).collect();
+        let mut recordings = Vec::new();
+        if let Some(profiler) = self.profiler.as_ref().filter(|_| round > self.runs) {
+            for broker in &brokers {
+                recordings.push(profiler.record(broker.pid, case.name, broker.kind.into())?);
+            }
         }
-        self.record(index, case, round, subject, measurement);
+        let servers: Vec<_> = brokers.iter().map(|broker| (broker.address, broker.pid)).collect();
+        let measurements = window::measure(case, &servers, &workload)
+            .with_context(|| format!("measure {subjects:?}, {}", case.name))?;
+        recordings.into_iter().try_for_each(|recording| recording.finish())?;
+        for (subject, measurement) in subjects.into_iter().zip(measurements) {
+            self.record(index, case, round, subject, measurement);
+        }
         Ok(())
     }
 
@@ -245,20 +264,8 @@ impl Bench {
 
 /// Brings memory into the same state before each measurement: an empty page cache, and enough memory for the case that the host already
 /// backs. Returns false if resetting the page cache is not permitted.
-fn reset_page_cache(data: &Path, case: &Case) -> Result<bool> {
+fn reset_page_cache(data: &Path, case: &Case, servers: usize) -> Result<bool> {
     let levelled = page_cache::reset();
-    page_cache::warm(data, workload::bytes_written(case, 1)?)?;
+    page_cache::warm(data, workload::bytes_written(case, servers)?)?;
     Ok(levelled)
-}
-
-fn measure(case: &Case, address: SocketAddr, pid: u32, workload: &Workload) -> Result<Measurement> {
-    let mut replayer = Replayer::connect(address, case.connections, case.in_flight, &workload.requests)?;
-    replayer.run(case.warm_up_requests())?;
-    let own_pid = std::process::id();
-    let (machine, own, server) = (MachineTime::now()?, CpuTime::of(own_pid)?, CpuTime::of(pid)?);
-    let replayed = replayer.run(case.requests)?;
-    let cpu = CpuTime::of(pid)?.since(&server);
-    let own = CpuTime::of(own_pid)?.since(&own);
-    let others = MachineTime::now()?.since(machine).saturating_sub(cpu + own);
-    Ok(Measurement::new(&replayed, cpu, others, workload.bytes_per_request))
 }

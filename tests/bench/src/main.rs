@@ -2,8 +2,8 @@
 //! single functions.
 //!
 //! `hot_path` runs the benchmark. For each `case` it prepares the `workload` and `topics`, starts a `broker` or the `floor`, and drives it
-//! with `replay`. It reads CPU time and the state of the `machine`, and passes the measurements to `report`. `micro` measures single
-//! functions in this process. `docs/benchmarks.md` describes the method and has the figures.
+//! with `replay` for a `window`. It reads CPU time and the state of the `machine`, and passes the measurements to `report`. `micro`
+//! measures single functions in this process. `docs/benchmarks.md` describes the method and has the figures.
 
 mod batches;
 mod broker;
@@ -21,6 +21,7 @@ mod replay;
 mod report;
 mod table;
 mod topics;
+mod window;
 mod workload;
 
 use clap::{Parser, Subcommand};

@@ -48,6 +48,20 @@ pub(crate) struct ReplayResult {
     pub(crate) latency: Histogram<u64>,
 }
 
+impl ReplayResult {
+    /// The result of no requests.
+    pub(crate) fn empty() -> ReplayResult {
+        ReplayResult { requests: 0, wall: Duration::ZERO, latency: latency_histogram() }
+    }
+
+    /// Adds the result of a further run.
+    pub(crate) fn add(&mut self, run: &ReplayResult) {
+        self.requests += run.requests;
+        self.wall += run.wall;
+        self.latency += &run.latency;
+    }
+}
+
 /// Connections to one server. Each has its own copy of the requests, which it repeats in turn.
 #[derive(Debug)]
 pub(crate) struct Replayer {

@@ -17,6 +17,7 @@ use crate::measurement::{Measurement, median, quantile_us};
 pub(crate) enum Subject {
     Floor,
     Ottla,
+    Baseline,
     Kafka,
 }
 
@@ -24,6 +25,7 @@ impl From<Kind> for Subject {
     fn from(kind: Kind) -> Subject {
         match kind {
             Kind::Ottla => Subject::Ottla,
+            Kind::Baseline => Subject::Baseline,
             Kind::Kafka => Subject::Kafka,
         }
     }
@@ -34,6 +36,7 @@ impl fmt::Display for Subject {
         f.write_str(match self {
             Subject::Floor => "floor",
             Subject::Ottla => "Ottla",
+            Subject::Baseline => "baseline",
             Subject::Kafka => "Kafka",
         })
     }

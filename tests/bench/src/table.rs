@@ -55,7 +55,7 @@ impl CaseSummary {
             let busy = if figures.is_busy() { " \\*" } else { "" };
             let verdict = match subject {
                 Subject::Ottla => self.verdict.map_or_else(String::new, |verdict| verdict.text(self.limit)),
-                Subject::Floor | Subject::Kafka => String::new(),
+                Subject::Floor | Subject::Baseline | Subject::Kafka => String::new(),
             };
             writeln!(
                 out,

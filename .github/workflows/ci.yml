@@ -1,0 +1,35 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: rust:1.95.0-bookworm
+      # The wide tests make network namespaces, mount small disks and run Docker's engine, whose files cannot lie on an overlay.
+      options: --privileged --init --volume /tmp
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: Swatinem/rust-cache@v2
+      - uses: actions/cache@v4
+        with:
+          path: |
+            target/clients
+            target/kafka
+            target/suites
+          key: clients-${{ hashFiles('tests/clients/**', 'tests/suites/**', 'tests/testkit/src/**') }}
+      - run: .ci/run

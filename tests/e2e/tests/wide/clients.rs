@@ -10,7 +10,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::message::Message as _;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use rdkafka::{Offset, TopicPartitionList};
-use testkit::{requests, wait};
+use testkit::{Kcat, requests, wait};
 
 /// The codecs that both clients can write; `both_clients_read_lz4` covers the remaining one.
 const CODECS: [(&str, Compression); 4] = [
@@ -54,6 +54,14 @@ fn kcat_to_rdkafka(target: &Target, arguments: &[&str]) -> String {
     let read = read(target.bootstrap(), &topic, 0, Offset::Beginning, written.len());
     assert_same(&without_timestamps(read, before), &written);
     topic
+}
+
+/// Otherwise the tests below would compare a library with itself.
+#[test]
+fn kcat_has_a_librdkafka_of_its_own() {
+    let (_, ours) = rdkafka::util::get_rdkafka_version();
+    let about = Kcat::new("none").run_text(&["-V"], b"").expect("kcat runs");
+    assert!(about.contains("librdkafka ") && !about.contains(&format!("librdkafka {ours}")), "{about}");
 }
 
 #[test]

@@ -65,8 +65,8 @@ fn install(suite: ClientSuite, home: &Home) -> Result<()> {
         run_to_end(Command::new("chmod").arg("+x").arg(programs.join("make")))?;
         let mut npm = Command::new("npm");
         npm.args(["ci", "--no-audit", "--no-fund"]).env("PATH", path_beginning_with(&programs));
-        // This package needs the C++ library of librdkafka, which .cargo/config.toml leaves out.
-        npm.env_remove("GNUMAKEFLAGS").env_remove("CXX");
+        // Unlike the workspace (.cargo/config.toml), this package needs a real C++ compiler.
+        npm.env_remove("CXX");
         run_to_end(npm.current_dir(&home.path))
     })
 }

@@ -71,7 +71,7 @@ impl Options {
             "retry" => self.retry = true,
             "unanswered" => self.unanswered = true,
             "unordered" => self.unordered.extend(value.split(' ').map(str::to_owned)),
-            "until" => self.until = self.until.take().or(Some(Pattern::new(value)?)),
+            "until" => self.until = self.until.take().or(Some(Pattern::across_lines(value)?)),
             _ => bail!("unknown option {name}"),
         }
         Ok(())

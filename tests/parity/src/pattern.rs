@@ -3,13 +3,22 @@
 use anyhow::{Context as _, Result};
 use regress::{Match, Regex};
 
-/// A regular expression in JavaScript's syntax, in which `.` also matches the end of a line.
+/// A regular expression in JavaScript's syntax.
 #[derive(Debug)]
 pub(crate) struct Pattern(Regex);
 
 impl Pattern {
     pub(crate) fn new(pattern: &str) -> Result<Pattern> {
-        Regex::with_flags(pattern, "s").map(Pattern).with_context(|| format!("compile `{pattern}`"))
+        Pattern::with_flags(pattern, "")
+    }
+
+    /// A pattern in which `.` also matches the end of a line.
+    pub(crate) fn across_lines(pattern: &str) -> Result<Pattern> {
+        Pattern::with_flags(pattern, "s")
+    }
+
+    fn with_flags(pattern: &str, flags: &str) -> Result<Pattern> {
+        Regex::with_flags(pattern, flags).map(Pattern).with_context(|| format!("compile `{pattern}`"))
     }
 
     /// A pattern that stands in the code.

@@ -20,7 +20,6 @@ static REPETITION: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"x\*\d{1
 static REPEATED: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed("x{50,}"));
 static MEMBER_ID: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"\b\w+-[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}"));
 static TIME: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"\b\d{13}\b"));
-static SUFFIX: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"-[\da-f]{8}v\d\d"));
 static NAME: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"[a-z]\w*-[\da-f]{8}v\d\d"));
 
 /// The variables of one conversation in one version.
@@ -82,7 +81,7 @@ impl Variables {
 
     /// Returns true for an entry of a list that belongs to another conversation, such as one of its topics.
     fn is_foreign(&self, entry: &Value) -> bool {
-        let is_foreign = |text: &str| SUFFIX.matches(text).any(|suffix| suffix != self.suffix);
+        let is_foreign = |text: &str| NAME.matches(text).any(|name| !name.ends_with(&self.suffix));
         entry.children().any(|value| matches!(value, Value::Text(text) if is_foreign(text)))
     }
 

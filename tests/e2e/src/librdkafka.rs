@@ -38,11 +38,10 @@ impl ProducerContext for Deliveries {
     }
 }
 
-/// A client's configuration: the brokers' addresses, which are of one protocol, and `settings`.
+/// A client's configuration: the brokers' addresses, and `settings`.
 pub fn config(bootstrap: &str, settings: &[(&str, &str)]) -> ClientConfig {
     let mut config = ClientConfig::new();
-    let family = if bootstrap.starts_with('[') { "v6" } else { "v4" };
-    config.set("bootstrap.servers", bootstrap).set("broker.address.family", family);
+    config.set("bootstrap.servers", bootstrap);
     for (name, value) in settings {
         config.set(*name, *value);
     }

@@ -2,6 +2,9 @@
 //! such as a seed, a kill or a crash image.
 
 use std::ops::Range;
+use std::time::Duration;
+
+use crate::wait;
 
 const CASES: &str = "PROVE_CASES";
 
@@ -18,6 +21,11 @@ pub fn cases(few: u64) -> Range<u64> {
 /// True in a proof, which has the machine to itself. Only then do tests assert their figures instead of just printing them.
 pub fn is_proving() -> bool {
     std::env::var_os(CASES).is_some()
+}
+
+/// The limit for a time that a proof holds to `in_a_proof`. Other runs share the machine with other tests, and only show that it ends.
+pub fn limit(in_a_proof: Duration) -> Duration {
+    if is_proving() { in_a_proof } else { in_a_proof.max(wait::TIMEOUT) }
 }
 
 /// Reports a number for the proof's page. `what` names what was counted, or the figure with its unit.

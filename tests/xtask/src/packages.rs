@@ -46,6 +46,8 @@ const REQUIRED: &[RequiredPackage] = &[
     },
     RequiredPackage { package: "busybox-static", purpose: "is the shell of the image", probe: &["busybox", "true"] },
     RequiredPackage { package: "iproute2", purpose: "makes networks that can be cut", probe: &["ip", "-V"] },
+    RequiredPackage { package: "git", purpose: "applies the planted bugs", probe: &["git", "--version"] },
+    RequiredPackage { package: "g++", purpose: "builds node-rdkafka for its suite", probe: &["g++", "--version"] },
     RequiredPackage { package: "nodejs", purpose: "runs the client in JavaScript", probe: &["node", "--version"] },
     RequiredPackage { package: "npm", purpose: "gets the client in JavaScript", probe: &["npm", "--version"] },
 ];

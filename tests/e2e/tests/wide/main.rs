@@ -29,6 +29,7 @@ mod memory;
 mod moving;
 mod neighbours;
 mod network;
+mod planted;
 mod readme;
 mod recorded;
 mod scale;

@@ -31,6 +31,13 @@ fn peak_during(broker: &Broker, span: Duration) -> u64 {
     peak
 }
 
+/// Like [`peak_during`], from the moment in which half of `bound` is held: a busy machine takes its time to fill it.
+fn peak_once_filled(broker: &Broker, bound: u64, span: Duration) -> u64 {
+    let filled =
+        wait::until("half of the bound is held", || Some(anonymous_bytes(broker)).filter(|held| *held >= bound / 2));
+    filled.max(peak_during(broker, span))
+}
+
 /// Asserts that `peak` lies within `bound`, the row's, and the broker's own memory; and that the test has filled the holder at all.
 #[track_caller]
 fn assert_bound(peak: u64, bound: u64) {

@@ -5,11 +5,11 @@ use std::process::{Command, Stdio};
 use testkit::network::{CLIENTS, Network, Protocol, in_own_network};
 
 /// True if a program on `host` can connect to a port of the test's own host, to which a packet in each direction is needed.
-fn connects(network: &Network, host: u8, port: u16) -> bool {
+fn connects(network: &Network, host: u8, port: u16, seconds: &str) -> bool {
     let command = network.command_on(host);
     let connect = format!("exec 3<>/dev/tcp/{}/{port}", network.address(CLIENTS));
     let mut program = Command::new(&command[0]);
-    program.args(&command[1..]).args(["timeout", "0.3", "bash", "-c", &connect]).stderr(Stdio::null());
+    program.args(&command[1..]).args(["timeout", seconds, "bash", "-c", &connect]).stderr(Stdio::null());
     program.status().expect("bash runs").success()
 }
 
@@ -30,14 +30,16 @@ fn in_a_network(protocol: Protocol) {
     let network = Network::new(2, protocol).expect("a network");
     let listener = std::net::TcpListener::bind(network.socket(CLIENTS, 0)).expect("a free port");
     let port = listener.local_addr().expect("an address").port();
-    let connected = || [1, 2].map(|host| connects(&network, host, port));
-    assert_eq!(connected(), [true, true], "{protocol:?}");
+    // A connection that gets through does so at once, but a busy machine is slow to start the shell.
+    let is_open = |host| connects(&network, host, port, "30");
+    let is_cut = |host| !connects(&network, host, port, "1");
+    assert!(is_open(1) && is_open(2), "{protocol:?}");
     for (from, to) in [(1, CLIENTS), (CLIENTS, 1)] {
         network.lose(from, to).expect("a cut");
-        assert_eq!(connected(), [false, true], "{protocol:?}, {from} to {to}");
+        assert!(is_cut(1) && is_open(2), "{protocol:?}, {from} to {to}");
         network.heal().expect("no cut");
-        assert_eq!(connected(), [true, true], "{protocol:?}, healed");
+        assert!(is_open(1) && is_open(2), "{protocol:?}, healed");
     }
     network.cut(2, &[1, CLIENTS]).expect("a cut");
-    assert_eq!(connected(), [true, false], "{protocol:?}");
+    assert!(is_open(1) && is_cut(2), "{protocol:?}");
 }

@@ -45,7 +45,6 @@ fn groups(broker: &Broker, count: usize) -> Vec<Vec<Member>> {
 }
 
 #[test]
-#[ignore = "a measurement: cargo xtask prove scale"]
 fn groups_of_five_commit_once_a_second() {
     let (count, seconds) = size();
     let broker = broker_with_topic(i32::try_from(MEMBERS).expect("a few"));

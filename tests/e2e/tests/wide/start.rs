@@ -18,13 +18,17 @@ const SETTLING: Duration = Duration::from_secs(3);
 const REST: Duration = Duration::from_secs(10);
 
 const PARTITIONS: i32 = 1_000;
-const PARTITION_BYTES: usize = 1_000_000;
 const CLEAN_RESTART: Duration = Duration::from_secs(2);
 const UNCLEAN_RESTART: Duration = Duration::from_secs(5);
 const FEW_FILES: u32 = 1_024;
 
 /// Requests of one connection that are not answered yet.
 const IN_FLIGHT: usize = 16;
+
+/// The size of each partition's first record.
+fn partition_bytes() -> usize {
+    if proof::is_proving() { 1_000_000 } else { 10_000 }
+}
 
 fn print_or_assert(what: &str, took: Duration, limit: Duration) {
     proof::report(&format!("ms from exec to {what}"), took.as_millis());
@@ -82,7 +86,7 @@ fn read_from_each(client: &mut Client) {
         let read = &response.responses[0].partitions[0];
         assert_eq!(read.error_code, 0, "partition {partition}");
         let records = read.records.as_ref().expect("records");
-        assert!(records.len() > PARTITION_BYTES, "partition {partition}: {} bytes", records.len());
+        assert!(records.len() > partition_bytes(), "partition {partition}: {} bytes", records.len());
     }
 }
 
@@ -156,7 +160,7 @@ fn a_thousand_partitions_are_served_soon_after_a_restart() {
     let mut broker = launcher(data.path()).start().expect("the broker starts");
     let mut client = broker.client().expect("the broker listens");
     requests::make_topic(&mut client, "many", PARTITIONS, &[("retention.ms", "-1")]);
-    write_to_each(&mut client, &requests::batch(Compression::None, [vec![7; PARTITION_BYTES].as_slice()]));
+    write_to_each(&mut client, &requests::batch(Compression::None, [vec![7; partition_bytes()].as_slice()]));
 
     broker.stop().expect("it stops when it is told to");
     broker.spawn().expect("it starts again");

@@ -29,11 +29,6 @@ const DISK_MEBIBYTES: u32 = 256;
 
 const NODES: [u8; 3] = [1, 2, 3];
 
-/// The time that is allowed for `limit`. Outside of a proof the machine may be busy with other tests.
-fn allowed(limit: Duration) -> Duration {
-    if proof::is_proving() { limit } else { 2 * limit }
-}
-
 /// A cluster, its network, and the disk of its first node.
 struct Scene<'s> {
     cluster: &'s mut Cluster,
@@ -65,7 +60,7 @@ impl Scene<'_> {
             let idle = self.load.time_to_work(records, commits).err();
             let took = wait::now() - begun;
             println!("{name}: {who} went on after {took:?}");
-            if idle.is_some() || took > allowed(GOING_ON) + grace {
+            if idle.is_some() || took > proof::limit(GOING_ON) + grace {
                 self.too_long.push(format!("{name}: {who}, {took:?} {}", idle.unwrap_or_default()));
             }
         }
@@ -87,7 +82,7 @@ impl Scene<'_> {
         let took = wait::now() - resumed_at;
         let outcome = format!("leaders took records {took:?} after a pause of {pause:?}");
         println!("{outcome}");
-        if took > allowed(LEADING_AGAIN) {
+        if took > proof::limit(LEADING_AGAIN) {
             self.too_long.push(outcome);
         }
     }
@@ -118,7 +113,7 @@ impl Scene<'_> {
         });
         let outcome = format!("while the disk was kept full, clients went on within {took:?}");
         println!("{outcome}");
-        if took > allowed(GOING_ON) {
+        if took > proof::limit(GOING_ON) {
             self.too_long.push(outcome);
         }
     }

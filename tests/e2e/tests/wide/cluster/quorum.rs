@@ -54,7 +54,10 @@ fn records_flow_without_a_quorum_and_without_a_way_to_it() {
                     });
                     let took = wait::now() - returned_at;
                     println!("a topic was created {took:?} after the quorum's return");
-                    assert!(took < CHANGES_AGAIN, "a topic was created {took:?} after the quorum's return");
+                    assert!(
+                        took < proof::limit(CHANGES_AGAIN),
+                        "a topic was created {took:?} after the quorum's return"
+                    );
 
                     let leader = cluster.leader(TOPIC, u32::try_from(case).expect("few cases") % PARTITIONS);
                     load.recorder().fault(&format!("no packets between node {leader} and the controllers"));
@@ -69,9 +72,7 @@ fn records_flow_without_a_quorum_and_without_a_way_to_it() {
                     let took = wait::now() - cut_at;
                     load.wait_for_work(0, 5);
                     println!("producers went on after {took:?}, groups after {:?}", wait::now() - cut_at);
-                    // Outside of a proof the machine may be busy with other tests.
-                    let limit = if proof::is_proving() { GOING_ON } else { 2 * GOING_ON };
-                    assert!(took < limit, "producers went on after {took:?}");
+                    assert!(took < proof::limit(GOING_ON), "producers went on after {took:?}");
                     load.recorder().fault("the controllers are reached again");
                     network.heal().expect("no cut");
                     cluster.wait_until_in_sync(TOPIC);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ottla_protocol::messages::CreateTopicsRequest;
 use testkit::{Broker, Client, Launcher, Page, requests, wait};
 
-use super::{MIB, anonymous_bytes, assert_bound, peak_during};
+use super::{MIB, anonymous_bytes, assert_bound, peak_once_filled};
 
 const PRODUCE: i16 = 0;
 const METADATA: i16 = 3;
@@ -25,13 +25,14 @@ fn beginning(api_key: i16, announced: i32, sent: usize) -> Vec<u8> {
 #[test]
 fn memory_of_closed_connections_is_returned() {
     let broker = Broker::start_default().expect("the broker starts");
+    let bound = anonymous_bytes(&broker) + 3 * MIB;
     for _ in 0..4 {
         for client in &mut connect(&broker, 900) {
             client.api_versions().expect("ApiVersions is answered");
         }
     }
-    let returned = wait::for_up_to(Duration::from_secs(10), || (anonymous_bytes(&broker) <= 6 * MIB).then_some(()));
-    assert!(returned.is_some(), "{} MiB stay", anonymous_bytes(&broker) / MIB);
+    let returned = wait::for_up_to(wait::TIMEOUT, || (anonymous_bytes(&broker) <= bound).then_some(()));
+    assert!(returned.is_some(), "{} bytes stay, where {bound} may", anonymous_bytes(&broker));
 }
 
 #[test]
@@ -43,8 +44,8 @@ fn a_connection_has_64_kib_for_receiving_and_4_kib_for_sending() {
         client.api_versions().expect("ApiVersions is answered");
         client.send_bytes(&beginning(METADATA, 4_000_000, 60_000)).expect("the broker takes it");
     }
-    let per_connection = (64 + 4 + 8) * 1024;
-    assert_bound(peak_during(&broker, Duration::from_millis(300)), CONNECTIONS as u64 * per_connection);
+    let bound = CONNECTIONS as u64 * (64 + 4 + 8) * 1024;
+    assert_bound(peak_once_filled(&broker, bound, Duration::from_secs(1)), bound);
 }
 
 /// Three quarters of the memory of requests are for those that are arriving.
@@ -57,14 +58,14 @@ fn requests_that_arrive_hold_96_mib_together() {
             .into_iter()
             .map(|mut client| {
                 scope.spawn(|| {
-                    client.give_up_sending_after(Duration::from_secs(1)).expect("a live socket");
+                    client.give_up_sending_after(Duration::from_secs(3)).expect("a live socket");
                     // Most of them wait until the others have sent theirs.
                     let _ = client.send_bytes(&begun);
                     client
                 })
             })
             .collect();
-        assert_bound(peak_during(&broker, Duration::from_millis(1_500)), 96 * MIB);
+        assert_bound(peak_once_filled(&broker, 96 * MIB, Duration::from_millis(1_500)), 96 * MIB);
         drop(clients);
     });
 }

@@ -11,7 +11,7 @@ use ottla_protocol::messages::{
 };
 use testkit::{Broker, Client, Launcher, requests, wait};
 
-use super::{MIB, anonymous_bytes, assert_bound, peak_during};
+use super::{MIB, anonymous_bytes, assert_bound, peak_once_filled};
 
 /// The last version that joins without being assigned a member id first.
 const JOIN_GROUP_VERSION: i16 = 3;
@@ -104,7 +104,7 @@ fn responses_that_nobody_takes_hold_64_mib_together_and_others_are_served() {
     let request = OffsetFetchRequest::default().with_group_id(group_id("group")).with_topics(None);
     let mut silent: Vec<Client> = (0..100).map(|_| broker.client().expect("the broker listens")).collect();
     let peak = std::thread::scope(|scope| {
-        let peak = scope.spawn(|| peak_during(&broker, Duration::from_secs(3)));
+        let peak = scope.spawn(|| peak_once_filled(&broker, 64 * MIB, Duration::from_secs(3)));
         for client in &mut silent {
             for _ in 0..3 {
                 client.send(OFFSET_FETCH_VERSION, &request).expect("the broker takes it");

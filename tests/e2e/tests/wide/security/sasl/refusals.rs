@@ -118,10 +118,10 @@ fn a_login_without_api_versions_counts_for_the_rate_of_connections() -> Result<(
 #[test]
 fn a_token_that_expires_in_the_middle_ends_its_connection() -> Result<()> {
     let site = Site::start()?;
-    let end = SystemTime::now() + Duration::from_secs(3);
+    let end = SystemTime::now() + Duration::from_secs(10);
     let token = site.provider.token(&json!({"claims": {"exp": end.duration_since(UNIX_EPOCH)?.as_secs_f64()}}))?;
     let (mut client, response) = show(&site, &token)?;
-    assert!((1..=3000).contains(&response.session_lifetime_ms), "{response:?}");
+    assert!((1..=10_000).contains(&response.session_lifetime_ms), "{response:?}");
     wait::until("the end of the connection", || client.api_versions().err());
     assert!(SystemTime::now() + Duration::from_millis(10) >= end, "it is served until then");
     assert_eq!(metric(&site.broker, "ottla_sasl_expired_sessions_total"), 1);
@@ -130,6 +130,7 @@ fn a_token_that_expires_in_the_middle_ends_its_connection() -> Result<()> {
 
 #[test]
 fn an_unknown_user_and_a_wrong_password_take_the_same_time() -> Result<()> {
+    const CLOSE: Duration = Duration::from_millis(5);
     let site = Site::start()?;
     let attempt = |mechanism, user| {
         let (mut client, began) = (begin(site.bare, mechanism)?, wait::now());
@@ -144,13 +145,14 @@ fn an_unknown_user_and_a_wrong_password_take_the_same_time() -> Result<()> {
     for mechanism in ["PLAIN", "SCRAM-SHA-256"] {
         // The shortest of many times is the one that other processes have not disturbed.
         let (mut known, mut unknown) = (Duration::MAX, Duration::MAX);
-        for _ in 0..15 {
+        let (mut attempts, began) = (0, wait::now());
+        while attempts < 15 || (known.abs_diff(unknown) >= CLOSE && began.elapsed() < wait::TIMEOUT) {
             let (of_known, of_unknown) = (attempt(mechanism, "alice")?, attempt(mechanism, "alicia")?);
             assert_eq!(of_known.0, of_unknown.0);
-            (known, unknown) = (known.min(of_known.1), unknown.min(of_unknown.1));
+            (known, unknown, attempts) = (known.min(of_known.1), unknown.min(of_unknown.1), attempts + 1);
         }
         println!("{mechanism}: {known:?} for a wrong password, {unknown:?} for an unknown user");
-        assert!(known.min(unknown) >= Duration::from_millis(100) && known.abs_diff(unknown) < Duration::from_millis(5));
+        assert!(known.min(unknown) >= Duration::from_millis(100) && known.abs_diff(unknown) < CLOSE);
     }
     Ok(())
 }

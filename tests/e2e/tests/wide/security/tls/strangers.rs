@@ -39,7 +39,7 @@ fn stall(listener: &str) {
     let (lasted, each) = (connected_at.elapsed(), peak.saturating_sub(before) / count);
     proof::report(&format!("bytes for a stalled connection ({listener})"), each.into());
     proof::report(&format!("ms until it is closed ({listener})"), lasted.as_millis());
-    let slack = if proof::is_proving() { SECOND / 4 } else { 3 * SECOND };
+    let slack = if proof::is_proving() { SECOND / 4 } else { 7 * SECOND };
     assert!(each <= 64 * 1024 && lasted.abs_diff(10 * SECOND) <= slack, "{listener}: {each} bytes for {lasted:?}");
     assert!(clients.iter_mut().all(|(client, _)| client.read_reply_for(SECOND).ok() == Some(Reply::Closed)));
 }

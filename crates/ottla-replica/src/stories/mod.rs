@@ -16,11 +16,14 @@ use cluster::{Cluster, Counts, Event};
 
 const STEPS: u64 = 3000;
 
+/// Seeds that have found a bug.
+const FOUND_BUGS: [u64; 1] = [13_794];
+
 #[test]
 fn no_sequence_of_failures_loses_or_changes_a_committed_record() {
     let chosen = chosen_seeds();
     let mut counts = Counts::new();
-    for seed in chosen.clone().unwrap_or(0..300) {
+    for seed in chosen.clone().unwrap_or(0..300).chain(FOUND_BUGS) {
         match catch_unwind(|| run(seed)) {
             Ok(run) => run.into_iter().for_each(|(event, times)| *counts.entry(event).or_default() += times),
             Err(panic) => {

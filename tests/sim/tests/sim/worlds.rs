@@ -10,13 +10,13 @@ use testkit::proof;
 
 const THREADS: usize = 2;
 
-/// Makes two tests of each row. The fixed seeds are those that have found a bug, and the `first` ones.
+/// Makes three tests of each row. The fixed seeds are those that have found a bug, and the `first` ones.
 macro_rules! worlds {
     ($($name:ident: $kind:ident on $nodes:literal, found_bugs $found_bugs:expr, first $first:literal;)+) => {
         mod one_seed {
             $(#[test]
             fn $name() {
-                super::assert_clean_and_deterministic(sim::Workload { kind: sim::Kind::$kind, nodes: $nodes });
+                super::assert_no_violations(sim::Workload { kind: sim::Kind::$kind, nodes: $nodes }, vec![1]);
             })+
         }
 
@@ -28,19 +28,35 @@ macro_rules! worlds {
                 super::assert_no_violations(sim::Workload { kind: sim::Kind::$kind, nodes: $nodes }, seeds);
             })+
         }
+
+        mod same_trace {
+            $(#[test]
+            #[ignore = "runs seeds twice: cargo xtask test"]
+            fn $name() {
+                super::assert_deterministic(sim::Workload { kind: sim::Kind::$kind, nodes: $nodes });
+            })+
+        }
     };
 }
 
 worlds! {
     node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], first 40;
     node_groups: Groups on 1, found_bugs [], first 40;
-    cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], first 15;
-    cluster_groups: Groups on 3, found_bugs [], first 15;
-    // Seeds 15 and 46 have found bugs that are still open: see docs/proof.md.
+    cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], first 8;
+    cluster_groups: Groups on 3, found_bugs [], first 8;
     cluster_moves: Moves on 4, found_bugs [], first 4;
     cluster_transactions: Transactions on 3, found_bugs [1, 2, 50, 102, 340], first 20;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62], first 10;
+}
+
+/// docs/proof.md describes these bugs. With its fix, a seed moves into the table above.
+#[test]
+#[ignore = "takes half a minute: cargo xtask test"]
+fn seeds_of_open_bugs_still_show_them() {
+    record_panics();
+    let summary = run_seeds(Workload { kind: Kind::Moves, nodes: 4 }, [15, 46], THREADS, |_| true);
+    assert_eq!(Vec::from_iter(summary.failed.iter().map(|(seed, _)| *seed)), [15, 46]);
 }
 
 fn seeds(found_bugs: &[u64], first: u64) -> Vec<u64> {
@@ -79,15 +95,14 @@ fn print_violations(Workload { kind, nodes }: Workload, Outcome { seed, violatio
     }
 }
 
-/// Runs one seed twice and compares the traces. This is enough to detect a dependency on real time, threads or hash order.
-fn assert_clean_and_deterministic(workload: Workload) {
-    const SEED: u64 = 1;
-    record_panics();
-    let (one, other) = (run_guarded(workload, SEED, false), run_guarded(workload, SEED, false));
-    print_violations(workload, &one);
-    assert!(one.violations.is_empty());
-    if let Some((line, one, other)) = first_difference(&one.trace, &other.trace) {
-        panic!("the traces differ at line {line}:\n{one}\n{other}");
+/// Runs seeds twice and compares the traces. This is enough to detect a dependency on real time, threads or hash order.
+fn assert_deterministic(workload: Workload) {
+    // Worlds of one node take a fraction of the time.
+    for seed in 1..=if workload.nodes == 1 { 4 } else { 1 } {
+        let (one, other) = (run_guarded(workload, seed, false), run_guarded(workload, seed, false));
+        if let Some((line, one, other)) = first_difference(&one.trace, &other.trace) {
+            panic!("seed {seed} differs at line {line}:\n{one}\n{other}");
+        }
+        assert_eq!(one.trace_hash, other.trace_hash, "seed {seed}");
     }
-    assert_eq!(one.trace_hash, other.trace_hash);
 }

@@ -19,7 +19,7 @@ jobs:
     container:
       image: rust:1.95.0-bookworm
       # The wide tests make network namespaces, mount small disks and run Docker's engine, whose files cannot lie on an overlay.
-      options: --privileged --init --volume /tmp
+      options: --privileged --init --cgroupns=host --volume /tmp
     steps:
       - uses: actions/checkout@v4
         with:

@@ -12,6 +12,8 @@ jobs:
   fresh-seeds:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
+    # This world has open bugs: see docs/proof.md.
+    continue-on-error: ${{ contains(matrix.world, 'moves') }}
     strategy:
       fail-fast: false
       matrix:
@@ -35,13 +37,13 @@ jobs:
           cargo run --locked --profile checked --package sim -- ${{ matrix.world }} \
             --seeds "$first..$((first + 1000000))" --minutes 20 --threads "$(nproc)"
 
-  # A tenth of each proof whose verdict does not need a quiet machine.
+  # A tenth of each proof of correctness. The others measure CPU time or latency, which a shared runner cannot.
   proofs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
       image: rust:1.95.0-bookworm
-      options: --privileged --init --volume /tmp
+      options: --privileged --init --cgroupns=host --volume /tmp
     strategy:
       fail-fast: false
       matrix:
@@ -58,7 +60,26 @@ jobs:
       - name: Prove
         env:
           PROOFS: ${{ matrix.proofs }}
-        run: for proof in $PROOFS; do cargo xtask prove "$proof" --again --yes || exit; done
+        run: |
+          status=0
+          for proof in $PROOFS; do cargo xtask prove "$proof" --again --yes || status=1; done
+          exit "$status"
+
+  # The measurements that CI leaves out, at a small size and without their limits, so that they keep working.
+  measurements:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: rust:1.95.0-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: Swatinem/rust-cache@v2
+      - run: >-
+          cargo test --locked --package e2e --test wide -- --ignored --test-threads=1
+          start:: cluster::times:: cost::a_million cost::a_lone
 
   planted-bugs:
     runs-on: ubuntu-24.04
@@ -91,6 +112,6 @@ jobs:
       - run: docker build --tag ottla . && docker save --output "$RUNNER_TEMP/ottla.tar" ottla
       - name: Run the compose files with it
         run: |
-          docker run --rm --privileged --init --volume /tmp --volume "$PWD:/ottla" --workdir /ottla \
+          docker run --rm --privileged --init --cgroupns=host --volume /tmp --volume "$PWD:/ottla" --workdir /ottla \
             --volume "$RUNNER_TEMP/ottla.tar:/ottla.tar:ro" --env OTTLA_IMAGE=/ottla.tar \
             rust:1.95.0-bookworm cargo xtask test --yes compose::

@@ -3,20 +3,21 @@
 
 use std::thread;
 
+use testkit::ClientProgram::{FranzGo, Java, Sarama};
 use testkit::{ClientProgram, ClientSuite, KafkaTools};
 
 /// Installs all that is not there yet, with the package managers side by side.
 pub(crate) fn install() -> anyhow::Result<()> {
+    let with_maven = || KafkaTools::get().and_then(|_| Java.install());
+    let mut others = ClientProgram::ALL.into_iter().filter(|program| ![Java, FranzGo, Sarama].contains(program));
     thread::scope(|scope| {
         let installations = [
             // Two runs of Maven would get in each other's way in its repository.
-            scope.spawn(|| KafkaTools::get().and_then(|_| ClientProgram::Java.install())),
-            scope.spawn(|| ClientProgram::FranzGo.install()),
+            scope.spawn(with_maven),
+            // This builds all programs in Go.
+            scope.spawn(|| FranzGo.install()),
             scope.spawn(ClientSuite::install_kafka_python),
-            scope.spawn(|| {
-                let mut others = ClientProgram::ALL.into_iter().filter(|program| *program != ClientProgram::Java);
-                others.try_for_each(ClientProgram::install)
-            }),
+            scope.spawn(|| others.try_for_each(ClientProgram::install)),
         ];
         installations.into_iter().try_for_each(|installation| installation.join().expect("it ends with a result"))
     })

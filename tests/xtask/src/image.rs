@@ -10,10 +10,24 @@ pub(crate) struct Options {
     /// The image's name
     #[arg(long, default_value = "ottla")]
     tag: String,
+    /// The kind of build
+    #[arg(long, value_enum, default_value = "release")]
+    profile: Profile,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum Profile {
+    /// Static and optimised, as it is shipped
+    Release,
+    /// The binary of the tests, or the one that `OTTLA_BIN` names
+    Dev,
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
-    let ottla = static_binary::build()?;
+    let ottla = match options.profile {
+        Profile::Release => static_binary::build()?,
+        Profile::Dev => testkit::binary(),
+    };
     let context = workspace::target_dir().join("image");
     // An earlier run may have left files that are no part of the image any more.
     execute(command("rm", &["-rf"]).arg(&context))?;

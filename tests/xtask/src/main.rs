@@ -2,7 +2,8 @@
 //! `package`.
 //!
 //! Chores that check something never write to the tree; `docs`, `prove` and `parity record` do. They share `command` (running programs),
-//! `packages` and `clients` (what the wide tests need), `static_binary` (what is shipped) and `workspace` (paths and files).
+//! `harness` (selecting tests), `packages` and `clients` (what the wide tests need), `static_binary` (what is shipped) and `workspace`
+//! (paths and files).
 
 use std::process::ExitCode;
 
@@ -13,6 +14,7 @@ mod clients;
 mod command;
 mod deny;
 mod docs;
+mod harness;
 mod image;
 mod package;
 mod packages;

@@ -4,13 +4,12 @@
 //! run at once, and the simulation gets the CPU time that they leave.
 
 use std::io::Write as _;
-use std::process::Command;
 use std::thread;
 
 use anyhow::{Context as _, ensure};
 
 use crate::command::{cargo, execute, with_low_priority};
-use crate::{clients, packages};
+use crate::{clients, harness, packages};
 
 /// Tests of real processes that run at once, for each two cores.
 const TESTS_FOR_TWO_CORES: usize = 3;
@@ -31,14 +30,16 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     prepare(options.yes)?;
     let cores = thread::available_parallelism().map_or(1, usize::from);
-    let mut processes = cargo(PROCESSES);
-    processes.args(["--", &format!("--test-threads={}", (cores * TESTS_FOR_TWO_CORES).div_ceil(2))]);
+    let threads = format!("--test-threads={}", (cores * TESTS_FOR_TWO_CORES).div_ceil(2));
     if !options.filters.is_empty() {
-        return execute(processes.args(&options.filters));
+        let is_wanted = |path: &str| options.filters.iter().any(|filter| path.contains(filter));
+        return execute(harness::select(PROCESSES, is_wanted)?.arg(threads));
     }
+    let mut worlds = harness::select(SIMULATION, |path| path.starts_with("worlds::"))?;
+    let mut simulation = with_low_priority(worlds.args(["--ignored", "--test-threads=1"]));
     thread::scope(|scope| {
-        let simulation = scope.spawn(|| simulation().output());
-        let outcome = execute(&mut processes);
+        let simulation = scope.spawn(|| simulation.output());
+        let outcome = execute(cargo(PROCESSES).args(["--", &threads]));
         // Printed last, so that the lines of the two do not mix.
         let simulation = simulation.join().expect("it only waits").context("run the simulation")?;
         std::io::stderr().write_all(&simulation.stderr)?;
@@ -54,12 +55,7 @@ fn prepare(yes: bool) -> anyhow::Result<()> {
     thread::scope(|scope| {
         let downloads = scope.spawn(|| packages::install(&missing).and_then(|()| clients::install()));
         [PROCESSES, SIMULATION].into_iter().try_for_each(|tests| execute(cargo(tests).arg("--no-run")))?;
+        println!("the binary under test is {}", testkit::binary().display());
         downloads.join().expect("an installation ends with a result")
     })
-}
-
-fn simulation() -> Command {
-    let mut simulation = cargo(SIMULATION);
-    simulation.args(["--", "--ignored", "--test-threads=1", "worlds::fixed_seeds::"]);
-    with_low_priority(&simulation)
 }

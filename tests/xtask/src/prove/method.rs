@@ -3,10 +3,8 @@
 use std::ops::Range;
 use std::process::Command;
 
-use anyhow::{Context as _, ensure};
-
-use crate::command::{cargo, execute, output};
-use crate::workspace;
+use crate::command::cargo;
+use crate::{harness, workspace};
 
 /// The test that runs the cases. Tests are built in the `checked` profile.
 pub(crate) enum Method {
@@ -49,17 +47,11 @@ impl Method {
     }
 }
 
-/// Builds a target of `package`, and returns the command that runs the tests whose paths begin with `prefix`. A plain filter would match in
-/// the middle of a path too, and pass if it matches nothing.
+/// The command that runs the tests whose paths begin with `prefix`, in a target of `package`.
 fn tests(package: &str, target: &str, prefix: &str) -> anyhow::Result<Command> {
-    let harness = || cargo(&["test", "--profile", "checked", "--package", package, target]);
-    execute(harness().arg("--no-run"))?;
-    let list = output(harness().args(["--", "--list"])).context("list the tests")?;
-    let paths = list.lines().filter_map(|line| line.strip_suffix(": test"));
-    let paths: Vec<&str> = paths.filter(|path| path.starts_with(prefix)).collect();
-    ensure!(!paths.is_empty(), "{package} has no test {prefix}");
-    let mut tests = harness();
-    tests.args(["--", "--exact", "--nocapture", "--include-ignored", "--test-threads=1"]).args(paths);
+    let arguments = ["test", "--profile", "checked", "--package", package, target];
+    let mut tests = harness::select(&arguments, |path| path.starts_with(prefix))?;
+    tests.args(["--nocapture", "--include-ignored", "--test-threads=1"]);
     Ok(tests)
 }
 

@@ -6,6 +6,7 @@ use ottla_base::{BrokerEpoch, BrokerId, DirectoryId, Incarnation};
 use serde::{Deserialize, Serialize};
 
 use super::election::change_partitions_of;
+use super::placement::Placer;
 use super::{Context, Decide, Decision, cordons, require_level_2, require_support};
 use crate::{
     Broker, BrokerRegistrationChangeRecord, Error, LevelRanges, Listener, Partition, Record, RegisterBrokerRecord,
@@ -116,8 +117,15 @@ impl Decide for RegisterBroker {
         })];
         let after = context.image.apply(&records, context.image.metadata_offset);
         let broker_id = self.broker_id;
+        let was_unregistered = context.image.brokers.get(broker_id).is_none();
+        let mut placer = Placer::new(&Context { image: &after, ..*context });
         let changes = change_partitions_of(context, &after, broker_id, |_, _, partition, change| {
             let lost = partition.directory_of(broker_id).is_none_or(|dir| !self.directories.contains(&dir));
+            // An operator has given up the old disk. Without a directory the replica could not report, and an election would wait for it.
+            let counts = partition.isr.contains(&broker_id) || partition.elr.contains(&broker_id);
+            if was_unregistered && lost && !counts {
+                change.set_directory(broker_id, placer.pick_directory(broker_id));
+            }
             match (partition.durable_acks, self.clean_shutdown) {
                 (true, _) if lost => change.leave_isr(broker_id),
                 (true, _) => {}

@@ -45,7 +45,7 @@ impl Decide for AssignDirectories {
             }
             if context.image.metadata_level() >= 2 {
                 let mut change = Change::of(context, topic, *index, partition);
-                change.partition_mut().directories[at] = *directory;
+                change.set_directory(self.broker_id, *directory);
                 return change.build(context.image).map(Record::PartitionChange);
             }
             // Level 1 has no change of directories, and elects when the broker is unfenced.

@@ -15,7 +15,7 @@
 //! Source: Kafka `PartitionChangeBuilder`, KIP-966. Unlike in Kafka, an ISR loses its last member only if that one's data is missing or in
 //! doubt, and a replica without everything that was acknowledged is chosen by its log, not by its place in the assignment.
 
-use ottla_base::{BrokerId, PartitionIndex};
+use ottla_base::{BrokerId, DirectoryId, PartitionIndex};
 
 use super::Context;
 use super::settings::{effective_min_isr, unclean_election};
@@ -117,6 +117,13 @@ impl<'a> Change<'a> {
     /// Sets if acks are durable: see [`Partition::durable_acks`].
     pub(super) fn set_durable_acks(&mut self, durable: bool) {
         self.new.durable_acks = durable;
+    }
+
+    /// Assigns the replica on `broker_id` to another log directory.
+    pub(super) fn set_directory(&mut self, broker_id: BrokerId, directory: DirectoryId) {
+        if let Some(at) = self.new.replicas.iter().position(|replica| *replica == broker_id) {
+            self.new.directories[at] = directory;
+        }
     }
 
     /// The state to be, for changes of the assignment.
@@ -311,7 +318,7 @@ pub(super) fn change_partitions_of(
     context: &Context<'_>,
     after: &Image,
     broker_id: BrokerId,
-    change: impl Fn(&Topic, PartitionIndex, &Partition, &mut Change<'_>),
+    mut change: impl FnMut(&Topic, PartitionIndex, &Partition, &mut Change<'_>),
 ) -> Vec<Record> {
     let mut records = Vec::new();
     for topic in context.image.topics.iter() {

@@ -74,7 +74,23 @@ fn without_leader(topic_id: TopicId, index: PartitionIndex, partition: &Partitio
 mod tests {
     use super::*;
     use crate::testing::{Cluster, roles};
-    use crate::{ReplicaCondition, UnregisterBroker};
+    use crate::{RegisterBroker, ReplicaCondition, UnregisterBroker};
+
+    #[test]
+    fn replica_of_an_unregistered_broker_gets_a_directory_of_its_successor() {
+        let mut cluster = Cluster::of(3);
+        cluster.create_on("t", &[0, 1, 2], &[]);
+        cluster.submit(&RecoverQuorum {}).expect("level 2");
+        cluster.submit(&UnregisterBroker { broker_id: BrokerId(1) }).expect("it is fenced");
+        let empty = ottla_base::DirectoryId(ottla_base::Uuid([99; 16]));
+        for id in [1, 2] {
+            let successor = RegisterBroker { directories: vec![empty], ..cluster.registration(id, 2, true) };
+            cluster.submit(&successor).expect("no other process has the id");
+        }
+        let has_moved = |id| cluster.partition("t").directory_of(BrokerId(id)) == Some(empty);
+        assert!(has_moved(1));
+        assert!(!has_moved(2), "its disk may only be unmounted, and have the longest log");
+    }
 
     #[test]
     fn recovered_cluster_repeats_nothing_and_elects_the_best_of_those_that_are_left() {

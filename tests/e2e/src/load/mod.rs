@@ -13,7 +13,7 @@ mod shared;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::thread::{Scope, ScopedJoinHandle};
+use std::thread::{self, JoinHandle, Scope, ScopedJoinHandle};
 use std::time::Duration;
 
 use history::groups::Group;
@@ -47,7 +47,7 @@ fn group_name(Group(number): Group) -> &'static str {
 /// One topic under load.
 #[derive(Debug)]
 pub struct Load {
-    shared: Shared,
+    shared: Arc<Shared>,
     producers: Vec<Arc<ClientProgress>>,
     members: Vec<Arc<ClientProgress>>,
 }
@@ -58,6 +58,8 @@ pub struct Workers<'scope> {
     load: &'scope Load,
     writing: Vec<ScopedJoinHandle<'scope, ()>>,
     reading: Vec<ScopedJoinHandle<'scope, ()>>,
+    /// Outside of the scope: librdkafka's synchronous commit has no deadline, and a failing test must not wait for it.
+    members: Vec<JoinHandle<()>>,
     jvm: Option<Jvm<'scope>>,
 }
 
@@ -102,7 +104,7 @@ impl Load {
     /// Creates producers and readers on librdkafka for an existing topic with `partitions` partitions.
     pub fn new(bootstrap: String, topic: String, partitions: u32) -> Self {
         let producers = vec![Arc::new(ClientProgress::new("librdkafka's producers"))];
-        Self { shared: Shared::new(bootstrap, topic, partitions), producers, members: Vec::new() }
+        Self { shared: Arc::new(Shared::new(bootstrap, topic, partitions)), producers, members: Vec::new() }
     }
 
     /// Adds a group on librdkafka, and a JVM with producers and another group.
@@ -171,20 +173,24 @@ impl Load {
 
     /// Starts all clients.
     pub fn start<'scope>(&'scope self, scope: &'scope Scope<'scope, '_>) -> Workers<'scope> {
-        let shared = &self.shared;
-        let mut workers = Workers { load: self, writing: Vec::new(), reading: Vec::new(), jvm: None };
+        let shared = &*self.shared;
+        let mut workers =
+            Workers { load: self, writing: Vec::new(), reading: Vec::new(), members: Vec::new(), jvm: None };
         let producers = &self.producers[0];
         workers.writing.extend((0..PRODUCERS).map(|_| scope.spawn(move || producer::run(shared, producers))));
         workers.reading.extend((0..READERS).map(|_| scope.spawn(move || reader::run(shared))));
         if let Some((of_librdkafka, of_java)) = self.members.split_at_checked(MEMBERS_OF_EACH_GROUP) {
-            let members = of_librdkafka.iter();
-            workers
-                .reading
-                .extend(members.map(|progress| scope.spawn(move || member::run(shared, OF_LIBRDKAFKA, progress))));
+            workers.members.extend(of_librdkafka.iter().map(|progress| self.start_member(progress.clone())));
             workers.reading.push(scope.spawn(move || OffsetPoller::new(shared).run()));
             workers.jvm = Some(Jvm::start(shared, scope, &self.producers[1], of_java));
         }
         workers
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "a real client runs on a real thread")]
+    fn start_member(&self, progress: Arc<ClientProgress>) -> JoinHandle<()> {
+        let shared = self.shared.clone();
+        thread::spawn(move || member::run(&shared, OF_LIBRDKAFKA, &progress))
     }
 
     /// Stops the clients once they have finished what they began: first the producers, then the others, after the groups have read and
@@ -198,6 +204,10 @@ impl Load {
         }
         self.shared.end();
         join(&mut workers.reading);
+        for member in workers.members.drain(..) {
+            wait::until("a member of librdkafka's has left its group", || member.is_finished().then_some(()));
+            member.join().expect("a client ends well");
+        }
         if let Some(jvm) = workers.jvm.take() {
             jvm.end();
             let mut poller = OffsetPoller::new(&self.shared);
@@ -224,7 +234,8 @@ impl Load {
             (*reader.positions() == ends).then_some(())
         });
         let readable = reader.into_read();
-        let (history, groups) = self.shared.recorder.into_recorded();
+        let shared = Arc::into_inner(self.shared).expect("all clients have stopped");
+        let (history, groups) = shared.recorder.into_recorded();
         Recorded { history, groups, readable }
     }
 }

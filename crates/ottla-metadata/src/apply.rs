@@ -22,7 +22,7 @@ impl Image {
         image
     }
 
-    fn apply_record(&mut self, record: &Record) {
+    pub(crate) fn apply_record(&mut self, record: &Record) {
         assert!(level_of(record) <= self.record_level(), "a record is of the metadata's level or below");
         match record {
             Record::ClusterId(r) => self.cluster_id = Some(r.cluster_id),

@@ -60,7 +60,8 @@ impl Decide for AlterPartition {
         if let Err(error) = current(context, self.broker_id, self.broker_epoch) {
             return Decision::unchanged(Err(error));
         }
-        // If a request names a partition twice, the second change is decided on the result of the first.
+        // If a request names a partition twice, the second change is decided on the result of the first. The image changes in place, so
+        // that a topic's list of partitions is copied once.
         let mut image = context.image.clone();
         let mut records = Vec::new();
         let mut results = Vec::with_capacity(self.partitions.len());
@@ -68,7 +69,7 @@ impl Decide for AlterPartition {
             let context = Context { image: &image, ..*context };
             let altered = self.alter(&context, alteration);
             results.push(altered.map(|record| {
-                image = image.apply(std::slice::from_ref(&record), image.metadata_offset);
+                image.apply_record(&record);
                 records.push(record);
             }));
         }

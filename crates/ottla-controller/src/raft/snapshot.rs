@@ -15,12 +15,13 @@ use ottla_base::{Lane, Offset, Workers};
 use ottla_metadata::{DecodeError, Image, decode_records, encode_records};
 use ottla_storage::Ballast;
 use ottla_storage::disk::{self, Disk, atomic_write, read_file};
+use tokio::sync::Mutex;
 
 use super::encoding::{
     Malformed, get_log_id, get_membership, get_option, put_log_id, put_membership, put_option, seal, unseal,
 };
 use super::job;
-use super::types::{Snapshot, SnapshotMeta, StoredMembership};
+use super::types::{LogId, Snapshot, SnapshotMeta, StoredMembership};
 
 pub(crate) const FILE: &str = "snapshot";
 const MAGIC: &[u8] = b"OTMS";
@@ -83,6 +84,8 @@ pub(crate) struct SnapshotFile {
     /// Makes room on a full disk: without snapshots the log grows for ever, and Raft treats a failed snapshot as fatal.
     ballast: Option<Arc<Ballast>>,
     path: PathBuf,
+    /// The last entry of the snapshot that was written last. Writers take turns by it: they use one temporary file.
+    written: Arc<Mutex<Option<LogId>>>,
 }
 
 impl SnapshotFile {
@@ -92,7 +95,7 @@ impl SnapshotFile {
         ballast: Option<Arc<Ballast>>,
         directory: &Path,
     ) -> SnapshotFile {
-        SnapshotFile { disk, workers, ballast, path: directory.join(FILE) }
+        SnapshotFile { disk, workers, ballast, path: directory.join(FILE), written: Arc::default() }
     }
 
     /// Reads the snapshot on disk, if there is one. Blocks, so it is called at the start only.
@@ -116,22 +119,31 @@ impl SnapshotFile {
         self.ballast.as_ref().map_or_else(write, |ballast| ballast.with_room(write))
     }
 
-    /// [`SnapshotFile::replace`] on a worker: with many partitions it takes longer than others wait for a sign of life.
+    /// [`SnapshotFile::replace`] on a worker: with many partitions it takes longer than others wait for a sign of life. A newer snapshot
+    /// that was installed meanwhile stays.
     pub(crate) async fn build(&self, meta: SnapshotMeta, image: Arc<Image>) -> io::Result<Snapshot> {
-        let file = self.clone();
-        let build = move || Ok(Snapshot { snapshot: file.replace(&meta, &image)?, meta });
+        let (file, mut written) = (self.clone(), self.written.clone().lock_owned().await);
+        let build = move || {
+            if *written > meta.last_log_id {
+                return Ok(Snapshot { snapshot: encode(&meta, &image), meta });
+            }
+            let snapshot = file.replace(&meta, &image)?;
+            *written = meta.last_log_id;
+            Ok(Snapshot { snapshot, meta })
+        };
         job::run(&self.workers, Lane::Background, build).await?
     }
 
     /// Replaces the snapshot by one that another voter has sent, and returns its image. Errors: also if it is another one than `meta` says.
     pub(crate) async fn install(&self, meta: SnapshotMeta, bytes: Bytes) -> io::Result<Image> {
-        let file = self.clone();
+        let (file, mut written) = (self.clone(), self.written.clone().lock_owned().await);
         let install = move || {
             let (found, image) = decode(&bytes)?;
             if found != meta {
                 return Err(io::Error::other("the snapshot is another one than its sender says"));
             }
             file.write(&bytes).map_err(io::Error::other)?;
+            *written = meta.last_log_id;
             Ok(image)
         };
         job::run(&self.workers, Lane::Background, install).await?
@@ -153,7 +165,8 @@ impl SnapshotFile {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::types::{LeaderId, LogId, Membership, Voter};
+    use crate::raft::types::{LeaderId, Membership, Voter};
+    use crate::testing::{directory, new_disk, simulate};
     use openraft::vote::RaftLeaderId;
     use ottla_base::{SeededEntropy, Uuid};
     use ottla_metadata::{Bootstrap, Context, Decide, Defaults};
@@ -176,6 +189,19 @@ mod tests {
         assert_eq!(decode(&encode(&meta, &image)).expect("written a moment ago"), (meta, image));
         let empty = (SnapshotMeta::default(), Image::empty());
         assert_eq!(decode(&encode(&empty.0, &empty.1)).expect("written a moment ago"), empty);
+    }
+
+    #[test]
+    fn a_snapshot_that_is_built_late_does_not_replace_a_newer_one() {
+        let (disk, (older, image)) = (new_disk(), example());
+        disk::ensure_dir(&*disk, directory()).expect("the disk is sound");
+        let file = SnapshotFile::new(disk, Arc::new(ottla_base::testing::InlineWorkers), None, directory());
+        let newer = SnapshotMeta { last_log_id: Some(LogId::new(LeaderId::new(3, 1), 20)), ..older.clone() };
+        simulate(1, async {
+            file.install(newer.clone(), encode(&newer, &image)).await.expect("it is sound");
+            file.build(older, Arc::new(image)).await.expect("the disk is sound");
+        });
+        assert_eq!(file.load().expect("it is sound").expect("it exists").0, newer);
     }
 
     #[test]

@@ -13,6 +13,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::active::Active;
 use crate::feed::Feed;
 use crate::propose::{PendingRequest, SubmittedRequest};
+use crate::raft::backoff::ElectionBackoff;
 use crate::raft::log_store::LogFiles;
 use crate::raft::snapshot_transfer::Incoming;
 use crate::raft::types::Raft;
@@ -33,6 +34,7 @@ pub(crate) struct Inner {
     pub(crate) failure: watch::Sender<Option<Failure>>,
     /// The last time at which the active controller has called this one.
     pub(crate) called_at: Mutex<Option<timer::Instant>>,
+    pub(crate) backoff: Arc<Mutex<ElectionBackoff>>,
     /// True while this voter lacks entries that it has acknowledged: see `repair.rs`.
     pub(crate) is_abstaining: AtomicBool,
     pub(crate) disk: Arc<dyn Disk>,
@@ -110,6 +112,11 @@ impl Handle {
         // After a stop in order, which is no failure, this waits for ever.
         let failed = failure.wait_for(Option::is_some).await.expect("the sender is here");
         failed.clone().expect("waited for one")
+    }
+
+    /// Has the controller [fail](Handle::failed) for a reason that was found outside of it.
+    pub fn fail(&self, reason: String) {
+        self.inner.failure.send_replace(Some(Failure { reason }));
     }
 
     /// Stops the quorum and makes all its data durable, which takes for ever on a disk that hangs. Requests under way fail with

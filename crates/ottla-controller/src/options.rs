@@ -62,6 +62,11 @@ impl Options {
             sync_age_max: Duration::from_secs(30),
         }
     }
+
+    /// The time for which a reply of a majority keeps a leader active, and the longest election timeout: 750 ms by default.
+    pub(crate) fn lease(&self) -> Duration {
+        self.election_timeout * 15 / 8
+    }
 }
 
 /// A controller's access to its surroundings.

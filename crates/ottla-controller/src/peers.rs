@@ -18,7 +18,7 @@ use crate::Handle;
 use crate::raft::encoding::Malformed;
 use crate::raft::snapshot_transfer::{Chunk, ChunkReply, Progress};
 use crate::raft::types::TypeConfig;
-use crate::raft::wire;
+use crate::raft::{heartbeat, wire};
 use crate::repair::shows_all_committed;
 
 /// The voter that a call goes to.
@@ -179,7 +179,7 @@ impl Handle {
                     self.inner.incoming_snapshot.lock().clear();
                 }
                 let shows_all_committed = shows_all_committed(&request);
-                let response = raft.append_entries(request).await;
+                let response = heartbeat::append_entries(raft, request).await;
                 if shows_all_committed && matches!(response, Ok(AppendEntriesResponse::Success)) {
                     self.end_abstention();
                 }
@@ -191,7 +191,10 @@ impl Handle {
             Request::Vote(_) | Request::PreVote(_) | Request::TransferLeader(_) if self.is_abstaining() => {
                 Err("its metadata was damaged, and it has not got it anew yet".to_owned())
             }
-            Request::Vote(request) => raft.vote(request).await.map(Response::Vote).map_err(|error| error.to_string()),
+            Request::Vote(request) => {
+                self.inner.backoff.lock().on_election(request.vote.leader_id.term, timer::now());
+                raft.vote(request).await.map(Response::Vote).map_err(|error| error.to_string())
+            }
             Request::PreVote(request) => {
                 raft.pre_vote(request).await.map(Response::Vote).map_err(|error| error.to_string())
             }

@@ -109,7 +109,7 @@ impl Handle {
         if !self.inner.is_abstaining.swap(false, Ordering::Relaxed) {
             return;
         }
-        self.inner.raft.runtime_config().elect(true);
+        self.update_candidacy();
         let (disk, workers) = (self.inner.disk.clone(), self.inner.workers.clone());
         let directory = self.inner.options.directory.clone();
         self.inner.scope.spawn(async move {

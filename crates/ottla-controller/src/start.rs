@@ -19,6 +19,7 @@ use crate::feed::Feed;
 use crate::handle::{Handle, Inner, broker_id};
 use crate::peers::{NoPeers, Peers};
 use crate::propose::{Proposer, QUEUE_MAX};
+use crate::raft::backoff::ElectionBackoff;
 use crate::raft::network::Network;
 use crate::raft::types::{Raft, TypeConfig, Voter};
 use crate::repair::{self, Opened};
@@ -68,14 +69,17 @@ impl Handle {
         let Opened { mut store, machine, is_abstaining } = repair::open(&options, &seams)?;
         let (images, upkeep, files) = (machine.images(), machine.upkeep(), store.files());
         let feed = Feed::new(store.get_log_reader().await, seams.workers.clone());
-        let network = Network { node_id: raft_id(options.node_id), peers };
-        let config = Arc::new(Config { enable_elect: !is_abstaining, ..raft_config(&options) });
+        let backoff = Arc::new(Mutex::new(ElectionBackoff::new(options.election_timeout)));
+        let network =
+            Network { node_id: raft_id(options.node_id), peers, backoff: backoff.clone(), lease: options.lease() };
+        let config = Arc::new(raft_config(&options));
         let raft = scope.enter(Raft::new(raft_id(options.node_id), config, network, store, machine)).await;
         let raft = raft.map_err(|error| StartError::Raft { reason: error.to_string() })?;
 
         let (requests, queue) = mpsc::channel(QUEUE_MAX);
         let failure = watch::Sender::new(None);
         scope.spawn(upkeep::watch_for_failure(raft.clone(), failure.clone()));
+        scope.spawn(upkeep::end_backoff_on_commit(raft.clone(), backoff.clone()));
         scope.spawn(upkeep::keep_up(raft.clone(), options.clone(), upkeep));
         scope.spawn({
             let files = files.clone();
@@ -102,6 +106,7 @@ impl Handle {
             images,
             failure,
             called_at: Mutex::default(),
+            backoff,
             is_abstaining: is_abstaining.into(),
             disk,
             workers,
@@ -115,13 +120,18 @@ impl Handle {
         let handle = Handle { inner: Arc::new(inner) };
         handle.inner.scope.spawn(handle.clone().keep_observers());
         let failed = |error: Fatal<TypeConfig>| StartError::Raft { reason: error.to_string() };
-        let own = raft_id(handle.inner.options.node_id);
-        let is_sole_voter =
-            move |state: &RaftState<TypeConfig>| state.membership_state.effective().voter_ids().eq([own]);
+        let (own, has_other_voters) = (raft_id(handle.inner.options.node_id), handle.inner.options.has_other_voters);
+        let own_voter = Voter { directory_id: handle.directory_id() };
+        let is_sole_voter = move |state: &RaftState<TypeConfig>| {
+            let membership = state.membership_state.effective();
+            // The successor of a voter may have stopped while it was reading that voter's past.
+            membership.voter_ids().eq([own]) && (!has_other_voters || membership.get_node(&own) == Some(&own_voter))
+        };
         if !is_abstaining && handle.inner.raft.with_raft_state(is_sole_voter).await.map_err(failed)? {
             // It has nobody to wait for.
             handle.inner.raft.trigger().elect(false).await.map_err(failed)?;
         }
+        handle.inner.scope.spawn(handle.clone().keep_candidacy());
         Ok(handle)
     }
 
@@ -175,12 +185,13 @@ fn raft_config(options: &Options) -> Config {
     let config = Config {
         cluster_name: "ottla".to_owned(),
         election_timeout_min: election_timeout,
-        // 400 to 750 ms by default.
-        election_timeout_max: election_timeout * 15 / 8,
+        election_timeout_max: millis(options.lease()).max(election_timeout + 1),
         heartbeat_interval: election_timeout / HEARTBEATS_PER_ELECTION_TIMEOUT,
         max_payload_entries: ENTRIES_PER_MESSAGE_MAX,
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: ENTRIES_KEPT_BEHIND_SNAPSHOT,
+        // Until `Handle::update_candidacy` has looked at the membership.
+        enable_elect: false,
         enable_pre_vote: Some(true),
         // After a loss of unsynced entries a leader must not continue its old term, or it would write other entries at the same indexes.
         enable_leader_restore: Some(false),

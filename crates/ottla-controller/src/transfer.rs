@@ -23,7 +23,7 @@ impl Handle {
 
 /// See [`Handle::hand_over`].
 pub(crate) async fn hand_over(raft: &Raft, election_timeout: Duration) -> Option<BrokerId> {
-    let successor = successor(&raft.metrics().borrow_watched(), election_timeout / 2)?;
+    let successor = successor(&raft.metrics().borrow_watched(), election_timeout)?;
     raft.trigger().transfer_leader(successor).await.ok()?;
     let transferred =
         raft.wait(Some(election_timeout)).current_leader(successor, "the active role is handed over").await;

@@ -25,6 +25,7 @@ use parking_lot::Mutex;
 
 use crate::addresses::{Addresses, OwnAddress};
 use crate::dial::{Destination, Dialled, dial};
+use crate::dial_timeouts::DialTimeouts;
 use crate::{DialError, Identity, LocalNode, Purpose, Route};
 
 /// The shortest pause after a failed attempt. It doubles with each further one.
@@ -55,6 +56,7 @@ struct State {
     node: OnceLock<LocalNode>,
     addresses: Mutex<Addresses>,
     own_address: OwnAddress,
+    dial_timeouts: Mutex<DialTimeouts>,
     attempts: Mutex<BTreeMap<(BrokerId, Purpose), Attempt>>,
     /// The last refusal at each address, and the time at which it was logged.
     refusals: Mutex<BTreeMap<Endpoint, (String, Instant)>>,
@@ -119,6 +121,7 @@ impl Connections {
             node: OnceLock::new(),
             addresses: Mutex::default(),
             own_address: OwnAddress::default(),
+            dial_timeouts: Mutex::default(),
             attempts: Mutex::default(),
             refusals: Mutex::default(),
         };
@@ -206,7 +209,9 @@ impl Connections {
         let deadline = timer::now() + within;
         let unanswered = |reason: String| CallError::Unanswered { node_id, reason };
         let attempt = self.attempt(node_id, purpose);
-        let opened = timer::timeout(within.min(OPENING_MAX), attempt).await;
+        // A voter calls all others at once, and the first call after a leader's end must not be lost.
+        let opening_max = if purpose.is_between_voters() { within } else { within.min(OPENING_MAX) };
+        let opened = timer::timeout(opening_max, attempt).await;
         let connection = opened.map_err(|_| DialError::Pending { node_id })?;
         let connection = connection.map_err(|failure| CallError::NotConnected(failure.error))?;
 
@@ -297,7 +302,13 @@ impl State {
 
     async fn dial(&self, destination: &Destination, purpose: Purpose) -> Result<Dialled, DialError> {
         let node = self.node.get().ok_or(DialError::NotReady)?;
-        let dialled = dial(&*self.route.transport, &self.scope, node, destination, purpose).await;
+        let (step_max, begin) = (self.dial_timeouts.lock().of(&destination.endpoint), timer::now());
+        let dialled = dial(&*self.route.transport, &self.scope, node, destination, purpose, step_max).await;
+        if dialled.is_ok() {
+            self.dial_timeouts.lock().on_success(&destination.endpoint, begin.elapsed());
+        } else if begin.elapsed() >= step_max {
+            self.dial_timeouts.lock().on_timeout(&destination.endpoint);
+        }
         match &dialled {
             Ok(dialled) => self.own_address.note(dialled.local_address),
             Err(DialError::Refused { reason }) => {

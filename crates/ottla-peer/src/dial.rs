@@ -11,9 +11,6 @@ use ottla_net::{Client, ClientOptions, TaskScope, timer};
 use crate::messages::{GREETING, Malformed, Welcome, from_json, to_json};
 use crate::{Greeting, Identity, LocalNode, Purpose};
 
-/// The time to connect, and again the time to be welcomed. Both take a few milliseconds unless the other node or the network is gone.
-const STEP_MAX: Duration = Duration::from_secs(1);
-
 /// The largest reply of another node, in bytes.
 const REPLY_BYTES_MAX: usize = 16 << 20;
 
@@ -91,18 +88,19 @@ pub(crate) struct Destination {
     pub(crate) expected: Option<BrokerId>,
 }
 
-/// Opens a connection for `purpose`. Its tasks belong to `scope`.
+/// Opens a connection for `purpose`. Its tasks belong to `scope`. `step_max` is the time to connect, and again the time to be welcomed.
 pub(crate) async fn dial(
     transport: &dyn Transport,
     scope: &TaskScope,
     node: &LocalNode,
     destination: &Destination,
     purpose: Purpose,
+    step_max: Duration,
 ) -> Result<Dialled, DialError> {
     let Destination { endpoint, expected } = destination;
     let unreachable = |reason: String| DialError::Unreachable { endpoint: endpoint.clone(), reason };
     let options = ClientOptions { response_bytes_max: REPLY_BYTES_MAX, ..ClientOptions::default() };
-    let connected = timer::timeout(STEP_MAX, transport.connect(endpoint)).await;
+    let connected = timer::timeout(step_max, transport.connect(endpoint)).await;
     let connected = connected.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
     let stream = connected.map_err(|error| match error.kind() {
         ErrorKind::ConnectionRefused => DialError::NotListening { endpoint: endpoint.clone() },
@@ -116,7 +114,7 @@ pub(crate) async fn dial(
     let client = Client::over(stream, options, scope);
 
     let greeting = Greeting { purpose, expected: *expected, caller: node.introduction(*expected).await };
-    let welcome = client.call_raw(GREETING, 0, &to_json(&greeting), STEP_MAX).await;
+    let welcome = client.call_raw(GREETING, 0, &to_json(&greeting), step_max).await;
     let unanswered = |reason: String| DialError::Unanswered { endpoint: endpoint.clone(), reason };
     let welcome = welcome.map_err(|error| unanswered(error.to_string()))?;
     match from_json(&welcome) {

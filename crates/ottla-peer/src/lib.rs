@@ -3,7 +3,7 @@
 //! - `identity.rs`: the facts by which a node introduces itself. `handshake.rs`: decides if two nodes may talk.
 //! - `local_node.rs`: this node, with the facts that it has about the others.
 //! - `connections.rs`: the connections to other nodes, one for each purpose, opened when they are needed. `dial.rs`: opens one.
-//!   `addresses.rs`: the addresses that they lead to.
+//!   `dial_timeouts.rs`: the time that it may take. `addresses.rs`: the addresses that they lead to.
 //! - `service.rs`: answers the other nodes. `messages.rs`: the bytes of both sides.
 //! - `quorum.rs`: the calls between voters. `founding.rs`: the founding of a quorum by its voters.
 //!   `registration.rs`: makes this controller known to the others.
@@ -24,6 +24,7 @@ mod addresses;
 mod authorization_test;
 mod connections;
 mod dial;
+mod dial_timeouts;
 mod feed;
 #[cfg(test)]
 mod feed_test;

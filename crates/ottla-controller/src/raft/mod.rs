@@ -1,6 +1,8 @@
 //! The adapter to openraft: implements its traits with this broker's log, files and peers.
 
+pub(crate) mod backoff;
 pub(crate) mod encoding;
+pub(crate) mod heartbeat;
 pub(crate) mod job;
 pub(crate) mod log_store;
 #[cfg(test)]

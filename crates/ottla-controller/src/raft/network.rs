@@ -13,7 +13,9 @@ use openraft::raft::{
 };
 use openraft::{AnyError, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use ottla_net::timer;
+use parking_lot::Mutex;
 
+use super::backoff::ElectionBackoff;
 use super::snapshot_transfer::{ChunkReply, Outgoing};
 use super::types::{Snapshot, TypeConfig, Vote, Voter};
 use crate::handle::broker_id;
@@ -23,14 +25,20 @@ use crate::peers::{Call, CallError, Peers, Request, Response, Target};
 /// as a lost voter.
 const ENTRIES_MAX: Duration = Duration::from_secs(5);
 
+/// The time that another voter has for a vote or a transfer. It syncs its vote first, and a late one counts.
+pub(super) const VOTE_MAX: Duration = Duration::from_secs(10);
+
 /// The time that another voter has to take one part of a snapshot. After the last one it writes and syncs all of it.
 const SNAPSHOT_CHUNK_MAX: Duration = Duration::from_secs(30);
 
 /// Makes a [`Client`] for each other voter.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Network {
     pub(crate) node_id: u64,
     pub(crate) peers: Arc<dyn Peers>,
+    pub(crate) backoff: Arc<Mutex<ElectionBackoff>>,
+    /// The leader's lease. A heartbeat may take half of it: the next one must be answered before the lease ends.
+    pub(crate) lease: Duration,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
@@ -38,16 +46,15 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
     async fn new_client(&mut self, target: u64, voter: &Voter) -> Client {
         let target = Target { node_id: broker_id(target), directory_id: voter.directory_id };
-        Client { node_id: self.node_id, target, peers: self.peers.clone() }
+        Client { network: self.clone(), target }
     }
 }
 
 /// The connection of one voter to another.
 #[derive(Debug)]
 pub(crate) struct Client {
-    node_id: u64,
+    network: Network,
     target: Target,
-    peers: Arc<dyn Peers>,
 }
 
 impl Client {
@@ -59,8 +66,8 @@ impl Client {
         request: Request,
         expect: impl FnOnce(Response) -> Option<R>,
     ) -> Result<R, RPCError<TypeConfig>> {
-        let (id, target) = (self.node_id, self.target.node_id.0 as u64);
-        match timer::timeout(deadline, self.peers.call(self.target, Call(request))).await {
+        let (id, target) = (self.network.node_id, self.target.node_id.0 as u64);
+        match timer::timeout(deadline, self.network.peers.call(self.target, Call(request))).await {
             Err(_) => Err(RPCError::Timeout(Timeout { action, id, target, timeout: deadline })),
             Ok(Err(error @ CallError::Unreachable { .. })) => Err(RPCError::Unreachable(Unreachable::new(&error))),
             Ok(Err(error)) => Err(RPCError::Network(NetworkError::new(&error))),
@@ -69,9 +76,7 @@ impl Client {
             }),
         }
     }
-}
 
-impl Client {
     /// Sends a snapshot chunk by chunk, and returns the response to the last one.
     async fn send_snapshot(&self, snapshot: Outgoing) -> Result<SnapshotResponse<TypeConfig>, RPCError<TypeConfig>> {
         let mut position = 0;
@@ -108,11 +113,10 @@ impl RaftNetworkV2<TypeConfig> for Client {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let deadline = if rpc.entries.is_empty() { option.soft_ttl() } else { ENTRIES_MAX };
-        let request = Request::AppendEntries(rpc);
-        self.call(RPCTypes::AppendEntries, deadline, request, |response| match response {
+        let deadline = if rpc.entries.is_empty() { self.network.lease / 2 } else { ENTRIES_MAX };
+        self.call(RPCTypes::AppendEntries, deadline, Request::AppendEntries(rpc), |response| match response {
             Response::AppendEntries(response) => Some(response),
             _ => None,
         })
@@ -122,17 +126,22 @@ impl RaftNetworkV2<TypeConfig> for Client {
     async fn vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.call(RPCTypes::Vote, option.soft_ttl(), Request::Vote(rpc), vote_of).await
+        self.network.backoff.lock().on_election(rpc.vote.leader_id.term, timer::now());
+        self.call(RPCTypes::Vote, VOTE_MAX, Request::Vote(rpc), vote_of).await
     }
 
+    /// Every election that a timeout starts begins here, so this is where a voter backs off.
     async fn pre_vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.call(RPCTypes::Vote, option.soft_ttl(), Request::PreVote(rpc), vote_of).await
+        if self.network.backoff.lock().is_waiting(timer::now()) {
+            return Err(RPCError::Network(NetworkError::new(&AnyError::error("the last election may still succeed"))));
+        }
+        self.call(RPCTypes::Vote, VOTE_MAX, Request::PreVote(rpc), vote_of).await
     }
 
     async fn full_snapshot(
@@ -152,10 +161,10 @@ impl RaftNetworkV2<TypeConfig> for Client {
     async fn transfer_leader(
         &mut self,
         rpc: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
         let request = Request::TransferLeader(rpc);
-        self.call(RPCTypes::TransferLeader, option.soft_ttl(), request, |response| match response {
+        self.call(RPCTypes::TransferLeader, VOTE_MAX, request, |response| match response {
             Response::TransferLeader(response) => Some(response),
             _ => None,
         })

@@ -13,6 +13,8 @@ use ottla_net::TaskScope;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
+use super::network::VOTE_MAX;
+
 /// The runtime of the process. Its tasks and random numbers belong to the current task scope.
 #[derive(Debug)]
 pub(crate) struct ScopedRuntime(TokioRuntime);
@@ -46,8 +48,10 @@ impl AsyncRuntime for ScopedRuntime {
         TokioRuntime::sleep_until(deadline)
     }
 
+    /// openraft limits its calls to other voters with this: a heartbeat to its interval, a vote to the election timeout. That is less than
+    /// a long round trip or a slow sync, so the deadlines of `network.rs` count instead.
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration, future)
+        TokioRuntime::timeout(duration.max(VOTE_MAX), future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Self::Instant, future: F) -> Self::Timeout<R, F> {

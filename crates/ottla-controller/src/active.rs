@@ -11,7 +11,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{ReadPolicy, ServerState};
 use ottla_base::{BrokerId, Incarnation, Instant};
-use ottla_metadata::{AddMissingReplicas, Broker, ElectLeaders, FenceBroker, Image, Listener, Request};
+use ottla_metadata::{AddMissingReplicas, Broker, ElectLeaders, FenceBroker, Image, Listener};
 use ottla_net::timer;
 use ottla_net::transport::BoxFuture;
 
@@ -52,7 +52,7 @@ pub enum Contact {
 impl Contact {
     /// True if this run of the broker may have accepted the connection. An address like `localhost` may lead to another process, whose end
     /// would say nothing about the broker.
-    fn is_of(self, incarnation: Incarnation) -> bool {
+    pub(crate) fn is_of(self, incarnation: Incarnation) -> bool {
         matches!(self, Contact::Open(found) if found.is_none_or(|found| found == incarnation))
     }
 }
@@ -219,16 +219,6 @@ impl Handle {
         Ok(confirmed.map_err(read_error)?.committed_leader_id().term)
     }
 
-    /// Notes in the registration of a broker if the broker can be dialled.
-    pub(crate) async fn try_dial(&self, request: &mut Request) {
-        if let Request::RegisterBroker(registration) = request
-            && self.is_active()
-        {
-            let contact = self.dial(registration.broker_id, &registration.listeners).await;
-            registration.is_dialable = contact.is_of(registration.incarnation);
-        }
-    }
-
     async fn look_after_all(self) {
         let mut server = self.inner.raft.server_metrics();
         loop {
@@ -332,7 +322,7 @@ impl Handle {
         false
     }
 
-    async fn dial(&self, broker_id: BrokerId, listeners: &[Listener]) -> Contact {
+    pub(crate) async fn dial(&self, broker_id: BrokerId, listeners: &[Listener]) -> Contact {
         let Some(dial) = self.inner.dial.get() else { return Contact::Silent };
         timer::timeout(DIAL_MAX, dial.dial(broker_id, listeners)).await.unwrap_or(Contact::Silent)
     }

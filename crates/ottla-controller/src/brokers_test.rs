@@ -6,7 +6,7 @@ use ottla_base::{BrokerId, Incarnation, Offset, TopicName, Uuid};
 use ottla_metadata::{CreateTopics, NewTopic, RegisterBroker, RequestType};
 use ottla_net::timer::{self, Instant};
 
-use crate::testing::{Cluster, registration, registration_of, simulate, unfencing};
+use crate::testing::{Cluster, Node, registration, registration_of, simulate, unfencing};
 use crate::{Contact, Error, Heartbeat, HeartbeatAnswer, Standing, Submit};
 
 /// The brokers of the cluster. None of them is a controller.
@@ -177,7 +177,8 @@ fn a_refusal_says_nothing_to_controllers_that_have_never_reached_the_broker() {
         cluster.network.set_contact(12, Contact::Refused);
         let image = cluster.nodes[&cluster.active().await].handle.image();
         submit(&cluster, unfencing(&image, 12)).await.expect("it has caught up");
-        while cluster.nodes.values().any(|node| node.handle.image().brokers.unfenced().count() < BROKERS.len()) {
+        let knows_it = |node: &Node| node.handle.image().brokers.unfenced().any(|it| it.incarnation == incarnation);
+        while !cluster.nodes.values().all(knows_it) {
             timer::sleep(Duration::from_millis(10)).await;
         }
         for node in cluster.nodes.values() {

@@ -35,6 +35,8 @@ pub(crate) struct Inner {
     /// The last time at which the active controller has called this one.
     pub(crate) called_at: Mutex<Option<timer::Instant>>,
     pub(crate) backoff: Arc<Mutex<ElectionBackoff>>,
+    /// Held while an operator takes a vote or a successor gets one, so that a vote that was taken does not return.
+    pub(crate) changing_votes: tokio::sync::Mutex<()>,
     /// True while this voter lacks entries that it has acknowledged: see `repair.rs`.
     pub(crate) is_abstaining: AtomicBool,
     pub(crate) disk: Arc<dyn Disk>,

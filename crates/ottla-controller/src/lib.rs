@@ -3,11 +3,12 @@
 //! - `handle.rs`: the quorum as the rest of the node uses it: submit a request, watch the image. `submit.rs`: the same for a node that may
 //!   not be the active controller. `options.rs`: the settings of a controller.
 //! - `start.rs`: opens the files, starts Raft, founds a new cluster.
-//! - `propose.rs`: decides requests in batches, one proposal in flight. `upkeep.rs`: snapshots, the tick, the report of a failure.
+//! - `propose.rs`: decides requests in batches, one proposal in flight. `upkeep.rs`: snapshots, timers, the report of a failure.
 //!   `transfer.rs`: hands the active role to another voter.
 //! - `membership.rs`: the members of the quorum. `describe.rs`: their progress.
 //!   `recover.rs`: goes on from one survivor. `start_over.rs`: lets those follow that come back later.
-//!   `repair.rs`: a voter whose files are damaged.
+//!   `repair.rs`: a voter whose files are damaged. `successors.rs`: one whose disk was emptied.
+//! - `registrations.rs`: rejects a node while another process runs with its id.
 //! - `active.rs`: what the active controller does by itself. `heartbeat.rs`, `sessions.rs`: brokers that are alive, and those that stop.
 //!   `elections.rs`: leaders that nobody asks for.
 //! - `feed.rs`: the metadata, for nodes that have no controller of their own.
@@ -41,11 +42,13 @@ mod raft;
 mod recover;
 #[cfg(test)]
 mod recover_test;
+mod registrations;
 mod repair;
 mod sessions;
 mod start;
 mod start_over;
 mod submit;
+mod successors;
 #[cfg(test)]
 mod testing;
 mod transfer;

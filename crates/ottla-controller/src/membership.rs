@@ -1,8 +1,9 @@
 //! The members of the quorum and their changes.
 //!
 //! A voter takes part in elections and commits. An observer gets the log and has no vote. Every controller that has
-//! [registered](ottla_metadata::RegisterController) is a member: an observer first, and a voter once an operator says so. A change is one
-//! entry of the log that moves one voter, so that any majority before and any majority after it have a voter in common.
+//! [registered](ottla_metadata::RegisterController) is a member: an observer first, and a voter once an operator says so, or as the
+//! successor of one (`successors.rs`). A change is one entry of the log that moves one voter, so that any majority before and any majority
+//! after it have a voter in common.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use openraft::errors::{ClientWriteError, RaftError};
 use openraft::raft::Precondition;
 use openraft::{ChangeMembers, EntryPayload};
 use ottla_base::{BrokerId, DirectoryId};
-use ottla_metadata::{Image, UnregisterController};
+use ottla_metadata::{Image, SettleVote, UnregisterController};
 use ottla_net::timer;
 use serde::{Deserialize, Serialize};
 
@@ -124,7 +125,7 @@ fn ids(controllers: &[BrokerId]) -> String {
 
 /// The cause for which a change was not made, or may not have been.
 #[derive(Debug, thiserror::Error)]
-enum ChangeError {
+pub(crate) enum ChangeError {
     #[error(transparent)]
     Refused(#[from] MembershipError),
     #[error(transparent)]
@@ -145,15 +146,34 @@ impl Members {
         Members { voters: membership.voter_ids().collect(), nodes }
     }
 
+    /// Errors: `DuplicateVoter`.
+    fn check_is_no_voter(&self, node_id: BrokerId) -> Result<(), MembershipError> {
+        let id = raft_id(node_id);
+        match self.nodes.get(&id).filter(|_| self.voters.contains(&id)) {
+            Some(Voter { directory_id }) => {
+                Err(MembershipError::DuplicateVoter { node_id, directory_id: *directory_id })
+            }
+            None => Ok(()),
+        }
+    }
+
     /// Makes the controllers that `image` knows observers, and forgets those that it does not know. A node id whose directory is another
-    /// one is forgotten first.
+    /// one is forgotten first, and so is one voter that has a successor.
     fn with_registered(&self, image: &Image) -> Members {
         let registered = image.controllers.values().map(|it| (raft_id(it.controller_id), it.directory_id));
         let registered: BTreeMap<_, _> = registered.map(|(id, directory_id)| (id, Voter { directory_id })).collect();
+        let is_replaced = |id: &u64| {
+            let successor = image.controllers.get(&broker_id(*id)).filter(|it| it.is_vote_due());
+            successor.is_some() && registered.get(id) != self.nodes.get(id)
+        };
+        let mut voters = self.voters.clone();
+        if let Some(replaced) = self.voters.iter().find(|id| is_replaced(id)) {
+            voters.remove(replaced);
+        }
         let mut nodes = self.nodes.clone();
-        nodes.retain(|id, voter| self.voters.contains(id) || registered.get(id) == Some(voter));
+        nodes.retain(|id, voter| voters.contains(id) || registered.get(id) == Some(voter));
         nodes.extend(registered.into_iter().filter(|(id, _)| !self.nodes.contains_key(id)));
-        Members { voters: self.voters.clone(), nodes }
+        Members { voters, nodes }
     }
 }
 
@@ -185,14 +205,7 @@ impl Handle {
 
     async fn try_add_voter(&self, node_id: BrokerId, expected: Option<DirectoryId>) -> Result<(), ChangeError> {
         self.confirm_active().await?;
-        let id = raft_id(node_id);
-        let is_voter = |members: &Members| match members.nodes.get(&id).filter(|_| members.voters.contains(&id)) {
-            Some(Voter { directory_id }) => {
-                Err(MembershipError::DuplicateVoter { node_id, directory_id: *directory_id })
-            }
-            None => Ok(()),
-        };
-        is_voter(&self.members())?;
+        self.members().check_is_no_voter(node_id)?;
         let mut images = self.images();
         let registered = images.wait_for(|image| image.controllers.contains_key(&node_id));
         let image = match timer::timeout(CATCH_UP_MAX, registered).await {
@@ -203,12 +216,31 @@ impl Handle {
         if expected.is_some_and(|expected| expected != found) {
             return Err(MembershipError::OtherDirectory { node_id, found }.into());
         }
-        if timer::timeout(CATCH_UP_MAX, self.caught_up(id, Voter { directory_id: found })).await.is_err() {
-            return Err(MembershipError::LagsBehind { node_id }.into());
+        self.await_catch_up(node_id, found).await?;
+        let _changing = self.inner.changing_votes.lock().await;
+        // A successor gets its vote by itself, which may have happened meanwhile.
+        if image.controllers[&node_id].is_vote_due() && self.voters().get(&node_id) == Some(&found) {
+            return Ok(());
         }
+        self.promote(node_id, found).await
+    }
+
+    /// Waits for [`CATCH_UP_MAX`] until the controller with its log in `directory_id` is a member and has caught up.
+    pub(crate) async fn await_catch_up(
+        &self,
+        node_id: BrokerId,
+        directory_id: DirectoryId,
+    ) -> Result<(), MembershipError> {
+        let caught_up = timer::timeout(CATCH_UP_MAX, self.caught_up(raft_id(node_id), Voter { directory_id })).await;
+        caught_up.map_err(|_| MembershipError::LagsBehind { node_id })
+    }
+
+    /// Makes an observer a voter.
+    pub(crate) async fn promote(&self, node_id: BrokerId, directory_id: DirectoryId) -> Result<(), ChangeError> {
+        let id = raft_id(node_id);
         let add = |members: &Members| {
-            is_voter(members)?;
-            if members.nodes.get(&id) != Some(&Voter { directory_id: found }) {
+            members.check_is_no_voter(node_id)?;
+            if members.nodes.get(&id) != Some(&Voter { directory_id }) {
                 return Err(MembershipError::LagsBehind { node_id });
             }
             let mut members = members.clone();
@@ -237,13 +269,18 @@ impl Handle {
     async fn try_remove_voter(&self, node_id: BrokerId, expected: Option<DirectoryId>) -> Result<(), ChangeError> {
         self.confirm_active().await?;
         let id = raft_id(node_id);
+        let _changing = self.inner.changing_votes.lock().await;
         let is_silent = !self.is_heard(id);
         let members = self.members();
-        let Some(Voter { directory_id: found }) = members.nodes.get(&id).copied() else {
+        let successor = self.image().controllers.get(&node_id).filter(|it| it.is_vote_due()).map(|it| it.directory_id);
+        let Some(found) = members.nodes.get(&id).map(|member| member.directory_id).or(successor) else {
             return Err(MembershipError::VoterNotFound { node_id }.into());
         };
-        if expected.is_some_and(|expected| expected != found) {
+        if expected.is_some_and(|expected| expected != found && Some(expected) != successor) {
             return Err(MembershipError::OtherDirectory { node_id, found }.into());
+        }
+        if successor.is_some() {
+            self.submit(SettleVote { controller_id: node_id }).await?;
         }
         if members.voters.contains(&id) {
             if members.voters.len() == 1 {
@@ -257,11 +294,11 @@ impl Handle {
                 let mut members = members.clone();
                 members.voters.remove(&id);
                 self.check_majority(&members.voters)?;
-                Ok(members.with_registered(&self.image()))
+                Ok(members)
             };
             self.change_members(remove).await?;
             tracing::info!(voter = %node_id, voters = self.members().voters.len(), "the quorum has one voter less");
-        } else if !is_silent {
+        } else if !is_silent && successor.is_none() {
             return Err(MembershipError::VoterNotFound { node_id }.into());
         }
         let is_registered = self.image().controllers.get(&node_id).is_some_and(|it| it.directory_id == found);
@@ -367,12 +404,17 @@ impl Handle {
         }
     }
 
-    /// True if the voter or observer has answered within an election timeout.
-    fn is_heard(&self, id: u64) -> bool {
+    /// True if the voter or observer has answered within the leader's lease.
+    pub(crate) fn is_heard(&self, id: u64) -> bool {
+        let is_own = id == raft_id(self.inner.options.node_id);
+        is_own || self.silence_of(id).is_some_and(|silence| silence <= self.inner.options.lease())
+    }
+
+    /// The time since the last call that a member has answered; `None` if it has answered none of this leader.
+    pub(crate) fn silence_of(&self, id: u64) -> Option<Duration> {
         let metrics = self.inner.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        let heard_at = metrics.heartbeat.as_ref().and_then(|heard| *heard.get(&id)?);
-        id == metrics.id || heard_at.is_some_and(|at| at.elapsed() <= self.inner.options.election_timeout)
+        let heard_at = metrics.borrow_watched().heartbeat.as_ref().and_then(|heard| *heard.get(&id)?);
+        heard_at.map(|at| at.elapsed())
     }
 
     /// Errors: `NoMajority` if too few of `voters` are there.

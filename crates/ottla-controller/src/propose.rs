@@ -106,6 +106,11 @@ impl Proposer {
                 let Ok(next) = self.requests.try_recv() else { break };
                 waiting.push_back(next);
             }
+            if !self.raft.is_leader() {
+                let active = self.raft.current_leader().await.map(broker_id);
+                waiting.drain(..).for_each(|request| request.refuse(Error::NotActive { active }));
+                continue;
+            }
             let image = self.images.borrow().clone();
             let batch = Batch::decide(&image, &*self.entropy, self.founding(&image), &self.options, &mut waiting);
             self.propose(batch, &mut waiting).await;
@@ -218,7 +223,9 @@ impl Batch {
 pub(crate) fn write_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Error {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => not_active(&forward),
-        // The other API error concerns changes of membership.
+        // The next leader may still commit the entry.
+        RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => Error::TimedOut { after: Duration::ZERO },
+        // The other API errors concern changes of membership.
         RaftError::APIError(_) | RaftError::Fatal(_) => Error::Stopped,
     }
 }

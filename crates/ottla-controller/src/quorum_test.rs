@@ -9,7 +9,7 @@ use ottla_net::timer;
 use parking_lot::Mutex;
 
 use crate::testing::{Cluster, registration, simulate};
-use crate::{Call, CallError, Error, Handle, Target};
+use crate::{Call, CallError, Handle, Target};
 
 /// A client that registers one start of a broker after the other, with the active controller, wherever that is.
 pub(crate) struct Client {
@@ -38,8 +38,7 @@ impl Client {
                     *self.acknowledged.lock() = (start, epoch);
                     return true;
                 }
-                Ok(Err(Error::NotActive { .. } | Error::TimedOut { .. } | Error::DiskFull | Error::Stopped))
-                | Err(_) => {}
+                Ok(Err(_)) | Err(_) => {}
             }
         }
         false

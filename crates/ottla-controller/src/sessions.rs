@@ -95,6 +95,11 @@ impl Sessions {
         overdue
     }
 
+    /// The time since the last heartbeat of this registration, or since the begin of its session.
+    pub(crate) fn silence(&mut self, broker: &Broker, now: Instant) -> Duration {
+        now - self.of(broker, now).heard_at
+    }
+
     /// The session of this registration, which begins now if there is none.
     fn of(&mut self, broker: &Broker, now: Instant) -> &mut Session {
         let is_after_election = self.elected_at.is_some_and(|elected_at| now - elected_at < ELECTION_ENDS_AFTER);

@@ -107,6 +107,7 @@ impl Handle {
             failure,
             called_at: Mutex::default(),
             backoff,
+            changing_votes: tokio::sync::Mutex::default(),
             is_abstaining: is_abstaining.into(),
             disk,
             workers,
@@ -119,6 +120,7 @@ impl Handle {
         };
         let handle = Handle { inner: Arc::new(inner) };
         handle.inner.scope.spawn(handle.clone().keep_observers());
+        handle.inner.scope.spawn(handle.clone().return_votes());
         let failed = |error: Fatal<TypeConfig>| StartError::Raft { reason: error.to_string() };
         let (own, has_other_voters) = (raft_id(handle.inner.options.node_id), handle.inner.options.has_other_voters);
         let own_voter = Voter { directory_id: handle.directory_id() };

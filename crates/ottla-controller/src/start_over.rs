@@ -10,7 +10,7 @@ use ottla_base::Lane;
 use ottla_storage::disk::{self, Disk, atomic_write, remove_tree};
 
 use crate::raft::job;
-use crate::{Failure, Handle, StartError};
+use crate::{Handle, StartError};
 
 const MARK: &str = "start-over";
 
@@ -28,7 +28,7 @@ impl Handle {
         written.map_err(|error| StartError::Files { directory, reason: error.to_string() })?;
         let reason =
             "the cluster was recovered without this node, which gets the metadata anew when it is started again";
-        self.inner.failure.send_replace(Some(Failure { reason: reason.to_owned() }));
+        self.fail(reason.to_owned());
         Ok(())
     }
 }

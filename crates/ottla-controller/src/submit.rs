@@ -49,11 +49,16 @@ impl dyn Submit + '_ {
 }
 
 impl Submit for Handle {
-    fn submit_any(&self, mut request: Request) -> AnswerFuture {
+    fn submit_any(&self, request: Request) -> AnswerFuture {
         let handle = self.clone();
         Box::pin(async move {
-            handle.try_dial(&mut request).await;
-            let response = handle.submit(request).await?;
+            let response = match request {
+                Request::RegisterBroker(request) => Response::RegisterBroker(handle.register_broker(request).await?),
+                Request::RegisterController(request) => {
+                    Response::RegisterController(handle.register_controller(request).await?)
+                }
+                request => handle.submit(request).await?,
+            };
             // The image had the decision before the response was sent.
             Ok(Answer { response, metadata_offset: handle.image().metadata_offset })
         })

@@ -125,7 +125,7 @@ pub enum Error {
     },
     /// Another incarnation with this id is alive, and has none of these directories.
     #[error(
-        "another process runs as broker {broker_id}, with other log directories: stop it, or give this node another node.id"
+        "another process runs as node {broker_id}: stop it, or give this node another node.id and log directories of its own"
     )]
     DuplicateBroker {
         /// The broker.
@@ -134,7 +134,7 @@ pub enum Error {
     /// This start, or a later one on the same directories, has registered before.
     #[error(
         "start {start_counter} of the node on its log directories is not above start {newest}, which the cluster knows: they are an older \
-         copy. Empty them, and start the node again"
+         copy. Start the node on the newest ones; if those are lost, move these aside and keep them until all partitions have leaders"
     )]
     SupersededStart {
         /// The counter that was sent.
@@ -201,7 +201,9 @@ pub enum Error {
         broker_id: BrokerId,
     },
     /// Another directory has this controller's place in the quorum.
-    #[error("controller {controller_id} is registered with another directory: remove it from the quorum first")]
+    #[error(
+        "controller {controller_id} is registered with another directory, whose process may still run: stop it, or change a node.id"
+    )]
     DuplicateController {
         /// The controller.
         controller_id: BrokerId,

@@ -37,9 +37,10 @@ pub use decide::{
     DeleteAcls, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason, FenceBroker, Hindrance, IsrMember,
     NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration,
     RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController,
-    RegisteredBroker, RemoveExpiredTokens, ReplicaCondition, ReplicaReport, ReportReplicas, ResignReplicas,
-    Resignation, ResourceChange, SetTokenExpiry, ShutDownBroker, TopicReference, UnfenceBroker, UnregisterBroker,
-    UnregisterController, UpdateFeatures, effective_min_isr, internal_replication_factor,
+    RegisteredBroker, RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaReport, ReportReplicas,
+    ResignReplicas, Resignation, ResourceChange, SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference,
+    UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures, effective_min_isr,
+    internal_replication_factor,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{

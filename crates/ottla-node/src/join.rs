@@ -12,7 +12,7 @@ use ottla_replica::{Partition, Replicas};
 use ottla_server::PublishedImage;
 
 use crate::publish::Publisher;
-use crate::quorum::Quorum;
+use crate::quorum::{LEVEL_OF_SEVERAL, Quorum};
 
 /// Time that a start may take from the node's registration until it is unfenced.
 const UNFENCE_MAX: Duration = Duration::from_secs(60);
@@ -22,6 +22,10 @@ const PREDECESSOR_MAX: Duration = Duration::from_secs(15);
 
 /// Time between two attempts to register.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Time after which the log says that the node waits for the active controller, and the time between two such lines.
+const PATIENCE: Duration = Duration::from_secs(4);
+const REMINDER_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Time that a start waits for records left behind by an unclean stop to become durable.
 const SETTLE_MAX: Duration = Duration::from_secs(5);
@@ -34,16 +38,37 @@ pub(crate) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow
     }
     let mut refused_at = None;
     loop {
-        match quorum.submit(request.clone()).await?.response {
+        match with_reminders(quorum.submit(request.clone()), "to register this broker").await?.response {
             Ok(registered) => return Ok(registered.broker_epoch),
             Err(error @ Error::DuplicateBroker { .. })
                 if refused_at.get_or_insert_with(timer::now).elapsed() < PREDECESSOR_MAX =>
             {
-                tracing::info!(%error, "this node waits until the cluster has given up its last run");
+                tracing::info!(%error, "this node waits for the previous registration of its id to expire");
                 timer::sleep(RETRY_INTERVAL).await;
+            }
+            Err(error @ Error::LevelTooLow { .. }) => {
+                tracing::info!(%error, "this broker waits for the upgrade of the cluster");
+                let mut images = quorum.images();
+                images.wait_for(|image| image.metadata_level() >= LEVEL_OF_SEVERAL).await?;
             }
             Err(error) => return Err(error.into()),
         }
+    }
+}
+
+/// Awaits a step that needs the active controller, and says so in the log while it takes long.
+async fn with_reminders<T>(step: impl Future<Output = T>, purpose: &str) -> T {
+    let mut step = std::pin::pin!(step);
+    let mut patience = PATIENCE;
+    loop {
+        match timer::timeout(patience, step.as_mut()).await {
+            Ok(outcome) => return outcome,
+            Err(_) => tracing::info!(
+                "this node waits for the active controller {purpose}: a majority of the voters must run, and `ottla quorum describe` \
+                 at another node shows them"
+            ),
+        }
+        patience = REMINDER_INTERVAL;
     }
 }
 
@@ -72,7 +97,7 @@ pub(crate) async fn unfence(
 ) -> anyhow::Result<()> {
     let unfenced = ask_to_be_unfenced(quorum, published, publisher, registered);
     if !quorum.is_sole_voter() {
-        return unfenced.await;
+        return with_reminders(unfenced, "to unfence this broker").await;
     }
     let in_time = timer::timeout(UNFENCE_MAX, unfenced).await;
     in_time.with_context(|| {

@@ -2,7 +2,7 @@
 //!
 //! - `node.rs`: [`Node`], a node from start to stop, built on the seams of an [`Environment`]. `starting.rs`: the steps of its start.
 //! - `quorum.rs`: the node's part in the metadata quorum. `join.rs`: registration, and the steps until the node is let in.
-//!   `member.rs`: one of several brokers, from then on.
+//!   `member.rs`: one of several brokers, from then on. `newcomers.rs`: a single node takes in a broker.
 //! - `logs/`: the logs of all log directories. `directory_failures.rs`: the consequences for the node when a directory fails.
 //! - `publish.rs`: turns new metadata into replicas and their roles. `opening.rs`: opens and removes replicas. `role.rs`: makes them
 //!   leaders and followers. `partition_config.rs`: turns a topic's settings into its partitions' configuration.
@@ -31,6 +31,7 @@ mod listen;
 mod logs;
 mod member;
 mod mover;
+mod newcomers;
 mod node;
 mod opening;
 mod partition_config;

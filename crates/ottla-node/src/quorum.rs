@@ -14,7 +14,7 @@ use ottla_net::transport::Endpoint;
 use ottla_net::{Acceptor, RequestMemory, TaskScope, timer};
 use ottla_peer::{
     ConfiguredVoter, Connections, ControllerIdentity, Heartbeats, Identity, LocalNode, MetadataFeed, PeerService,
-    Route, Submissions, VERSIONS, join_quorum, keep_registered,
+    Route, Submissions, VERSIONS, join_quorum, keep_registered, report_lost_quorum,
 };
 use ottla_security::acl::Authorizer;
 use ottla_security::sasl;
@@ -28,6 +28,7 @@ use crate::advertise::{self, Advertised, OwnHost};
 use crate::listen::Bound;
 use crate::logs::LogDirectories;
 use crate::member::SILENCE_MIN;
+use crate::newcomers;
 
 /// Memory that messages of other nodes may hold, in bytes. The largest one takes 80 MiB.
 const MESSAGE_MEMORY: usize = 256 << 20;
@@ -123,7 +124,9 @@ impl Quorum {
             feed: None,
             is_sole_voter: settings.is_sole_voter() || has_founded_alone(),
         };
-        scope.spawn(quorum.clone().answer_others(listening, authorizer, sasl, scope.clone()));
+        let is_expecting = newcomers::are_expected(&settings);
+        scope.spawn(quorum.clone().answer_others(listening, is_expecting, authorizer, sasl, scope.clone()));
+        scope.spawn(quorum.clone().report_lost_quorum());
         scope.spawn(quorum.clone().register_controller(settings.clone(), addresses.clone(), start_counter));
         controller.look_after_brokers(Arc::new(connections.clone()));
 
@@ -167,10 +170,27 @@ impl Quorum {
         }
     }
 
-    /// Serves other nodes on the control runtime.
-    async fn answer_others(self, listening: Vec<Bound>, authorizer: Authorizer, sasl: sasl::Server, scope: TaskScope) {
-        let Some(Peers { node, .. }) = &self.peers else { return };
+    async fn report_lost_quorum(self) {
+        let Some(Peers { connections, node }) = &self.peers else { return };
         self.may_have_others().await;
+        report_lost_quorum(connections.clone(), node.clone()).await;
+    }
+
+    /// Serves other nodes on the control runtime. A single node does so only if it `is_expecting` them, or once it is upgraded.
+    async fn answer_others(
+        self,
+        listening: Vec<Bound>,
+        is_expecting: bool,
+        authorizer: Authorizer,
+        sasl: sasl::Server,
+        scope: TaskScope,
+    ) {
+        let Some(Peers { node, .. }) = &self.peers else { return };
+        if self.is_sole_voter && is_expecting && newcomers::may_upgrade(&self).await {
+            scope.spawn(newcomers::upgrade_for_first_broker(self.clone(), node.clone()));
+        } else {
+            self.may_have_others().await;
+        }
         let service = sasl.guard(Arc::new(PeerService::new(node.clone(), authorizer)), self.images());
         let memory = RequestMemory::new(MESSAGE_MEMORY);
         let acceptor = Acceptor::new(service, ottla_peer::limits(), memory, Arc::new([runtime::Handle::current()]));
@@ -188,10 +208,14 @@ impl Quorum {
         addresses: Vec<(Arc<str>, SocketAddr)>,
         start_counter: watch::Receiver<u64>,
     ) {
-        let Some(Peers { node, .. }) = &self.peers else { return };
+        let Some(Peers { connections, node }) = &self.peers else { return };
         self.may_have_others().await;
-        let listeners = self.advertised(&settings).addresses(&addresses).await;
-        keep_registered(node.clone(), self.submissions.clone(), listeners, start_counter).await;
+        let mut advertised = self.advertised(&settings);
+        if let (OwnHost::Unneeded, [voter]) = (&advertised.own_host, &settings.voters[..]) {
+            advertised.own_host = OwnHost::Named(voter.host.clone());
+        }
+        let listeners = advertised.addresses(&addresses).await;
+        keep_registered(connections.clone(), node.clone(), self.submissions.clone(), listeners, start_counter).await;
     }
 
     /// Signals `accept` once a cluster has registered this run. Then tells it each new start counter, so that older copies of the node's
@@ -336,6 +360,11 @@ impl Quorum {
         self.is_sole_voter && self.controller.as_ref().is_none_or(|controller| controller.voters().len() <= 1)
     }
 
+    /// True if this node has a controller, and the quorum has or expects others.
+    pub(crate) fn is_one_of_several_controllers(&self) -> bool {
+        self.controller.is_some() && !self.is_sole_voter()
+    }
+
     /// The metadata as this node hears of it.
     pub(crate) fn images(&self) -> watch::Receiver<Arc<Image>> {
         self.images.clone()
@@ -355,14 +384,15 @@ fn configured(voter: &ControllerAddress) -> ConfiguredVoter {
 pub(crate) fn identity(settings: &BrokerSettings, incarnation: Incarnation, directories: &LogDirectories) -> Identity {
     let (roles, metadata) = (settings.node.process_roles, directories.metadata());
     let had_cluster = metadata.cluster_id().is_some();
-    let controller = ControllerIdentity { directory_id: metadata.id(), is_empty: true, had_cluster, voters: [].into() };
+    let controller = ControllerIdentity::new(metadata.id(), had_cluster);
     Identity {
         versions: VERSIONS,
         node_id: BrokerId(settings.node.node_id),
         incarnation,
         start_counter: directories.start_counter(),
         directories: directories.all().map(|directory| directory.id()).collect(),
-        cluster_id: metadata.cluster_id().and_then(|id| id.parse::<Uuid>().ok()),
+        cluster_id: metadata.cluster_id().or_else(|| settings.cluster_id()).and_then(|id| id.parse::<Uuid>().ok()),
+        is_new: !had_cluster,
         generation: None,
         is_broker: roles.broker,
         controller: roles.controller.then_some(controller),

@@ -31,7 +31,7 @@ use ottla_storage::QUORUM_FOLDER;
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
-use crate::admin::{Admin, Directory, Observed, QuorumStatus, RoleChanges};
+use crate::admin::{Admin, Directory, Observed, QuorumStatus, Readiness, RoleChanges};
 use crate::advertise;
 use crate::audit::AuditLog;
 use crate::cleaner::{Cleaner, CleanerFigures};
@@ -522,6 +522,7 @@ impl Starting<'_> {
             connections: connections.clone(),
             quorum_status: Box::new(self.quorum_status(quorum, joined)),
             role_changes: RoleChanges::default(),
+            readiness: Readiness::new(quorum.is_one_of_several_controllers().then_some(self.incarnation)),
         });
         let (cluster_id, data) = (&joined.cluster_id, self.directories.names());
         tracing::info!(%cluster_id, node_id = self.broker_id().0, data, "{}", greeting(&addresses));

@@ -75,10 +75,10 @@ fn a_node_needs_cluster_action_for_every_message_and_at_first_has_to_be_a_super_
         let active = cluster.active().await;
         let (node, caller) = (&cluster.nodes[&active], &cluster.nodes[&(active % 3 + 1)].local);
         let mut images = node.handle.images();
-        timer::timeout(Duration::from_secs(20), images.wait_for(|it| it.controllers.len() == 3))
-            .await
-            .unwrap()
-            .unwrap();
+        let have_registered = |image: &Arc<ottla_metadata::Image>| {
+            image.controllers.values().filter(|it| it.start_counter > 0).count() == 3
+        };
+        timer::timeout(Duration::from_secs(20), images.wait_for(have_registered)).await.unwrap().unwrap();
 
         let next_run = Identity { incarnation: Incarnation(Uuid([9; 16])), ..node.local.identity().clone() };
         let starting = service(LocalNode::new(next_run, images, None));

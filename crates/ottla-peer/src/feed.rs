@@ -153,7 +153,8 @@ impl Puller {
             let addresses = addresses.join(", ");
             tracing::info!(
                 last_error,
-                "this node waits for the metadata of its cluster: no controller sends it from {addresses}"
+                "this node waits for the metadata of its cluster: no controller sends it from {addresses}; start the controllers, or, if \
+                 that is a single node, run `ottla cluster upgrade` there"
             );
         }
     }

@@ -1,8 +1,9 @@
 //! The founding of a quorum by the voters that the settings name.
 //!
 //! There is no format step, so nodes that start together have to agree on who begins. The voter with the lowest id founds the quorum once
-//! every voter has answered that its metadata log is empty, and in which directory it lies. From then on the log says who votes, and the
-//! settings only say where. Until then each node says now and then for whom it waits.
+//! every voter has answered that its metadata log is empty, and in which directory it lies. Nobody founds while a node is known that
+//! has the data of a cluster. From then on the log says who votes, and the settings only say where. Until then each node says now and then
+//! for whom it waits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -161,8 +162,16 @@ fn next_step(own: BrokerId, count: usize, voters: &[ConfiguredVoter], answers: &
         |identity: &&Identity| identity.controller.as_ref().is_some_and(|controller| !controller.is_empty);
     if let Some(Identity { node_id, .. }) = others.find(has_metadata) {
         return Step::Wait(format!(
-            "it waits to be taken in by the cluster of controller {node_id}; if that was a single node, run `ottla cluster upgrade` \
-             there; if the log directories of this node were emptied, run `ottla quorum remove {own}` and then `ottla quorum add {own}`"
+            "it waits for the cluster of controller {node_id} to take it in, which needs a majority of that cluster's voters; if that was a \
+             single node, run `ottla cluster upgrade` there; if most voters are lost for good, run `ottla quorum recover` on one that is left"
+        ));
+    }
+    let with_data = nodes_with_data(answers);
+    if !with_data.is_empty() {
+        return Step::Wait(format!(
+            "no controller has the metadata, and a new cluster would not know the partitions on the disks of node {}: restore the metadata \
+             log of a controller; to found a new cluster instead, start those nodes with other log.dirs",
+            listed(with_data)
         ));
     }
     let missing = voters.iter().zip(answers).filter_map(|(voter, answer)| Some((voter, answer.as_ref().err()?)));
@@ -194,6 +203,13 @@ fn next_step(own: BrokerId, count: usize, voters: &[ConfiguredVoter], answers: &
             ));
         }
     }
+    let cluster_id = |id| answers.iter().flatten().find(|identity| identity.node_id == id).and_then(|it| it.cluster_id);
+    let founder = ids.first().copied().filter(|founder| cluster_id(*founder).is_none());
+    if let Some((founder, other)) = founder.zip(ids.iter().find(|id| cluster_id(**id).is_some())) {
+        return Step::Wait(format!(
+            "node {other} has a CLUSTER_ID and node {founder} has none: give all nodes the same"
+        ));
+    }
     if !ids.contains(&own) {
         let ids = listed(&ids);
         return Step::Wait(format!(
@@ -206,6 +222,14 @@ fn next_step(own: BrokerId, count: usize, voters: &[ConfiguredVoter], answers: &
     }
 }
 
+/// The voters that have the data of a cluster, and the nodes that have greeted them with it.
+fn nodes_with_data(answers: &[Result<Identity, DialError>]) -> BTreeSet<BrokerId> {
+    let voters = || answers.iter().flatten();
+    let callers =
+        voters().filter_map(|voter| voter.controller.as_ref()).flat_map(|it| it.callers_with_data.iter().copied());
+    voters().filter(|voter| voter.has_data()).map(|voter| voter.node_id).chain(callers).collect()
+}
+
 impl fmt::Display for ConfiguredVoter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.node_id {
@@ -216,7 +240,7 @@ impl fmt::Display for ConfiguredVoter {
 }
 
 /// Joins words for a sentence: "1, 2 and 3".
-fn listed(items: impl IntoIterator<Item: fmt::Display>) -> String {
+pub(crate) fn listed(items: impl IntoIterator<Item: fmt::Display>) -> String {
     let mut items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     match items.pop() {
         Some(last) if !items.is_empty() => format!("{} and {last}", items.join(", ")),

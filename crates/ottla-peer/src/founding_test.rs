@@ -19,9 +19,10 @@ fn step_of(own: i32, change: impl FnOnce(&mut [Result<Identity, DialError>])) ->
             start_counter: 1,
             directories: vec![directory_id],
             cluster_id: None,
+            is_new: true,
             generation: None,
             is_broker: true,
-            controller: Some(ControllerIdentity { directory_id, is_empty: true, had_cluster: false, voters }),
+            controller: Some(ControllerIdentity { voters, ..ControllerIdentity::new(directory_id, false) }),
         })
     });
     change(&mut answers);
@@ -53,13 +54,31 @@ fn a_voter_says_for_whom_it_waits_and_where() {
 fn nobody_founds_a_second_quorum() {
     waits(
         1,
-        "it waits to be taken in by the cluster of controller 3; if that was a single node, run `ottla cluster upgrade` there; if the \
-         log directories of this node were emptied, run `ottla quorum remove 1` and then `ottla quorum add 1`",
+        "it waits for the cluster of controller 3 to take it in, which needs a majority of that cluster's voters; if that was a single node, \
+         run `ottla cluster upgrade` there; if most voters are lost for good, run `ottla quorum recover` on one that is left",
         |answers| {
             controller(&mut answers[2]).is_empty = false;
             answers[1] = Err(DialError::NoAddress { node_id: BrokerId(2) });
         },
     );
+}
+
+#[test]
+fn nobody_founds_a_cluster_while_a_node_has_the_data_of_one() {
+    let reason = "no controller has the metadata, and a new cluster would not know the partitions on the disks of node 2 and 7: restore the \
+                  metadata log of a controller; to found a new cluster instead, start those nodes with other log.dirs";
+    waits(1, reason, |answers| {
+        let with_data = answers[1].as_mut().expect("it answers");
+        (with_data.cluster_id, with_data.is_new) = (Some(Uuid([5; 16])), false);
+        controller(&mut answers[2]).callers_with_data.insert(BrokerId(7));
+    });
+}
+
+#[test]
+fn the_founder_draws_no_cluster_id_if_another_voter_names_one() {
+    waits(1, "node 3 has a CLUSTER_ID and node 1 has none: give all nodes the same", |answers| {
+        answers[2].as_mut().expect("it answers").cluster_id = Some(Uuid([5; 16]));
+    });
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! Everything that can be wrong between two nodes is found here, before any other message: nodes of different clusters, two nodes with one
 //! id, a disk that was emptied, and a disk that is an old copy.
 
-use ottla_base::{BrokerId, DirectoryId};
+use ottla_base::{BrokerId, DirectoryId, Uuid};
 use serde::{Deserialize, Serialize};
 
 use crate::{Identity, KnownNode};
@@ -142,17 +142,16 @@ impl Pair<'_> {
         if of_caller == of_called {
             return Ok(());
         }
-        let is_new = |node: &Identity| node.controller.as_ref().is_some_and(|controller| controller.is_empty);
-        Err(self.refuse(caller, called, |caller_name, called_name| {
-            if is_new(caller) && is_new(called) {
-                return format!(
-                    "{caller_name} has CLUSTER_ID={of_caller}, {called_name} has {of_called}: give all nodes the same, or none"
-                );
-            }
-            format!(
+        Err(self.refuse(caller, called, |caller_name, called_name| match (caller.is_new, called.is_new) {
+            (true, true) => format!(
+                "{caller_name} has CLUSTER_ID={of_caller}, {called_name} has {of_called}: give all nodes the same, or none"
+            ),
+            (true, false) => other_cluster_id((caller_name, of_caller), (called_name, of_called)),
+            (false, true) => other_cluster_id((called_name, of_called), (caller_name, of_caller)),
+            (false, false) => format!(
                 "{caller_name} belongs to the cluster {of_caller}, {called_name} to {of_called}: correct controller.quorum.voters, or, if \
-                 one of them was started alone by mistake, empty its log.dirs and start it again"
-            )
+                 one of them was started alone by mistake, start it with other log.dirs, and keep those that it has"
+            ),
         }))
     }
 
@@ -179,8 +178,8 @@ impl Pair<'_> {
         }
         Err(self.refuse(caller, called, |caller, called| {
             format!(
-                "{caller} has the metadata log {}, {called} has {}, though both have one cluster id: one of them was once started alone; \
-                 empty the log.dirs of that one and start it again",
+                "{caller} has the metadata log {}, {called} has {}, though both have one cluster id: one of them was once started alone, or \
+                 the cluster was founded anew; start that one with other log.dirs, and keep those that it has",
                 of_caller.generation, of_called.generation
             )
         }))
@@ -189,7 +188,7 @@ impl Pair<'_> {
     fn check_node_ids(&self) -> Result<(), Refusal> {
         let node_id = self.called.node_id;
         if self.caller.node_id == node_id {
-            let sentence = format!("two nodes have node.id={node_id}: give one of them another id");
+            let sentence = duplicate_node_id(node_id);
             return Err(Refusal { to_caller: sentence.clone(), to_called: sentence });
         }
         Ok(())
@@ -220,7 +219,7 @@ impl Pair<'_> {
         Err(self.refuse(node, other, |node_name, _| {
             format!(
                 "{node_name} has the start counter {}, but the cluster has seen {start_counter}: its disk is an old copy, which would undo \
-                 what the node has promised; empty the log.dirs of {node_name} and start it again",
+                 what the node has promised; start it on its newest disk, or, if that is lost, with other log.dirs, and keep this copy",
                 node.start_counter
             )
         }))
@@ -247,11 +246,22 @@ impl Pair<'_> {
         let node_id = node.node_id;
         Err(self.refuse(node, other, |node, _| {
             format!(
-                "{node} has its metadata log in the directory {found}, but voter {node_id} has it in {voter}: if its folder was emptied, \
-                 run `ottla quorum remove {node_id}` and `ottla quorum add {node_id}`; if two nodes have this id, change one"
+                "{node} has its metadata log in the directory {found}, but voter {node_id} has it in {voter}: after the loss of a disk, \
+                 the active controller replaces the voter once its old process is gone; if two nodes have this id, change one"
             )
         }))
     }
+}
+
+/// The reason that both nodes get if they have one id. Older versions give the same.
+pub(crate) fn duplicate_node_id(node_id: BrokerId) -> String {
+    format!("two nodes have node.id={node_id}: give one of them another id")
+}
+
+fn other_cluster_id((new, named): (&str, Uuid), (member, cluster_id): (&str, Uuid)) -> String {
+    format!(
+        "{new} has CLUSTER_ID={named}, but {member} belongs to the cluster {cluster_id}: correct CLUSTER_ID or controller.quorum.voters"
+    )
 }
 
 #[cfg(test)]

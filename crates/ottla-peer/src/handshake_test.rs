@@ -1,7 +1,5 @@
 //! The cases of the handshake, each with the sentences that the two nodes log.
 
-use std::collections::BTreeSet;
-
 use ottla_base::{DirectoryId, Generation, Incarnation, Uuid};
 
 use super::*;
@@ -14,7 +12,7 @@ fn id(byte: u8) -> Uuid {
 /// A controller and broker of the one cluster that there is, at its fifth start.
 fn node(node_id: u8) -> Introduction {
     let directory_id = DirectoryId(id(node_id));
-    let controller = ControllerIdentity { directory_id, is_empty: false, had_cluster: true, voters: BTreeSet::new() };
+    let controller = ControllerIdentity { is_empty: false, ..ControllerIdentity::new(directory_id, true) };
     let identity = Identity {
         versions: 0..=2,
         node_id: BrokerId(node_id.into()),
@@ -22,6 +20,7 @@ fn node(node_id: u8) -> Introduction {
         start_counter: 5,
         directories: vec![directory_id],
         cluster_id: Some(id(50)),
+        is_new: false,
         generation: Some(Lineage { generation: Generation(id(60)), earlier: Vec::new() }),
         is_broker: true,
         controller: Some(controller),
@@ -90,7 +89,7 @@ fn a_node_that_is_too_old_is_named() {
 fn a_foreign_cluster_is_refused() {
     check_refusal(
         "node 1 belongs to the cluster MjIyMjIyMjIyMjIyMjIyMg, node 2 to MzMzMzMzMzMzMzMzMzMzMw: correct controller.quorum.voters, or, if one \
-         of them was started alone by mistake, empty its log.dirs and start it again",
+         of them was started alone by mistake, start it with other log.dirs, and keep those that it has",
         |_, called| called.identity.cluster_id = Some(id(51)),
     );
 }
@@ -99,7 +98,7 @@ fn a_foreign_cluster_is_refused() {
 fn a_node_once_started_alone_under_the_same_cluster_id_is_refused() {
     check_refusal(
         "node 1 has the metadata log PDw8PDw8PDw8PDw8PDw8PA, node 2 has PT09PT09PT09PT09PT09PQ, though both have one cluster id: one of them \
-         was once started alone; empty the log.dirs of that one and start it again",
+         was once started alone, or the cluster was founded anew; start that one with other log.dirs, and keep those that it has",
         |_, called| lineage(called).generation = Generation(id(61)),
     );
 }
@@ -111,10 +110,19 @@ fn nodes_that_are_to_found_a_cluster_need_one_cluster_id() {
         |greeting, called| {
             called.identity.cluster_id = Some(id(51));
             for identity in [&mut greeting.caller.identity, &mut called.identity] {
-                identity.generation = None;
+                (identity.generation, identity.is_new) = (None, true);
                 identity.controller.as_mut().expect("it is one").is_empty = true;
             }
         },
+    );
+}
+
+#[test]
+fn a_new_node_with_another_cluster_id_is_refused() {
+    check_refusal(
+        "node 2 has CLUSTER_ID=MzMzMzMzMzMzMzMzMzMzMw, but node 1 belongs to the cluster MjIyMjIyMjIyMjIyMjIyMg: correct CLUSTER_ID or \
+         controller.quorum.voters",
+        |_, called| (called.identity.cluster_id, called.identity.is_new) = (Some(id(51)), true),
     );
 }
 
@@ -160,12 +168,12 @@ fn another_node_than_the_expected_one_is_refused() {
 fn an_old_copy_of_a_disk_is_refused_whichever_side_calls() {
     check_refusal(
         "node 1 has the start counter 5, but the cluster has seen 9: its disk is an old copy, which would undo what the node has promised; \
-         empty the log.dirs of node 1 and start it again",
+         start it on its newest disk, or, if that is lost, with other log.dirs, and keep this copy",
         |_, called| called.known = known_start(9, 99, 1),
     );
     check_refusal(
         "node 2 has the start counter 5, but the cluster has seen 5: its disk is an old copy, which would undo what the node has promised; \
-         empty the log.dirs of node 2 and start it again",
+         start it on its newest disk, or, if that is lost, with other log.dirs, and keep this copy",
         |greeting, _| greeting.caller.known = known_start(5, 99, 2),
     );
 }
@@ -174,8 +182,8 @@ fn an_old_copy_of_a_disk_is_refused_whichever_side_calls() {
 fn a_voter_whose_folder_was_emptied_is_refused_by_the_quorum_only() {
     let emptied = KnownNode { voter_directory: Some(DirectoryId(id(9))), last_start: None };
     check_refusal(
-        "node 2 has its metadata log in the directory AgICAgICAgICAgICAgICAg, but voter 2 has it in CQkJCQkJCQkJCQkJCQkJCQ: if its folder was \
-         emptied, run `ottla quorum remove 2` and `ottla quorum add 2`; if two nodes have this id, change one",
+        "node 2 has its metadata log in the directory AgICAgICAgICAgICAgICAg, but voter 2 has it in CQkJCQkJCQkJCQkJCQkJCQ: after the loss of a \
+         disk, the active controller replaces the voter once its old process is gone; if two nodes have this id, change one",
         |greeting, _| greeting.caller.known = emptied.clone(),
     );
     let submits = |greeting: &mut Greeting, _: &mut Introduction| {

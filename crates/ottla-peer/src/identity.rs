@@ -22,14 +22,24 @@ pub struct Identity {
     pub start_counter: u64,
     /// The node's log directories.
     pub directories: Vec<DirectoryId>,
-    /// The cluster's id, once the node knows it.
+    /// The cluster's id, once the node knows it, or else the one that its settings name.
     pub cluster_id: Option<Uuid>,
+    /// True if the node's log directories have never belonged to a cluster.
+    #[serde(default)]
+    pub is_new: bool,
     /// The metadata log, once the node knows it.
     pub generation: Option<Lineage>,
     /// True if the node serves partitions.
     pub is_broker: bool,
     /// The node as a member of the quorum; `None` if it is no controller.
     pub controller: Option<ControllerIdentity>,
+}
+
+impl Identity {
+    /// True if the node may have records of a cluster.
+    pub(crate) fn has_data(&self) -> bool {
+        self.cluster_id.is_some() && !self.is_new
+    }
 }
 
 /// The id of a metadata log, and those of the logs that it continues.
@@ -62,6 +72,17 @@ pub struct ControllerIdentity {
     pub had_cluster: bool,
     /// The voters that its settings name, as far as their ids are known.
     pub voters: BTreeSet<BrokerId>,
+    /// The nodes that have greeted it with the data of a cluster. While there are any, nobody founds a new one.
+    #[serde(default)]
+    pub callers_with_data: BTreeSet<BrokerId>,
+}
+
+impl ControllerIdentity {
+    /// A controller at its start, before it has looked at its log or at other nodes.
+    pub fn new(directory_id: DirectoryId, had_cluster: bool) -> ControllerIdentity {
+        let (voters, callers_with_data) = Default::default();
+        ControllerIdentity { directory_id, is_empty: true, had_cluster, voters, callers_with_data }
+    }
 }
 
 /// The facts that the metadata has about a node.

@@ -6,7 +6,7 @@
 //!   `dial_timeouts.rs`: the time that it may take. `addresses.rs`: the addresses that they lead to.
 //! - `service.rs`: answers the other nodes. `messages.rs`: the bytes of both sides.
 //! - `quorum.rs`: the calls between voters. `founding.rs`: the founding of a quorum by its voters.
-//!   `registration.rs`: makes this controller known to the others.
+//!   `registration.rs`: makes this controller known to the others. `reminders.rs`: logs why there is no quorum.
 //! - `submissions.rs`: requests to the active controller, from any node.
 //! - `replication/`: fetches the partitions that this node follows.
 //! - `progress.rs`: tells leaders at once what has become durable on a follower.
@@ -44,6 +44,9 @@ mod quorum;
 mod quorum_test;
 mod reach;
 mod registration;
+#[cfg(test)]
+mod released_test;
+mod reminders;
 mod replication;
 mod route;
 mod service;
@@ -62,6 +65,7 @@ pub use local_node::LocalNode;
 pub use messages::VERSIONS;
 pub use progress::ProgressReports;
 pub use registration::keep_registered;
+pub use reminders::report_lost_quorum;
 pub use replication::{Follower, LeaderAddress, Replication};
 pub use route::Route;
 pub use service::{PeerService, limits};

@@ -8,11 +8,14 @@ use ottla_controller::Handle;
 use ottla_metadata::{Acls, Image};
 use ottla_replica::Replicas;
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use crate::messages::PartitionProgress;
 use crate::progress::Leading;
 use crate::{Identity, Introduction, KnownNode, KnownStart, Lineage};
+
+/// The most callers with data that a node remembers. They are part of each greeting.
+const CALLERS_MAX: usize = 1000;
 
 /// This node. Clones share it.
 #[derive(Clone, Debug)]
@@ -27,6 +30,9 @@ struct Shared {
     controller: Option<Handle>,
     /// The voters that the node's settings name, as far as their ids are known.
     voters: Mutex<BTreeSet<BrokerId>>,
+    callers_with_data: Mutex<BTreeSet<BrokerId>>,
+    /// Notified when a node without a controller has come for the metadata.
+    broker_has_come: Notify,
     /// The partitions that the node may lead, once it has them.
     leading: OnceLock<Leading>,
 }
@@ -35,8 +41,28 @@ impl LocalNode {
     /// `identity` has the facts of this start. Those that change are taken from the newest of `images` and from `controller`, which is
     /// `None` on a node that has no vote.
     pub fn new(identity: Identity, images: watch::Receiver<Arc<Image>>, controller: Option<Handle>) -> LocalNode {
-        let (voters, leading) = (Mutex::default(), OnceLock::new());
-        LocalNode { shared: Arc::new(Shared { identity, images, controller, voters, leading }) }
+        let (voters, callers_with_data, broker_has_come, leading) = Default::default();
+        let shared = Shared { identity, images, controller, voters, callers_with_data, broker_has_come, leading };
+        LocalNode { shared: Arc::new(shared) }
+    }
+
+    /// Waits until a node that is a broker only has passed the handshake to get the metadata.
+    pub async fn broker_has_come(&self) {
+        self.shared.broker_has_come.notified().await;
+    }
+
+    pub(crate) fn on_broker(&self) {
+        self.shared.broker_has_come.notify_one();
+    }
+
+    /// Notes if a caller has the data of a cluster, while this node has none.
+    pub(crate) fn on_greeting(&self, caller: &Identity) {
+        let mut callers = self.shared.callers_with_data.lock();
+        if caller.has_data() && self.image().cluster_id.is_none() && callers.len() < CALLERS_MAX {
+            callers.insert(caller.node_id);
+        } else {
+            callers.remove(&caller.node_id);
+        }
     }
 
     /// Sets the partitions whose followers may report their progress, once. Until then their reports have no effect.
@@ -90,6 +116,7 @@ impl LocalNode {
         let image = self.shared.images.borrow().clone();
         let mut identity = self.shared.identity.clone();
         identity.cluster_id = image.cluster_id.or(identity.cluster_id);
+        identity.is_new &= image.cluster_id.is_none();
         if let Some(record) = &image.generation {
             identity.generation = Some(Lineage { generation: record.generation, earlier: record.earlier.clone() });
         }
@@ -97,6 +124,7 @@ impl LocalNode {
             // A voter with a cluster is not asked: while its disk is slow it would answer late, and others would take it for gone.
             member.is_empty = image.cluster_id.is_none() && controller.is_empty().await;
             member.voters = self.shared.voters.lock().clone();
+            member.callers_with_data = self.shared.callers_with_data.lock().clone();
             // The metadata of a single node has no generation. Its directory stands for one, which no other log continues.
             let lacks_generation = image.cluster_id.is_some() && image.generation.is_none();
             if lacks_generation && controller.voters() == [(identity.node_id, member.directory_id)].into() {

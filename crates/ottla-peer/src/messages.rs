@@ -71,6 +71,8 @@ pub(crate) enum Decided<A> {
     DiskFull,
     /// The request may have been carried out, or may still be.
     Unknown,
+    /// The called node does not know the message, as when it has an older version. This answers messages with unknown keys too.
+    Unsupported,
 }
 
 impl<A> From<Result<A, Error>> for Decided<A> {
@@ -79,6 +81,7 @@ impl<A> From<Result<A, Error>> for Decided<A> {
             Ok(answer) => Decided::Answered(answer),
             Err(Error::NotActive { active }) => Decided::NotActive { active },
             Err(Error::DiskFull) => Decided::DiskFull,
+            Err(Error::Unsupported) => Decided::Unsupported,
             Err(Error::TimedOut { .. } | Error::Stopped) => Decided::Unknown,
         }
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::join;
 use ottla_base::{BrokerId, DirectoryId, Entropy, Incarnation, Offset, SeededEntropy, Uuid};
-use ottla_controller::{Answer, Error, Submit};
+use ottla_controller::{Answer, Submit};
 use ottla_metadata::{Decide, Image, Listener, RegisterBroker, Request, supported_features};
 use ottla_net::transport::Endpoint;
 use ottla_net::{Client, ClientOptions, TaskScope, timer};
@@ -102,7 +102,7 @@ pub(crate) async fn register(
                 *acknowledged.lock() = (start, Offset(epoch.0));
                 return true;
             }
-            Err(Error::NotActive { .. } | Error::TimedOut { .. } | Error::DiskFull | Error::Stopped) => {}
+            Err(_) => {}
         }
     }
     false
@@ -197,7 +197,7 @@ fn pre_votes_votes_and_the_transfer_of_the_active_role_travel() {
 }
 
 #[test]
-fn a_voter_whose_disk_was_emptied_founds_nothing_and_gets_no_log() {
+fn a_voter_whose_disk_was_emptied_founds_nothing_and_regains_its_vote() {
     simulate(3, async {
         let mut cluster = Cluster::of_three(3).await;
         cluster.active().await;
@@ -209,9 +209,9 @@ fn a_voter_whose_disk_was_emptied_founds_nothing_and_gets_no_log() {
         cluster.crash(1).await;
         cluster.restart(1, Directory::new(9)).await;
         timer::sleep(Duration::from_secs(20)).await;
-        assert!(cluster.nodes[&1].handle.is_empty().await);
-        assert_eq!(cluster.nodes[&2].handle.voters()[&BrokerId(1)], DirectoryId(Uuid([1; 16])));
-        assert_ne!(cluster.active().await, 1, "the other two go on");
+        assert_eq!(cluster.nodes[&1].handle.image(), cluster.nodes[&2].handle.image());
+        assert_eq!(cluster.nodes[&2].handle.voters()[&BrokerId(1)], DirectoryId(Uuid([9; 16])));
+        assert!(!cluster.nodes[&2].handle.image().controllers[&BrokerId(1)].is_vote_due());
     });
 }
 
@@ -254,6 +254,21 @@ fn a_long_greeting_is_not_read() {
 }
 
 /// It would replace nothing that the first one has said, and the controller would hear of the end of a connection that goes on.
+#[test]
+fn an_unknown_message_is_answered_and_the_connection_stays_open() {
+    simulate(5, async {
+        let cluster = Cluster::of_three(5).await;
+        cluster.active().await;
+        let (client, greeting) = stranger(&cluster).await;
+        client.call_raw(GREETING, 0, &greeting, REQUEST_MAX).await.expect("it is welcome");
+        for (key, version, body) in [(1999, 0, "?"), (SUBMISSION, 7, "{}"), (SUBMISSION, 0, r#"{"FromTheFuture":{}}"#)]
+        {
+            let answer = client.call_raw(key, version, body.as_bytes(), REQUEST_MAX).await.expect("it is answered");
+            assert_eq!(answer, r#""Unsupported""#);
+        }
+    });
+}
+
 #[test]
 fn a_second_greeting_ends_the_connection() {
     simulate(9, async {

@@ -3,17 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use ottla_controller::Submit;
 use ottla_metadata::{Error, Listener, RegisterController, RegisterControllerRecord, supported_features};
 use ottla_net::timer;
+use ottla_net::transport::Endpoint;
 use tokio::sync::watch;
 
-use crate::LocalNode;
+use crate::handshake::duplicate_node_id;
+use crate::{Connections, DialError, LocalNode};
 
 /// The time between two registrations. All but the first change nothing, unless the controller was taken for gone and forgotten.
 const INTERVAL: Duration = Duration::from_secs(5);
+/// The time between two registrations until one is accepted.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// The time after which a controller without a vote first says so.
-const PATIENCE: Duration = Duration::from_secs(10);
+const PATIENCE: Duration = Duration::from_secs(4);
 /// The time between two lines about that.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(300);
 
@@ -22,6 +27,7 @@ const REMINDER_INTERVAL: Duration = Duration::from_secs(300);
 /// `listeners` are the addresses at which other nodes reach it, and `start_counter` is the node's, which rises during a long run: a copy of
 /// its disk is then known for what it is.
 pub async fn keep_registered(
+    connections: Connections,
     node: LocalNode,
     submissions: Arc<dyn Submit>,
     listeners: Vec<Listener>,
@@ -31,6 +37,12 @@ pub async fn keep_registered(
     let identity = node.identity();
     let node_id = identity.node_id;
     let mut reminder = timer::now() + PATIENCE;
+    if let Some(endpoint) = find_original(&connections, &node).await {
+        return controller.fail(format!(
+            "node {node_id} runs at {endpoint}, and these log directories are a copy of its own: stop that process first, or give this \
+             node another node.id and log directories of its own"
+        ));
+    }
     loop {
         let registration = RegisterControllerRecord {
             controller_id: node_id,
@@ -42,17 +54,23 @@ pub async fn keep_registered(
             is_broker: identity.is_broker,
         };
         let registered = submissions.submit(RegisterController { registration }).await;
-        let problem = match registered.map(|answer| answer.response) {
-            Ok(Err(error @ Error::DuplicateController { .. })) => Some(format!(
-                "{error}; if the log.dirs of this node were emptied, run `ottla quorum remove {node_id}` and then `ottla quorum add \
-                 {node_id}`"
-            )),
+        let registered = registered.map(|answer| answer.response);
+        let has_vote = controller.voters().get(&node_id) == Some(&controller.directory_id());
+        let is_in_quorum =
+            node.image().controllers.get(&node_id).is_some_and(|own| own.incarnation == identity.incarnation);
+        let is_vote_due = node.image().controllers.get(&node_id).is_some_and(|own| own.is_vote_due());
+        let problem = match &registered {
             Ok(Err(error)) => Some(error.to_string()),
-            Ok(Ok(())) if !controller.voters().contains_key(&node_id) => {
+            Ok(Ok(())) if is_vote_due => Some("it gets the vote of its old disk once it has caught up".to_owned()),
+            Ok(Ok(())) if is_in_quorum && !has_vote => {
                 Some(format!("to give it one, run `ottla quorum add {node_id}`"))
             }
             // Without an active controller there is nothing to say about this one.
             Ok(Ok(())) | Err(_) => None,
+        };
+        let interval = match registered {
+            Ok(Err(Error::DuplicateController { .. } | Error::DuplicateBroker { .. })) | Err(_) => RETRY_INTERVAL,
+            Ok(_) => INTERVAL,
         };
         if let Some(problem) = problem.filter(|_| timer::now() >= reminder) {
             reminder = timer::now() + REMINDER_INTERVAL;
@@ -63,10 +81,22 @@ pub async fn keep_registered(
             changed = start_counter.changed() => {
                 if changed.is_err() {
                     // The counter does not rise any more.
-                    timer::sleep(INTERVAL).await;
+                    timer::sleep(interval).await;
                 }
             }
-            () = timer::sleep(INTERVAL) => (),
+            () = timer::sleep(interval) => (),
         }
     }
+}
+
+/// The address at which another process runs as this controller. A copy of its disk must not vote: the id would have two votes.
+async fn find_original(connections: &Connections, node: &LocalNode) -> Option<Endpoint> {
+    let (image, node_id) = (node.image(), node.identity().node_id);
+    let listeners = image.controllers.get(&node_id)?.listeners.iter().filter(|it| connections.route().leads_to(it));
+    let look = async |listener: &Listener| {
+        let endpoint = Endpoint::new(&listener.host, listener.port);
+        let met = connections.meet(&endpoint, Some(node_id)).await;
+        (met == Err(DialError::Refused { reason: duplicate_node_id(node_id) })).then_some(endpoint)
+    };
+    join_all(listeners.map(look)).await.into_iter().flatten().next()
 }

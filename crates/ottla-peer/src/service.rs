@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_base::{BrokerId, Incarnation};
-use ottla_controller::{FeedRequest, Heartbeat, QuorumRequest};
+use ottla_controller::{CallError, FeedRequest, Heartbeat, QuorumRequest};
 use ottla_metadata::{AclOperation, Request};
 use ottla_net::transport::{BoxFuture, FilePosition};
 use ottla_net::{ConnectionInfo, Frame, Limits, MemoryPermit, Reply, Service, ServiceOutcome, StrangerLimits};
@@ -118,11 +118,15 @@ impl PeerService {
         let (node, connection) = (self.node.clone(), connection.clone());
         ServiceOutcome::later(async move {
             let caller = greeting.caller.identity.node_id;
+            node.on_greeting(&greeting.caller.identity);
             let introduction = node.introduction(Some(caller)).await;
             let checked = if is_misplaced { Err(misplaced(&introduction)) } else { check(&greeting, &introduction) };
             let welcome = match checked {
                 Ok(version) => {
                     let (purpose, incarnation) = (greeting.purpose, greeting.caller.identity.incarnation);
+                    if purpose == Purpose::Metadata {
+                        node.on_broker();
+                    }
                     connection.session.begin(Session { purpose, caller, incarnation, node });
                     connection.session.admit();
                     Welcome::Accepted { version, identity: introduction.identity }
@@ -149,7 +153,11 @@ impl PeerService {
         };
         let (target, call) = match decode_call(body) {
             Ok(decoded) => decoded,
-            Err(error) => return refuse(connection, error),
+            Err(error) => {
+                let (node_id, reason) = (self.node.identity().node_id, format!("unsupported: {error}"));
+                let answer = encode_answer(&Err(CallError::Failed { node_id, reason }));
+                return ServiceOutcome::Done(reply_frame(header.correlation_id, &answer).into());
+            }
         };
         ServiceOutcome::later(async move {
             let answer = controller.answer(target, call).await;
@@ -172,7 +180,7 @@ impl PeerService {
         };
         let request: Q = match from_json(body) {
             Ok(request) => request,
-            Err(error) => return refuse(connection, error),
+            Err(error) => return unsupported(connection, header, error),
         };
         ServiceOutcome::later(async move {
             let decided = Decided::from(request.ask(&controller).await);
@@ -273,6 +281,14 @@ fn unauthorized(connection: &ConnectionInfo, frame: Bytes) -> ServiceOutcome {
     }
 }
 
+/// Answers a message that a newer version may send. The connection stays open for the messages that both know. Before the handshake
+/// there are no such messages.
+fn unsupported(connection: &ConnectionInfo, header: Header, reason: impl Display) -> ServiceOutcome {
+    let Some(Session { caller, .. }) = connection.session.get::<Session>() else { return refuse(connection, reason) };
+    tracing::debug!(node = %caller, %reason, "unsupported message from another node");
+    ServiceOutcome::Done(reply_frame(header.correlation_id, &to_json(&Decided::<()>::Unsupported)).into())
+}
+
 /// Ends a connection whose message is none.
 fn refuse(connection: &ConnectionInfo, reason: impl Display) -> ServiceOutcome {
     connection.refuse(("no node", ""), reason, None);
@@ -287,9 +303,14 @@ impl Service for PeerService {
         }
         match split_frame(bytes) {
             Some((header @ Header { key: GREETING, .. }, body)) => self.greet(connection, header, &body),
-            Some((Header { version, .. }, _)) if !VERSIONS.contains(&version) => {
-                refuse(connection, format!("its message has the unknown version {version}"))
+            Some((header @ Header { version, .. }, _)) if !VERSIONS.contains(&version) => {
+                unsupported(connection, header, format!("its message has the unknown version {version}"))
             }
+            Some((header, _)) if self.is_beside_clients && header.key != REPLICA_PROGRESS => unsupported(
+                connection,
+                header,
+                format!("its message has the key {}, which is not for brokers", header.key),
+            ),
             Some((header @ Header { key: QUORUM_CALL, .. }, body)) => {
                 self.answer_voter(connection, header, body, memory)
             }
@@ -305,7 +326,9 @@ impl Service for PeerService {
             Some((header @ Header { key: REPLICA_PROGRESS, .. }, body)) if self.is_beside_clients => {
                 self.answer_follower(connection, header, body)
             }
-            Some((Header { key, .. }, _)) => refuse(connection, format!("its message has the unknown key {key}")),
+            Some((header, _)) => {
+                unsupported(connection, header, format!("its message has the unknown key {}", header.key))
+            }
             None => refuse(connection, "its message is too short"),
         }
     }
@@ -322,6 +345,9 @@ impl Service for Beside {
         let key = frame.bytes.first_chunk().map(|key| i16::from_be_bytes(*key));
         match key {
             Some(GREETING | REPLICA_PROGRESS) => self.peers.call(connection, frame),
+            _ if connection.session.get::<Session>().is_some() && key > Some(GREETING) => {
+                self.peers.call(connection, frame)
+            }
             _ => self.clients.call(connection, frame),
         }
     }

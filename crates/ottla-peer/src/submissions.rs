@@ -110,6 +110,7 @@ impl Submissions {
             Ok(Decided::Answered(answer)) => Ok(answer),
             Ok(Decided::NotActive { active }) => Err(Error::NotActive { active }),
             Ok(Decided::DiskFull) => Err(Error::DiskFull),
+            Ok(Decided::Unsupported) => Err(Error::Unsupported),
             Ok(Decided::Unknown) | Err(_) => Err(timed_out()),
         }
     }

@@ -143,6 +143,7 @@ pub(crate) fn identity(
         start_counter: directory.start_counter,
         directories: vec![directory.directory_id],
         cluster_id: None,
+        is_new: true,
         generation: None,
         is_broker: true,
         controller,
@@ -197,7 +198,7 @@ impl Cluster {
         let handle = started.expect("its disk is sound");
         handle.look_after_brokers(Arc::new(connections.clone()));
 
-        let voter = ControllerIdentity { directory_id, is_empty: true, had_cluster: false, voters: [].into() };
+        let voter = ControllerIdentity::new(directory_id, false);
         let identity = identity(node_id, &directory, Some(voter), &*entropy);
         let local = LocalNode::new(identity, handle.images(), Some(handle.clone()));
         connections.introduce(local.clone());
@@ -219,7 +220,13 @@ impl Cluster {
             security_protocol: None,
         };
         let (_, start_counter) = watch::channel(directory.start_counter);
-        scope.spawn(keep_registered(local.clone(), submissions.clone(), vec![listener], start_counter));
+        scope.spawn(keep_registered(
+            connections.clone(),
+            local.clone(),
+            submissions.clone(),
+            vec![listener],
+            start_counter,
+        ));
         self.nodes.insert(node_id, Node { address, directory, scope, connections, local, handle, submissions });
     }
 

@@ -191,6 +191,7 @@ impl From<ottla_controller::Error> for Failure {
             Error::NotActive { .. } => ErrorCode::NotController.into(),
             Error::TimedOut { .. } => Failure::new(ErrorCode::RequestTimedOut, error),
             Error::DiskFull => Failure::new(ErrorCode::KafkaStorageError, error),
+            Error::Unsupported => Failure::new(ErrorCode::UnsupportedVersion, error),
             Error::Stopped => ErrorCode::BrokerNotAvailable.into(),
         }
     }

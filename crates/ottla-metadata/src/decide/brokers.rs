@@ -15,9 +15,10 @@ use crate::{
 
 /// A process registers as broker `broker_id`. It starts fenced.
 ///
-/// A new incarnation that shares a log directory with the registered one supersedes it at once: the directory's lock proves that the old
-/// process is dead. One that shares none is refused until the old one is fenced. A repeated request of the same incarnation is a retry, or
-/// [raises the start counter](RaiseStartCounter). At metadata level 1, which is that of a single node, a second broker is refused.
+/// A new incarnation that shares a log directory with the registered one supersedes it at once: the active controller has made sure that
+/// the old process is gone. One that shares none is refused until the old one is fenced. A repeated request of the same incarnation is a
+/// retry, or [raises the start counter](RaiseStartCounter). At metadata level 1, which is that of a single node, a second broker is
+/// refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegisterBroker {
     /// The broker.
@@ -212,7 +213,8 @@ impl Decide for RegisterController {
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
         match self.check(context) {
             Ok(true) => {
-                let records = vec![Record::RegisterController(self.registration.clone())];
+                let last_run = context.image.controllers.get(&self.registration.controller_id);
+                let records = vec![self.registration.with_vote_due(last_run.is_some_and(|it| it.is_vote_due()))];
                 Decision { records, response: Ok(()) }
             }
             Ok(false) => Decision::unchanged(Ok(())),

@@ -1,7 +1,7 @@
-//! The admin listener: `/metrics` for Prometheus, and `/healthz` for load balancers and supervisors.
+//! The admin listener: `/metrics` for Prometheus, `/healthz` for load balancers and supervisors, and `/readyz` for rolling updates.
 //!
 //! - `http.rs`: HTTP over the transport's sockets, within bounds. `pages.rs`: the response for each path.
-//! - `health.rs`: the node's health. `metrics/`: the node's counters, in Prometheus' text format.
+//! - `health.rs`, `readiness.rs`: the node's state. `metrics/`: the node's counters, in Prometheus' text format.
 //! - `observed.rs`: the parts of the node that the pages look at. `role_changes.rs`: counts of elections and changes of the ISR.
 //!
 //! All of it runs on the control runtime and waits for no lock that a disk can hold up, so that a node whose disk hangs can still report
@@ -12,6 +12,7 @@ mod http;
 mod metrics;
 mod observed;
 mod pages;
+mod readiness;
 mod role_changes;
 #[cfg(test)]
 mod testing;
@@ -27,6 +28,7 @@ use tokio::runtime;
 use crate::listen::{ListenError, bind_host};
 
 pub(crate) use observed::{Directory, Observed, QuorumStatus};
+pub(crate) use readiness::Readiness;
 pub(crate) use role_changes::RoleChanges;
 
 /// The admin listener of one node. Its tasks end with the scope that it was started in.
@@ -64,7 +66,8 @@ impl Admin {
         let shown = self.observed.clone();
         self.scope.spawn(async move {
             let node = shown.get().expect("it was set a moment ago");
-            node.role_changes.follow(&node.published, node.broker_id).await;
+            let (published, node_id) = (&node.published, node.broker_id);
+            tokio::join!(node.role_changes.follow(published, node_id), node.readiness.follow(published, node_id));
         });
     }
 

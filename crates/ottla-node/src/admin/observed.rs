@@ -10,6 +10,7 @@ use ottla_replica::Replicas;
 use ottla_server::{Broker, Coordinators, PublishedImage, Unserved};
 use ottla_storage::DirectoryHealth;
 
+use super::readiness::Readiness;
 use super::role_changes::RoleChanges;
 use crate::cleaner::CleanerFigures;
 use crate::logs::DirectoryLogs;
@@ -54,6 +55,8 @@ pub(crate) struct Observed {
     pub(crate) quorum_status: Box<dyn Fn() -> QuorumStatus + Send + Sync>,
     /// Counts of changes of leaders and in-sync replicas. The pages keep them.
     pub(crate) role_changes: RoleChanges,
+    /// The pages keep it.
+    pub(crate) readiness: Readiness,
 }
 
 /// The metadata quorum, as this node reaches it.

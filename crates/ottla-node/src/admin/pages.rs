@@ -18,7 +18,8 @@ pub(super) fn respond(observed: Option<&Observed>, method: &Method, path: &str) 
     let page = match path {
         "/metrics" => metrics_page,
         "/healthz" => health_page,
-        _ => return page(StatusCode::NOT_FOUND, TEXT, "there are /metrics and /healthz\n"),
+        "/readyz" => readiness_page,
+        _ => return page(StatusCode::NOT_FOUND, TEXT, "there are /metrics, /healthz and /readyz\n"),
     };
     match *method {
         Method::GET | Method::HEAD => page(observed),
@@ -36,9 +37,22 @@ fn metrics_page(observed: Option<&Observed>) -> Page {
 
 /// Responds with 200 if the node can serve clients, else with 503.
 fn health_page(observed: Option<&Observed>) -> Page {
+    page_of(&Health::of(observed))
+}
+
+/// Responds as the health page does, but with 503 until the node has caught up.
+fn readiness_page(observed: Option<&Observed>) -> Page {
     let health = Health::of(observed);
+    let serving = observed.filter(|_| health.is_healthy());
+    match serving.and_then(|node| node.readiness.obstacle(&node.published.get(), node.broker_id)) {
+        Some(reason) => page_of(&Health::Unhealthy { reason }),
+        None => page_of(&health),
+    }
+}
+
+fn page_of(health: &Health) -> Page {
     let status = if health.is_healthy() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    let json = serde_json::to_string(&health).expect("a struct of texts and numbers is JSON");
+    let json = serde_json::to_string(health).expect("a struct of texts and numbers is JSON");
     page(status, HeaderValue::from_static("application/json"), json + "\n")
 }
 
@@ -67,6 +81,7 @@ mod tests {
         };
         check(Method::GET, "/healthz", 503);
         check(Method::HEAD, "/healthz", 503);
+        check(Method::GET, "/readyz", 503);
         check(Method::GET, "/metrics", 503);
         check(Method::GET, "/", 404);
         check(Method::GET, "/metrics/", 404);

@@ -66,6 +66,13 @@ impl LogDirectories {
         let lock = |path: &&Path| LockedDirectory::lock(disk.clone(), options(path));
         let locked = paths.iter().map(lock).collect::<Result<Vec<_>, _>>()?;
         let cluster_id = common_cluster_id(&locked)?;
+        if let Some((own, named)) = cluster_id.as_deref().zip(settings.cluster_id()) {
+            ensure!(
+                own == named,
+                "the log directories belong to cluster {own}, but CLUSTER_ID (cluster.id) is {named}: correct it or remove it, or name \
+                 the directories of that cluster in log.dirs"
+            );
+        }
         check_ids_differ(&locked)?;
         if let Some(cluster_id) = cluster_id.as_deref().filter(|_| settings.node.process_roles.controller) {
             // A voter among others founds no cluster without them: it gets the metadata anew.
@@ -233,8 +240,8 @@ fn check_metadata_log(
     ensure!(
         may_be_missing,
         "there is no metadata log in {expected}, and the node belongs to cluster {cluster_id} already: put its folder \
-         {QUORUM_FOLDER} back, or name in metadata.log.dir where it is; if it is lost and other nodes have the cluster, empty all log \
-         directories of this node and start it again"
+         {QUORUM_FOLDER} back, or name in metadata.log.dir where it is; if it is lost and other nodes have the cluster, start this \
+         node with other log directories, and keep these until all partitions have leaders"
     );
     Ok(())
 }

@@ -17,7 +17,7 @@ settings! {
             .kafka_has(None, "a first node needs no configuration");
 
         /// Id that a cluster gets when it is founded, 22 characters as from `kafka-storage random-uuid`; without it, the
-        /// cluster draws one. It is `CLUSTER_ID` in the environment. A cluster that has an id keeps it.
+        /// cluster draws one. It is `CLUSTER_ID` in the environment. A node whose cluster has another id is rejected.
         cluster_id: Option<String> = Setting::string("cluster.id").non_empty().ours();
 
         /// Rack of the broker; the replicas of a partition are spread over racks.

@@ -1,0 +1,79 @@
+//! A single node takes in the first broker that comes, without `ottla cluster upgrade`.
+//!
+//! A single node keeps metadata level 1, at which its own file decides all settings. So it is upgraded only when a broker needs that.
+
+use ottla_metadata::{METADATA_FEATURE, METADATA_LEVELS, UpdateFeatures};
+use ottla_peer::LocalNode;
+use ottla_settings::{BrokerSettings, Endpoint, SecurityProtocol};
+
+use crate::quorum::{LEVEL_OF_SEVERAL, Quorum};
+
+/// True if the settings of a single node are ready for others: they name the quorum, and addresses at which brokers reach this one.
+/// Whoever reaches the controller can change the metadata, so its listener must not let in more than those of clients do.
+pub(crate) fn are_expected(settings: &BrokerSettings) -> bool {
+    let is_host = |host: &str| !matches!(host, "" | "0.0.0.0" | "::");
+    let has_host =
+        |own: &Endpoint| is_host(&own.host) || settings.advertised(&own.listener).is_some_and(|it| is_host(&it.host));
+    let is_local =
+        |own: &Endpoint| own.host == "localhost" || own.host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback());
+    let is_plain = |own: &Endpoint| settings.protocol(&own.listener).is_none_or(|it| it == SecurityProtocol::Plaintext);
+    let is_no_back_door = |controller: &Endpoint| {
+        let is_as_open = |client: &Endpoint| is_plain(client) && (is_local(controller) || !is_local(client));
+        let logs_in = matches!(
+            settings.protocol(&controller.listener),
+            Some(SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
+        );
+        logs_in || settings.authorization.has_authorizer() || settings.client_listeners().any(is_as_open)
+    };
+    !settings.voters.is_empty()
+        && settings.client_listeners().all(has_host)
+        && settings.controller_listeners().all(is_no_back_door)
+}
+
+/// Waits until the cluster is founded. Returns true if an upgrade shuts out no version that could open this node's data.
+pub(crate) async fn may_upgrade(quorum: &Quorum) -> bool {
+    let mut images = quorum.images();
+    let founded = images.wait_for(|image| image.cluster_id.is_some()).await;
+    founded.is_ok_and(|image| image.metadata_level() < LEVEL_OF_SEVERAL && image.record_level() == METADATA_LEVELS.max)
+}
+
+/// Upgrades the metadata once a broker has come.
+pub(crate) async fn upgrade_for_first_broker(quorum: Quorum, node: LocalNode) {
+    node.broker_has_come().await;
+    if quorum.image().metadata_level() >= LEVEL_OF_SEVERAL {
+        return;
+    }
+    let levels = [(METADATA_FEATURE.to_owned(), METADATA_LEVELS.max)].into();
+    match quorum.submit(UpdateFeatures { levels, validate_only: false }).await.map(|answer| answer.response) {
+        Ok(Ok(())) => {
+            tracing::info!("a broker is joining: upgraded the metadata to that of a cluster of several nodes")
+        }
+        outcome => tracing::warn!(?outcome, "a broker cannot join this single node: run `ottla cluster upgrade`"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_node_whose_controller_is_no_back_door_expects_brokers() {
+        let check = |listeners: &str, others: &[&str], expected: bool| {
+            let own = ["node.id=1".to_owned(), format!("listeners={listeners}")];
+            let settings: Vec<_> = own.into_iter().chain(others.iter().map(|it| (*it).to_owned())).collect();
+            let settings = ottla_settings::load(None, &settings).expect("valid settings").broker;
+            assert_eq!(are_expected(&settings), expected, "{listeners} {others:?}");
+        };
+        let voters = "controller.quorum.voters=1@one:9093";
+        check("PLAINTEXT://one:9092,CONTROLLER://:9093", &[voters], true);
+        check("PLAINTEXT://:9092,CONTROLLER://:9093", &[voters, "advertised.listeners=PLAINTEXT://one:9092"], true);
+        check("PLAINTEXT://one:9092,CONTROLLER://:9093", &[], false);
+        check("PLAINTEXT://:9092,CONTROLLER://:9093", &[voters], false);
+        check("PLAINTEXT://127.0.0.1:9092,CONTROLLER://:9093", &[voters], false);
+        check(
+            "SASL_PLAINTEXT://one:9092,CONTROLLER://:9093",
+            &[voters, "sasl.enabled.mechanisms=SCRAM-SHA-256"],
+            false,
+        );
+    }
+}

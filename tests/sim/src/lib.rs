@@ -1,7 +1,7 @@
 //! Simulation of whole nodes with faults, in one thread and from one seed.
 //!
 //! - `world.rs`: the nodes, the network and the clients' hosts. `node.rs`: a real node on simulated seams, whose power can be cut.
-//!   `clock.rs`, `workers.rs`: the simulated clock and workers.
+//!   `clock.rs`, `workers.rs`: the simulated clock and workers. `climate.rs`: slow disks and distance.
 //! - `options.rs`: settings, workload and faults, as the seed chooses them. `client/`: the clients. `nemesis/`: fault injection.
 //! - `group_options.rs`, `group_run.rs`, `group_finale.rs`, `group_ledger.rs`: the same for groups: their options and clients, the
 //!   behaviour that they must show after the last fault, and their history.
@@ -14,6 +14,7 @@
 //! To see the events of a seed: `cargo run -p sim -- --seed N --trace`, with `--kind groups` for a world of groups.
 
 mod client;
+mod climate;
 mod clock;
 mod group_finale;
 mod group_ledger;
@@ -37,6 +38,7 @@ mod world;
 pub use client::group::messages::Versions;
 pub use client::transaction::{Protocol, Session};
 pub use client::{BatchView, Connection, View, views};
+pub use climate::Climate;
 pub use clock::SimClock;
 pub use group_options::{GroupPlan, GroupsPlan, MemberPlan};
 pub use invariants::PartitionContents;

@@ -35,11 +35,13 @@ pub struct NodeOptions {
     pub settings: Vec<String>,
     /// The maximum delay before a worker starts a job, and again before it delivers the completion.
     pub worker_delay_max: Duration,
+    /// The time that a sync of a log takes besides.
+    pub sync_time: Duration,
 }
 
 impl Default for NodeOptions {
     fn default() -> NodeOptions {
-        NodeOptions { settings: Vec::new(), worker_delay_max: Duration::from_millis(20) }
+        NodeOptions { settings: Vec::new(), worker_delay_max: Duration::from_millis(20), sync_time: Duration::ZERO }
     }
 }
 
@@ -158,6 +160,7 @@ impl SimNode {
         assert!(self.is_off(), "a machine runs one node");
         self.network.power_on(self.transport.address());
         let workers = SimWorkers::new(self.entropy.fork(), self.options.worker_delay_max);
+        workers.set_sync_time(self.options.sync_time);
         self.workers = Some(workers.clone());
         let (environment, configuration) = (self.environment(workers), self.configuration());
         self.starting = Some(Box::pin(async move { Node::start(environment, configuration?).await }));

@@ -166,7 +166,11 @@ impl Options {
             nodes,
             network,
             disk,
-            node: NodeOptions { settings, worker_delay_max: Duration::from_millis(one_of(&[0, 5, 20, 100])) },
+            node: NodeOptions {
+                settings,
+                worker_delay_max: Duration::from_millis(one_of(&[0, 5, 20, 100])),
+                ..NodeOptions::default()
+            },
             topics,
             producers,
             consumers: 1 + entropy.below(3) as usize,

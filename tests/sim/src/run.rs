@@ -20,6 +20,7 @@ use ottla_net::timer;
 use tokio::sync::watch;
 
 use crate::client::{Admin, ClientContext, Consumer, MisbehavingClient, Operator, Phase, Producer, drain, topics};
+use crate::climate::Climate;
 use crate::group_finale::Finale;
 use crate::group_run::GroupRun;
 use crate::invariants::{Monitor, PartitionContents, epochs, leaders, offsets, promised_records};
@@ -110,13 +111,14 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
     PANICS.take();
     simulate(seed, || async move {
         let entropy = SeededEntropy::new(seed);
-        let options = match workload.kind {
+        let mut options = match workload.kind {
             Kind::Records => Options::draw(&entropy, workload.nodes),
             Kind::Moves => Operator::draw_options(&entropy, workload.nodes),
             Kind::Groups => Options::draw_with_groups(&entropy, workload.nodes),
             Kind::Transactions => Options::draw_with_transactions(&entropy, workload.nodes),
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
+        Climate::draw(seed, &entropy).apply(&mut options);
         let mut world = World::new(options, entropy, prints);
         world.journal.trace(format_args!("seed {seed}: {:?}", world.options));
         let monitor = Monitor::new(world.journal.clone());

@@ -30,6 +30,7 @@ struct State {
     lanes: BTreeMap<Lane, LaneState>,
     tasks: Vec<AbortHandle>,
     crashed: bool,
+    sync_time: Duration,
 }
 
 #[derive(Default)]
@@ -43,6 +44,11 @@ impl SimWorkers {
     /// Creates workers whose delays are whole milliseconds from 0 to `delay_max`, drawn from `entropy`.
     pub fn new(entropy: SeededEntropy, delay_max: Duration) -> SimWorkers {
         SimWorkers { shared: Arc::new(Shared { entropy, delay_max, state: Mutex::default() }) }
+    }
+
+    /// Has each job of the lanes that sync logs take `sync_time` longer.
+    pub fn set_sync_time(&self, sync_time: Duration) {
+        self.shared.state.lock().sync_time = sync_time;
     }
 
     /// Holds `lane`: its jobs that have not started wait until [`SimWorkers::release`].
@@ -106,9 +112,19 @@ impl Shared {
         loop {
             self.delay().await;
             let Some(job) = self.next(lane) else { return };
+            self.sync(lane).await;
             let completion = job();
             self.delay().await;
             completion();
+        }
+    }
+
+    /// Waits for the syncs of a job. Those of the quorum have one for entries and two for a vote, and cannot be told apart here.
+    async fn sync(&self, lane: Lane) {
+        let sync_time = self.state.lock().sync_time;
+        if !sync_time.is_zero() && matches!(lane, Lane::Flush | Lane::QuorumFlush) {
+            let is_twice = lane == Lane::QuorumFlush && self.entropy.one_in(2);
+            ottla_net::timer::sleep(sync_time * if is_twice { 2 } else { 1 }).await;
         }
     }
 

@@ -2,8 +2,10 @@
 //!
 //! `scripted/cluster.rs` has the nodes and the steps of a script. The seed chooses only delays, and what a power cut leaves.
 
+mod climate;
 mod cluster;
 mod disks;
 mod leaders;
+mod newcomers;
 mod recovery;
 mod transactions;

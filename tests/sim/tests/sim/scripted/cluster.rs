@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::{BrokerId, Offset, SeededEntropy};
-use ottla_controller::{QuorumRequest, QuorumResponse};
+use ottla_controller::{QuorumDescription, QuorumRequest, QuorumResponse};
 use ottla_metadata::{Image, Partition, RequestType};
 use ottla_net::timer;
 use ottla_protocol::messages::create_topics_request::CreatableReplicaAssignment;
@@ -15,7 +15,7 @@ use ottla_protocol::{ErrorCode, Request, messages};
 use ottla_records::{Compression, batches};
 use ottla_storage::disk::sim::SimDisk;
 use parking_lot::Mutex;
-use sim::{CONTROLLER_PORT, Connection, NodeEvent, Options, SimNode, World, read_replica, simulate};
+use sim::{CONTROLLER_PORT, Climate, Connection, NodeEvent, Options, SimNode, World, read_replica, simulate};
 use testkit::{proof, requests};
 
 pub(crate) const TOPIC: &str = "orders";
@@ -43,6 +43,11 @@ pub(crate) fn run(script: impl AsyncFn(&mut Cluster)) {
 
 /// Like [`run`], for `few` seeds unless `PROVE_CASES` names others.
 pub(crate) fn run_seeds(few: u64, script: impl AsyncFn(&mut Cluster)) {
+    run_in(Climate::default(), few, script);
+}
+
+/// Like [`run_seeds`], in another climate.
+pub(crate) fn run_in(climate: Climate, few: u64, script: impl AsyncFn(&mut Cluster)) {
     for seed in proof::cases(few) {
         println!("PROVE_CASES={seed}..{} repeats the following", seed + 1);
         let log = Log::default();
@@ -50,7 +55,7 @@ pub(crate) fn run_seeds(few: u64, script: impl AsyncFn(&mut Cluster)) {
         let lines = tracing_subscriber::fmt().without_time().with_ansi(false).with_env_filter("info,openraft=off");
         let _logging = tracing::subscriber::set_default(lines.with_writer(move || writer.clone()).finish());
         simulate(seed, || async {
-            let mut cluster = Cluster::new(seed, log);
+            let mut cluster = Cluster::new(seed, climate, log);
             Box::pin(script(&mut cluster)).await;
             cluster.world.end().await;
         });
@@ -58,8 +63,10 @@ pub(crate) fn run_seeds(few: u64, script: impl AsyncFn(&mut Cluster)) {
 }
 
 impl Cluster {
-    fn new(seed: u64, log: Log) -> Cluster {
-        let mut world = World::new(Options { nodes: 5, ..Options::quiet() }, SeededEntropy::new(seed), false);
+    fn new(seed: u64, climate: Climate, log: Log) -> Cluster {
+        let mut options = Options { nodes: 5, ..Options::quiet() };
+        climate.apply(&mut options);
+        let mut world = World::new(options, SeededEntropy::new(seed), false);
         let voters = VOTERS.map(|id| format!("{id}@10.0.0.{id}:{CONTROLLER_PORT}")).join(",");
         for (id, node) in (1..).zip(&mut world.nodes) {
             let mut settings = vec![
@@ -160,6 +167,22 @@ impl Cluster {
     pub(crate) async fn submit<R: RequestType>(&mut self, id: i32, request: R) -> R::Response {
         let submissions = self.node(id).running().expect("the node runs").submissions();
         submissions.submit(request).await.expect("there is a quorum").response
+    }
+
+    /// Describes the quorum through node `id`, once `holds` is true of it. `None` if it is not within [`PATIENCE`].
+    pub(crate) async fn watch_quorum(
+        &mut self,
+        id: i32,
+        holds: impl Fn(&QuorumDescription) -> bool,
+    ) -> Option<QuorumDescription> {
+        let (submissions, begin) = (self.node(id).running().expect("the node runs").submissions(), timer::now());
+        while begin.elapsed() < PATIENCE {
+            match submissions.ask_quorum(QuorumRequest::Describe).await {
+                Ok(QuorumResponse::Description(quorum)) if holds(&quorum) => return Some(quorum),
+                _ => timer::sleep(Duration::from_millis(100)).await,
+            }
+        }
+        None
     }
 
     /// Changes the voters, through node 1.

@@ -257,6 +257,11 @@ impl Broker {
         format!("--- log of {}\n{}--- end of the log of {0}", self.name(), self.stderr())
     }
 
+    /// Has the next start run the binary under test, whichever ran before.
+    pub fn upgrade(&mut self) {
+        self.launcher.binary = None;
+    }
+
     /// Starts the process and waits until it answers ApiVersions.
     pub fn start(&mut self) -> Result<()> {
         self.spawn()?;

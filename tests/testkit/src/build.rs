@@ -12,6 +12,9 @@ use crate::home::run_text;
 /// The variable that names another binary than that of the working tree.
 pub(crate) const OTTLA_BIN: &str = "OTTLA_BIN";
 
+/// The commit of the last release.
+const RELEASED_COMMIT: &str = "e4668d7";
+
 /// The binary under test: `OTTLA_BIN`, or else the debug build, which is brought up to date first.
 ///
 /// # Panics
@@ -32,6 +35,19 @@ fn build() -> Result<PathBuf> {
     let mut messages = messages.lines().filter_map(|line| line.parse::<Value>().ok());
     let built = messages.find(|message| message["target"]["kind"][0] == "bin");
     built.and_then(|message| message["executable"].as_str().map(PathBuf::from)).context("cargo has built no binary")
+}
+
+/// The binary of the last release, which is built from the repository's history if the target directory does not have it.
+pub fn released_binary() -> Result<PathBuf> {
+    let root = target_dir().join("released").join(RELEASED_COMMIT);
+    let binary = root.join("bin/ottla");
+    if !binary.exists() {
+        let source = tempfile::tempdir()?;
+        run_text(Command::new("git").arg("clone").arg(workspace_dir()).arg(source.path()))?;
+        run_text(Command::new("git").args(["checkout", RELEASED_COMMIT]).current_dir(&source))?;
+        run_text(cargo(&["install", "--locked", "--path", "crates/ottla", "--root"]).arg(&root).current_dir(&source))?;
+    }
+    Ok(binary)
 }
 
 /// The cargo that built this program, with `arguments`, in the workspace's folder.

@@ -30,6 +30,8 @@ pub struct ClusterPlan<'n> {
     brokers: u8,
     controllers: u8,
     founder_alone: bool,
+    prefix: Vec<String>,
+    binary: Option<PathBuf>,
     has_admin_pages: bool,
     network: Option<&'n Network>,
     settings: Vec<(String, String)>,
@@ -43,6 +45,8 @@ impl<'n> ClusterPlan<'n> {
             brokers: nodes,
             controllers: 0,
             founder_alone: false,
+            prefix: Vec::new(),
+            binary: None,
             has_admin_pages: false,
             network: None,
             settings: Vec::new(),
@@ -66,6 +70,20 @@ impl<'n> ClusterPlan<'n> {
     #[must_use]
     pub fn with_admin_pages(mut self) -> Self {
         self.has_admin_pages = true;
+        self
+    }
+
+    /// Starts each node through another command: see [`Launcher::started_by`].
+    #[must_use]
+    pub fn started_by(mut self, prefix: Vec<String>) -> Self {
+        self.prefix = prefix;
+        self
+    }
+
+    /// Starts the nodes from another binary than the one under test.
+    #[must_use]
+    pub fn binary(mut self, path: &Path) -> Self {
+        self.binary = Some(path.to_owned());
         self
     }
 
@@ -126,6 +144,7 @@ impl<'n> ClusterPlan<'n> {
             };
             let mut launcher = Launcher::default()
                 .name(&format!("node {node}"))
+                .started_by(self.prefix.clone())
                 .listen_at(if node <= self.brokers { *client } else { *controller })
                 .setting("node.id", node)
                 .setting("process.roles", roles)
@@ -137,6 +156,9 @@ impl<'n> ClusterPlan<'n> {
             }
             if let Some(network) = self.network {
                 launcher = launcher.started_by(network.command_on(node));
+            }
+            if let Some(binary) = &self.binary {
+                launcher = launcher.binary(binary);
             }
             if let Some(dir) = self.data_dirs.get(&node) {
                 launcher = launcher.data_dir(dir);

@@ -10,6 +10,7 @@
 //! - [`KafkaApplication`]: MirrorMaker, Connect, or a program on Kafka Streams.
 //! - [`ClientProgram`]: the programs under `tests/clients`, on client libraries in their own languages.
 //! - [`ClientSuite`]: the tests that client libraries ship in their packages.
+//! - [`slow_disk`], [`DelayingProxy`]: slow syncs and long round trips.
 //! - [`Tmpfs`]: a small file system that can be filled. [`ProcessFigures`], [`CpuTime`]: the kernel's figures of a process.
 //! - [`page_cache`]: brings memory into the same state before each measurement. [`proof`]: the cases to run in a proof.
 //! - [`wait`]: the only code that waits. It waits for conditions, never for a fixed time.
@@ -24,6 +25,7 @@ mod client_program;
 mod client_suite;
 mod cluster;
 mod cpu_time;
+mod delays;
 mod home;
 mod http;
 mod kafka;
@@ -47,6 +49,7 @@ pub use client_program::ClientProgram;
 pub use client_suite::{ClientSuite, Outcomes};
 pub use cluster::{Cluster, ClusterPlan, PartitionState};
 pub use cpu_time::CpuTime;
+pub use delays::{DelayingProxy, slow_disk};
 pub use http::Page;
 pub use kafka::Kafka;
 pub use kafka_application::KafkaApplication;

@@ -3,11 +3,15 @@
 mod clients;
 mod cost;
 mod damage;
+mod distance;
 mod faults;
 mod kill;
 mod membership;
 mod quorum;
 mod restart;
 mod size;
+mod slow_disks;
 mod times;
 mod transactions;
+mod upgrade;
+mod wide_topic;

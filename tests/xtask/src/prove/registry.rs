@@ -203,6 +203,40 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "slow-disks",
+        shows: "With 250 ms a sync and default settings, a killed active controller is replaced and a record is acknowledged within 10 s.",
+        method: Method::RealBinary { module: "cluster::slow_disks" },
+        counted: "kills",
+        goal: 3,
+        round: 1,
+    },
+    Proof {
+        name: "distance",
+        shows: "With a round trip of 150 ms between the controllers and default settings, there is no election.",
+        method: Method::RealBinary { module: "cluster::distance" },
+        counted: "minutes",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "wide-topic",
+        shows: "A topic of 10,000 partitions with three replicas is in sync within 15 s of a node's restart, without an election, beside \
+                two busy loops.",
+        method: Method::RealBinary { module: "cluster::wide_topic" },
+        counted: "restarts",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "upgrade",
+        shows: "A cluster of the last release is upgraded node by node under idempotent producers, groups and transactions, and no \
+                delivery fails.",
+        method: Method::RealBinary { module: "cluster::upgrade" },
+        counted: "upgrades",
+        goal: 3,
+        round: 1,
+    },
+    Proof {
         name: "moving-partitions",
         shows: "While a broker with 300 partitions is drained and filled again, under idempotent producers and committing groups and \
                 with nodes killed, no record is lost, doubled or moved. The throttles of a leader and of a follower are within 10 % of \

@@ -2,7 +2,7 @@
 
 use e2e::{TOPIC, under_load};
 use testkit::network::{Network, Protocol, in_own_network};
-use testkit::{Cluster, ClusterPlan, Launcher, OttlaCli, proof, requests, wait};
+use testkit::{Cluster, ClusterPlan, Launcher, OttlaCli, Page, proof, requests, wait};
 
 /// Runs a command of `ottla`, which must succeed.
 fn ottla(cluster: &mut Cluster, command: &str) {
@@ -67,6 +67,25 @@ fn members_come_and_go_and_nothing_is_lost() {
             load.wait_for_work(200, 5);
         }
     });
+}
+
+/// A rolling update of pods without volumes.
+#[test]
+fn nodes_are_emptied_one_after_the_other_as_each_is_ready() {
+    let mut cluster = ClusterPlan::combined(3).with_admin_pages().start().expect("the nodes start");
+    let mut client = cluster.node(1).client().expect("it listens");
+    requests::make_replicated_topic(&mut client, TOPIC, 1, 3, &[]);
+    let cli = OttlaCli::new(cluster.bootstrap());
+    cli.run(&["produce", TOPIC], b"kept\n").expect("it is written");
+    for id in cluster.ids() {
+        let node = cluster.node(id);
+        node.kill().expect("it ran until it was killed");
+        node.delete_data().expect("its folder can be deleted");
+        node.spawn().expect("it starts again");
+        let is_ready = || Page::get(node.admin_address(), "/readyz").ok().filter(|page| page.status == 200);
+        assert!(wait::for_up_to(wait::TIMEOUT, is_ready).is_some(), "{}", node.stderr());
+    }
+    assert_eq!(cli.run(&["consume", TOPIC, "--from", "beginning", "--exit"], b"").expect("it is read"), "kept\n");
 }
 
 /// No node advertises an address, and all listen on every address of their hosts.

@@ -39,14 +39,16 @@ fn transactions_stay_whole_while_nodes_are_killed_and_cut_off() {
                 .setting("offsets.topic.num.partitions", 1)
                 .setting("transaction.abort.timed.out.transaction.cleanup.interval.ms", 500);
             let mut cluster = plan.start().expect("the cluster starts");
-            let committed: usize = proof::cases(FEW_RUNS).map(|case| run(&mut cluster, &network, case)).sum();
+            let with_faults =
+                |case| run(&mut cluster, case, |cluster, workload| inject_faults(cluster, &network, workload, case));
+            let committed: usize = proof::cases(FEW_RUNS).map(with_faults).sum();
             proof::report("committed transactions", committed as u128);
         },
     );
 }
 
 /// Runs and judges a workload on a topic of its own. Returns the number of committed transactions.
-fn run(cluster: &mut Cluster, network: &Network, case: u64) -> usize {
+pub(super) fn run(cluster: &mut Cluster, case: u64, faults: impl FnOnce(&mut Cluster, &Workload)) -> usize {
     let workload = Workload::new(cluster.bootstrap(), format!("payments-{case}"));
     let mut client = cluster.node(1).client().expect("it listens");
     requests::make_replicated_topic(
@@ -62,7 +64,7 @@ fn run(cluster: &mut Cluster, network: &Network, case: u64) -> usize {
         scope.spawn(|| workload.write::<Java>(1));
         scope.spawn(|| Reader::new(&workload).run());
         scope.spawn(|| Prober::new(&workload).run());
-        inject_faults(cluster, network, &workload, case);
+        faults(cluster, &workload);
     });
     workload.recorder.heal(TIMEOUT + GRACE);
     let is_stable = Prober::new(&workload).wait_until_stable();

@@ -4,7 +4,7 @@
 FROM rust:1.95.0-bookworm AS build
 # Without this, rustup would first get what only development needs.
 ENV RUSTUP_TOOLCHAIN=1.95.0
-RUN apt-get update && apt-get install --yes --no-install-recommends busybox-static
+RUN apt-get update && apt-get install --yes --no-install-recommends busybox-static ca-certificates
 WORKDIR /ottla
 COPY . .
 RUN RUSTFLAGS="-C target-feature=+crt-static" cargo build --release --locked --package ottla --target "$(uname -m)-unknown-linux-gnu" \

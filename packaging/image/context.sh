@@ -1,6 +1,7 @@
 #!/bin/sh
 # Makes a build context for the image from a binary that is already built: context.sh OTTLA FOLDER
-# Its Dockerfile is the last stage of the project's, so it needs no base image. It needs Debian's package busybox-static.
+# Its Dockerfile is the last stage of the project's, so it needs no base image. It needs Debian's packages busybox-static and
+# ca-certificates.
 set -eu
 ottla=$1 context=$2
 here=$(dirname "$0")

@@ -1,9 +1,11 @@
 #!/bin/sh
-# Makes the file system of the image: root.sh OTTLA BUSYBOX FOLDER
+# Makes the file system of the image: root.sh OTTLA BUSYBOX FOLDER [CA_FOLDER]
 # Both programs are static, so the image needs no libraries. The paths are those of the apache/kafka image.
 set -eu
 umask 022
 ottla=$1 busybox=$2 root=$3
+# The public CAs of Debian's ca-certificates. The bundle in /etc/ssl would also have those that were added on this machine.
+authorities=${4:-/usr/share/ca-certificates/mozilla}
 here=$(dirname "$0")
 
 mkdir -p "$root/bin" "$root/usr/bin" "$root/opt/kafka/bin" "$root/etc/kafka/docker" "$root/etc/ottla" "$root/mnt/shared/config"
@@ -13,6 +15,8 @@ install -m 755 "$here/run" "$root/etc/kafka/docker/run"
 install -m 755 "$here/bash" "$root/bin"
 install -m 644 "$here/server.properties" "$root/etc/ottla/server.properties"
 install -m 644 "$here/passwd" "$here/group" "$here/nsswitch.conf" "$root/etc"
+mkdir -p "$root/etc/ssl/certs"
+awk 1 "$authorities"/*.crt >"$root/etc/ssl/certs/ca-certificates.crt"
 for applet in $("$busybox" --list); do
     [ -e "$root/bin/$applet" ] || ln -s busybox "$root/bin/$applet"
 done

@@ -1,5 +1,5 @@
 //! `cargo xtask image`: makes the image of the `Dockerfile` from a binary that is built outside of a container. It needs Docker's engine,
-//! but no base image, and Debian's package `busybox-static`.
+//! but no base image, and Debian's packages `busybox-static` and `ca-certificates`.
 
 use crate::command::{command, execute};
 use crate::{static_binary, workspace};
@@ -65,7 +65,9 @@ mod tests {
         workspace::write(&busybox, "#!/bin/sh\necho busybox\necho sh\n").unwrap();
         execute(&mut command("chmod", &["+x", &busybox.to_string_lossy()])).unwrap();
         let image = folder.join("image");
-        execute(command("packaging/image/root.sh", &[]).args([&busybox, &busybox, &image])).unwrap();
+        ["a", "b"].iter().for_each(|name| workspace::write(&folder.join(format!("{name}.crt")), name).unwrap());
+        execute(command("packaging/image/root.sh", &[]).args([&busybox, &busybox, &image, &folder])).unwrap();
+        assert_eq!(workspace::read(&image.join("etc/ssl/certs/ca-certificates.crt")).unwrap().unwrap(), "a\nb\n");
 
         let served = text("crates/ottla/src/cli/kafka_tools/mod.rs");
         let tools: Vec<&str> = served.lines().filter_map(|line| line.trim().strip_prefix("(\"kafka-")).collect();

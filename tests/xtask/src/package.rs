@@ -125,6 +125,8 @@ mod tests {
         let service = text("usr/lib/systemd/system/ottla.service");
         assert!(service.contains("\nUser=ottla\nStateDirectory=ottla\n"), "{service}");
         assert!(service.contains("\nExecStart=/usr/bin/ottla start /etc/ottla/server.properties\n"), "{service}");
+        assert!(service.contains("\nStateDirectoryMode=0750\nUMask=0027\n"), "other users must not read the records");
+        assert!(control.contains("\nDepends: ca-certificates, "), "{control}");
         assert!(text("usr/lib/sysusers.d/ottla.conf").starts_with("u ottla - "));
         execute(&mut command("rm", &["-rf", &root.to_string_lossy()])).unwrap();
     }

@@ -21,7 +21,7 @@ pub struct Acl {
     pub pattern_type: PatternType,
     /// The client; `User:*` is everybody.
     pub principal: Principal,
-    /// The client's IP address, or `*`.
+    /// The client's IP address, a range of them in CIDR notation, or `*`.
     pub host: String,
     /// The operation.
     pub operation: AclOperation,

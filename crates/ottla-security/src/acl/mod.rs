@@ -1,5 +1,6 @@
 //! Decides what a client may do. A node's [`Authorizer`] gives each request its [`Rights`], which ask the ACLs by the rules in `rules.rs`.
 
+mod hosts;
 mod resource;
 mod rights;
 mod rules;
@@ -12,6 +13,7 @@ use ottla_metadata::Acls;
 use ottla_net::ConnectionInfo;
 use ottla_settings::Authorization;
 
+pub use hosts::{Hosts, InvalidHost};
 pub use resource::Resource;
 pub use rights::Rights;
 

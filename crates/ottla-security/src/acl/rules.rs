@@ -8,7 +8,7 @@ use ottla_metadata::AclOperation::{self, All, Alter, AlterConfigs, Delete, Descr
 use ottla_metadata::AclPermission::{Allow, Deny};
 use ottla_metadata::{Acl, AclResourceType, Acls, PatternType};
 
-use super::Resource;
+use super::{Hosts, Resource};
 
 /// The ACLs as they apply to one client that is no super user.
 pub(super) struct Rules<'a> {
@@ -74,9 +74,7 @@ impl Rules<'_> {
             (acl.permission, acl.operation, operation),
             (_, All, _) | (Allow, Read | Write | Delete | Alter, Describe) | (Allow, AlterConfigs, DescribeConfigs)
         );
-        let is_address = |host: IpAddr| host.to_canonical() == self.address.to_canonical();
-        (acl.operation == operation || is_implied)
-            && (acl.host == Acl::WILDCARD || acl.host.parse().is_ok_and(is_address))
+        (acl.operation == operation || is_implied) && acl.host.parse().is_ok_and(|it: Hosts| it.contains(self.address))
     }
 }
 
@@ -103,7 +101,7 @@ mod tests {
         let pattern = (select(&[Topic, Topic, Group][..]), select(NAMES), select(PatternType::ALL));
         let client = (
             select(&["User:a", "User:b", "User:*", "Team:a", "Team:*"][..]),
-            select(&["*", "*", "10.0.0.1", "10.0.0.2"][..]),
+            select(&["*", "*", "10.0.0.1", "10.0.0.0/24", "10.0.0.2", "10.0.0.2/31"][..]),
         );
         (pattern, client, prop_oneof![Just(All), select(OPERATIONS)], select(&[Allow, Allow, Deny][..])).prop_map(
             |((resource_type, name, pattern_type), (principal, host), operation, permission)| {
@@ -118,7 +116,9 @@ mod tests {
         let covering = || acls.iter().filter(|acl| acl.resource_type == Topic && acl.covers(topic));
         let has = |permission, operations: &[AclOperation]| {
             let mut own = covering().filter(|acl| matches!(&*acl.principal.to_string(), "User:a" | "User:*"));
-            own.any(|acl| acl.host != "10.0.0.2" && acl.permission == permission && operations.contains(&acl.operation))
+            own.any(|acl| {
+                !acl.host.starts_with("10.0.0.2") && acl.permission == permission && operations.contains(&acl.operation)
+            })
         };
         let is_allowed = has(Allow, &[All, operation])
             || (operation == Describe && has(Allow, &[Read, Write, Delete, Alter]))

@@ -3,7 +3,6 @@
 //! Versions 1 to 3. 2 is flexible, 3 knows users as resources (KIP-373). Source of the checks and their messages: Kafka `AclApis`,
 //! `AclControlManager.validateNewAcl`.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use ottla_metadata::{
@@ -13,6 +12,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_acls_request::AclCreation;
 use ottla_protocol::messages::create_acls_response::AclCreationResult;
 use ottla_protocol::messages::{CreateAclsRequest, CreateAclsResponse};
+use ottla_security::acl::Hosts;
 use ottla_security::audit::{Actor, Change};
 
 use super::access::Access;
@@ -41,10 +41,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateAclsRequest) -> O
     let invalid = |message| Failure::new(ErrorCode::InvalidRequest, message);
     let read: Vec<_> = request.creations.iter().map(|creation| read(creation).map_err(invalid)).collect();
     let acls: Vec<Acl> = read.iter().flatten().cloned().collect();
-    if let Some(Acl { host, .. }) =
-        acls.iter().find(|it| it.host != Acl::WILDCARD && it.host.parse::<IpAddr>().is_err())
-    {
-        tracing::warn!(host, "an ACL applies to no client, because its host is neither an IP address nor *");
+    if let Some(Acl { host, .. }) = acls.iter().find(|it| it.host.parse::<Hosts>().is_err()) {
+        tracing::warn!(host, "an ACL applies to no client, because its host is not an IP address, a range or *");
     }
     let (broker, actor, memory) = (broker.clone(), Actor::of(call.connection), call.memory);
     Outcome::later(async move {
@@ -71,6 +69,9 @@ fn read(creation: &AclCreation) -> Result<Acl, String> {
     if [resource_name, principal, host].iter().any(|text| text.len() > TEXT_BYTES_MAX) {
         return Err(format!("The resource name, the principal and the host have at most {TEXT_BYTES_MAX} bytes each"));
     }
+    if let Some(error) = host.parse::<Hosts>().err().filter(|_| host.contains('/')) {
+        return Err(format!("Invalid CIDR notation '{:.200}': {error}", host.as_str()));
+    }
     let no_colon = "no colon is present separating the principal type from the principal name";
     Ok(Acl {
         resource_type: AclResourceType::of(creation.resource_type).ok_or("Invalid resourceType UNKNOWN")?,
@@ -94,4 +95,20 @@ fn result(created: Result<(), Failure>) -> AclCreationResult {
 
 fn refusal(request: &CreateAclsRequest, failure: Failure) -> CreateAclsResponse {
     CreateAclsResponse::default().with_results(vec![result(Err(failure)); request.creations.len()])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_malformed_range_is_rejected_and_a_name_is_taken_as_in_kafka() {
+        let read = |host: &'static str| {
+            let pattern = AclCreation::default().with_resource_type(2).with_resource_name("t".into());
+            let entry = pattern.with_resource_pattern_type(3).with_operation(3).with_permission_type(2);
+            read(&entry.with_principal("User:a".into()).with_host(host.into())).map(|acl| acl.host)
+        };
+        assert_eq!([read("10.0.0.0/8"), read("a.name")], [Ok("10.0.0.0/8".to_owned()), Ok("a.name".to_owned())]);
+        assert!(read("10.0.0.0/33").unwrap_err().starts_with("Invalid CIDR notation '10.0.0.0/33'"));
+    }
 }

@@ -4,11 +4,11 @@ pub(super) mod requests;
 pub(super) mod rights;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 
 use anyhow::ensure;
 use ottla_base::Principal;
 use ottla_metadata::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, PatternType};
+use ottla_security::acl::Hosts;
 use serde_json::json;
 
 use self::rights::{Rights, exactly, listed, or_any, word};
@@ -69,9 +69,9 @@ struct Selection {
     #[arg(long, conflicts_with = "cluster")]
     prefixed: bool,
 
-    /// Only for clients with this IP address
+    /// Only for clients with this IP address, or in a range such as 10.0.0.0/8
     #[arg(long, value_name = "ADDRESS")]
-    host: Vec<IpAddr>,
+    host: Vec<Hosts>,
 
     /// Denials, which win over all that is allowed
     #[arg(long)]
@@ -166,7 +166,7 @@ impl Selection {
             filter.pattern_type = if self.prefixed { Some(PatternType::Prefixed) } else { literal };
             filter.permission = Some(if self.deny { AclPermission::Deny } else { AclPermission::Allow });
             for principal in or_any(&self.user) {
-                let hosts = or_any(&self.host).into_iter().map(|host| Some(host?.to_canonical().to_string()));
+                let hosts = or_any(&self.host).into_iter().map(|host| Some(host?.to_string()));
                 filters.extend(hosts.map(|host| AclFilter { principal: principal.clone(), host, ..filter.clone() }));
             }
         }

@@ -1,12 +1,15 @@
 //! OAUTHBEARER (RFC 7628, KIP-768): a client shows a token that an identity provider has signed.
 //!
 //! [`Validator`] checks a token's signature with the provider's keys (`keys.rs`, `key_set.rs`), and then its claims (`claims.rs`).
-//! [`Tokens`] gets the tokens of a client. Both reach the provider through `location.rs`.
+//! [`Tokens`] gets the tokens of a client. Both reach the provider through `location.rs`, and `proxy.rs` if there is a proxy.
 
 mod claims;
 mod key_set;
 mod keys;
 mod location;
+#[cfg(test)]
+mod location_test;
+mod proxy;
 mod tokens;
 
 use std::sync::Arc;

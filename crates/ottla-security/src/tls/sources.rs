@@ -89,7 +89,9 @@ impl Sources {
         let passwords = Passwords { store, key: self.key_password.as_deref().or(store).or(Some("")) };
         let mut store = source.parse(passwords)?;
         if let Some(chain) = &self.chain {
-            store.certificates.extend(chain.parse(Passwords { key: None, ..passwords })?.certificates);
+            let Store { certificates, issuers, .. } = chain.parse(Passwords { key: None, ..passwords })?;
+            store.certificates.extend(certificates);
+            store.issuers.extend(issuers);
         }
         Ok(Some(Arc::new(identity::find(&store).map_err(|fault| Error::of(&source.place, fault))?)))
     }

@@ -1,7 +1,7 @@
 //! PKCS#12 (RFC 7292).
 
-use p12_keystore::Pkcs12Archive;
 use p12_keystore::error::Error;
+use p12_keystore::{CertificateBag, Pkcs12Archive, PrivateKeyBag};
 use rustls::pki_types::PrivateKeyDer;
 
 use super::{Fault, Store};
@@ -20,14 +20,23 @@ pub(super) fn parse(bytes: &[u8], password: &str) -> Result<Store, Fault> {
     })?;
     let keys = archive.keys.iter().map(|bag| PrivateKeyDer::Pkcs8(bag.key.as_der().to_vec().into())).collect();
     let mut store = Store { keys, ..Store::default() };
-    // keytool marks the certificates that are trusted, and openssl marks none.
-    let has_marks = archive.certs.iter().any(|bag| bag.trusted);
-    for bag in archive.certs {
-        let is_trusted = !has_marks || bag.trusted || bag.local_key_id.is_some();
+    // keytool marks the certificates that are trusted. openssl marks none, and without a key its file can only be meant as a trust store.
+    let is_bundle = archive.keys.is_empty() && !archive.certs.iter().any(|bag| bag.trusted);
+    // As in Java, a key's own certificate is trusted too, and the CAs of its chain are not.
+    let own: Vec<usize> = archive.keys.iter().filter_map(|key| place_of_certificate(key, &archive.certs)).collect();
+    for (place, bag) in archive.certs.iter().enumerate() {
+        let is_trusted = is_bundle || bag.trusted || own.contains(&place);
         let list = if is_trusted { &mut store.certificates } else { &mut store.issuers };
         list.push(bag.cert.as_der().to_vec().into());
     }
     Ok(store)
+}
+
+/// The place of the certificate that the file links to `key` by an id or a name.
+fn place_of_certificate(key: &PrivateKeyBag, certificates: &[CertificateBag]) -> Option<usize> {
+    let (id, name) = (key.local_key_id.as_ref().map(|id| &id.0), key.friendly_name.as_ref());
+    let by_id = certificates.iter().position(|bag| id.is_some() && bag.local_key_id.as_ref() == id);
+    by_id.or_else(|| certificates.iter().position(|bag| name.is_some() && bag.friendly_name.as_ref() == name))
 }
 
 /// Decrypts a key that has a cipher of PKCS#12, as `openssl pkcs8 -v1 PBE-SHA1-3DES` makes it for Kafka. The library has these ciphers only

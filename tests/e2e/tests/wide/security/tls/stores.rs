@@ -46,20 +46,21 @@ fn check_key_stores(folder: &Path) {
 }
 
 fn check_trust_stores(folder: &Path) {
-    let listeners = ["pem", "jks", "p12"];
+    let listeners = ["pem", "jks", "p12", "bundle", "keyjks", "keyp12"];
     let stores =
         listeners.map(|it| format!("listener.name.{it}.ssl.truststore.location={}/trust.{it}", folder.display()));
     let node =
         Node::start(&listeners, &(stores.join("\n") + "\nssl.client.auth=required\nssl.truststore.password=secret"));
     for (certificate, key, expected) in [
-        ("rsa.crt", "rsa.key", [true; 3]),
-        ("listed.crt", "listed.key", [true, false, false]),
-        ("rsa.crt", "listed.key", [false; 3]),
-        ("listed.crt", "rsa.key", [false; 3]),
-        ("expired.crt", "rsa.key", [false; 3]),
-        ("forged.crt", "rsa.key", [false; 3]),
-        ("by-listed.crt", "rsa.key", [false; 3]),
-        ("by-listed-1.crt", "rsa.key", [false; 3]),
+        ("rsa.crt", "rsa.key", [true; 6]),
+        ("sibling.crt", "listed.key", [true, true, true, true, false, false]),
+        ("listed.crt", "listed.key", [true, false, false, false, false, false]),
+        ("rsa.crt", "listed.key", [false; 6]),
+        ("listed.crt", "rsa.key", [false; 6]),
+        ("expired.crt", "rsa.key", [false; 6]),
+        ("forged.crt", "rsa.key", [false; 6]),
+        ("by-listed.crt", "rsa.key", [false; 6]),
+        ("by-listed-1.crt", "rsa.key", [false; 6]),
     ] {
         let own = Issued { certificate: folder.join(certificate), key: folder.join(key), keystore: folder.into() };
         for tls in [TlsClient::new, TlsClient::of_tls_1_2].map(|tls| tls(&node.authority, Some(&own))) {

@@ -38,5 +38,12 @@ keytool -genkeypair -keystore keytool.p12 -alias node -keyalg EC -dname CN=local
 keytool -importkeystore -srckeystore keytool.p12 -srcstorepass secret -srcalias node -keystore keytool.jks -storetype JKS -destkeypass another
 keytool -importcert -keystore trust.jks -storetype JKS -file ca.crt
 keytool -importcert -keystore trust.p12 -file ca.crt
+
+# Key stores that serve as trust stores. Only the key's own certificate counts, and not the CA of its chain.
+openssl pkcs12 -export -inkey rsa.key -in rsa.crt -certfile ca.crt -name own -passout pass:secret -out trust.keyp12
+keytool -importkeystore -srckeystore trust.keyp12 -srcstorepass secret -keystore trust.keyjks -storetype JKS
+openssl x509 -req -in listed.csr -CA ca.crt -CAkey ca.key -extfile names -out sibling.crt
+openssl pkcs12 -export -nokeys -in ca.crt -passout pass:secret -out trust.bundle
+
 echo another >key-password
 openssl pkcs12 -in keytool.p12 -passin pass:secret -nokeys | cat - ca.crt listed.crt >trust.pem

@@ -195,6 +195,16 @@ impl Conversation {
         message: Bytes,
     ) -> Result<SaslAuthenticateResponse, Refusal> {
         let response = |message: String| SaslAuthenticateResponse::default().with_auth_bytes(message.into());
+        let has_password = self.offer.mechanism == Mechanism::Plain || self.challenge.is_some();
+        let guesses = context.guesses_at(&connection.listener).filter(|_| has_password);
+        let address = connection.peer_address.ip();
+        if let Some(guesses) = guesses {
+            let now = timer::now();
+            let turn = guesses.count(address, now).ok_or(Refusal::TooManyGuesses)?;
+            if turn > now {
+                timer::sleep_until(turn).await;
+            }
+        }
         match self.offer.step(context, self.challenge.take(), &message).await? {
             Step::Challenge(challenge) => {
                 let message = challenge.message.clone();
@@ -203,6 +213,9 @@ impl Conversation {
             }
             Step::Done(identity, message) => {
                 let lifetime = grant(self.offer, context, connection, identity)?;
+                if let Some(guesses) = guesses {
+                    guesses.take_back(address);
+                }
                 // Zero would mean that the session has no end.
                 Ok(response(message).with_session_lifetime_ms(lifetime.map_or(0, |it| it.as_millis().max(1) as i64)))
             }
@@ -256,7 +269,7 @@ impl Context {
 /// The response for `refusal`, if it has one. Wrong credentials get Kafka's words, which people search for.
 fn failure(mechanism: Mechanism, refusal: &Refusal) -> Option<SaslAuthenticateResponse> {
     let message = match (refusal, mechanism) {
-        (Refusal::NoKeys, _) => return None,
+        (Refusal::NoKeys | Refusal::TooManyGuesses, _) => return None,
         (Refusal::Invalid(why), _) => format!("Authentication failed: {why}"),
         (Refusal::Credentials { .. }, Mechanism::Plain) => "Authentication failed: Invalid username or password".into(),
         (Refusal::Credentials { .. }, _) => format!(

@@ -1,12 +1,14 @@
 //! SASL: the mechanisms, and the conversation that carries them.
 //!
 //! - `server.rs`: [`Server`], the SASL of a node. `listener.rs` has the settings and mechanisms of one listener.
-//! - `gate.rs`: the conversation with a client, in front of the listener's service. `lease.rs` ends its session.
+//! - `gate.rs`: the conversation with a client, in front of the listener's service. `lease.rs` ends its session, and `guesses.rs`
+//!   limits wrong passwords.
 //! - `plain.rs`, `scram.rs`, `oauth/`: both sides of each mechanism. `users.rs` finds the users that have passwords.
 //! - `login/`: [`Login`], the client's side, for the command line and between nodes.
 //! - `jaas.rs`: Java's syntax for credentials.
 
 mod gate;
+mod guesses;
 mod jaas;
 mod lease;
 mod listener;
@@ -69,6 +71,9 @@ enum Refusal {
     /// The client gets no response, so that it tries again: most give up for good after a refusal.
     #[error("the identity provider's keys cannot be fetched")]
     NoKeys,
+    /// The client gets no response either: its password may be right.
+    #[error("too many wrong passwords have come from its address")]
+    TooManyGuesses,
 }
 
 impl Mechanism {

@@ -12,6 +12,7 @@ use ottla_settings::{BrokerSettings, Layers, Properties, SecurityProtocol};
 use tokio::sync::{Semaphore, watch};
 
 use super::gate::Gate;
+use super::guesses::Guesses;
 use super::listener::Listener;
 use super::{Error, Figure, Mechanism};
 use crate::audit::Audit;
@@ -35,6 +36,8 @@ pub struct Seams {
 pub struct Server {
     /// The listeners that have SASL, by name. An error counts when the listener is needed.
     listeners: BTreeMap<String, Result<Listener, Error>>,
+    /// The names of the controllers' listeners.
+    of_controllers: Vec<String>,
     token_key: Option<TokenKey>,
     seams: Seams,
     audit: Audit,
@@ -50,6 +53,8 @@ pub(super) struct Context {
     pub(super) images: watch::Receiver<Arc<Image>>,
     /// The turn to salt a password. Strangers get one core at most, and a connection that ends leaves no job in a queue.
     turn: Arc<Semaphore>,
+    of_controllers: Vec<String>,
+    guesses: Guesses,
 }
 
 impl Seams {
@@ -73,7 +78,8 @@ impl Server {
         };
         let names = settings.network.listeners.iter().map(|endpoint| &endpoint.listener);
         let listeners = names.filter(|name| settings.protocol(name).is_some_and(SecurityProtocol::has_sasl)).map(read);
-        Server { listeners: listeners.collect(), token_key: TokenKey::of(settings), seams, audit }
+        let of_controllers = settings.controller_listeners().map(|own| own.listener.clone()).collect();
+        Server { listeners: listeners.collect(), of_controllers, token_key: TokenKey::of(settings), seams, audit }
     }
 
     /// Errors: the settings of `listener` cannot be used, so that it would admit nobody.
@@ -96,11 +102,12 @@ impl Server {
         if self.listeners.is_empty() {
             return service;
         }
-        let Server { listeners, token_key, seams, audit } = self.clone();
+        let Server { listeners, of_controllers, token_key, seams, audit } = self.clone();
         let listeners = listeners.into_iter().map(|(name, listener)| (name, listener.unwrap_or_default())).collect();
         let mut own_secret = [0; 32];
         seams.entropy.fill(&mut own_secret);
-        let context = Context { seams, audit, token_key, own_secret, images, turn: Arc::new(Semaphore::new(1)) };
+        let (turn, guesses) = (Arc::new(Semaphore::new(1)), Guesses::default());
+        let context = Context { seams, audit, token_key, own_secret, images, turn, of_controllers, guesses };
         Arc::new(Gate { service, listeners, context: Arc::new(context) })
     }
 
@@ -135,6 +142,11 @@ fn mechanism_of_nodes(settings: &BrokerSettings, listener: &str, properties: &Pr
 impl Context {
     pub(super) fn image(&self) -> Arc<Image> {
         self.images.borrow().clone()
+    }
+
+    /// The limit on wrong passwords, if `listener` has one.
+    pub(super) fn guesses_at(&self, listener: &str) -> Option<&Guesses> {
+        self.of_controllers.iter().any(|name| name == listener).then_some(&self.guesses)
     }
 
     /// Derives the credential of a password on a worker.

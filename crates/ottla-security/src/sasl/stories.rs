@@ -21,6 +21,7 @@ use tempfile::NamedTempFile;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 use super::{Error, Event, Login, Seams, Server};
 use crate::audit::Audit;
@@ -349,6 +350,39 @@ async fn a_client_is_left_to_try_again_while_the_providers_keys_are_missing() {
     let message = format!("n,,\x01auth=Bearer {}.e30.AAAA\x01\x01", BASE64_STANDARD.encode(r#"{"alg":"RS256"}"#));
     let response = client.call(2, &SaslAuthenticateRequest::default().with_auth_bytes(message.into()), MINUTE).await;
     assert!(matches!(response, Err(ottla_net::CallError::Closed)), "{response:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn wrong_passwords_are_limited_at_a_controllers_listener_and_right_ones_are_not() {
+    let of_controllers = [
+        "listeners=PLAINTEXT://:9094,SASL_PLAINTEXT://:9092",
+        "controller.listener.names=SASL_PLAINTEXT",
+        "sasl.jaas.config=PlainLoginModule required user_a=1; ScramLoginModule required user_a=1;",
+        "connection.failed.authentication.delay.ms=0",
+    ];
+    let world = World::new(&of_controllers).unwrap();
+    let login = |mechanism: &str, password: &str| {
+        let properties = [("sasl.mechanism", mechanism), ("sasl.username", "a"), ("sasl.password", password)];
+        Login::of_client(&properties.into_iter().collect(), world.seams.clone()).unwrap()
+    };
+    // The numbers of admitted and of refused logins among 200 at once.
+    let outcomes = async |login: Login| {
+        let mut logins = JoinSet::new();
+        for _ in 0..200 {
+            let (login, connecting) = (login.clone(), world.seams.transport.connect(&world.address.into()));
+            logins.spawn(async move { login.authenticate(connecting.await?).await.map(drop) });
+        }
+        let all = logins.join_all().await;
+        let refused =
+            all.iter().filter(|it| it.as_ref().is_err_and(|it| it.to_string().contains("Authentication failed")));
+        (all.iter().flatten().count(), refused.count())
+    };
+    for mechanism in ["PLAIN", SCRAM] {
+        assert_eq!(outcomes(login(mechanism, "1")).await, (200, 0), "{mechanism}");
+        let (admitted, refused) = outcomes(login(mechanism, "2")).await;
+        assert!(admitted == 0 && (100..120).contains(&refused), "{mechanism}: {refused}");
+        timer::sleep(MINUTE).await;
+    }
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use ottla_metadata::{Listener, SecurityProtocol};
 use ottla_peer::Connections;
+pub(crate) use ottla_security::tls::certified_name;
 use ottla_settings::BrokerSettings;
 
 use crate::listen::Bound;
@@ -64,14 +65,6 @@ pub(crate) fn protocol(settings: &BrokerSettings, listener: &str) -> SecurityPro
         Some(Configured::SaslPlaintext) => SecurityProtocol::SaslPlaintext,
         Some(Configured::SaslSsl) => SecurityProtocol::SaslSsl,
     }
-}
-
-/// The name that this node's certificate is expected to have at `listener`; `None` without TLS, or if the settings do not tell.
-pub(crate) fn certified_name(settings: &BrokerSettings, listener: &str) -> Option<String> {
-    let bound = settings.network.listeners.iter().find(|own| own.listener == listener && settings.has_tls(listener))?;
-    let as_voter = settings.voters.iter().find(|voter| voter.node_id == Some(settings.node.node_id));
-    let hosts = [settings.advertised(listener).map(|own| &own.host), Some(&bound.host), as_voter.map(|own| &own.host)];
-    hosts.into_iter().flatten().find(|host| !matches!(host.as_str(), "" | "0.0.0.0" | "::")).cloned()
 }
 
 /// The names and addresses of `bound`.

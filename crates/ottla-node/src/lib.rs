@@ -51,4 +51,4 @@ pub use listen::ListenError;
 pub use node::{Environment, Node};
 pub use ottla_server::Loggers;
 pub use recover::recover_quorum;
-pub use security::{sasl_errors, tls_errors};
+pub use security::{sasl_errors, security_warnings, tls_errors};

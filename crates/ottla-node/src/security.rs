@@ -3,20 +3,21 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use ottla_base::Lane;
+use ottla_metadata::Image;
 use ottla_net::transport::{BoxFuture, Endpoint, Listener, Stream, Transport};
 use ottla_net::{Entrance, Handshake, StrangerLimits, TaskScope, offload, timer};
 use ottla_peer::Route;
 use ottla_security::audit::Audit;
 use ottla_security::client::ClientSecurity;
-use ottla_security::sasl;
 use ottla_security::tls::{self, Expiry, Figures, ListenerTls, Usage};
+use ottla_security::{problems, sasl};
 use ottla_settings::{BrokerSettings, Layers, LiveSettings, SecurityProtocol};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 
 use crate::{Environment, advertise};
 
@@ -41,6 +42,8 @@ pub(crate) struct Security {
     pub(crate) sasl: sasl::Server,
     /// Lets one reload run at a time, so that older settings never replace newer ones.
     reloading: Semaphore,
+    /// The metadata, once the node has joined its cluster.
+    images: OnceLock<watch::Receiver<Arc<Image>>>,
 }
 
 /// The reasons why a node would not start with the TLS of these settings. Waits for the disk.
@@ -66,6 +69,17 @@ pub fn sasl_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
         Some(format!("connections to listener {name} of other nodes: {error}"))
     });
     of_own.chain(of_dialled).collect()
+}
+
+/// The faults of TLS and SASL with which a node starts all the same. Waits for the disk.
+pub fn security_warnings(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
+    // Only a warning, because the other nodes may have different trust stores.
+    let between_nodes = |usage: Usage| {
+        let error = usage.check_between_nodes(layers).err().filter(|_| usage.check_start(layers).is_ok())?;
+        Some(format!("TLS of listener {}: if all nodes have settings like these, {error}", usage.listener))
+    };
+    let of_tls = Usage::all(settings).into_iter().filter(|_| !settings.is_sole_voter()).filter_map(between_nodes);
+    of_tls.chain(problems::of_settings(settings, layers)).collect()
 }
 
 fn sasl_seams(environment: &Environment) -> sasl::Seams {
@@ -97,8 +111,10 @@ impl Security {
             tls,
             sasl,
             reloading: Semaphore::new(1),
+            images: OnceLock::new(),
         };
         security.settings.client_listeners().try_for_each(|own| security.entrance(&own.listener).map(drop))?;
+        security_warnings(&security.settings, &layers).iter().for_each(|line| tracing::warn!("{line}"));
         Ok(Arc::new(security))
     }
 
@@ -179,12 +195,32 @@ impl Security {
         });
     }
 
+    /// Puts the settings of the metadata into effect, and warns of listeners that have no users there either.
+    pub(crate) async fn on_joined(&self, images: watch::Receiver<Arc<Image>>) {
+        // The metadata's certificates are not tried against those of the start, which the other nodes may have left behind long ago.
+        self.reload().await;
+        let image = self.images.get_or_init(|| images).borrow().clone();
+        let listeners = self.settings.client_listeners().map(|own| &own.listener);
+        for listener in listeners.filter(|listener| self.sasl.admits_nobody(listener, &image)) {
+            let properties = self.live_settings.layers().of_listener(listener);
+            let in_jaas = match properties.get("java.security.auth.login.config") {
+                Some(path) => format!("the section KafkaServer of the JAAS file {path}"),
+                None => "sasl.jaas.config".to_owned(),
+            };
+            tracing::warn!(
+                "nobody can log in at listener {listener}, because its mechanisms have no users: list them in {in_jaas}, or set \
+                 sasl.scram.initial.users"
+            );
+        }
+    }
+
     /// Puts the present settings and files into effect.
-    pub(crate) async fn reload(&self) {
+    async fn reload(&self) {
         let _turn = self.reloading.acquire().await;
+        let has_others = self.images.get().is_some_and(|images| tls::has_other_nodes(&self.settings, &images.borrow()));
         for tls in self.tls.values().flatten() {
             let (tls, layers) = (tls.clone(), self.live_settings.layers());
-            offload(&*self.environment.workers, Lane::Background, move || tls.reload(&layers)).await;
+            offload(&*self.environment.workers, Lane::Background, move || tls.reload(&layers, has_others)).await;
         }
     }
 

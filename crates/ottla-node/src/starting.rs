@@ -117,7 +117,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
     starting.live_settings.overridden().iter().for_each(|line| tracing::warn!("{line}"));
     warn_about_acls(&starting.settings, &quorum.image());
     // The metadata may have other settings for the listeners than the start had.
-    starting.security.reload().await;
+    starting.security.on_joined(quorum.images()).await;
     let housekeeping = starting.start_housekeeping(&quorum, &logs, joined.broker_epoch);
     starting.start_cleaner(&logs, &joined.published);
     let (connections, addresses) = starting.serve(&quorum, &logs, room, &joined, listening, &admin);

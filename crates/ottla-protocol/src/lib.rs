@@ -10,6 +10,7 @@
 
 mod api;
 mod broker_clock;
+mod broker_problems;
 mod by_hand;
 mod charge;
 mod encoded;
@@ -27,6 +28,7 @@ mod splice;
 
 pub use api::{ApiKey, Request, Response, UnknownApi};
 pub use broker_clock::BrokerClock;
+pub use broker_problems::BrokerProblems;
 pub use by_hand::{transaction_version, with_transaction_version};
 pub use charge::{PRODUCE_OVERHEAD_MAX, memory_charge};
 pub use encoded::{Chunk, Encoded};

@@ -97,7 +97,9 @@ impl Environment {
             self.warnings.push(Warning::without_effect(variable, why, origin));
             return;
         }
-        if let Some((name, text)) = value.to_str().filter(|_| variable == "KAFKA_OPTS").and_then(jaas_file_setting) {
+        // Kafka's scripts pass all of these to the JVM, and KAFKA_OPTS last.
+        let is_for_jvm = SCRIPT_VARIABLES.contains(&variable) && variable.ends_with("_OPTS");
+        if let Some((name, text)) = value.to_str().filter(|_| is_for_jvm).and_then(jaas_file_setting) {
             return self.values.push((name, RawValue { text, origin }));
         }
         let Some(name) = setting_name(variable) else { return };

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ottla_metadata::ScramMechanism;
+use ottla_metadata::{Image, ScramMechanism};
 use ottla_net::TaskScope;
 use ottla_settings::Properties;
 
-use super::oauth::Validator;
+use super::oauth::{self, Validator};
 use super::scram::{Challenge, ClientFirst};
 use super::server::Context;
 use super::users::Users;
@@ -97,6 +97,14 @@ impl Listener {
         self.offers.iter().any(|offer| offer.mechanism == Mechanism::OAuthBearer)
     }
 
+    pub(super) fn admits_nobody(&self, image: &Image) -> bool {
+        self.offers.iter().all(|offer| match &offer.verifier {
+            Verifier::Plain(users) => users.is_empty(image, None),
+            Verifier::Scram(scram, users) => users.is_empty(image, Some(*scram)),
+            Verifier::OAuthBearer(_) => false,
+        })
+    }
+
     pub(super) fn follow_keys(&self, seams: &Seams, scope: &TaskScope) {
         for offer in &self.offers {
             if let Verifier::OAuthBearer(validator) = &offer.verifier {
@@ -111,6 +119,13 @@ impl Listener {
             Event::ALL.map(|event| Figure { listener, mechanism: offer.mechanism.name(), event, count: count(event) })
         })
     }
+}
+
+/// Those of `issuer` and `audience` that a listener with `properties` does not expect of tokens, although it should.
+pub(crate) fn unverified_claims(properties: &Properties) -> Vec<&'static str> {
+    let mechanism = Mechanism::OAuthBearer;
+    let takes_tokens = enabled_mechanisms(properties).is_ok_and(|enabled| enabled.contains(&mechanism));
+    if takes_tokens { oauth::unverified_claims(Settings { properties, mechanism }) } else { Vec::new() }
 }
 
 fn enabled_mechanisms(properties: &Properties) -> Result<Vec<Mechanism>, String> {

@@ -29,6 +29,7 @@ use ottla_metadata::ScramMechanism;
 use ottla_settings::Properties;
 
 use self::lease::Stored;
+pub(crate) use self::listener::unverified_claims;
 pub use self::listener::{Event, Figure};
 pub use self::login::Login;
 pub use self::server::{Seams, Server};

@@ -87,6 +87,11 @@ impl Server {
         self.listeners.get(listener).cloned().transpose().map(drop)
     }
 
+    /// Returns true if `listener` has SASL, and neither its settings nor `image` have a user for any of its mechanisms.
+    pub fn admits_nobody(&self, listener: &str, image: &Image) -> bool {
+        self.listeners.get(listener).is_some_and(|it| it.as_ref().is_ok_and(|it| it.admits_nobody(image)))
+    }
+
     /// Returns true if `listener` takes the tokens of an identity provider, which are longer than any other login.
     pub fn takes_tokens(&self, listener: &str) -> bool {
         self.listeners.get(listener).is_some_and(|it| it.as_ref().is_ok_and(Listener::takes_tokens))

@@ -386,6 +386,23 @@ async fn wrong_passwords_are_limited_at_a_controllers_listener_and_right_ones_ar
 }
 
 #[tokio::test]
+async fn a_listener_admits_nobody_if_none_of_its_mechanisms_has_a_user() {
+    let empty_password = "sasl.jaas.config=PlainLoginModule required user_a=\"\";";
+    for (settings, has_alice, expected) in [
+        (&[][..], false, true),
+        (&[], true, false),
+        (&[LIST], false, false),
+        (&["sasl.enabled.mechanisms=PLAIN"], true, false),
+        (&["sasl.enabled.mechanisms=PLAIN", empty_password], true, true),
+        (&["sasl.enabled.mechanisms=SCRAM-SHA-512"], true, true),
+    ] {
+        let world = World::new(settings).unwrap();
+        world.set_alice(has_alice.then_some("right"));
+        assert_eq!(world.server.admits_nobody("SASL_PLAINTEXT", &world.images.borrow()), expected, "{settings:?}");
+    }
+}
+
+#[tokio::test]
 async fn settings_that_cannot_be_honoured_stop_the_start() {
     for (setting, words) in [
         ("sasl.enabled.mechanisms=PLAIN,GSSAPI", "GSSAPI is not served"),

@@ -46,6 +46,17 @@ impl Users {
         Users { listed: all.map(|(name, password)| (name.to_owned(), listed(password))).collect(), has_list }
     }
 
+    /// Returns true if there is nobody who could log in by `scram`, or by PLAIN if that is `None`.
+    pub(super) fn is_empty(&self, image: &Image, scram: Option<ScramMechanism>) -> bool {
+        let mut stored = image.credentials.users();
+        let has_stored = match scram {
+            Some(scram) => stored.any(|(_, credentials)| credentials.contains_key(&scram)),
+            None => !self.has_list && stored.next().is_some(),
+        };
+        let has_tokens = scram.is_some() && image.credentials.tokens().next().is_some();
+        self.listed.is_empty() && !has_stored && !has_tokens
+    }
+
     /// Checks a password that the client has sent.
     pub(super) async fn check(&self, context: &Context, user: &str, password: &str) -> Result<Identity, Refusal> {
         // Hashes are compared, because their length tells nothing.

@@ -75,13 +75,19 @@ impl Material<'_> {
     }
 
     pub(super) fn client(&self) -> Result<ClientConfig, Error> {
+        self.client_with(true)
+    }
+
+    /// The configuration of a client. Unless it `knows_host`, it checks no server's name.
+    pub(super) fn client_with(&self, knows_host: bool) -> Result<ClientConfig, Error> {
         let is_capped = self.properties.get("ssl.protocol") == Some("TLSv1.2") && self.versions.contains(&&TLS12);
         let versions = if is_capped { vec![&TLS12] } else { self.versions.clone() };
         let builder = ClientConfig::builder_with_details(self.provider.clone(), self.time.clone());
         let builder = builder.with_protocol_versions(&versions).map_err(no_suite)?;
         let verifier = OfServers {
             trust: self.trusted.as_deref().map_or_else(Trust::of_system, Trust::of_store),
-            checks_name: !matches!(self.properties.text("ssl.endpoint.identification.algorithm"), Some("" | "none")),
+            checks_name: knows_host
+                && !matches!(self.properties.text("ssl.endpoint.identification.algorithm"), Some("" | "none")),
         };
         let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
         let mut config = match self.identity.clone() {

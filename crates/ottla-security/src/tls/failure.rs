@@ -2,7 +2,9 @@
 
 use std::io;
 
-use rustls::{AlertDescription as Alert, CertificateError, Error, InvalidMessage, PeerIncompatible};
+use rustls::{
+    AlertDescription as Alert, CertificateError, Error, ExtendedKeyPurpose, InvalidMessage, PeerIncompatible,
+};
 
 #[derive(Debug)]
 pub(super) enum Failure {
@@ -60,9 +62,12 @@ impl From<Error> for Failure {
             Error::AlertReceived(Alert::CertificateExpired) => {
                 ("alert", "it says that this side's certificate has expired or is not valid yet".into())
             }
-            Error::AlertReceived(
-                Alert::UnknownCA | Alert::BadCertificate | Alert::CertificateUnknown | Alert::UnsupportedCertificate,
-            ) => ("alert", "it does not accept this side's certificate: check its trust store, and the names".into()),
+            Error::AlertReceived(Alert::UnsupportedCertificate) => {
+                ("alert", "it does not accept this side's certificate: check the certificate's key usages".into())
+            }
+            Error::AlertReceived(Alert::UnknownCA | Alert::BadCertificate | Alert::CertificateUnknown) => {
+                ("alert", "it does not accept this side's certificate: check its trust store, and the names".into())
+            }
             other => ("other", format!("TLS fails: {other}")),
         };
         Failure::Refused { kind, reason }
@@ -83,10 +88,11 @@ fn of_certificate(error: &CertificateError) -> (&'static str, String) {
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
             ("name", "its certificate is for other hosts: use one of their names, also in advertised.listeners".into())
         }
-        CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => (
-            "usage",
-            "its certificate is for another usage: it needs digitalSignature, and serverAuth or clientAuth".into(),
-        ),
+        CertificateError::InvalidPurpose => ("usage", "its certificate lacks the key usage digitalSignature".into()),
+        CertificateError::InvalidPurposeContext { required, .. } => {
+            let name = if *required == ExtendedKeyPurpose::ClientAuth { "clientAuth" } else { "serverAuth" };
+            ("usage", format!("its certificate lacks the extended key usage {name}"))
+        }
         other => ("certificate", format!("its certificate is not accepted: {other}")),
     }
 }

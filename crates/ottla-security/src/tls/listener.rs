@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use ottla_base::{Clock, Lane, Principal, SystemClock, Timestamp, Workers};
+use ottla_metadata::Image;
 use ottla_net::transport::{BoxFuture, Stream};
 use ottla_net::{Authenticated, ConnectionInfo, Handshake, offload};
 use ottla_settings::{BrokerSettings, Layers};
@@ -20,6 +21,7 @@ use super::failure::Failure;
 use super::mapping::{self, Mapping};
 use super::sources::Sources;
 use super::stream::TlsStream;
+use super::trial::Trial;
 use super::{Connector, Error, der, name};
 use crate::audit::{Actor, Audit, Refusal};
 
@@ -35,9 +37,11 @@ const JOBS_MAX: usize = 16;
 pub struct Usage {
     /// The name.
     pub listener: String,
-    accepts: bool,
+    pub(super) accepts: bool,
     connects: bool,
-    has_sasl: bool,
+    pub(super) has_sasl: bool,
+    /// The name by which other nodes reach this one there, if the settings tell it.
+    pub(super) host: Option<String>,
 }
 
 /// The host that a client has asked for in its handshake, a fact of its session.
@@ -90,6 +94,20 @@ struct Loaded {
     expiries: Vec<Expiry>,
 }
 
+/// The name that this node's certificate is expected to have at `listener`; `None` without TLS, or if the settings do not tell.
+pub fn certified_name(settings: &BrokerSettings, listener: &str) -> Option<String> {
+    let bound = settings.network.listeners.iter().find(|own| own.listener == listener && settings.has_tls(listener))?;
+    let as_voter = settings.voters.iter().find(|voter| voter.node_id == Some(settings.node.node_id));
+    let hosts = [settings.advertised(listener).map(|own| &own.host), Some(&bound.host), as_voter.map(|own| &own.host)];
+    hosts.into_iter().flatten().find(|host| !matches!(host.as_str(), "" | "0.0.0.0" | "::")).cloned()
+}
+
+/// Returns true if the node with `settings` has others to talk to, or will have.
+pub fn has_other_nodes(settings: &BrokerSettings, image: &Image) -> bool {
+    let mut nodes = image.brokers.iter().map(|broker| broker.broker_id).chain(image.controllers.keys().copied());
+    !settings.is_sole_voter() || nodes.any(|id| id.0 != settings.node.node_id)
+}
+
 impl Usage {
     /// The uses of TLS by a node with `settings`.
     pub fn all(settings: &BrokerSettings) -> Vec<Usage> {
@@ -98,7 +116,7 @@ impl Usage {
             let accepts = settings.network.listeners.iter().any(|own| own.listener == listener);
             let connects = settings.controller_listener_name().as_ref() == Some(&listener)
                 || settings.inter_broker_listener().is_some_and(|own| own.listener == listener);
-            Some(Usage { listener, accepts, connects, has_sasl })
+            Some(Usage { host: certified_name(settings, &listener), listener, accepts, connects, has_sasl })
         };
         settings.listener_names().into_iter().filter_map(of_listener).collect()
     }
@@ -113,6 +131,27 @@ impl Usage {
     pub fn check_reload(&self, layers: &Layers, now: Timestamp) -> Result<(), Error> {
         check_dates(&self.read(layers)?, now)?;
         self.check_start(layers)
+    }
+
+    /// Checks that nodes would accept each other if all had the settings of `layers` and their files. Waits for the disk.
+    pub fn check_between_nodes(&self, layers: &Layers) -> Result<(), Error> {
+        self.trial(Arc::new(SystemClock::new())).map_or(Ok(()), |trial| trial.check_alike(&self.read(layers)?))
+    }
+
+    /// Checks that a node with the `next` settings and others with the `current` ones would accept each other. Waits for the disk.
+    pub fn check_change(&self, current: &Layers, next: &Layers) -> Result<(), Error> {
+        let Some(trial) = self.trial(Arc::new(SystemClock::new())) else { return Ok(()) };
+        let next = self.read(next)?;
+        // The current files may be gone, or overwritten with the next ones.
+        match self.read(current) {
+            Ok(current) if trial.check_alike(&current).is_ok() => trial.check_change(&current, &next),
+            _ => trial.check_alike(&next),
+        }
+    }
+
+    /// `None` unless nodes use the listener among themselves.
+    fn trial(&self, clock: Arc<dyn Clock>) -> Option<Trial<'_>> {
+        self.connects.then_some(Trial { usage: self, clock })
     }
 
     fn read(&self, layers: &Layers) -> Result<Sources, Error> {
@@ -188,23 +227,26 @@ impl ListenerTls {
         self.connector.clone()
     }
 
-    /// Puts changed settings and files into effect for new connections, or logs once why the earlier ones stay. Waits for the disk. For one
-    /// caller at a time.
-    pub fn reload(&self, layers: &Layers) {
-        let error = self.try_reload(layers).err();
+    /// Puts changed settings and files into effect for new connections, or logs once why the earlier ones stay. A node that
+    /// `has_others` takes none that would cut it off from them. Waits for the disk. For one caller at a time.
+    pub fn reload(&self, layers: &Layers, has_others: bool) {
+        let error = self.try_reload(layers, has_others).err();
         let before = std::mem::replace(&mut *self.reload_error.lock(), error.clone());
         if let Some(error) = error.filter(|error| before.as_ref() != Some(error)) {
             tracing::warn!(listener = self.usage.listener, "TLS goes on with the earlier certificates: {error}");
         }
     }
 
-    fn try_reload(&self, layers: &Layers) -> Result<(), Error> {
+    fn try_reload(&self, layers: &Layers, has_others: bool) -> Result<(), Error> {
         let sources = self.usage.read(layers)?;
         if sources == self.loaded.load().sources {
             return Ok(());
         }
         check_dates(&sources, self.clock.wall())?;
         let loaded = self.usage.load(sources, self.clock.clone())?;
+        if let Some(trial) = self.usage.trial(self.clock.clone()).filter(|_| has_others) {
+            trial.check_change(&self.loaded.load_full().sources, &loaded.sources)?;
+        }
         if let Some((connector, config)) = self.connector.as_ref().zip(loaded.client.clone()) {
             connector.replace(config);
         }

@@ -3,6 +3,7 @@
 //! - `listener.rs`: [`ListenerTls`], the server's side, which can be reloaded. `connector.rs`: [`Connector`], the client's side.
 //! - `sources.rs`: the settings and the files that they name. `config.rs` turns them into rustls's configurations.
 //! - `store/`: PEM, PKCS#12 and JKS. `identity.rs` finds a key's chain in a store, and `trust.rs` checks the other side's.
+//! - `trial.rs`: handshakes in memory, before a change takes effect between nodes.
 //! - `name.rs` and `mapping.rs`: from a certificate to a principal.
 //! - `stream.rs`: one connection. `failure.rs`: its errors in an operator's words.
 
@@ -19,10 +20,11 @@ mod store;
 mod stream;
 #[cfg(test)]
 mod tls_test;
+mod trial;
 mod trust;
 
 pub use connector::Connector;
-pub use listener::{Expiry, Figures, ListenerTls, RequestedName, Usage};
+pub use listener::{Expiry, Figures, ListenerTls, RequestedName, Usage, certified_name, has_other_nodes};
 
 /// Settings or files with which TLS cannot be spoken. The text names the setting, and no secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use ottla_base::{SystemClock, ThreadWorkers};
 use ottla_net::transport::{self, Stream, TcpTransport, Transport};
 use ottla_net::{ConnectionId, ConnectionInfo, Handshake};
-use ottla_settings::Properties;
+use ottla_settings::{Layers, Properties};
 use proptest::prelude::*;
 use rcgen::KeyUsagePurpose::{self, DigitalSignature, KeyCertSign, KeyEncipherment};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType};
@@ -157,9 +157,116 @@ async fn a_certificate_for_another_usage_is_refused() {
     let (authority, mut of_server) = (Authority::new(), named("a", false, &[]));
     of_server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     assert_eq!(refusal_of_client(&authority, &authority.sign(&named("a", false, &[DigitalSignature]))).await, None);
-    for params in [of_server, named("a", false, &[KeyEncipherment])] {
-        assert!(refusal_of_client(&authority, &authority.sign(&params)).await.unwrap().contains("another usage"));
+    for (params, missing) in [(of_server, "clientAuth"), (named("a", false, &[KeyEncipherment]), "digitalSignature")] {
+        let refusal = refusal_of_client(&authority, &authority.sign(&params)).await.unwrap();
+        assert!(refusal.ends_with(missing), "{refusal}");
     }
+}
+
+/// The settings of a node at kafka.test with mutual TLS, whose certificate is `own`.
+fn node(own: &[String], trusted: &[&Authority]) -> Vec<String> {
+    let trusted: String = trusted.iter().map(|authority| authority.0.pem()).collect();
+    let others = ["listeners=SSL://:0", "advertised.listeners=SSL://kafka.test:1", "ssl.client.auth=required"];
+    [own, &others.map(String::from), &[format!("ssl.truststore.certificates={trusted}")]].concat()
+}
+
+fn layers(settings: &[String]) -> Layers {
+    ottla_settings::load(None, settings).unwrap().layers
+}
+
+fn usage(settings: &[String]) -> Usage {
+    Usage::all(&ottla_settings::load(None, settings).unwrap().broker).remove(0)
+}
+
+fn reload_error(current: &[String], next: &[String], has_others: bool) -> Option<Error> {
+    let listener = listener(current).unwrap();
+    listener.reload(&layers(next), has_others);
+    listener.figures().reload_error
+}
+
+#[test]
+fn a_change_that_would_cut_a_node_off_from_the_others_is_rejected() {
+    let (old, new) = (Authority::new(), Authority::new());
+    let own = |authority: &Authority| authority.issue("node", &["kafka.test"], 3000);
+    let only_for = |usage| {
+        let mut params = CertificateParams::new(["kafka.test".to_owned()]).unwrap();
+        params.distinguished_name.push(DnType::CommonName, "node");
+        params.extended_key_usages = vec![usage];
+        node(&old.sign(&params), &[&old])
+    };
+    let [before, trusting, moved] = [(&old, &[&old][..]), (&old, &[&old, &new]), (&new, &[&old, &new])]
+        .map(|(issuer, trusted)| node(&own(issuer), trusted));
+    let after = node(&own(&new), &[&new]);
+    let rejected = "other nodes would reject this one, because its certificate";
+    for (current, next, expected) in [
+        (&before, &node(&own(&old), &[&old]), None),
+        (&before, &trusting, None),
+        (&trusting, &moved, None),
+        (&moved, &after, None),
+        (&before, &moved, Some(format!("{rejected} is from no authority"))),
+        (&trusting, &node(&own(&old), &[&new]), Some("this node would reject another".to_owned())),
+        (
+            &before,
+            &node(&old.issue("node", &["other.test"], 3000), &[&old]),
+            Some(format!("{rejected} is for other hosts")),
+        ),
+        (
+            &before,
+            &only_for(ExtendedKeyUsagePurpose::ServerAuth),
+            Some(format!("{rejected} lacks the extended key usage clientAuth")),
+        ),
+        (
+            &before,
+            &only_for(ExtendedKeyUsagePurpose::ClientAuth),
+            Some(format!("{rejected} lacks the extended key usage serverAuth")),
+        ),
+    ] {
+        for version in ["TLSv1.2", "TLSv1.3"] {
+            let [current, next] =
+                [current, next].map(|it| [&it[..], &[format!("ssl.enabled.protocols={version}")]].concat());
+            let of_request = usage(&current).check_change(&layers(&current), &layers(&next)).err();
+            assert_eq!(of_request, reload_error(&current, &next, true));
+            let beginning = of_request
+                .map(|error| error.to_string().chars().take(expected.as_ref().map_or(999, String::len)).collect());
+            assert_eq!(beginning, expected);
+            assert_eq!(reload_error(&current, &next, false), None, "a single node talks to nobody");
+        }
+    }
+}
+
+#[test]
+fn a_node_that_does_not_trust_its_own_certificate_can_renew_it() {
+    let (own, of_others) = (Authority::new(), Authority::new());
+    let [current, next] = [(); 2].map(|()| node(&own.issue("node", &["kafka.test"], 3000), &[&of_others]));
+    assert_eq!(reload_error(&current, &next, true), None);
+}
+
+#[test]
+fn a_file_that_was_overwritten_before_the_request_is_tried_against_itself() {
+    let (authority, mut params) = (Authority::new(), named("kafka.test", false, &[]));
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    let settings = node(&authority.sign(&params), &[&authority]);
+    let error = usage(&settings).check_change(&layers(&settings), &layers(&settings)).unwrap_err();
+    assert!(error.to_string().ends_with("clientAuth"), "{error}");
+    assert_eq!(usage(&settings).check_between_nodes(&layers(&settings)), Err(error));
+}
+
+#[test]
+fn a_key_store_as_trust_store_trusts_its_own_certificate_and_not_the_ca_of_its_chain() {
+    use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
+    let (authority, key) = (Authority::new(), KeyPair::generate().unwrap());
+    let own = named("own", false, &[]).signed_by(&key, &authority.0).unwrap();
+    let chain = [own.der(), authority.0.der()].map(|der| Certificate::from_der(der).unwrap());
+    let entry = PrivateKeyChain::new("id", PrivateKey::from_der(&key.serialize_der()).unwrap(), chain.clone());
+    let trusted = |store: &KeyStore| {
+        let bytes = store.writer("secret").encryption_iterations(1).mac_iterations(1).write().unwrap();
+        Store::parse(&bytes, Passwords { store: Some("secret"), key: None }).unwrap().certificates
+    };
+    let mut store = KeyStore::new();
+    store.add_entry("own", KeyStoreEntry::PrivateKeyChain(entry));
+    assert_eq!(trusted(&store), [own.der().clone()]);
+    store.add_entry("ca", KeyStoreEntry::Certificate(chain[1].clone()));
+    assert_eq!(trusted(&store), [authority.0.der().clone(), own.der().clone()]);
 }
 
 #[test]

@@ -1,14 +1,17 @@
 //! DescribeCluster (key 60): the brokers of the cluster, and its id (KIP-700).
 //!
 //! Versions 0 to 2. 1 has the type of endpoint that the client expects (KIP-919): brokers are described here, controllers are not. 2 can
-//! request fenced brokers too (KIP-1073). The response also has the broker's time, so that `ottla cluster describe` can compare clocks.
+//! request fenced brokers too (KIP-1073). The response also has the broker's time, so that `ottla cluster describe` can compare clocks,
+//! and the problems of its settings for a client that may read those.
 
 use std::sync::Arc;
 
+use ottla_metadata::AclOperation;
 use ottla_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
-use ottla_protocol::{BrokerClock, ErrorCode};
+use ottla_protocol::{BrokerClock, BrokerProblems, ErrorCode};
 use ottla_security::acl::Resource;
+use ottla_security::problems;
 
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
@@ -61,7 +64,11 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
         .with_controller_id(BrokerId(endpoints.controller_id(&image).map_or(-1, |id| id.0)))
         .with_brokers(brokers.collect())
         .with_cluster_authorized_operations(operations);
-    Outcome::Done(BrokerClock(broker.clock().wall()).add_to(response))
+    let mut problems = BrokerProblems::default();
+    if call.rights.allows(AclOperation::DescribeConfigs, Resource::CLUSTER) {
+        problems.0.extend(problems::of_settings(broker.settings(), &broker.layers()));
+    }
+    Outcome::Done(problems.add_to(BrokerClock(broker.clock().wall()).add_to(response)))
 }
 
 /// Checks that the client expects a broker. Source: Kafka `AuthHelper.computeDescribeClusterResponse`.

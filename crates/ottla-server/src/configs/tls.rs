@@ -1,10 +1,11 @@
-//! Tries altered settings of TLS before they are stored, so that their operator hears of a wrong file or password at once.
+//! Tries altered settings of TLS before they are stored, so that their operator hears at once of a wrong file or password, or of a
+//! certificate that other nodes would reject.
 
 use std::collections::BTreeMap;
 
 use ottla_base::Lane;
 use ottla_net::offload;
-use ottla_security::tls::Usage;
+use ottla_security::tls::{Usage, has_other_nodes};
 use ottla_settings::Alteration;
 
 use super::invalid;
@@ -33,7 +34,12 @@ pub(super) async fn check(
             continue;
         }
         let (layers, now) = (broker.layers().with_broker_configs(&configs), broker.clock().wall());
-        let checked = offload(&**broker.workers(), Lane::Background, move || usage.check_reload(&layers, now)).await;
+        let current = has_other_nodes(broker.settings(), &broker.image()).then(|| broker.layers());
+        let check = move || {
+            usage.check_reload(&layers, now)?;
+            current.map_or(Ok(()), |current| usage.check_change(&current, &layers))
+        };
+        let checked = offload(&**broker.workers(), Lane::Background, check).await;
         checked.or_else(|error| invalid(format!("TLS of listener {listener}: {error}")))?;
     }
     Ok(())

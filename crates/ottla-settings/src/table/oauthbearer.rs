@@ -44,6 +44,12 @@ settings! {
         /// Issuer that a token must name.
         _ = Setting::string("sasl.oauthbearer.expected.issuer");
 
+        /// Admits tokens for any audience while `sasl.oauthbearer.expected.audience` is not set, and ends the warning about that.
+        _ = Setting::boolean("sasl.oauthbearer.allow.unverified.audience").default("false").hidden();
+
+        /// Ends the warning that `sasl.oauthbearer.expected.issuer` is not set.
+        _ = Setting::boolean("sasl.oauthbearer.allow.unverified.issuer").default("false").hidden();
+
         /// Scopes of which a token must have all.
         _ = Setting::list("sasl.oauthbearer.expected.scope").default("").ours();
 

@@ -43,3 +43,27 @@ fn a_client_needs_the_right_password_and_a_trusted_certificate() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn a_node_starts_and_tells_of_listeners_that_admit_nobody_or_too_many() -> Result<()> {
+    let [plain, closed, lax] = [free_port()?, free_port()?, free_port()?].map(|port| format!("127.0.0.1:{port}"));
+    let mut jaas = NamedTempFile::new()?;
+    writeln!(jaas, "KafkaClient {{ PlainLoginModule required user_a=b; }};")?;
+    let broker = Launcher::default()
+        .listen_at(plain.parse()?)
+        .setting("listeners", format!("PLAINTEXT://{plain},CLOSED://{closed},LAX://{lax}"))
+        .setting("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CLOSED:SASL_PLAINTEXT,LAX:SASL_PLAINTEXT")
+        .variable("KAFKA_JMX_OPTS", &format!("-Djava.security.auth.login.config={}", jaas.path().display()))
+        .setting("listener.name.closed.sasl.enabled.mechanisms", "PLAIN")
+        .setting("listener.name.lax.sasl.enabled.mechanisms", "OAUTHBEARER")
+        // The node's own port, where no keys are to be had.
+        .setting("sasl.oauthbearer.jwks.endpoint.url", format!("http://{plain}/keys"))
+        .setting("sasl.oauthbearer.expected.audience", "ottla")
+        .start()?;
+    broker.wait_for_log("nobody can log in at listener CLOSED");
+    broker.wait_for_log(&format!("the section KafkaServer of the JAAS file {}", jaas.path().display()));
+    broker.wait_for_log("listener LAX expects no issuer");
+    let described = OttlaCli::new(&plain).run_to_end(&["cluster", "describe"], b"")?.stdout;
+    assert!(described.contains("- on broker 1, listener LAX expects no issuer"), "{described}");
+    Ok(())
+}

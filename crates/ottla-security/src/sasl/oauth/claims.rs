@@ -15,6 +15,8 @@ pub(super) struct Expectations {
     issuer: Option<String>,
     /// A token must name one of them.
     audiences: Vec<String>,
+    /// True if there are no `audiences`, and the operator has said that any will do.
+    takes_any_audience: bool,
     /// A token must have all of them.
     scopes: Vec<String>,
     scope_claim: String,
@@ -25,9 +27,11 @@ pub(super) struct Expectations {
 impl Expectations {
     pub(super) fn new(settings: Settings<'_>) -> Expectations {
         let skew = settings.duration("sasl.oauthbearer.clock.skew.seconds", Duration::from_secs).unwrap_or(SKEW);
+        let audiences = settings.list("sasl.oauthbearer.expected.audience");
         Expectations {
             issuer: settings.get("sasl.oauthbearer.expected.issuer").map(str::to_owned),
-            audiences: settings.list("sasl.oauthbearer.expected.audience"),
+            takes_any_audience: audiences.is_empty() && allows_unverified(settings, "audience"),
+            audiences,
             scopes: settings.list("sasl.oauthbearer.expected.scope"),
             scope_claim: settings.get("sasl.oauthbearer.scope.claim.name").unwrap_or("scope").to_owned(),
             subject_claim: settings.get("sasl.oauthbearer.sub.claim.name").unwrap_or("sub").to_owned(),
@@ -48,7 +52,7 @@ impl Expectations {
         let has_issuer = self.issuer.as_ref().is_none_or(|issuer| claims["iss"] == *issuer);
         demand(has_issuer, "the token's issuer is not sasl.oauthbearer.expected.issuer")?;
         // A token that names an audience is for nobody else, also if the listener expects none.
-        let is_for_all = self.audiences.is_empty() && claims["aud"].is_null();
+        let is_for_all = self.takes_any_audience || (self.audiences.is_empty() && claims["aud"].is_null());
         let is_for_us = texts(&claims["aud"]).any(|named| self.audiences.iter().any(|own| own == named));
         demand(is_for_all || is_for_us, "the token's audience is not in sasl.oauthbearer.expected.audience")?;
         let scopes: Vec<_> = texts(&claims[&self.scope_claim]).flat_map(str::split_whitespace).collect();
@@ -59,6 +63,19 @@ impl Expectations {
         demand(!subject.trim().is_empty(), "the token lacks the claim of sasl.oauthbearer.sub.claim.name")?;
         Ok(Identity { expires_at: Some(end), ..Identity::of_user(subject) })
     }
+}
+
+/// Those of `issuer` and `audience` that are neither expected nor waived by the operator.
+pub(in crate::sasl) fn unverified_claims(settings: Settings<'_>) -> Vec<&'static str> {
+    let Expectations { issuer, audiences, .. } = Expectations::new(settings);
+    let claims = [("issuer", issuer.is_some()), ("audience", !audiences.is_empty())].into_iter();
+    claims.filter(|(name, is_expected)| !is_expected && !allows_unverified(settings, name)).map(|it| it.0).collect()
+}
+
+fn allows_unverified(settings: Settings<'_>, claim: &str) -> bool {
+    settings
+        .get(&format!("sasl.oauthbearer.allow.unverified.{claim}"))
+        .is_some_and(|it| it.eq_ignore_ascii_case("true"))
 }
 
 /// The time in a claim, which counts seconds.
@@ -109,6 +126,13 @@ mod tests {
             assert!(check(&[setting], json!({})).contains(setting.0));
         }
         assert!(check(&[], json!({"aud": "another service"})).contains("expected.audience"));
+    }
+
+    #[test]
+    fn an_unverified_audience_may_be_any_unless_one_is_expected() {
+        let (allowed, claims) = (("allow.unverified.audience", "true"), json!({"aud": "another service"}));
+        assert_eq!(check(&[allowed], claims.clone()), "User:alice");
+        assert!(check(&[allowed, ("expected.audience", "a")], claims).contains("expected.audience"));
     }
 
     #[test]

@@ -20,6 +20,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use self::claims::Expectations;
+pub(super) use self::claims::unverified_claims;
 use self::keys::Keys;
 pub(super) use self::tokens::Tokens;
 use super::{Error, Identity, Refusal, Settings, jaas, scram};

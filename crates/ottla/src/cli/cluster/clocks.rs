@@ -5,8 +5,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use ottla_base::{Clock as _, SystemClock};
 use ottla_net::{BrokerError, Topics, timer};
-use ottla_protocol::BrokerClock;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest};
+use ottla_protocol::{BrokerClock, BrokerProblems};
 use serde::Serialize;
 
 use super::describe::{Broker, VERSIONS};
@@ -29,36 +29,37 @@ pub(super) struct Clock {
     pub(super) error_ms: i64,
 }
 
-/// Asks all brokers that are not fenced for their time. Returns those that cannot be reached from here.
+/// Asks all brokers that are not fenced for their time, with which they tell their own problems. Returns those that cannot be
+/// reached from here.
 pub(super) async fn clocks(session: &Session, brokers: &mut [Broker]) -> Vec<i32> {
     // The client learns the brokers' addresses from the metadata.
     let only_one = session.cluster.metadata(Topics::None).await.is_ok_and(|it| it.brokers.len() == 1);
-    let ask = async |broker: &mut Broker| match timer::timeout(TIMEOUT, clock(session, broker.broker, only_one)).await {
-        Ok(Ok(clock)) => {
-            broker.clock = clock;
-            None
-        }
-        Ok(Err(_)) | Err(_) => Some(broker.broker),
+    let ask = async |broker: &mut Broker| {
+        let answered = timer::timeout(TIMEOUT, ask_broker(session, broker, only_one)).await;
+        (!matches!(answered, Ok(Ok(())))).then_some(broker.broker)
     };
     let asked = brokers.iter_mut().filter(|broker| !broker.fenced).map(ask);
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-async fn clock(session: &Session, broker: i32, only_one: bool) -> anyhow::Result<Option<Clock>> {
+async fn ask_broker(session: &Session, broker: &mut Broker, only_one: bool) -> anyhow::Result<()> {
     let client = match only_one {
         // The only broker is the one that responds, whatever address it advertises.
         true => Some(session.cluster.any().await?),
-        false => session.cluster.broker(BrokerId(broker)).await?,
+        false => session.cluster.broker(BrokerId(broker.broker)).await?,
     };
-    let Some(client) = client else { return Ok(None) };
+    let Some(client) = client else { return Ok(()) };
     let own = SystemClock::new();
     let sent = own.wall().0;
     let response = match client.call(VERSIONS, &DescribeClusterRequest::default()).await {
-        Err(BrokerError::NotServed { .. }) => return Ok(None),
+        Err(BrokerError::NotServed { .. }) => return Ok(()),
         response => response?,
     };
     let error_ms = (own.wall().0 - sent) / 2;
-    Ok(BrokerClock::of(&response).map(|BrokerClock(time)| Clock { ahead_ms: time.0 - sent - error_ms, error_ms }))
+    broker.clock =
+        BrokerClock::of(&response).map(|BrokerClock(time)| Clock { ahead_ms: time.0 - sent - error_ms, error_ms });
+    broker.problems = BrokerProblems::of(&response).0;
+    Ok(())
 }
 
 /// The two brokers whose clocks differ most, with the difference, if that is a second or more.

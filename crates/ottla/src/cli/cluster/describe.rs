@@ -63,6 +63,9 @@ pub(super) struct Broker {
     /// The broker's clock; `None` if it does not tell the time.
     #[serde(flatten)]
     pub(super) clock: Option<Clock>,
+    /// The problems that the broker finds in its own settings.
+    #[serde(skip)]
+    pub(super) problems: Vec<String>,
 }
 
 pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
@@ -88,6 +91,7 @@ async fn describe_all(session: &Session) -> anyhow::Result<Description> {
             rack: broker.rack.as_ref().map(|rack| rack.to_string()),
             fenced: broker.is_fenced,
             clock: None,
+            problems: Vec::new(),
         })
         .collect();
     brokers.sort_by_key(|broker| broker.broker);

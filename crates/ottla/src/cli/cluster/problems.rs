@@ -1,6 +1,6 @@
 //! What is not healthy in a cluster, in words that say what to do.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_net::Topics;
 use ottla_protocol::messages::BrokerId;
@@ -122,7 +122,20 @@ pub(super) fn problems(
             difference.as_secs_f64()
         ));
     }
+    problems.extend(of_settings(brokers));
     problems
+}
+
+/// The problems that brokers tell of themselves. Those that have the same one share it.
+fn of_settings(brokers: &[Broker]) -> Vec<String> {
+    let mut ids_by_problem = BTreeMap::<&String, Vec<i32>>::new();
+    for broker in brokers {
+        broker.problems.iter().for_each(|problem| ids_by_problem.entry(problem).or_default().push(broker.broker));
+    }
+    let line = |(problem, ids): (&String, Vec<i32>)| {
+        format!("on {} {}, {problem}", if ids.len() == 1 { "broker" } else { "brokers" }, list(&ids))
+    };
+    ids_by_problem.into_iter().map(line).collect()
 }
 
 fn silent_controllers(quorum: &quorum::Description) -> Vec<String> {
@@ -153,7 +166,15 @@ pub(super) fn first_few(all: &[impl ToString]) -> String {
 /// A broker that is there.
 #[cfg(test)]
 pub(super) fn broker(id: i32) -> Broker {
-    Broker { broker: id, host: format!("b{id}"), port: 9092, rack: None, fenced: false, clock: None }
+    Broker {
+        broker: id,
+        host: format!("b{id}"),
+        port: 9092,
+        rack: None,
+        fenced: false,
+        clock: None,
+        problems: Vec::new(),
+    }
 }
 
 #[cfg(test)]
@@ -187,6 +208,13 @@ mod tests {
         let controllers = vec![controller(1, Some(0)), controller(2, Some(400))];
         let quorum = Some(quorum::Description { active: 1, epoch: 1, high_watermark: 1, controllers });
         assert_eq!(problems(&[broker(1), broker(2)], &[], Ok(&quorum), &partitions), [""; 0]);
+    }
+
+    #[test]
+    fn brokers_with_the_same_problem_share_a_line() {
+        let with = |id, problem: &str| Broker { problems: vec![problem.to_owned()], ..broker(id) };
+        let found = problems(&[with(1, "a"), with(2, "b"), with(3, "a")], &[], Ok(&None), &Partitions::default());
+        assert_eq!(found, [format!("on brokers {}, a", list(&[1, 3])), "on broker 2, b".to_owned()]);
     }
 
     #[test]

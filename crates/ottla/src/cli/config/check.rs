@@ -63,16 +63,20 @@ pub(super) fn run(check: &Check) -> anyhow::Result<()> {
 
 impl Report {
     fn of(examination: &Examination) -> Report {
+        let mut warnings = Warning::lines(&examination.all_warnings());
         let errors = match examination.clone().into_configuration() {
-            Ok(loaded) => [ottla_node::tls_errors, ottla_node::sasl_errors, initial_user_errors]
-                .map(|find| find(&loaded.broker, &loaded.layers))
-                .concat(),
+            Ok(loaded) => {
+                warnings.extend(ottla_node::security_warnings(&loaded.broker, &loaded.layers));
+                [ottla_node::tls_errors, ottla_node::sasl_errors, initial_user_errors]
+                    .map(|find| find(&loaded.broker, &loaded.layers))
+                    .concat()
+            }
             Err(_) => examination.errors.iter().map(ToString::to_string).collect(),
         };
         Report {
             starts: errors.is_empty(),
             settings: examination.changes().into_iter().map(Setting::of).collect(),
-            warnings: Warning::lines(&examination.all_warnings()),
+            warnings,
             overridden: Warning::lines(&examination.overridden),
             errors,
         }

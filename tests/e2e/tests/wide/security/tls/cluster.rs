@@ -100,6 +100,8 @@ fn nodes_with_mutual_tls_replicate_notice_a_death_and_keep_a_stranger_out() {
     assert!(read == lines, "{} records", read.len());
 
     let other = Authority::new();
+    std::fs::copy(other.issue("node-2").keystore, nodes.authority.path().with_file_name("node-2.pem")).unwrap();
+    nodes.running[&2].wait_for_log("earlier certificates: other nodes would reject this one");
     nodes.spawn(5, &["SSL"], &["CONTROLLER"], &format!("{settings}\n{}", other.issue("node-5").settings().join("\n")));
     nodes.running[&2].wait_for_log("at listener CONTROLLER, its certificate is from no authority");
     assert!(!nodes.running[&5].stderr().contains("listening on"));

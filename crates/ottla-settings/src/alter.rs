@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::broker::BrokerSettings;
 use crate::error::{Error, Origin};
 use crate::layers::{Layers, View, invalid};
+use crate::providers::PROVIDERS;
 use crate::rules::{broker_conflicts, broker_consequences, topic_conflicts, topic_consequences};
 use crate::spec::{Kind, Setting, Update};
 use crate::table::reasons::NO_SUCH_SETTING;
@@ -245,6 +246,9 @@ impl Owner {
         // The controller reads this one from the metadata.
         if name == "cordoned.log.dirs" && matches!(text.trim(), "*" | "") {
             return None;
+        }
+        if name.starts_with(PROVIDERS) {
+            return Some("config providers fill in only the values that a node is started with");
         }
         if self.setting(layers, name).is_some_and(|setting| setting.name.starts_with("sasl.")) {
             return Some("a node takes the settings of SASL from its own configuration, when it starts");

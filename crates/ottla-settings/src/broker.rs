@@ -122,6 +122,11 @@ impl BrokerSettings {
         self.protocol(listener).is_some_and(SecurityProtocol::has_tls)
     }
 
+    /// The names of the listeners that this node has or connects to, and whose protocol is `wanted`.
+    pub(crate) fn listeners_with(&self, wanted: fn(SecurityProtocol) -> bool) -> Vec<String> {
+        self.listener_names().into_iter().filter(|name| self.protocol(name).is_some_and(wanted)).collect()
+    }
+
     /// The directory of the metadata log.
     pub fn metadata_log_dir(&self) -> &std::path::Path {
         let first_log_dir = self.storage.log_dirs.first().expect("log.dirs names at least one path");

@@ -5,7 +5,7 @@
 //! `listeners`, the node listens on every address, at the ports of `KAFKA_ADVERTISED_LISTENERS`. Variables with the same
 //! prefix that belong to the image's scripts or to clients are ignored.
 //!
-//! The names of bitnami's image, `KAFKA_CFG_LOG_RETENTION_MS`, are read too.
+//! The names of bitnami's image, `KAFKA_CFG_LOG_RETENTION_MS`, are read too. `bitnami.rs` has its variables for users and TLS.
 //!
 //! Source: Kafka `KafkaDockerWrapper.getServerConfigsFromEnv`, and `configure` among the image's scripts.
 

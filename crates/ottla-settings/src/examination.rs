@@ -3,19 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 
+use crate::bitnami;
 use crate::broker::BrokerSettings;
-use crate::environment::{Environment, OF_CLIENT, listeners_as_advertised};
+use crate::environment::Environment;
 use crate::error::{Error, Errors, Origin};
+use crate::files::{Files, FilesInMemory};
 use crate::layers::{Layer, Layers, RawValue, View, invalid};
 use crate::load::{Configuration, PropertiesFile};
+use crate::protection::is_critical;
+use crate::providers::Variables;
 use crate::rules::{self, Values};
 use crate::sources::Sources;
 use crate::spec::{Scope, Setting};
 use crate::table::Table;
-use crate::table::prefixed_names::split_listener;
 use crate::table::reasons::NO_SUCH_SETTING;
 use crate::table::retired::retired;
-use crate::typed::SecurityProtocol;
 use crate::value::Value;
 use crate::warning::Warning;
 
@@ -24,6 +26,8 @@ use crate::warning::Warning;
 pub struct Examination {
     /// The configured settings that have no effect, or another one than their operator may expect.
     pub warnings: Vec<Warning>,
+    /// The warnings that fail `config check`: misspelt names in the file, and restrictions that are not served.
+    pub mistakes: Vec<Warning>,
     /// The configured settings that have no effect, and have their default. Nobody misses anything, so no start warns.
     pub without_loss: Vec<Warning>,
     /// The configured values that have no effect because a stronger source has another. This is what layers are for, so no start warns.
@@ -32,42 +36,54 @@ pub struct Examination {
     /// each other, and values that ask for what is not served yet.
     pub errors: Vec<Error>,
     /// The values without errors.
-    layers: Layers,
+    pub(crate) layers: Layers,
+    /// The names whose values have a placeholder that is not filled in, each with the reason.
+    pub(crate) unresolved: BTreeMap<String, String>,
     /// `node.id` or `broker.id` if it has the value that was configured for the other.
     copied_id: Option<&'static str>,
     broker: Option<BrokerSettings>,
 }
 
 impl Examination {
-    /// Reads the sources, weakest first: `file`; `variables`, the process's environment, of which only variables that begin with `KAFKA_`
-    /// are read, as in the apache/kafka image; `overrides`, each `name=value`. If a source has several values for one name, the last one
-    /// counts.
-    ///
-    /// An unknown name that resembles no setting is only a warning in a file and in the environment: plug-ins read settings of their own,
-    /// and clients use variables that begin with `KAFKA_` too.
+    /// [`Examination::with_files`] on a machine without files.
     pub fn new(
         file: Option<PropertiesFile<'_>>,
         variables: impl IntoIterator<Item = (OsString, OsString)>,
         overrides: &[String],
     ) -> Examination {
-        let table = Table::new();
+        Examination::with_files(file, variables, overrides, &FilesInMemory(&[]))
+    }
+
+    /// Reads the sources, weakest first: `file`; `variables`, the process's environment, of which those that begin with `KAFKA_` are
+    /// settings, as in the apache/kafka image; `overrides`, each `name=value`. If a source has several values for one name, the last one
+    /// counts. Config providers take their values from `variables` and `files`.
+    ///
+    /// An unknown name is only a warning in a file and in the environment, unless security or retention is at stake: Kafka ignores it,
+    /// plug-ins read settings of their own, and clients use variables that begin with `KAFKA_` too.
+    pub fn with_files(
+        file: Option<PropertiesFile<'_>>,
+        variables: impl IntoIterator<Item = (OsString, OsString)>,
+        overrides: &[String],
+        files: &dyn Files,
+    ) -> Examination {
+        let (table, variables) = (Table::new(), Variables::from_iter(variables));
         let mut sources = Sources::new(&table);
         if let Some(file) = file {
             sources.add_file(file);
         }
-        sources.add_environment(Environment::read(variables));
-        let listeners = sources.layer.get("advertised.listeners").and_then(listeners_as_advertised);
+        sources.add_environment(Environment::read(variables.clone()));
         overrides.iter().for_each(|text| sources.add_override(text));
-        let Sources { layer: mut statics, overridden, warnings, errors, .. } = sources;
-        if let Some(listeners) = listeners.filter(|_| !is_controller_only(&statics)) {
-            statics.entry("listeners".to_owned()).or_insert(listeners);
-        }
+        sources.merge(&variables, files);
+        bitnami::translate(&mut sources, files);
+        let Sources { layer: mut statics, unresolved, overridden, warnings, errors, .. } = sources;
         let mut examination = Examination {
             warnings,
+            mistakes: Vec::new(),
             without_loss: Vec::new(),
             overridden,
             errors,
             layers: Layers::default(),
+            unresolved,
             copied_id: None,
             broker: None,
         };
@@ -80,6 +96,7 @@ impl Examination {
         examination.layers = Layers::of_static(statics);
         examination.resolve(&Layers::of_static(configured));
         examination.warnings.sort_by_key(|warning| warning.origin.order());
+        examination.mistakes.sort_by_key(|warning| warning.origin.order());
         examination.overridden.sort_by_key(|warning| warning.origin.order());
         examination.errors.sort_by_key(|error| error.origin().map_or((u8::MAX, 0), Origin::order));
         examination
@@ -125,12 +142,24 @@ impl Examination {
     fn check_each(&mut self, table: &Table, statics: &Layer) -> BTreeSet<String> {
         let mut refused = BTreeSet::new();
         for (name, value) in statics {
+            // The check of protection knows whether a secret is in use.
+            let is_plain = |setting: &Setting| setting.without_effect.is_none() && !setting.is_sensitive();
+            if let Some(why) =
+                self.unresolved.get(name).filter(|_| table.broker_or_prefixed(name).is_some_and(is_plain))
+            {
+                let statement = format!("has a placeholder that is not filled in: {why}");
+                self.warnings.push(Warning { name: name.clone(), statement, origin: value.origin.clone() });
+            }
             let is_default = |setting: &Setting| setting.parse(&value.text) == Ok(setting.default_value());
             match check(table, name, value) {
                 Verdict::Accepted(warning) if table.broker(name).is_some_and(is_default) => {
                     self.without_loss.extend(warning)
                 }
                 Verdict::Accepted(warning) => self.warnings.extend(warning),
+                Verdict::Misspelt(warning) => {
+                    self.warnings.push(warning.clone());
+                    self.mistakes.push(warning);
+                }
                 Verdict::Refused(error) => {
                     self.errors.push(error);
                     refused.insert(name.clone());
@@ -138,42 +167,6 @@ impl Examination {
             }
         }
         refused
-    }
-
-    /// Warns of settings of TLS or SASL that no listener uses: their operator may believe that connections are protected.
-    fn check_security(&mut self, broker: &BrokerSettings) {
-        let with = |has: fn(SecurityProtocol) -> bool| -> Vec<_> {
-            broker.listener_names().into_iter().filter(|name| broker.protocol(name).is_some_and(has)).collect()
-        };
-        let (with_tls, with_sasl) = (with(SecurityProtocol::has_tls), with(SecurityProtocol::has_sasl));
-        for (name, RawValue { text, origin }) in &self.layers.statics {
-            let setting = self.layers.table.broker_or_prefixed(name);
-            let Some(setting) = setting.filter(|setting| setting.without_effect.is_none()) else { continue };
-            let (kind, listeners) = match setting.name.split_once('.') {
-                Some(("ssl", _)) => ("TLS", &with_tls),
-                // Users are added to the cluster, whatever this node's listeners are.
-                Some(("sasl", rest)) if rest != "scram.initial.users" => ("SASL", &with_sasl),
-                _ => continue,
-            };
-            let why = match split_listener(name) {
-                _ if listeners.is_empty() => format!("no listener has {kind}"),
-                Some((listener, _)) if !listeners.contains(&listener.to_uppercase()) => {
-                    format!("no listener of this name has {kind}")
-                }
-                _ => continue,
-            };
-            let is_default = setting.parse(text) == Ok(setting.default_value());
-            let list = if is_default { &mut self.without_loss } else { &mut self.warnings };
-            list.push(Warning::without_effect(name, &why, origin.clone()));
-        }
-        // To leave out a misspelt demand for certificates would let everybody in.
-        let is_misspelt = |it: &mut Warning| {
-            !with_tls.is_empty() && it.name == "ssl.client.auth" && it.statement.ends_with(OF_CLIENT)
-        };
-        for Warning { origin, .. } in self.warnings.extract_if(.., is_misspelt) {
-            self.errors
-                .push(Error::Syntax { origin, what: "the value must be required, requested or none".to_owned() });
-        }
     }
 
     /// Checks the values together. `configured` also has those that are not allowed: what contradicts them is left out, since it may be
@@ -192,7 +185,7 @@ impl Examination {
                 self.warnings.extend(broker.unasked_bootstrap_server(values));
                 self.warnings.extend(broker.reach_warnings(values));
                 self.warnings.extend(broker.yield_default_admin_port(values));
-                self.check_security(&broker);
+                self.check_protection(&broker);
                 self.warnings.retain(|warning| conflicts.iter().all(|conflict| conflict.name != warning.name));
                 self.errors.extend(conflicts.into_iter().map(|conflict| Error::Conflict(conflict.message)));
                 self.broker = Some(broker);
@@ -219,6 +212,8 @@ pub struct Change {
 enum Verdict {
     /// The value does not prevent a start.
     Accepted(Option<Warning>),
+    /// The same, but the value was meant to have an effect.
+    Misspelt(Warning),
     Refused(Error),
 }
 
@@ -242,12 +237,15 @@ fn check(table: &Table, name: &str, value: &RawValue) -> Verdict {
     if let Some(why) = retired(name) {
         return Verdict::Accepted(without_effect(why));
     }
-    match (origin, table.meant_by(name, origin)) {
-        (Origin::Environment { .. }, Some(meant)) => Verdict::Accepted(without_effect(&format!(
-            "no setting has this name (did you mean {}?)",
-            origin.name_of(meant)
-        ))),
+    let is_at_stake = || table.meant_by(name, origin).and_then(|meant| table.broker(meant)).is_some_and(is_critical);
+    let misspelt = |meant: &str| {
+        let why = format!("no setting has this name (did you mean {}?)", origin.name_of(meant));
+        Warning::without_effect(name, &why, origin.clone())
+    };
+    match (origin, table.intended(name, origin)) {
         (Origin::Environment { .. } | Origin::File { .. }, None) => Verdict::Accepted(without_effect(NO_SUCH_SETTING)),
+        (Origin::Environment { .. }, Some((meant, _))) => Verdict::Accepted(Some(misspelt(&meant))),
+        (Origin::File { .. }, Some((meant, _))) if !is_at_stake() => Verdict::Misspelt(misspelt(&meant)),
         _ => Verdict::Refused(table.unknown_broker_setting(name, origin)),
     }
 }
@@ -265,12 +263,6 @@ fn shadowed(table: &Table, statics: &Layer) -> Vec<Warning> {
         }
     }
     shadowed
-}
-
-/// True if the node is a controller only. For such a node the apache/kafka image derives no `listeners` from the advertised
-/// ones.
-fn is_controller_only(statics: &Layer) -> bool {
-    statics.get("process.roles").is_some_and(|roles| roles.text.trim() == "controller")
 }
 
 /// Copies a value of `node.id` or `broker.id` to the other name if that is not set (Kafka `KafkaConfig.populateSynonyms`). Returns that
@@ -326,10 +318,10 @@ mod tests {
     #[test]
     fn contradictions_are_reported_beside_refused_values() {
         let file =
-            "num.partitions=zero\nlisteners=PLAINTEXT://:1\nadvertised.listeners=OTHER://a:1\nlog.segment.byte=1";
+            "num.partitions=zero\nlisteners=PLAINTEXT://:1\nadvertised.listeners=OTHER://a:1\nlog.retention.byte=1";
         let expected = [
             "server.properties:1: Invalid value zero for configuration num.partitions: Not a number of type INT",
-            "server.properties:4: Unknown broker config name: log.segment.byte (did you mean log.segment.bytes?)",
+            "server.properties:4: Unknown broker config name: log.retention.byte (did you mean log.retention.bytes?)",
             "server.properties:3: advertised.listeners: OTHER is not one of listeners",
         ];
         assert_eq!(texts(&examine(file, &[], &[]).errors), expected);
@@ -427,13 +419,18 @@ mod tests {
 
     /// Settings of plug-ins, and those of clients that people add to a broker's file, do not stop Kafka either.
     #[test]
-    fn unknown_names_in_a_file_stop_a_start_only_if_they_resemble_a_setting() {
+    fn unknown_names_in_a_file_stop_a_start_only_if_they_resemble_a_setting_of_security_or_retention() {
         let file = "num.partitions=1\nldap.search.mode=GROUPS\nmax.request.size=1048576\nsecurity.protocol=PLAINTEXT";
         let expected = "server.properties:2,3,4: ldap.search.mode, max.request.size, security.protocol have no effect: Apache Kafka's \
             brokers have no such setting";
         assert_eq!(Warning::lines(&examine(file, &[], &[]).warnings), [expected]);
-        for refused in ["auto.create.topics=false", "log.retention.size=1", "replication.factor=1"] {
+        for refused in ["log.retention.size=1", "cleanup.policy=compact", "super.user=User:a", "ssl.clientauth=none"] {
             assert_eq!(examine(refused, &[], &[]).errors.len(), 1, "{refused}");
+        }
+        for misspelt in ["auto.create.topics=false", "replication.factor=1", "listener.name.a.max.conections=1"] {
+            let examination = examine(&format!("node.id=1\n{misspelt}"), &[], &[]);
+            assert_eq!((examination.errors.len(), examination.mistakes.len()), (0, 1), "{misspelt}");
+            assert!(examination.warnings[0].statement.contains("did you mean"), "{misspelt}");
         }
         assert_eq!(examine("", &[], &["max.request.size=1"]).errors.len(), 1);
     }
@@ -443,8 +440,7 @@ mod tests {
         let examination = examine("# a client\nbootstrap.servers=localhost:9092\ngroup.id=a", &[], &[]);
         let expected = "server.properties:2: this file is not for a broker: no name in it is a broker's setting";
         assert_eq!((texts(&examination.errors), examination.warnings), (vec![expected.to_owned()], Vec::new()));
-        assert_eq!(examine("log.segment.byte=1", &[], &[]).errors.len(), 1);
-        assert!(examine("log.segment.byte=1", &[], &[]).errors[0].to_string().contains("did you mean"));
+        assert!(warnings("log.segment.byte=1", &[])[0].ends_with("(did you mean log.segment.bytes?)"));
     }
 
     #[test]

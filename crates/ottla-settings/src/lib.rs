@@ -7,7 +7,9 @@
 //! to the file of `table` whose subject it belongs to.
 //!
 //! - `examination.rs`: reads and checks a configuration. `sources.rs` lays its sources over each other, `properties.rs` and `text.rs` read
-//!   a file, and `environment.rs` reads variables.
+//!   a file, and `environment.rs` reads variables. `bitnami.rs` and `listener_variables.rs` read those of Bitnami's image.
+//! - `providers.rs`: config providers, which fill in placeholders from variables and from [`Files`]. `quotes.rs`: quotes around values.
+//! - `protection.rs`: settings that ask for security and would have no effect.
 //! - `rules/`: settings that contradict each other, and values with consequences. `listeners.rs`: the same for addresses.
 //! - `membership.rs`: the node's place in its cluster.
 //! - `layers.rs`: the layers of values. `broker.rs` and `topic.rs` resolve the settings of a node and of a topic from them.
@@ -24,21 +26,27 @@
 //! environment; a topic is known here only by its configs, which are strings.
 
 mod alter;
+mod bitnami;
 mod broker;
 mod describe;
 mod environment;
 mod error;
 mod examination;
+mod files;
 mod group;
 #[cfg(test)]
 mod kafka_test;
 mod layers;
+mod listener_variables;
 mod listeners;
 mod live;
 mod load;
 mod membership;
 mod pattern;
 mod properties;
+mod protection;
+mod providers;
+mod quotes;
 mod reference;
 mod rules;
 mod security_properties;
@@ -46,6 +54,8 @@ mod sources;
 mod spec;
 mod subscription;
 mod table;
+#[cfg(test)]
+mod testing;
 mod text;
 mod topic;
 mod typed;
@@ -61,6 +71,7 @@ pub use describe::{
 pub use environment::jaas_file_setting;
 pub use error::{Error, Errors, Origin};
 pub use examination::{Change, Examination};
+pub use files::Files;
 pub use group::GroupTimes;
 pub use layers::{Layers, Source};
 pub use listeners::{DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT};

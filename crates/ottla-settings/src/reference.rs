@@ -19,8 +19,7 @@ any time. A broker's setting is read at the start only, unless its entry says ot
 
 Where a default is not Kafka's, the entry says why; settings marked *ours* are unknown to Kafka; settings marked
 *no effect* are accepted and change nothing, with a warning unless they have their default. So are a listener's own
-settings (`listener.name.internal.` and a name of below) and those of plug-ins (`config.providers.`, `rsm.config.`,
-`rlmm.config.`).
+settings (`listener.name.internal.` and a name of below) and those of plug-ins (`rsm.config.`, `rlmm.config.`).
 ";
 
 const RETIRED_HEAD: &str = "

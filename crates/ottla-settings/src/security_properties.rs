@@ -1,9 +1,13 @@
 //! [`Properties`]: the settings of one listener or of a client, which have the same names for TLS and SASL.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fmt;
 
+use crate::files::Files;
 use crate::layers::Layers;
+use crate::providers::{Filled, Providers, Variables};
+use crate::quotes::without_quotes;
 use crate::table::prefixed_names::split_listener;
 
 /// Configured values by name, without defaults. `Debug` shows none of them.
@@ -15,6 +19,26 @@ pub struct Properties {
 }
 
 impl Properties {
+    /// The settings of a client, read as a node reads its own: config providers fill in placeholders, and quotes around values are left
+    /// out. The last value of a name counts. Errors: providers are named, and leave a placeholder in a setting of TLS or SASL.
+    pub fn of_client(
+        settings: impl IntoIterator<Item = (String, String)>,
+        variables: impl IntoIterator<Item = (OsString, OsString)>,
+        files: &dyn Files,
+    ) -> Result<Properties, String> {
+        let (settings, variables) = (BTreeMap::from_iter(settings), Variables::from_iter(variables));
+        let providers = Providers::new(settings.iter().map(|(name, text)| (&**name, &**text)), &variables, files);
+        let read = |(name, text): (&String, &String)| {
+            let Filled { text, unresolved } = providers.fill_in(text);
+            let is_needed = !providers.declared.is_empty() && (name.starts_with("ssl.") || name.starts_with("sasl."));
+            match unresolved.filter(|_| is_needed) {
+                Some(why) => Err(format!("{name} has a placeholder that is not filled in: {why}")),
+                None => Ok((name.clone(), without_quotes(name, &text).unwrap_or(&text).to_owned())),
+            }
+        };
+        settings.iter().map(read).collect()
+    }
+
     /// The value without the blanks around it; `None` if it is not set or empty.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.text(name).filter(|text| !text.is_empty())
@@ -75,6 +99,28 @@ impl fmt::Debug for Properties {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+    use crate::files::FilesInMemory;
+
+    #[test]
+    fn a_clients_settings_are_read_as_a_nodes() {
+        let read = |username: &str| {
+            let settings = [
+                ("config.providers", "env"),
+                ("config.providers.env.class", "org.apache.kafka.common.config.provider.EnvVarConfigProvider"),
+                ("security.protocol", "\"SASL_SSL\""),
+                ("sasl.username", username),
+                ("sasl.password", "'a'"),
+            ];
+            let settings = settings.map(|(name, text)| (name.to_owned(), text.to_owned()));
+            Properties::of_client(settings, [("USER".into(), "ida".into())], &FilesInMemory(&[]))
+        };
+        let properties = read("${env:USER}").unwrap();
+        let values = ["security.protocol", "sasl.username", "sasl.password"].map(|name| properties.get(name).unwrap());
+        assert_eq!(values, ["SASL_SSL", "ida", "'a'"]);
+        assert!(read("${env:NONE}").unwrap_err().ends_with("NONE is not set"));
+    }
+
     #[test]
     fn a_listeners_own_value_wins_also_over_a_stronger_layer() {
         let layers = crate::load(None, &["listener.name.a.ssl.key.password=own".to_owned()]).unwrap().layers;

@@ -3,6 +3,7 @@
 //! Most settings of topics have a default among the settings of brokers, often under another name: `retention.ms` and `log.retention.ms`.
 //! Either name leads to the other.
 
+use super::prefixed_names::split_listener;
 use super::retired::{retired, retired_from_topics};
 use super::{NAME_BYTES_MAX, Table};
 use crate::error::{Error, Origin};
@@ -25,6 +26,13 @@ const CLIENT_NAMES: &[&str] = &[
     "send.buffer.bytes",
     "session.timeout.ms",
     "transaction.timeout.ms",
+];
+
+/// Names that other programs have for settings of security, each with Kafka's.
+const OTHER_NAMES: &[(&str, &str)] = &[
+    ("authorizer.class", "authorizer.class.name"),
+    ("ssl.client.authentication", "ssl.client.auth"),
+    ("tls.client.auth", "ssl.client.auth"),
 ];
 
 impl Table {
@@ -55,6 +63,19 @@ impl Table {
     pub(crate) fn meant_by(&self, name: &str, origin: &Origin) -> Option<&'static str> {
         let share = if matches!(origin, Origin::Environment { .. }) { 5 } else { 3 };
         self.resembling(name, share).filter(|_| !CLIENT_NAMES.contains(&name))
+    }
+
+    /// [`Table::meant_by`], also behind the prefix of a listener and a mechanism: the right name with its prefix, and the setting.
+    pub(crate) fn intended(&self, name: &str, origin: &Origin) -> Option<(String, &'static Setting)> {
+        let rest = split_listener(name).map(|(_, rest)| rest);
+        let behind_mechanism = rest.and_then(|rest| Some(rest.split_once('.')?.1));
+        let meant = |end: &str| {
+            let other = OTHER_NAMES.iter().find(|(other, _)| *other == end).map(|(_, kafkas)| *kafkas);
+            let meant = other.or_else(|| self.meant_by(end, origin))?;
+            Some((edits(end, meant), format!("{}{meant}", &name[..name.len() - end.len()]), meant))
+        };
+        let (_, name, meant) = [rest.or(Some(name)), behind_mechanism].into_iter().flatten().filter_map(meant).min()?;
+        Some((name, self.broker(meant)?))
     }
 
     /// True if `name` is no broker's setting, present, former or misspelt: another program reads it.
@@ -93,7 +114,7 @@ impl Table {
 
 /// The name in `known` that is the fewest edits away from `name`, the first if there are several. `None` if the edits are more than one
 /// `share`th of the known name's length, which is too many for a typing error.
-fn nearest(name: &str, known: impl Iterator<Item = &'static str>, share: usize) -> Option<&'static str> {
+pub(crate) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>, share: usize) -> Option<&'a str> {
     // A client may send a name of any length, and the comparison takes time for each character.
     let name = Some(name).filter(|name| name.len() <= NAME_BYTES_MAX)?.to_lowercase();
     known

@@ -16,7 +16,7 @@ pub(crate) mod consumer_groups;
 pub(crate) mod credentials;
 mod group;
 pub(crate) mod groups;
-mod hints;
+pub(crate) mod hints;
 mod internal;
 mod log_defaults;
 pub(crate) mod metrics;

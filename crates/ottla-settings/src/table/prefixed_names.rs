@@ -2,12 +2,12 @@
 //! settings of plug-ins.
 
 use super::Table;
-use super::reasons::{NO_JVM, NO_PROVIDERS, NO_SUCH_SETTING, NOT_REMOTE};
+use super::reasons::{NO_JVM, NO_SUCH_SETTING, NOT_REMOTE};
 use crate::spec::Setting;
 
 /// The prefix of one listener's value of a setting: `listener.name.internal.ssl.keystore.location`, or with a SASL
 /// mechanism, `listener.name.internal.plain.sasl.jaas.config`.
-const LISTENER_PREFIX: &str = "listener.name.";
+pub(crate) const LISTENER_PREFIX: &str = "listener.name.";
 
 /// The beginnings of the settings that [`Layers::of_listener`](crate::Layers::of_listener) is read for.
 const OF_LISTENERS: &[&str] =
@@ -16,7 +16,6 @@ const OF_LISTENERS: &[&str] =
 /// The prefixes of settings that plug-ins read, each with the reason why it has no effect in Ottla.
 const FOREIGN_PREFIXES: &[(&str, &str)] = &[
     ("client.quota.callback.static.", NO_JVM),
-    ("config.providers.", NO_PROVIDERS),
     ("confluent.", NO_SUCH_SETTING),
     ("cruise.control.metrics.", NO_JVM),
     ("metrics.jmx.", NO_JVM),
@@ -44,16 +43,24 @@ impl Table {
         if let Some((_listener, rest)) = split_listener(name) {
             let of_mechanism = || rest.split_once('.').and_then(|(_mechanism, rest)| self.broker(rest));
             let setting = self.broker(rest).or_else(of_mechanism)?;
-            let is_of_listener = OF_LISTENERS.iter().any(|start| setting.name.starts_with(start));
-            let why = setting.without_effect.or((!is_of_listener).then_some("the value is one for all listeners"));
+            let why =
+                setting.without_effect.or((!is_of_listener(setting)).then_some("the value is one for all listeners"));
             return Some(PrefixedName {
                 setting: Some(setting),
                 why: why.filter(|_| rate_limited_listener(name).is_none()),
             });
         }
+        if name.starts_with("config.providers.") {
+            return Some(PrefixedName { setting: None, why: None });
+        }
         let (_, why) = FOREIGN_PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix))?;
         Some(PrefixedName { setting: None, why: Some(why) })
     }
+}
+
+/// True if each listener may have its own value of `setting`.
+pub(crate) fn is_of_listener(setting: &Setting) -> bool {
+    OF_LISTENERS.iter().any(|start| setting.name.starts_with(start))
 }
 
 /// The listener and the rest of a name that has a listener's prefix.

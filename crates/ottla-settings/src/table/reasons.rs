@@ -8,7 +8,6 @@ pub(super) const NOTHING_TO_SWEEP: &str = "a request that waits leaves nothing t
 pub(super) const NOT_REMOTE: &str = "logs are kept on the broker's own disk";
 pub(super) const NO_GATHERING: &str = "a coordinator appends each operation's few records at once, as they are";
 pub(super) const NO_JVM: &str = "there is no JVM to load Java classes";
-pub(super) const NO_PROVIDERS: &str = "values are not fetched from elsewhere; write them out";
 pub(super) const NO_SAMPLES: &str = "metrics are counted as they happen, not sampled";
 pub(super) const NO_SHARE_GROUPS: &str = "share groups are not served yet";
 pub(super) const NO_STREAMS_GROUPS: &str = "groups of Kafka Streams are not served yet";

@@ -1,6 +1,6 @@
 //! Plug-ins for security, none of which is loaded.
 
-use super::reasons::{NO_JVM, NO_PROVIDERS};
+use super::reasons::NO_JVM;
 use super::settings;
 use crate::spec::Setting;
 
@@ -14,8 +14,7 @@ settings! {
         /// Java classes that bring further cryptographic algorithms.
         _ = Setting::string("security.providers").without_effect(NO_JVM);
 
-        /// Names of the providers that settings may take their values from (KIP-297).
-        _ = Setting::list("config.providers").default("").cluster_wide()
-            .without_effect(NO_PROVIDERS);
+        /// Names of the providers that fill in placeholders in the node's own configuration (KIP-421). Altering it has no effect.
+        _ = Setting::list("config.providers").default("").cluster_wide();
     }
 }

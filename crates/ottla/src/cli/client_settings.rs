@@ -9,6 +9,8 @@ use ottla_security::client::ClientSecurity;
 use ottla_settings::{Properties, decode_text, parse_properties};
 use ottla_storage::disk::{OsDisk, read_file};
 
+use super::config::sources::OsFiles;
+
 /// The variable that names the file if no option does.
 pub(super) const FILE_VARIABLE: &str = "OTTLA_COMMAND_CONFIG";
 
@@ -26,29 +28,45 @@ pub(super) fn read_text(path: &Path) -> anyhow::Result<String> {
     decode_text(&content).with_context(|| format!("{name} is no text"))
 }
 
-/// The names and values in a properties file.
+/// The names and values in a properties file, for a request. Errors: it has lines of PEM, which would be logged and stored as names.
 pub(super) fn read_properties(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+    let properties = read_all_properties(path)?;
+    anyhow::ensure!(
+        !properties.keys().any(|name| name.contains("-----")),
+        "{}: a value in PEM needs \\n\\ at the end of each line but its last",
+        path.display()
+    );
+    Ok(properties)
+}
+
+/// The values of `KAFKA_OPTS`, `file` and `options`, weakest first.
+fn read_sources(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<Vec<(String, String)>> {
+    let jaas_file = std::env::var("KAFKA_OPTS").ok().and_then(|options| ottla_settings::jaas_file_setting(&options));
+    let mut settings = Vec::from_iter(jaas_file);
+    settings.extend(file.map(read_all_properties).transpose()?.unwrap_or_default());
+    settings.extend(options.iter().cloned());
+    Ok(settings)
+}
+
+fn read_all_properties(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     let properties = parse_properties(&read_text(path)?).with_context(|| path.display().to_string())?;
     Ok(properties.into_iter().map(|property| (property.key, property.value.trim().to_owned())).collect())
 }
 
 impl ClientSettings {
-    /// Reads `file`, and then `options`, which win. Errors: the file cannot be read.
+    /// Reads `file`, and then `options`, which win. Values stay as they are: a separator may be a quote. Errors: the file cannot be read.
     pub(super) fn read(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<ClientSettings> {
-        let jaas_file =
-            std::env::var("KAFKA_OPTS").ok().and_then(|options| ottla_settings::jaas_file_setting(&options));
-        let mut settings = Vec::from_iter(jaas_file);
-        settings.extend(file.map(read_properties).transpose()?.unwrap_or_default());
-        settings.extend(options.iter().cloned());
-        Ok(ClientSettings(settings.into_iter().collect()))
+        Ok(ClientSettings(read_sources(file, options)?.into_iter().collect()))
     }
 
-    /// Like [`ClientSettings::read`], with the file that [`FILE_VARIABLE`] names if there is no other.
+    /// Like [`ClientSettings::read`], with the file that [`FILE_VARIABLE`] names if there is no other. Quotes and placeholders in values
+    /// are read as a node reads them.
     pub(super) fn of_client(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<ClientSettings> {
-        match std::env::var_os(FILE_VARIABLE).filter(|path| file.is_none() && !path.is_empty()) {
-            Some(path) => ClientSettings::read(Some(&PathBuf::from(path)), options).context(FILE_VARIABLE),
-            None => ClientSettings::read(file, options),
-        }
+        let settings = match std::env::var_os(FILE_VARIABLE).filter(|path| file.is_none() && !path.is_empty()) {
+            Some(path) => read_sources(Some(&PathBuf::from(path)), options).context(FILE_VARIABLE)?,
+            None => read_sources(file, options)?,
+        };
+        Properties::of_client(settings, std::env::vars_os(), &OsFiles).map(ClientSettings).map_err(anyhow::Error::msg)
     }
 
     /// TLS and SASL as the settings ask for them. Errors: a setting is missing or wrong, or a file that one names.

@@ -7,7 +7,7 @@ use std::path::Path;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use ottla_protocol::messages::{DescribeConfigsRequest, StrBytes};
-use testkit::{Broker, KafkaTools, Launcher, requests};
+use testkit::{Broker, KafkaTools, Launcher, OttlaCli, requests};
 
 /// Kafka's settings, with which Ottla's are compared, and the page that gives the reason for each difference.
 const FACTS: &str = include_str!("../../../../crates/ottla-settings/testdata/kafka-4.3.1.tsv");
@@ -131,6 +131,51 @@ fn a_mistake_in_the_environment_names_the_variable() {
     let refused = format!("{:#}", launcher.start().expect_err("the broker does not start"));
     assert!(refused.contains("did you mean KAFKA_LOG_RETENTION_MS?"), "{refused}");
     assert!(refused.contains("KAFKA_NUM_PARTITIONS: Invalid value zero"), "{refused}");
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "a test writes the files of the process under test")]
+fn a_user_of_bitnamis_variables_logs_in_with_a_password_from_a_config_provider() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().to_str().expect("a path in UTF-8");
+    std::fs::write(folder.path().join("ida"), "made\"up\\\n").expect("a file");
+    let providers = [
+        "config.providers=dir".to_owned(),
+        "config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider".to_owned(),
+        format!("config.providers.dir.param.allowed.paths={path}"),
+    ];
+    let password = format!("${{dir:{path}:ida}}");
+    let launcher = Launcher::default()
+        .settings(&providers)
+        .variable("KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP", "PLAINTEXT:SASL_PLAINTEXT")
+        .variable("KAFKA_CLIENT_USERS", "ida")
+        .variable("KAFKA_CLIENT_PASSWORDS", &password);
+    let broker = launcher.start().expect("the broker starts");
+    let list_topics = |mechanism: &str, password: &str| {
+        let login = format!("sasl.mechanism=\"{mechanism}\"\nsasl.username=ida\nsasl.password={password}");
+        let file = format!("{path}/client.properties");
+        let text = format!("{}\nsecurity.protocol='SASL_PLAINTEXT'\n{login}", providers.join("\n"));
+        std::fs::write(&file, text).expect("a file");
+        OttlaCli::new(broker.bootstrap()).run(&["topic", "list", "--command-config", &file], b"")
+    };
+    for mechanism in ["PLAIN", "SCRAM-SHA-512"] {
+        list_topics(mechanism, &password).expect(mechanism);
+    }
+    list_topics("PLAIN", "wrong").expect_err("the password is checked");
+    assert!(!broker.stderr().contains("made"), "{}", broker.stderr());
+}
+
+#[test]
+fn a_check_fails_for_a_misspelt_name_with_which_a_node_starts() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("server.properties");
+    #[expect(clippy::disallowed_methods, reason = "a test writes the files of the process under test")]
+    std::fs::write(&file, "num.partition=3").expect("a file");
+    let arguments = ["config", "check", "--json", file.to_str().expect("a path in UTF-8")];
+    let checked = OttlaCli::offline().run_to_end(&arguments, b"").expect("it ends");
+    assert_eq!(checked.code, Some(1));
+    let (starts, hint) = (r#"{"starts":true,"#, "(did you mean num.partitions?)");
+    assert!(checked.stdout.starts_with(starts) && checked.stdout.contains(hint), "{}", checked.stdout);
 }
 
 #[test]

@@ -16,7 +16,7 @@ use crate::cli::table::Table;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Reads the file, the KAFKA_* variables and the overrides as `ottla start` does. Starts no node and opens no data directory.
-The exit code is 1 if a node would not start.
+The exit code is 1 if a node would not start, if a name in the file is misspelt, or if a restriction would have no effect.
 
 Example:
     ottla config check server.properties --override num.partitions=6"
@@ -40,7 +40,7 @@ struct Report {
     warnings: Vec<String>,
     /// The values that have no effect because another place has a stronger one.
     overridden: Vec<String>,
-    /// The reasons why a node does not start.
+    /// The reasons why a node does not start, and the mistakes with which it does.
     errors: Vec<String>,
 }
 
@@ -58,13 +58,16 @@ pub(super) fn run(check: &Check) -> anyhow::Result<()> {
     let report = Report::of(&check.sources.examine()?);
     check.output.show(&report, &report)?;
     ensure!(report.starts, "a node does not start with these settings");
+    ensure!(report.errors.is_empty(), "these settings have mistakes, of which a node only warns");
     Ok(())
 }
 
 impl Report {
     fn of(examination: &Examination) -> Report {
-        let mut warnings = Warning::lines(&examination.all_warnings());
-        let errors = match examination.clone().into_configuration() {
+        let mut warnings = examination.all_warnings();
+        warnings.retain(|warning| !examination.mistakes.contains(warning));
+        let mut warnings = Warning::lines(&warnings);
+        let mut errors = match examination.clone().into_configuration() {
             Ok(loaded) => {
                 warnings.extend(ottla_node::security_warnings(&loaded.broker, &loaded.layers));
                 [ottla_node::tls_errors, ottla_node::sasl_errors, initial_user_errors]
@@ -73,8 +76,10 @@ impl Report {
             }
             Err(_) => examination.errors.iter().map(ToString::to_string).collect(),
         };
+        let starts = errors.is_empty();
+        errors.extend(Warning::lines(&examination.mistakes));
         Report {
-            starts: errors.is_empty(),
+            starts,
             settings: examination.changes().into_iter().map(Setting::of).collect(),
             warnings,
             overridden: Warning::lines(&examination.overridden),

@@ -1,9 +1,10 @@
 //! [`Sources`]: the places that a node reads its settings from.
 
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use ottla_settings::{Examination, PropertiesFile};
+use ottla_settings::{Examination, Files, PropertiesFile};
 use ottla_storage::disk::{OsDisk, read_file};
 
 /// The largest properties file that is read, in bytes.
@@ -31,6 +32,20 @@ impl Sources {
         let content = content.transpose()?;
         let name = self.file.as_ref().map(|path| path.display().to_string()).unwrap_or_default();
         let file = content.as_ref().map(|content| PropertiesFile { name: &name, content });
-        Ok(Examination::new(file, std::env::vars_os(), &self.overrides))
+        Ok(Examination::with_files(file, std::env::vars_os(), &self.overrides, &OsFiles))
+    }
+}
+
+/// The files of this machine, for config providers.
+pub(in crate::cli) struct OsFiles;
+
+impl Files for OsFiles {
+    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
+        ottla_security::files::read(path)
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "these files are configuration, of which a simulated node has none")]
+    fn real_path(&self, path: &Path) -> io::Result<PathBuf> {
+        std::fs::canonicalize(path)
     }
 }

@@ -82,9 +82,11 @@ fn refusing_address(failure: &BrokerError) -> Option<String> {
 /// The advice for a first request that failed: there may be no broker at this address.
 fn no_broker_there(endpoint: &Endpoint, source: &CallError) -> Error {
     match source {
-        CallError::TimedOut { .. } => {
-            anyhow!("{endpoint} takes connections but does not answer: it hangs, or it is no broker")
-        }
+        // A node binds its ports before it joins its cluster, and answers afterwards.
+        CallError::TimedOut { .. } => anyhow!(
+            "{endpoint} takes connections but does not answer: the node may be starting or waiting for its controllers, and its log \
+             names what it waits for"
+        ),
         CallError::Closed => anyhow!(
             "{endpoint} closes the connection at the first request: it is no broker, it has reached max.connections, or its \
              listener wants TLS or a certificate, which are set in the file of --command-config"
@@ -148,6 +150,19 @@ mod tests {
         let endpoint = Endpoint::new("localhost", 22);
         let closed = BrokerError::Call { endpoint, api: ApiKey::ApiVersions, source: CallError::Closed };
         assert!(advice(closed.into()).contains("it is no broker"));
+    }
+
+    #[test]
+    fn a_node_that_does_not_answer_may_be_waiting_for_its_controllers() {
+        let silent = || BrokerError::Call {
+            endpoint: Endpoint::new("localhost", 9092),
+            api: ApiKey::ApiVersions,
+            source: CallError::TimedOut { within: std::time::Duration::from_secs(3) },
+        };
+        for failures in [vec![silent()], vec![silent(), silent()]] {
+            let text = advice(ClusterError::NoBroker(failures));
+            assert!(text.contains("starting or waiting for its controllers, and its log names"), "{text}");
+        }
     }
 
     #[test]

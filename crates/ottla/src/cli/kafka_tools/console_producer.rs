@@ -94,6 +94,7 @@ pub(super) fn run(tool: &ConsoleProducer) -> anyhow::Result<()> {
     let mut produce = Translated::try_parse_from(tool.translated(&client, &reader)?)?.produce;
     // Kafka's tool prints nothing about what it has written.
     produce.is_silent = true;
+    produce.has_universal_newlines = true;
     tool.server.run_with(&client, async |_| Ok(()))?;
     produce.connect.client_settings = Some(client);
     produce::run(&produce)

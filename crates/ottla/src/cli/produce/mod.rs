@@ -2,6 +2,7 @@
 
 mod delivery;
 mod lines;
+mod newlines;
 mod partitioner;
 mod pending;
 mod report;
@@ -19,6 +20,7 @@ use serde::Serialize;
 
 use self::delivery::{Batches, Delivery, TimedOut};
 use self::lines::{Line, Lines};
+use self::newlines::UniversalNewlines;
 use self::pending::{Outgoing, Pending};
 use self::report::Tally;
 use super::connect::{Connect, Session};
@@ -83,6 +85,10 @@ pub(super) struct Produce {
     /// Print nothing about what was written, as Kafka's console producer.
     #[arg(skip)]
     pub(super) is_silent: bool,
+
+    /// End lines at carriage returns too, as Kafka's console producer.
+    #[arg(skip)]
+    pub(super) has_universal_newlines: bool,
 }
 
 /// `acks`.
@@ -166,7 +172,11 @@ async fn deliver_input(
     tally: &mut Tally,
 ) -> anyhow::Result<End> {
     let workers = ThreadWorkers::new(1);
-    let mut lines = Lines::read(std::io::stdin(), &workers);
+    let mut lines = if produce.has_universal_newlines {
+        Lines::read(UniversalNewlines::new(std::io::stdin()), &workers)
+    } else {
+        Lines::read(std::io::stdin(), &workers)
+    };
     let clock = SystemClock::new();
     let mut turn = Turn::new(partitions);
     while let Some(some) = lines.next().await? {

@@ -23,12 +23,12 @@ done
 
 # Kafka's tools, as the images of Apache and of others name them.
 for tool in acls broker-api-versions cluster configs console-consumer console-producer consumer-groups features get-offsets \
-    delete-records leader-election log-dirs metadata-quorum reassign-partitions topics; do
+    delete-records leader-election log-dirs metadata-quorum reassign-partitions server-start storage topics transactions; do
     ln -s /usr/bin/ottla "$root/opt/kafka/bin/kafka-$tool.sh"
     ln -s /usr/bin/ottla "$root/opt/kafka/bin/kafka-$tool"
 done
 # The others say that they are not served yet.
-for tool in dump-log groups producer-perf-test storage server-start transactions; do
+for tool in dump-log groups producer-perf-test; do
     ln -s /usr/bin/ottla "$root/opt/kafka/bin/kafka-$tool.sh"
 done
 

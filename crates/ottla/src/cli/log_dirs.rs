@@ -56,16 +56,19 @@ pub(super) fn locations(directories: &[DescribeLogDirsResult]) -> BTreeMap<Name,
 
 /// Has `broker` begin to move its replica of a partition to `directory`. Tries again while the replica is still on its way to the broker.
 pub(super) async fn begin_move(session: &Session, broker: i32, name: &Name, directory: &Path) -> anyhow::Result<()> {
+    let begun = session.retrying(async || ask_to_move(session, broker, name, directory).await).await;
+    begun.with_context(|| format!("move {name} to {} on broker {broker}", directory.display()))
+}
+
+/// One attempt of [`begin_move`].
+pub(super) async fn ask_to_move(session: &Session, broker: i32, name: &Name, directory: &Path) -> anyhow::Result<()> {
     let topic =
         AlterReplicaLogDirTopic::default().with_name(topic_name(&name.topic)).with_partitions(vec![name.partition]);
     let target = AlterReplicaLogDir::default().with_path(StrBytes::from_string(directory.display().to_string()));
     let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![target.with_topics(vec![topic])]);
-    let ask = async || {
-        let response = client(session, broker).await?.call(ALTER_VERSIONS, &request).await?;
-        let mut results = response.results.iter().flat_map(|topic| &topic.partitions);
-        Ok(results.try_for_each(|result| Refusal::check(result.error_code, None))?)
-    };
-    session.retrying(ask).await.with_context(|| format!("move {name} to {} on broker {broker}", directory.display()))
+    let response = client(session, broker).await?.call(ALTER_VERSIONS, &request).await?;
+    let mut results = response.results.iter().flat_map(|topic| &topic.partitions);
+    Ok(results.try_for_each(|result| Refusal::check(result.error_code, None))?)
 }
 
 async fn client(session: &Session, broker: i32) -> anyhow::Result<BrokerClient> {

@@ -16,6 +16,7 @@ mod consume;
 mod consumer_protocol;
 mod culprit;
 mod deletion;
+mod formatted;
 mod group;
 mod health;
 mod log_dirs;

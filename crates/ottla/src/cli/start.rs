@@ -16,8 +16,8 @@ use tokio::runtime::{Builder, Runtime};
 
 use super::config::sources::Sources;
 use super::culprit::Process;
-use super::start_screen;
 use super::stop_signal::StopSignal;
+use super::{formatted, start_screen};
 use crate::{limits, logging, readiness};
 
 /// Time to wait for tasks that do not end with the node.
@@ -44,7 +44,8 @@ pub(super) fn run(start: &Start) -> anyhow::Result<()> {
     tracing::info!("{}", start_screen::version());
     let examination = start.sources.examine()?;
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!("{line}"));
-    let loaded = examination.into_configuration()?;
+    let mut loaded = examination.into_configuration()?;
+    formatted::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;
     in_environment(&loaded, |environment, control| {
         control.block_on(run_node(Environment { loggers: Some(loggers), ..environment }, loaded.clone()))
     })

@@ -23,6 +23,11 @@ pub(in crate::cli) struct Sources {
 }
 
 impl Sources {
+    /// A file, without overrides.
+    pub(in crate::cli) fn of_file(path: impl Into<PathBuf>) -> Sources {
+        Sources { file: Some(path.into()), ..Sources::default() }
+    }
+
     /// Reads and checks the settings. Errors: the file cannot be read.
     pub(in crate::cli) fn examine(&self) -> anyhow::Result<Examination> {
         let content = self.file.as_ref().map(|path| -> anyhow::Result<Vec<u8>> {

@@ -17,6 +17,8 @@ pub(super) struct Cluster {
 #[derive(Debug, clap::Subcommand)]
 enum Action {
     /// Print the cluster's id
+    #[command(mut_arg("bootstrap_server", |option| option.short('b')))]
+    #[command(mut_arg("command_config", |option| option.short('c').alias("config")))]
     ClusterId {
         #[command(flatten)]
         server: Server,

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::ops::Range;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use ottla_base::Timestamp;
 use ottla_net::Topics;
 
@@ -27,9 +28,9 @@ pub(super) struct GetOffsets {
     #[arg(long, value_delimiter = ',', conflicts_with = "topic_partitions")]
     partitions: Vec<i32>,
 
-    /// Not served: topics, each with a range of partitions
-    #[arg(long, hide = true)]
-    topic_partitions: Option<String>,
+    /// Regular expressions for topics, each with a partition or a range that leaves out its end, as in orders:0,logs.*:2-5,:7-
+    #[arg(long, value_name = "TOPIC:PARTITIONS", value_delimiter = ',')]
+    topic_partitions: Vec<String>,
 
     /// latest, earliest, max-timestamp, earliest-local, latest-tiered, earliest-pending-upload, or the milliseconds of a timestamp
     #[arg(long, default_value = "latest", allow_hyphen_values = true)]
@@ -41,7 +42,8 @@ pub(super) struct GetOffsets {
 }
 
 pub(super) fn run(get: &GetOffsets) -> anyhow::Result<()> {
-    ensure!(get.topic_partitions.is_none(), "--topic-partitions is not served yet: use --topic and --partitions");
+    let ranges =
+        get.topic_partitions.iter().map(|text| PartitionRange::parse(text)).collect::<anyhow::Result<Vec<_>>>()?;
     let position = position(&get.time)?;
     let filter = get.topic.as_deref().map(NameFilter::parse).transpose()?;
     let output = get.server.run(async |session| {
@@ -50,8 +52,10 @@ pub(super) fn run(get: &GetOffsets) -> anyhow::Result<()> {
         for topic in metadata.topics.iter().filter(|topic| !(get.exclude_internal_topics && topic.is_internal)) {
             let Some(name) = topic.name.as_ref().map(|name| name.to_string()) else { continue };
             let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
-            let chosen: Vec<i32> =
-                indexes.filter(|index| get.partitions.is_empty() || get.partitions.contains(index)).collect();
+            let chosen: Vec<i32> = indexes
+                .filter(|index| get.partitions.is_empty() || get.partitions.contains(index))
+                .filter(|index| ranges.is_empty() || ranges.iter().any(|range| range.contains(&name, *index)))
+                .collect();
             if !chosen.is_empty() && filter.as_ref().is_none_or(|filter| filter.matches(&name)) {
                 topics.insert(name, chosen);
             }
@@ -70,6 +74,33 @@ pub(super) fn run(get: &GetOffsets) -> anyhow::Result<()> {
         Ok(output)
     })?;
     write_to_stdout(output.as_bytes())
+}
+
+/// One entry of `--topic-partitions`.
+struct PartitionRange {
+    /// `None` for all topics.
+    topics: Option<NameFilter>,
+    partitions: Range<i64>,
+}
+
+impl PartitionRange {
+    fn parse(text: &str) -> anyhow::Result<PartitionRange> {
+        let (topics, range) = text.split_once(':').unwrap_or((text, ""));
+        let number = |digits: &str| {
+            let parsed = (!digits.is_empty()).then(|| digits.parse::<u32>().map(i64::from)).transpose();
+            parsed.ok().with_context(|| format!("Invalid rule specification: {text}"))
+        };
+        let partitions = match range.split_once('-') {
+            Some((start, end)) => number(start)?.unwrap_or(0)..number(end)?.unwrap_or(i64::MAX),
+            None => number(range)?.map_or(0..i64::MAX, |only| only..only + 1),
+        };
+        Ok(PartitionRange { topics: (!topics.is_empty()).then(|| NameFilter::parse(topics)).transpose()?, partitions })
+    }
+
+    fn contains(&self, topic: &str, partition: i32) -> bool {
+        self.topics.as_ref().is_none_or(|topics| topics.matches(topic))
+            && self.partitions.contains(&i64::from(partition))
+    }
 }
 
 /// Reads `--time`. Source: Kafka `GetOffsetShell`.
@@ -93,6 +124,21 @@ fn position(time: &str) -> anyhow::Result<Position> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_range_of_partitions_leaves_out_its_end() {
+        let check = |text, expected: &[i32]| {
+            let range = PartitionRange::parse(text).unwrap();
+            assert_eq!(Vec::from_iter((0..4).filter(|index| range.contains("logs", *index))), expected, "{text}");
+        };
+        check("logs", &[0, 1, 2, 3]);
+        check("l.*:2", &[2]);
+        check(":1-3", &[1, 2]);
+        check("logs:2-", &[2, 3]);
+        check("logs:-1", &[0]);
+        check("orders:0", &[]);
+        assert!(PartitionRange::parse("logs:a").is_err() && PartitionRange::parse("logs:1-2-3").is_err());
+    }
 
     #[test]
     fn a_time_is_a_word_its_number_or_a_timestamp() {

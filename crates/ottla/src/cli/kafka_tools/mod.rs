@@ -2,7 +2,7 @@
 //!
 //! Called through a link named `kafka-topics.sh`, or `kafka-topics`, the binary takes the options of that tool of Kafka 4 and prints what
 //! scripts read of its output. There is one file for each tool; all are built on the commands of `cli`. `server.rs` reaches the cluster,
-//! and `refused.rs` has the errors in Kafka's words.
+//! `refused.rs` has the errors in Kafka's words, and `unserved.rs` names what Kafka's tools have and these lack.
 
 mod acls;
 mod broker_api_versions;
@@ -23,12 +23,18 @@ mod name_filter;
 mod partitions_file;
 mod reassign_partitions;
 mod refused;
+mod replica_assignment;
 mod reset_offsets;
 mod server;
+mod server_start;
+mod storage;
 mod topics;
+mod transactions;
+mod unserved;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::fmt::Display;
+use std::fmt::{self, Display};
 use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
@@ -61,17 +67,34 @@ const TOOLS: &[(&str, Run)] = &[
     ("kafka-log-dirs", |line| log_dirs::run(&parse(line))),
     ("kafka-metadata-quorum", |line| metadata_quorum::run(&parse(line))),
     ("kafka-reassign-partitions", |line| reassign_partitions::run(&parse(line))),
+    ("kafka-server-start", server_start::run),
+    ("kafka-storage", |line| storage::run(&parse(line))),
     ("kafka-topics", |line| topics::run(&parse(line))),
+    ("kafka-transactions", |line| transactions::run(&parse(line))),
 ];
 
 /// Kafka's other tools, which say that they are not served yet. Any other name is the user's own for the binary.
 const NOT_SERVED: &[&str] = &[
+    "kafka-client-metrics",
+    "kafka-console-share-consumer",
+    "kafka-consumer-perf-test",
+    "kafka-delegation-tokens",
     "kafka-dump-log",
+    "kafka-e2e-latency",
     "kafka-groups",
+    "kafka-jmx",
+    "kafka-metadata-shell",
     "kafka-producer-perf-test",
-    "kafka-server-start",
-    "kafka-storage",
-    "kafka-transactions",
+    "kafka-replica-verification",
+    "kafka-run-class",
+    "kafka-server-stop",
+    "kafka-share-consumer-perf-test",
+    "kafka-share-groups",
+    "kafka-streams-application-reset",
+    "kafka-streams-groups",
+    "kafka-verifiable-consumer",
+    "kafka-verifiable-producer",
+    "kafka-verifiable-share-consumer",
 ];
 
 /// Runs the tool of Kafka that the first word of the command line names. Returns its exit code, or `None` if the word names no such tool.
@@ -85,12 +108,38 @@ pub fn run(line: &[OsString]) -> Option<ExitCode> {
         }
     };
     match outcome {
+        Err(error) if error.is::<Reported>() => Some(ExitCode::FAILURE),
         Err(error) if !error.is::<StdoutClosed>() => {
             tell(format_args!("{name}: {error:#}"));
             Some(ExitCode::FAILURE)
         }
         _ => Some(ExitCode::SUCCESS),
     }
+}
+
+/// A failure that the tool has printed in the words of Kafka's. Only the exit code is left to do.
+#[derive(Debug)]
+struct Reported;
+
+impl Reported {
+    /// Prints `error` without the tool's name in front.
+    fn on_stderr(error: anyhow::Error) -> anyhow::Error {
+        tell(format_args!("{error:#}"));
+        anyhow!(Reported)
+    }
+}
+
+impl Display for Reported {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the tool has failed")
+    }
+}
+
+/// The items that occur more than once, sorted.
+fn duplicates<T: Ord + Clone>(items: &[T]) -> Vec<T> {
+    let mut seen = BTreeSet::new();
+    let repeated: BTreeSet<&T> = items.iter().filter(|item| !seen.insert(*item)).collect();
+    repeated.into_iter().cloned().collect()
 }
 
 /// Writes a line to standard error. Errors are ignored, because standard error may be closed.
@@ -109,6 +158,10 @@ fn tool_name(program: &OsString) -> Option<String> {
 /// Parses a tool's options. Ends the process after `--help` and `--version`, and after a mistake, for which Kafka's tools exit with 1.
 fn parse<T: Parser>(line: &[OsString]) -> T {
     T::try_parse_from(line).unwrap_or_else(|refusal| {
+        if let Some(words) = unserved::explain(&T::command(), line, &refusal) {
+            tell(words);
+            std::process::exit(1);
+        }
         // Output that cannot be written is no reason to panic.
         let _ = match refusal.kind() {
             ErrorKind::DisplayVersion => write_to_stdout(format!("{VERSION}\n").as_bytes()),
@@ -136,9 +189,9 @@ mod tests {
         check("", None);
     }
 
-    #[test]
-    fn clap_finds_no_fault_in_the_options() {
-        for command in [
+    /// The options of each of [`TOOLS`].
+    pub(super) fn commands() -> [clap::Command; TOOLS.len()] {
+        [
             acls::Acls::command(),
             broker_api_versions::BrokerApiVersions::command(),
             cluster::Cluster::command(),
@@ -146,14 +199,22 @@ mod tests {
             console_consumer::ConsoleConsumer::command(),
             console_producer::ConsoleProducer::command(),
             consumer_groups::ConsumerGroups::command(),
+            delete_records::DeleteRecords::command(),
             features::Features::command(),
             get_offsets::GetOffsets::command(),
             leader_election::LeaderElection::command(),
+            log_dirs::LogDirs::command(),
             metadata_quorum::MetadataQuorum::command(),
             reassign_partitions::ReassignPartitions::command(),
+            server_start::ServerStart::command(),
+            storage::Storage::command(),
             topics::Topics::command(),
-        ] {
-            command.debug_assert();
-        }
+            transactions::Transactions::command(),
+        ]
+    }
+
+    #[test]
+    fn clap_finds_no_fault_in_the_options() {
+        commands().into_iter().for_each(clap::Command::debug_assert);
     }
 }

@@ -1,13 +1,20 @@
 //! [`PartitionsFile`]: the JSON file in which Kafka's tools take partitions, and the replicas that they shall have.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use ottla_storage::disk::{OsDisk, read_file};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+
+use crate::cli::partition::Name;
 
 /// The largest file that is read, in bytes.
 pub(super) const FILE_LEN_MAX: u64 = 64 << 20;
+
+/// The directory of a replica whose broker chooses it.
+pub(super) const ANY_LOG_DIR: &str = "any";
 
 /// The content of the file.
 #[derive(Debug, Serialize, Deserialize)]
@@ -25,7 +32,7 @@ pub(super) struct ListedPartition {
     /// The brokers, the preferred leader first. Empty where only partitions are named.
     #[serde(default)]
     pub(super) replicas: Vec<i32>,
-    /// The log directory of each replica; `any` leaves it to the broker.
+    /// The log directory of each replica, or [`ANY_LOG_DIR`]. Empty if that goes for all.
     #[serde(default)]
     pub(super) log_dirs: Vec<String>,
 }
@@ -36,40 +43,74 @@ impl PartitionsFile {
         1
     }
 
-    /// Reads the file. Errors: it cannot be read, is no such JSON, or names directories, which the cluster chooses itself.
-    pub(super) fn read(path: &Path) -> anyhow::Result<PartitionsFile> {
-        let name = path.display();
-        let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
-        PartitionsFile::parse(&content).with_context(|| name.to_string())
+    /// The file with these replicas. `directory` names the log directory of a partition on a broker.
+    pub(super) fn of(
+        replicas: BTreeMap<Name, Vec<i32>>,
+        directory: impl Fn(&Name, i32) -> Option<String>,
+    ) -> PartitionsFile {
+        let listed = |(name, replicas): (Name, Vec<i32>)| {
+            let log_dirs = replicas.iter().map(|id| directory(&name, *id).unwrap_or_else(|| ANY_LOG_DIR.to_owned()));
+            let log_dirs = log_dirs.collect();
+            ListedPartition { topic: name.topic, partition: name.partition, replicas, log_dirs }
+        };
+        PartitionsFile { version: PartitionsFile::version(), partitions: replicas.into_iter().map(listed).collect() }
     }
 
-    fn parse(content: &[u8]) -> anyhow::Result<PartitionsFile> {
-        let file: PartitionsFile = serde_json::from_slice(content)?;
-        ensure!(file.version == PartitionsFile::version(), "version {} is unknown", file.version);
-        let mut directories = file.partitions.iter().flat_map(|partition| &partition.log_dirs);
-        ensure!(
-            directories.all(|directory| directory == "any"),
-            "log_dirs are not served yet, except for \"any\": use `ottla partition relocate`"
-        );
-        Ok(file)
+    /// Reads the file. Errors: it cannot be read, or is no such JSON.
+    pub(super) fn read(path: &Path) -> anyhow::Result<PartitionsFile> {
+        read_json::<PartitionsFile>(path)?.checked()
     }
+
+    pub(super) fn to_json(&self) -> anyhow::Result<String> {
+        Ok(serde_json::to_string(self)?)
+    }
+
+    fn checked(self) -> anyhow::Result<PartitionsFile> {
+        ensure!(self.version == PartitionsFile::version(), "Not supported version field value {}", self.version);
+        for partition @ ListedPartition { replicas, log_dirs, .. } in &self.partitions {
+            ensure!(
+                replicas.len() == log_dirs.len() || log_dirs.iter().all(|path| path == ANY_LOG_DIR),
+                "Size of replicas list {replicas:?} is different from size of log dirs list [{}] for partition {}",
+                log_dirs.join(", "),
+                partition.name()
+            );
+        }
+        Ok(self)
+    }
+}
+
+impl ListedPartition {
+    pub(super) fn name(&self) -> Name {
+        Name::new(&self.topic, self.partition)
+    }
+}
+
+/// Reads a file that an option names.
+pub(super) fn read_json<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
+    let name = path.display();
+    let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
+    serde_json::from_slice(&content).with_context(|| name.to_string())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn parse(text: &str) -> anyhow::Result<PartitionsFile> {
+        serde_json::from_str::<PartitionsFile>(text)?.checked()
+    }
+
     #[test]
     fn a_file_of_kafkas_tools_is_read() {
         let partition = |replicas: &str| {
             let text = format!(r#"{{"version":1,"partitions":[{{"topic":"t","partition":3{replicas}}}]}}"#);
-            PartitionsFile::parse(text.as_bytes()).map(|mut file| file.partitions.remove(0))
+            parse(&text).map(|mut file| file.partitions.remove(0))
         };
         assert!(partition("").unwrap().replicas.is_empty());
-        let moved = partition(r#","replicas":[3,1],"log_dirs":["any","any"]"#).unwrap();
-        assert_eq!((moved.topic.as_str(), moved.partition, moved.replicas), ("t", 3, vec![3, 1]));
-        assert!(partition(r#","replicas":[3],"log_dirs":["/data"]"#).is_err());
-        assert!(PartitionsFile::parse(br#"{"version":2,"partitions":[]}"#).is_err());
-        assert!(PartitionsFile::parse(b"t-3").is_err());
+        let moved = partition(r#","replicas":[3,1],"log_dirs":["any","/data"]"#).unwrap();
+        assert_eq!((moved.name(), moved.replicas, &*moved.log_dirs[1]), (Name::new("t", 3), vec![3, 1], "/data"));
+        assert!(partition(r#","replicas":[3,1],"log_dirs":["/data"]"#).is_err());
+        assert!(parse(r#"{"version":2,"partitions":[]}"#).is_err());
+        assert!(parse("t-3").is_err());
     }
 }

@@ -1,23 +1,31 @@
-//! `kafka-reassign-partitions.sh`: moves partitions to other brokers.
+//! `kafka-reassign-partitions.sh`: moves partitions to other brokers, and replicas to other log directories.
+
+mod directories;
+mod generate;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use ottla_net::Topics;
 
+use self::generate::Generate;
+use super::duplicates;
 use super::partitions_file::{ListedPartition, PartitionsFile};
 use super::server::Server;
 use crate::cli::connect::Session;
 use crate::cli::moves::{Survey, throttle};
-use crate::cli::output::write_to_stdout;
+use crate::cli::output::{StdoutClosed, write_to_stdout};
 use crate::cli::partition::{Name, NewReplicas, Outcomes, Reassignment, reassign, reassignments};
 use crate::cli::table::list;
 
 /// Move partitions to other brokers.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-reassign-partitions", version, infer_long_args = true)]
+// In other tools, `--broker-list` is an old name of `--bootstrap-server`.
+#[command(mut_arg("bootstrap_server", |option| option.alias(None).required(false).default_value("").hide_default_value(true)))]
 pub(super) struct ReassignPartitions {
     #[command(flatten)]
     action: Action,
@@ -40,6 +48,26 @@ pub(super) struct ReassignPartitions {
     /// The bytes a second that each broker may send, and receive, for the moves; --verify removes the throttle
     #[arg(long, value_name = "BYTES", allow_negative_numbers = true)]
     throttle: Option<i64>,
+
+    /// The bytes a second that each broker may move between its log directories; --verify removes the throttle
+    #[arg(long, value_name = "BYTES", allow_negative_numbers = true)]
+    replica_alter_log_dirs_throttle: Option<i64>,
+
+    /// How long to wait until replicas have reached their brokers, and can move to their log directories
+    #[arg(long, value_name = "MILLISECONDS", default_value_t = 10_000)]
+    timeout: u64,
+
+    /// For --generate, a JSON file with the topics: {"topics": [{"topic": "orders"}]}
+    #[arg(long, value_name = "FILE")]
+    topics_to_move_json_file: Option<PathBuf>,
+
+    /// For --generate, the brokers that shall have the topics, as in 1,2,3
+    #[arg(long, value_name = "BROKERS")]
+    broker_list: Option<String>,
+
+    /// For --generate, take no notice of racks
+    #[arg(long)]
+    disable_rack_aware: bool,
 }
 
 #[derive(Debug, clap::Args)]
@@ -61,39 +89,197 @@ struct Action {
     #[arg(long)]
     list: bool,
 
-    /// Not served: proposes new brokers
-    #[arg(long, hide = true)]
+    /// Propose a reassignment, and change nothing
+    #[arg(long)]
     generate: bool,
 }
 
 /// The replicas of all partitions.
 type Current = BTreeMap<Name, Vec<i32>>;
 
+/// An error that Kafka's tool prints without "Error: " in front.
+#[derive(Debug)]
+struct Terse(String);
+
+impl fmt::Display for Terse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
 pub(super) fn run(tool: &ReassignPartitions) -> anyhow::Result<()> {
-    ensure!(
-        !tool.action.generate,
-        "--generate is not served yet: `ottla partition reassign TOPIC --to BROKERS` spreads a topic"
-    );
-    let wanted = match &tool.reassignment_json_file {
-        Some(path) => PartitionsFile::read(path)?.partitions,
-        None => Vec::new(),
-    };
-    ensure!(tool.action.list || !wanted.is_empty(), "--reassignment-json-file with partitions is missing");
-    let output = tool.server.run(async |session| {
-        let moving = session.retrying(async || reassignments(session).await).await?;
-        match &tool.action {
-            Action { list: true, .. } => Ok(listed(&moving)),
-            Action { verify: true, .. } => { let status = verified(&wanted, &moving, &current(session).await?);
-Ok(format!("{status}\n{}", clear_throttles(session, tool, &wanted).await?)) }
-            Action { cancel: true, .. } => Ok(cancel(session, &wanted, &moving).await? + &clear_throttles(session, tool, &wanted).await?),
-            _ if !moving.is_empty() && !tool.additional => bail!(
-                "Cannot execute because there is an existing partition assignment.  Use --additional to override this and create a new \
-                 partition assignment in addition to the existing one."
-            ),
-            _ => execute(session, wanted, tool.throttle.and_then(|rate| rate.try_into().ok())).await,
+    tool.run().inspect_err(|error| {
+        // Kafka's tool prints its errors on standard output.
+        let _ = print(&if error.is::<Terse>() { format!("{error}\n") } else { format!("Error: {error}\n") });
+    })
+}
+
+impl ReassignPartitions {
+    fn run(&self) -> anyhow::Result<()> {
+        let server = self.server()?;
+        if self.action.list {
+            let moving = server.run(async |session| session.retrying(async || reassignments(session).await).await)?;
+            return print(&listed(&moving));
         }
-    })?;
-    write_to_stdout(output.as_bytes())
+        if self.action.generate {
+            let topics =
+                self.topics_to_move_json_file.as_ref().context("--generate needs --topics-to-move-json-file")?;
+            let generate =
+                Generate::read(topics, self.broker_list.as_ref().context("--generate needs --broker-list")?)?;
+            return server.run(async |session| generate.run(session, !self.disable_rack_aware).await);
+        }
+        let file = self.reassignment_json_file.as_ref().context("--reassignment-json-file is missing")?;
+        let mut wanted = PartitionsFile::read(file)?.partitions;
+        ensure!(!wanted.is_empty(), "Partition reassignment list cannot be empty");
+        wanted.sort_by_key(ListedPartition::name);
+        server.run(async |session| {
+            let moving = session.retrying(async || reassignments(session).await).await?;
+            match &self.action {
+                Action { verify: true, .. } => self.verify(session, &wanted, &moving).await,
+                Action { cancel: true, .. } => self.cancel(session, &wanted, &moving).await,
+                _ if !moving.is_empty() && !self.additional => bail!(Terse(
+                    "Cannot execute because there is an existing partition assignment.  Use --additional to override this and create a \
+                     new partition assignment in addition to the existing one. The --additional flag can also be used to change the \
+                     throttle by resubmitting the current reassignment."
+                        .to_owned()
+                )),
+                _ => self.execute(session, &wanted).await,
+            }
+        })
+    }
+
+    /// Except with `--generate`, `--broker-list` stands for a missing `--bootstrap-server`.
+    fn server(&self) -> anyhow::Result<Server> {
+        let named = Some(&self.server.bootstrap_server).filter(|address| !address.is_empty());
+        let address = named.or(self.broker_list.as_ref().filter(|_| !self.action.generate));
+        let bootstrap_server = address.context("--bootstrap-server is missing")?.clone();
+        Ok(Server { bootstrap_server, command_config: self.server.command_config.clone() })
+    }
+
+    async fn execute(&self, session: &Session, wanted: &[ListedPartition]) -> anyhow::Result<()> {
+        let survey = Survey::take(session).await?;
+        check(wanted, &survey.brokers.keys().copied().collect())?;
+        let before =
+            directories::as_they_are(session, &survey, wanted.iter().map(ListedPartition::name).collect()).await?;
+        print(&format!(
+            "Current partition replica assignment\n\n{before}\n\nSave this to use as the --reassignment-json-file option during rollback\n"
+        ))?;
+        self.set_throttles(session, &survey, wanted).await?;
+        let moves = wanted.iter().map(|partition| (partition.name(), Some(partition.replicas.clone()))).collect();
+        let names = change(session, moves).await?;
+        print(&format!("Successfully started partition reassignment{} for {names}\n", plural(wanted.len())))?;
+        directories::begin(session, directories::targets(wanted), Duration::from_millis(self.timeout)).await
+    }
+
+    async fn set_throttles(
+        &self,
+        session: &Session,
+        survey: &Survey,
+        wanted: &[ListedPartition],
+    ) -> anyhow::Result<()> {
+        // A negative rate is none.
+        let rates = [self.throttle, self.replica_alter_log_dirs_throttle].map(|rate| u64::try_from(rate?).ok());
+        if rates.iter().any(Option::is_some) {
+            print(
+                "Warning: You must run --verify periodically, until the reassignment completes, to ensure the throttle is removed.\n",
+            )?;
+        }
+        if let [Some(rate), _] = rates {
+            let moves = wanted.iter().map(|partition| survey.move_of(&partition.name(), partition.replicas.clone()));
+            throttle::set(session, survey, &moves.collect::<anyhow::Result<Vec<_>>>()?, rate).await?;
+            print(&format!("The inter-broker throttle limit was set to {rate} B/s\n"))?;
+        }
+        if let [_, Some(rate)] = rates {
+            let brokers = BTreeSet::from_iter(directories::targets(wanted).keys().map(|replica| replica.broker));
+            throttle::set_directory_rate(session, brokers.into_iter(), Some(rate)).await?;
+            print(&format!("The replica-alter-dir throttle limit was set to {rate} B/s\n"))?;
+        }
+        Ok(())
+    }
+
+    async fn verify(
+        &self,
+        session: &Session,
+        wanted: &[ListedPartition],
+        moving: &[Reassignment],
+    ) -> anyhow::Result<()> {
+        print(&verified(wanted, moving, &current(session).await?))?;
+        let targets = directories::targets(wanted);
+        let found = directories::locate(session, &targets).await?;
+        print(&directories::verified(&targets, &found))?;
+        if directories::moving(&targets, &found).is_empty() {
+            self.clear_throttles(session, wanted).await?;
+        }
+        Ok(())
+    }
+
+    async fn cancel(
+        &self,
+        session: &Session,
+        wanted: &[ListedPartition],
+        moving: &[Reassignment],
+    ) -> anyhow::Result<()> {
+        let names = wanted.iter().map(ListedPartition::name).filter(|name| moving.iter().any(|it| it.name == *name));
+        let moves: Vec<(Name, NewReplicas)> = names.map(|name| (name, None)).collect();
+        if moves.is_empty() {
+            print("None of the specified partition reassignments are active.\n")?;
+        } else {
+            let (plural, names) = (plural(moves.len()), change(session, moves).await?);
+            print(&format!("Successfully cancelled partition reassignment{plural} for: {names}\n"))?;
+        }
+        let targets = directories::targets(wanted);
+        let back = directories::moving(&targets, &directories::locate(session, &targets).await?);
+        if back.is_empty() {
+            // Kafka's tool ends no line here.
+            print("None of the specified partition moves are active.")?;
+        }
+        directories::begin(session, back, Duration::from_millis(self.timeout)).await?;
+        self.clear_throttles(session, wanted).await
+    }
+
+    /// Removes the throttles of all brokers and of the `wanted` topics, once no partition moves any more.
+    async fn clear_throttles(&self, session: &Session, wanted: &[ListedPartition]) -> anyhow::Result<()> {
+        let survey = Survey::take(session).await?;
+        if self.preserve_throttles || survey.moves_under_way().next().is_some() {
+            return Ok(());
+        }
+        let brokers = Vec::from_iter(survey.running());
+        let topics = Vec::from_iter(wanted.iter().map(|partition| &*partition.topic).collect::<BTreeSet<_>>());
+        throttle::set_rates(session, &survey, None).await?;
+        throttle::set_directory_rate(session, survey.running(), None).await?;
+        throttle::remove_lists(session, &topics).await?;
+        print(&format!("Clearing broker-level throttles on broker{} {}\n", plural(brokers.len()), list(&brokers)))?;
+        print(&format!("Clearing topic-level throttles on topic{} {}\n", plural(topics.len()), topics.join(",")))
+    }
+}
+
+/// Finds the mistakes of a file before anything is changed.
+fn check(wanted: &[ListedPartition], registered: &BTreeSet<i32>) -> anyhow::Result<()> {
+    ensure!(wanted.iter().all(|partition| !partition.replicas.is_empty()), "Partition replica list cannot be empty");
+    let twice = duplicates(&Vec::from_iter(wanted.iter().map(|partition| partition.name().to_string())));
+    ensure!(twice.is_empty(), "Partition reassignment contains duplicate topic partitions: {}", twice.join(","));
+    for partition in wanted {
+        let twice = duplicates(&partition.replicas);
+        ensure!(
+            twice.is_empty(),
+            "Partition replica lists may not contain duplicate entries: {} contains multiple entries for {}",
+            partition.name(),
+            list(&twice)
+        );
+        if let Some(id) = partition.replicas.iter().find(|id| !registered.contains(id)) {
+            bail!("Unknown broker id {id}");
+        }
+    }
+    Ok(())
+}
+
+/// Prints at once, so that the file for a rollback is not lost if a later step fails. A reader that has gone does not stop the steps.
+fn print(text: &str) -> anyhow::Result<()> {
+    write_to_stdout(text.as_bytes()).or_else(|error| if error.is::<StdoutClosed>() { Ok(()) } else { Err(error) })
+}
+
+fn plural(count: usize) -> &'static str {
+    if count == 1 { "" } else { "s" }
 }
 
 async fn current(session: &Session) -> anyhow::Result<Current> {
@@ -108,82 +294,13 @@ async fn current(session: &Session) -> anyhow::Result<Current> {
     Ok(partitions.collect())
 }
 
-async fn execute(session: &Session, wanted: Vec<ListedPartition>, rate: Option<u64>) -> anyhow::Result<String> {
-    let current = current(session).await?;
-    let before = wanted.iter().map(|partition| {
-        let name = name_of(partition);
-        let replicas = current.get(&name).with_context(|| format!("{name}: there is no such partition"))?.clone();
-        let log_dirs = vec!["any".to_owned(); replicas.len()];
-        Ok(ListedPartition { replicas, log_dirs, ..partition.clone() })
-    });
-    let partitions: Vec<_> = before.collect::<anyhow::Result<_>>()?;
-    let before = serde_json::to_string(&PartitionsFile { version: PartitionsFile::version(), partitions })?;
-    let throttled = match rate {
-        Some(rate) => set_throttles(session, &wanted, rate).await?,
-        None => String::new(),
-    };
-    let moves = wanted.into_iter().map(|partition| (name_of(&partition), Some(partition.replicas))).collect();
-    let names = change(session, moves).await?;
-    let plural = if names.contains(',') { "s" } else { "" };
-    Ok(format!(
-        "Current partition replica assignment\n\n{before}\n\nSave this to use as the --reassignment-json-file option during rollback\n\
-         {throttled}Successfully started partition reassignment{plural} for {names}\n"
-    ))
-}
-
-async fn set_throttles(session: &Session, wanted: &[ListedPartition], rate: u64) -> anyhow::Result<String> {
-    let survey = Survey::take(session).await?;
-    let moves = wanted.iter().map(|partition| survey.move_of(&name_of(partition), partition.replicas.clone()));
-    throttle::set(session, &survey, &moves.collect::<anyhow::Result<Vec<_>>>()?, rate).await?;
-    Ok(format!(
-        "Warning: You must run --verify periodically, until the reassignment completes, to ensure the throttle is removed.\n\
-         The inter-broker throttle limit was set to {rate} B/s\n"
-    ))
-}
-
-/// Removes the throttles of all brokers and of the `wanted` topics, once no partition moves any more.
-async fn clear_throttles(
-    session: &Session,
-    tool: &ReassignPartitions,
-    wanted: &[ListedPartition],
-) -> anyhow::Result<String> {
-    let survey = Survey::take(session).await?;
-    if tool.preserve_throttles || survey.moves_under_way().next().is_some() {
-        return Ok(String::new());
-    }
-    let brokers = Vec::from_iter(survey.running());
-    let topics = Vec::from_iter(wanted.iter().map(|partition| &*partition.topic).collect::<BTreeSet<_>>());
-    throttle::set_rates(session, &survey, None).await?;
-    throttle::remove_lists(session, &topics).await?;
-    let line = |kind: &str, names: String| {
-        let plural = if names.contains(',') { "s" } else { "" };
-        format!("Clearing {kind}-level throttles on {kind}{plural} {names}\n")
-    };
-    Ok(line("broker", list(&brokers)) + &line("topic", topics.join(",")))
-}
-
-async fn cancel(session: &Session, wanted: &[ListedPartition], moving: &[Reassignment]) -> anyhow::Result<String> {
-    let names = wanted.iter().map(name_of).filter(|name| moving.iter().any(|moving| moving.name == *name));
-    let moves: Vec<(Name, NewReplicas)> = names.map(|name| (name, None)).collect();
-    if moves.is_empty() {
-        return Ok("None of the specified partition reassignments are active.\n".to_owned());
-    }
-    let names = change(session, moves).await?;
-    let plural = if names.contains(',') { "s" } else { "" };
-    Ok(format!("Successfully cancelled partition reassignment{plural} for: {names}\n"))
-}
-
 /// Begins or cancels moves, and returns the names of the partitions. Errors: those of the partitions that were refused.
 async fn change(session: &Session, moves: Vec<(Name, NewReplicas)>) -> anyhow::Result<String> {
     let outcomes: Outcomes = reassign(session, moves).await?;
     let refused = outcomes.iter().filter_map(|(name, refusal)| Some(format!("{name}: {}", refusal.as_ref()?)));
     let refused: Vec<String> = refused.collect();
-    ensure!(refused.is_empty(), "Error reassigning partition(s):\n{}", refused.join("\n"));
+    ensure!(refused.is_empty(), Terse(format!("Error reassigning partition(s):\n{}", refused.join("\n"))));
     Ok(outcomes.iter().map(|(name, _)| name.to_string()).collect::<Vec<_>>().join(","))
-}
-
-fn name_of(partition: &ListedPartition) -> Name {
-    Name::new(&partition.topic, partition.partition)
 }
 
 fn listed(moving: &[Reassignment]) -> String {
@@ -204,7 +321,7 @@ fn listed(moving: &[Reassignment]) -> String {
 fn verified(wanted: &[ListedPartition], moving: &[Reassignment], current: &Current) -> String {
     let mut output = "Status of partition reassignment:\n".to_owned();
     for partition in wanted {
-        let (name, replicas) = (name_of(partition), &partition.replicas);
+        let (name, replicas) = (partition.name(), &partition.replicas);
         let found = current.get(&name);
         let _ = if moving.iter().any(|moving| moving.name == name) {
             writeln!(output, "Reassignment of partition {name} is still in progress.")

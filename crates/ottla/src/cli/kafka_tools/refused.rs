@@ -71,6 +71,7 @@ fn exception(code: Option<ErrorCode>) -> &'static str {
         Some(ErrorCode::RequestTimedOut) => "TimeoutException",
         Some(ErrorCode::InvalidPartitions) => "InvalidPartitionsException",
         Some(ErrorCode::InvalidReplicationFactor) => "InvalidReplicationFactorException",
+        Some(ErrorCode::InvalidReplicaAssignment) => "InvalidReplicaAssignmentException",
         Some(ErrorCode::InvalidRequest) => "InvalidRequestException",
         Some(ErrorCode::InvalidConfig) => "InvalidConfigurationException",
         Some(ErrorCode::GroupIdNotFound) => "GroupIdNotFoundException",

@@ -13,6 +13,7 @@ use ottla_protocol::messages::{BrokerId, CreatePartitionsRequest, CreateTopicsRe
 
 use super::name_filter::NameFilter;
 use super::refused::{self, Refused};
+use super::replica_assignment::ReplicaAssignment;
 use super::server::Server;
 use crate::cli::config::{Resource, Source, settings};
 use crate::cli::connect::Session;
@@ -67,8 +68,8 @@ pub(super) struct Topics {
     #[arg(long)]
     exclude_internal: bool,
 
-    /// Not served: brokers for each partition
-    #[arg(long, hide = true)]
+    /// The brokers of each partition, as in 1:2,2:3; with --alter, also of those that the topic has
+    #[arg(long, value_name = "BROKERS")]
     replica_assignment: Option<String>,
 
     /// Without effect: a response has all partitions
@@ -145,9 +146,10 @@ pub(super) fn run(topics: &Topics) -> anyhow::Result<()> {
 impl Topics {
     async fn create(&self, session: &Session) -> anyhow::Result<String> {
         let name = self.topic.as_deref().context("--create needs --topic")?;
+        let assignment = self.assignment()?;
         ensure!(
-            self.replica_assignment.is_none(),
-            "--replica-assignment is not served yet: the cluster places replicas"
+            assignment.is_none() || (self.partitions.is_none() && self.replication_factor.is_none()),
+            "--replica-assignment can't be used with --partitions or --replication-factor"
         );
         ensure!(self.partitions.is_none_or(|count| count > 0), "The partitions must be greater than 0");
         ensure!(self.replication_factor.is_none_or(|count| count > 0), "The replication factor must be greater than 0");
@@ -159,6 +161,7 @@ impl Topics {
             .with_name(topic_name(name))
             .with_num_partitions(self.partitions.unwrap_or(-1))
             .with_replication_factor(self.replication_factor.unwrap_or(-1))
+            .with_assignments(assignment.map(|assignment| assignment.of_new_topic()).unwrap_or_default())
             .with_configs(self.config.iter().map(config).collect());
         let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(session.timeout_ms());
         let create = async || {
@@ -201,13 +204,11 @@ impl Topics {
 
     async fn alter(&self, session: &Session) -> anyhow::Result<String> {
         let count = self.partitions.context("--alter needs --partitions; it changes nothing else")?;
-        ensure!(
-            self.replica_assignment.is_none(),
-            "--replica-assignment is not served yet: the cluster places replicas"
-        );
+        let assignment = self.assignment()?;
         let found = self.find_existing(session).await?;
-        let topic = |(name, _): &(String, MetadataResponseTopic)| {
-            CreatePartitionsTopic::default().with_name(topic_name(name)).with_count(count).with_assignments(None)
+        let topic = |(name, topic): &(String, MetadataResponseTopic)| {
+            let added = assignment.as_ref().map(|assignment| assignment.after(topic.partitions.len()));
+            CreatePartitionsTopic::default().with_name(topic_name(name)).with_count(count).with_assignments(added)
         };
         let request = CreatePartitionsRequest::default()
             .with_topics(found.iter().map(topic).collect())
@@ -231,6 +232,10 @@ impl Topics {
             response.responses.iter().try_for_each(|result| check(result.error_code, result.error_message.as_ref()))
         };
         session.retrying(delete).await.map(|()| String::new())
+    }
+
+    fn assignment(&self) -> anyhow::Result<Option<ReplicaAssignment>> {
+        self.replica_assignment.as_deref().filter(|text| !text.is_empty()).map(ReplicaAssignment::parse).transpose()
     }
 
     /// The topics that the options name, by name. Errors: there is none, and the options ask for one.

@@ -11,6 +11,7 @@
 mod cordon;
 mod plan;
 mod progress;
+mod proposal;
 mod sizes;
 mod summary;
 mod survey;
@@ -21,6 +22,7 @@ use ottla_protocol::ErrorCode;
 use serde::Serialize;
 
 pub(super) use self::plan::Goal;
+pub(super) use self::proposal::propose;
 use self::sizes::Sizes;
 use self::summary::Summary;
 pub(super) use self::survey::Survey;

@@ -25,7 +25,7 @@ pub(in crate::cli) struct Survey {
 #[derive(Debug)]
 pub(in crate::cli) struct Partition {
     /// The replicas, without those that a move is adding.
-    pub(super) replicas: Vec<i32>,
+    pub(in crate::cli) replicas: Vec<i32>,
     /// The replicas after the move that is under way.
     pub(super) moving_to: Option<Vec<i32>>,
     pub(super) in_sync: Vec<i32>,

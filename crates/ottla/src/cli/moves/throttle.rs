@@ -20,6 +20,7 @@ use crate::cli::refusal::{Refusal, is_not_served};
 
 const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 const LISTS: [&str; 2] = ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+const DIRECTORY_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 
 /// The list that stands for all replicas of a topic.
 const ALL: &str = "*";
@@ -135,9 +136,27 @@ async fn set_lists(session: &Session, topic: &str, lists: [Option<String>; 2]) -
 
 /// Sets or removes the rates of all brokers. One that is away keeps its own, which do nothing without the lists.
 pub(in crate::cli) async fn set_rates(session: &Session, survey: &Survey, rate: Option<u64>) -> anyhow::Result<()> {
-    for id in survey.running() {
-        let values = RATES.map(|_| rate.map(|rate| rate.to_string()));
-        if let Err(error) = change(session, &Resource::Broker(Some(id)), RATES, values).await
+    set_on_brokers(session, survey.running(), RATES, rate).await
+}
+
+/// Sets or removes the rate at which `brokers` move replicas between their log directories.
+pub(in crate::cli) async fn set_directory_rate(
+    session: &Session,
+    brokers: impl Iterator<Item = i32>,
+    rate: Option<u64>,
+) -> anyhow::Result<()> {
+    set_on_brokers(session, brokers, [DIRECTORY_RATE], rate).await
+}
+
+async fn set_on_brokers<const N: usize>(
+    session: &Session,
+    brokers: impl Iterator<Item = i32>,
+    names: [&str; N],
+    rate: Option<u64>,
+) -> anyhow::Result<()> {
+    for id in brokers {
+        let values = names.map(|_| rate.map(|rate| rate.to_string()));
+        if let Err(error) = change(session, &Resource::Broker(Some(id)), names, values).await
             && Survey::take(session).await?.is_running(id)
         {
             return Err(error.context(format!("change the throttle of broker {id}")));
@@ -146,12 +165,12 @@ pub(in crate::cli) async fn set_rates(session: &Session, survey: &Survey, rate: 
     Ok(())
 }
 
-/// Sets the two settings to their values, or removes them.
-async fn change(
+/// Sets the settings to their values, or removes them.
+async fn change<const N: usize>(
     session: &Session,
     resource: &Resource,
-    names: [&str; 2],
-    values: [Option<String>; 2],
+    names: [&str; N],
+    values: [Option<String>; N],
 ) -> anyhow::Result<()> {
     let is_removal = values.iter().all(Option::is_none);
     let operations = values.map(|value| value.map_or(Operation::Delete, Operation::Set));

@@ -13,6 +13,7 @@ use super::{ONGOING, describe, transactional_id};
 use crate::cli::connect::{Connect, Session};
 use crate::cli::consumer_protocol::Partitions;
 use crate::cli::output::Output;
+use crate::cli::partition::Name;
 use crate::cli::refusal::Refusal;
 use crate::cli::topic::{self, no_partition, topic_name};
 
@@ -83,7 +84,6 @@ pub(super) fn run(abort: &Abort) -> anyhow::Result<()> {
     })
 }
 
-/// Begins a new epoch of `id`, as a producer does when it starts. The coordinator answers once it has aborted what was open.
 async fn fence(session: &Session, id: &str) -> anyhow::Result<Aborted> {
     let described = describe::existing(session, id).await?;
     ensure!(
@@ -91,47 +91,73 @@ async fn fence(session: &Session, id: &str) -> anyhow::Result<Aborted> {
         "{id} has no transaction that can be aborted: its state is {}",
         described.state
     );
+    begin_epoch(session, id, described.timeout_ms).await?;
+    let transactional_id = Some(id.to_owned());
+    Ok(Aborted { transactional_id, producer_id: described.producer_id, partitions: described.partitions })
+}
+
+/// Begins a new epoch of `id`, as a producer does when it starts. The coordinator answers once it has aborted what was open.
+pub(in crate::cli) async fn begin_epoch(
+    session: &Session,
+    id: &str,
+    transaction_timeout_ms: i32,
+) -> anyhow::Result<()> {
     let request = InitProducerIdRequest::default()
         .with_transactional_id(Some(transactional_id(id)))
-        .with_transaction_timeout_ms(described.timeout_ms);
+        .with_transaction_timeout_ms(transaction_timeout_ms);
     let init = async || {
         let response = session.transaction_coordinator(id).await?.call(INIT_VERSIONS, &request).await?;
         Ok(Refusal::check(response.error_code, None)?)
     };
-    session.retrying(init).await?;
-    let transactional_id = Some(id.to_owned());
-    Ok(Aborted { transactional_id, producer_id: described.producer_id, partitions: described.partitions })
+    session.retrying(init).await
 }
 
 async fn abort_hanging(session: &Session, topic: &str, partition: i32, start_offset: i64) -> anyhow::Result<Aborted> {
     let existing = topic::partitions(session, topic).await?;
     ensure!(existing.contains(&partition), no_partition(topic, partition, existing.len()));
     let partitions = Partitions::from([(topic.to_owned(), vec![partition])]);
-    let mut found = open::in_partitions(session, &partitions).await?;
+    let mut found = open::in_partitions(session, &partitions, None).await?;
     found.retain(|open| open.start_offset == start_offset);
     match open::with_owners(session, found).await?.pop() {
         None => bail!("no open transaction starts at offset {start_offset} in partition {partition} of {topic}"),
         // Its coordinator could still commit it in the other partitions.
         Some((_, Some(id))) => bail!("the transaction does not hang: `ottla transaction abort {id}` aborts all of it"),
-        Some((open, None)) => {
-            session.retrying(async || write_marker(session, &open).await).await?;
-            Ok(Aborted { transactional_id: None, producer_id: open.producer_id, partitions })
+        Some((Open { producer_id, producer_epoch, coordinator_epoch, .. }, None)) => {
+            let marker = AbortMarker { producer_id, producer_epoch, coordinator_epoch };
+            marker.write(session, &Name::new(topic, partition)).await?;
+            Ok(Aborted { transactional_id: None, producer_id, partitions })
         }
     }
 }
 
-async fn write_marker(session: &Session, open: &Open) -> anyhow::Result<()> {
-    let topic = WritableTxnMarkerTopic::default().with_name(topic_name(&open.topic));
-    let marker = WritableTxnMarker::default()
-        .with_producer_id(ProducerId(open.producer_id))
-        .with_producer_epoch(i16::try_from(open.producer_epoch).context("the broker tells no legal epoch")?)
-        .with_transaction_result(false)
-        // A higher epoch would fence the coordinator.
-        .with_coordinator_epoch(open.coordinator_epoch.max(0))
-        .with_topics(vec![topic.with_partition_indexes(vec![open.partition])]);
-    session.cluster.metadata(Topics::Named(&[&open.topic])).await?;
-    let leader = session.leader_broker(session.cluster.leader(&open.topic, open.partition)).await?;
-    let response = leader.call(MARKER_VERSIONS, &WriteTxnMarkersRequest::default().with_markers(vec![marker])).await?;
-    let mut results = response.markers.iter().flat_map(|marker| &marker.topics).flat_map(|topic| &topic.partitions);
-    Ok(Refusal::check(results.next().context("the broker tells nothing of the marker")?.error_code, None)?)
+/// The marker that aborts a producer's transaction in one partition.
+#[derive(Debug)]
+pub(in crate::cli) struct AbortMarker {
+    pub(in crate::cli) producer_id: i64,
+    pub(in crate::cli) producer_epoch: i32,
+    /// The epoch in the producer's last marker; -1 if there is none.
+    pub(in crate::cli) coordinator_epoch: i32,
+}
+
+impl AbortMarker {
+    /// Has the leader of the partition `name` write it.
+    pub(in crate::cli) async fn write(&self, session: &Session, name: &Name) -> anyhow::Result<()> {
+        let topic = WritableTxnMarkerTopic::default().with_name(topic_name(&name.topic));
+        let marker = WritableTxnMarker::default()
+            .with_producer_id(ProducerId(self.producer_id))
+            .with_producer_epoch(i16::try_from(self.producer_epoch).context("the broker tells no legal epoch")?)
+            .with_transaction_result(false)
+            // A higher epoch would fence the coordinator.
+            .with_coordinator_epoch(self.coordinator_epoch.max(0))
+            .with_topics(vec![topic.with_partition_indexes(vec![name.partition])]);
+        let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
+        let write = async || {
+            session.cluster.metadata(Topics::Named(&[&name.topic])).await?;
+            let leader = session.leader_broker(session.cluster.leader(&name.topic, name.partition)).await?;
+            let response = leader.call(MARKER_VERSIONS, &request).await?;
+            let mut results = response.markers.iter().flat_map(|marker| &marker.topics).flat_map(|it| &it.partitions);
+            Ok(Refusal::check(results.next().context("the broker tells nothing of the marker")?.error_code, None)?)
+        };
+        session.retrying(write).await
+    }
 }

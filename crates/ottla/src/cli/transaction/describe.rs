@@ -43,16 +43,16 @@ pub(super) struct Describe {
 
 /// The output for one transactional id.
 #[derive(Debug, Serialize)]
-pub(super) struct Description {
+pub(in crate::cli) struct Description {
     transactional_id: String,
-    pub(super) state: String,
-    pub(super) producer_id: i64,
-    producer_epoch: i16,
-    pub(super) timeout_ms: i32,
+    pub(in crate::cli) state: String,
+    pub(in crate::cli) producer_id: i64,
+    pub(in crate::cli) producer_epoch: i16,
+    pub(in crate::cli) timeout_ms: i32,
     /// The start of the latest transaction; `None` if the producer has begun none.
-    start_timestamp: Option<i64>,
+    pub(in crate::cli) start_timestamp: Option<i64>,
     /// The partitions that have yet to get the transaction's marker, by topic.
-    pub(super) partitions: Partitions,
+    pub(in crate::cli) partitions: Partitions,
 }
 
 pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
@@ -71,7 +71,7 @@ pub(super) async fn existing(session: &Session, id: &str) -> anyhow::Result<Desc
 }
 
 /// The description of `id` by its coordinator; `None` if there is no such id.
-pub(super) async fn find(session: &Session, id: &str) -> anyhow::Result<Option<Description>> {
+pub(in crate::cli) async fn find(session: &Session, id: &str) -> anyhow::Result<Option<Description>> {
     let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![transactional_id(id)]);
     let describe = async || {
         let response = session.transaction_coordinator(id).await?.call(VERSIONS, &request).await?;

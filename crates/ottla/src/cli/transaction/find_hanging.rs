@@ -2,6 +2,7 @@
 
 use ottla_base::{Clock, SystemClock, Timestamp};
 use ottla_net::Topics;
+use ottla_protocol::messages::BrokerId;
 
 use super::open::{self, Open};
 use crate::cli::connect::{Connect, Session};
@@ -37,8 +38,8 @@ pub(super) struct FindHanging {
 
 pub(super) fn run(find: &FindHanging) -> anyhow::Result<()> {
     find.connect.run(async |session| {
-        let partitions = partitions(session, find.topic.as_deref()).await?;
-        let hanging = hanging(session, &partitions, find.idle_since).await?;
+        let partitions = partitions(session, find.topic.as_deref(), None).await?;
+        let hanging = hanging(session, &partitions, None, find.idle_since).await?;
         if hanging.is_empty() {
             return find.output.show(&hanging, &"there are no hanging transactions\n");
         }
@@ -62,27 +63,37 @@ fn moment(text: &str) -> anyhow::Result<Timestamp> {
     time::parse(text, SystemClock::new().wall())
 }
 
-/// The partitions of `topic`, or of all topics.
-async fn partitions(session: &Session, topic: Option<&str>) -> anyhow::Result<Partitions> {
-    if let Some(topic) = topic {
-        return Ok(Partitions::from([(topic.to_owned(), topic::partitions(session, topic).await?)]));
-    }
-    let metadata = session.retrying(async || Ok(session.cluster.metadata(Topics::All).await?)).await?;
-    let topics = metadata.topics.iter().filter_map(|topic| {
-        let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
-        Some((topic.name.as_ref()?.to_string(), indexes.collect()))
+/// The partitions of `topic`, or of all topics. With a `replica`, only those that this broker has.
+pub(in crate::cli) async fn partitions(
+    session: &Session,
+    topic: Option<&str>,
+    replica: Option<BrokerId>,
+) -> anyhow::Result<Partitions> {
+    let topics = match topic {
+        Some(topic) => vec![topic::find(session, topic).await?],
+        None => session.retrying(async || Ok(session.cluster.metadata(Topics::All).await?)).await?.topics,
+    };
+    let topics = topics.iter().filter_map(|topic| {
+        let chosen = topic.partitions.iter().filter(|it| replica.is_none_or(|id| it.replica_nodes.contains(&id)));
+        Some((topic.name.as_ref()?.to_string(), chosen.map(|partition| partition.partition_index).collect()))
     });
     Ok(topics.collect())
 }
 
-async fn hanging(session: &Session, partitions: &Partitions, idle_since: Timestamp) -> anyhow::Result<Vec<Open>> {
-    let mut idle = open::in_partitions(session, partitions).await?;
+/// The transactions that hang in `partitions`, on the broker `replica` or else on the leaders.
+pub(in crate::cli) async fn hanging(
+    session: &Session,
+    partitions: &Partitions,
+    replica: Option<BrokerId>,
+    idle_since: Timestamp,
+) -> anyhow::Result<Vec<Open>> {
+    let mut idle = open::in_partitions(session, partitions, replica).await?;
     idle.retain(|open| open.last_timestamp <= idle_since.0);
     let owned = open::with_owners(session, idle).await?;
     let mut hanging: Vec<Open> = owned.into_iter().filter(|(_, owner)| owner.is_none()).map(|(open, _)| open).collect();
     if !hanging.is_empty() {
         // A coordinator does not know a transaction either that has ended since the leader was asked.
-        let still_open = open::in_partitions(session, partitions).await?;
+        let still_open = open::in_partitions(session, partitions, replica).await?;
         hanging.retain(|open| still_open.binary_search(open).is_ok());
     }
     Ok(hanging)

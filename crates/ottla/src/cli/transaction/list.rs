@@ -41,12 +41,12 @@ pub(super) struct List {
 
 /// The output for one transactional id.
 #[derive(Debug, Serialize)]
-pub(super) struct Summary {
-    pub(super) transactional_id: String,
-    state: String,
-    pub(super) producer_id: i64,
+pub(in crate::cli) struct Summary {
+    pub(in crate::cli) transactional_id: String,
+    pub(in crate::cli) state: String,
+    pub(in crate::cli) producer_id: i64,
     /// The broker that coordinates it.
-    coordinator: i32,
+    pub(in crate::cli) coordinator: i32,
 }
 
 pub(super) fn run(list: &List) -> anyhow::Result<()> {
@@ -66,7 +66,10 @@ pub(super) fn run(list: &List) -> anyhow::Result<()> {
 }
 
 /// The ids that pass the filters of `request`, sorted. Asks every broker, because a broker knows only those that it coordinates.
-pub(super) async fn matching(session: &Session, request: &ListTransactionsRequest) -> anyhow::Result<Vec<Summary>> {
+pub(in crate::cli) async fn matching(
+    session: &Session,
+    request: &ListTransactionsRequest,
+) -> anyhow::Result<Vec<Summary>> {
     let ask_all = async || {
         let metadata = session.cluster.metadata(Topics::None).await?;
         try_join_all(metadata.brokers.iter().map(|broker| of_broker(session, broker.node_id, request))).await

@@ -1,10 +1,10 @@
 //! `ottla transaction`: lists, describes and aborts transactions, and finds those that no coordinator will end.
 
-mod abort;
-mod describe;
-mod find_hanging;
-mod list;
-mod open;
+pub(super) mod abort;
+pub(super) mod describe;
+pub(super) mod find_hanging;
+pub(super) mod list;
+pub(super) mod open;
 
 use ottla_protocol::messages::{StrBytes, TransactionalId};
 

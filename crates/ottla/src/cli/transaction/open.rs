@@ -3,17 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, anyhow, ensure};
 use futures_util::future::try_join_all;
 use ottla_net::Topics;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_producers_request::TopicRequest;
+use ottla_protocol::messages::describe_producers_response::ProducerState;
 use ottla_protocol::messages::{BrokerId, DescribeProducersRequest, ListTransactionsRequest, ProducerId};
 use serde::Serialize;
 
 use super::{describe, list};
 use crate::cli::connect::Session;
 use crate::cli::consumer_protocol::Partitions;
+use crate::cli::partition::Name;
 use crate::cli::refusal::Refusal;
 use crate::cli::topic::topic_name;
 
@@ -24,62 +26,90 @@ const TRANSACTION_STATE: &str = "__transaction_state";
 
 /// A transaction that has records in a partition, and no marker yet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) struct Open {
-    pub(super) topic: String,
-    pub(super) partition: i32,
+pub(in crate::cli) struct Open {
+    pub(in crate::cli) topic: String,
+    pub(in crate::cli) partition: i32,
     /// The offset of its first record, beyond which consumers with `read_committed` do not get.
-    pub(super) start_offset: i64,
-    pub(super) producer_id: i64,
-    pub(super) producer_epoch: i32,
+    pub(in crate::cli) start_offset: i64,
+    pub(in crate::cli) producer_id: i64,
+    pub(in crate::cli) producer_epoch: i32,
     /// The epoch of the coordinator that wrote the producer's last marker; -1 if there is none.
-    pub(super) coordinator_epoch: i32,
+    pub(in crate::cli) coordinator_epoch: i32,
     /// The timestamp of the producer's last batch.
-    pub(super) last_timestamp: i64,
+    pub(in crate::cli) last_timestamp: i64,
 }
 
-/// The open transactions of `partitions`, sorted. Errors: a partition has no leader until the session's timeout is over.
-pub(super) async fn in_partitions(session: &Session, partitions: &Partitions) -> anyhow::Result<Vec<Open>> {
-    let names: Vec<&str> = partitions.keys().map(String::as_str).collect();
-    let ask_all = async || {
-        session.cluster.metadata(Topics::Named(&names)).await?;
-        let mut led: BTreeMap<Option<BrokerId>, Partitions> = BTreeMap::new();
-        for (topic, indexes) in partitions {
-            for index in indexes {
-                let of_leader = led.entry(session.cluster.leader(topic, *index)).or_default();
-                of_leader.entry(topic.clone()).or_default().push(*index);
-            }
-        }
-        try_join_all(led.into_iter().map(|(leader, partitions)| of_leader(session, leader, partitions))).await
-    };
-    let mut open: Vec<Open> = session.retrying(ask_all).await?.into_iter().flatten().collect();
+/// The open transactions of `partitions`, sorted. The arguments and errors are those of [`producers`].
+pub(super) async fn in_partitions(
+    session: &Session,
+    partitions: &Partitions,
+    replica: Option<BrokerId>,
+) -> anyhow::Result<Vec<Open>> {
+    let producers = producers(session, partitions, replica).await?.into_iter();
+    let mut open =
+        Vec::from_iter(producers.filter(|(_, it)| it.current_txn_start_offset >= 0).map(|(name, it)| Open {
+            topic: name.topic,
+            partition: name.partition,
+            start_offset: it.current_txn_start_offset,
+            producer_id: it.producer_id.0,
+            producer_epoch: it.producer_epoch,
+            coordinator_epoch: it.coordinator_epoch,
+            last_timestamp: it.last_timestamp,
+        }));
     open.sort();
     Ok(open)
 }
 
-async fn of_leader(session: &Session, leader: Option<BrokerId>, partitions: Partitions) -> anyhow::Result<Vec<Open>> {
+/// The producers of `partitions`, as the broker `replica` knows them, or else the leaders. Errors: a partition has no leader until the
+/// session's timeout is over.
+pub(in crate::cli) async fn producers(
+    session: &Session,
+    partitions: &Partitions,
+    replica: Option<BrokerId>,
+) -> anyhow::Result<Vec<(Name, ProducerState)>> {
+    let names: Vec<&str> = partitions.keys().map(String::as_str).collect();
+    let ask_all = async || {
+        let metadata = session.cluster.metadata(Topics::Named(&names)).await?;
+        if let Some(id) = replica {
+            ensure!(metadata.brokers.iter().any(|broker| broker.node_id == id), "no broker {} is running", id.0);
+        }
+        let mut asked: BTreeMap<Option<BrokerId>, Partitions> = BTreeMap::new();
+        for (topic, indexes) in partitions {
+            for index in indexes {
+                let of_broker = asked.entry(replica.or_else(|| session.cluster.leader(topic, *index))).or_default();
+                of_broker.entry(topic.clone()).or_default().push(*index);
+            }
+        }
+        let all = try_join_all(asked.into_iter().map(|(broker, partitions)| of_broker(session, broker, partitions)));
+        all.await.map_err(|error| match error.downcast_ref().and_then(Refusal::code) {
+            // Only a leader is worth waiting for.
+            Some(ErrorCode::NotLeaderOrFollower) if replica.is_some() => anyhow!("{error:#}"),
+            _ => error,
+        })
+    };
+    Ok(session.retrying(ask_all).await?.into_iter().flatten().collect())
+}
+
+async fn of_broker(
+    session: &Session,
+    broker: Option<BrokerId>,
+    partitions: Partitions,
+) -> anyhow::Result<Vec<(Name, ProducerState)>> {
     let topic = |(topic, indexes): (String, _)| {
         TopicRequest::default().with_name(topic_name(&topic)).with_partition_indexes(indexes)
     };
     let request = DescribeProducersRequest::default().with_topics(partitions.into_iter().map(topic).collect());
-    let response = session.leader_broker(leader).await?.call(VERSIONS, &request).await?;
-    let mut open = Vec::new();
-    for topic in &response.topics {
-        for partition in &topic.partitions {
+    let response = session.leader_broker(broker).await?.call(VERSIONS, &request).await?;
+    let mut producers = Vec::new();
+    for topic in response.topics {
+        for partition in topic.partitions {
+            let name = Name::new(topic.name.as_str(), partition.partition_index);
             let refused = Refusal::check(partition.error_code, partition.error_message.as_ref());
-            refused.with_context(|| format!("partition {} of {}", partition.partition_index, topic.name.as_str()))?;
-            let producers = partition.active_producers.iter().filter(|it| it.current_txn_start_offset >= 0);
-            open.extend(producers.map(|producer| Open {
-                topic: topic.name.to_string(),
-                partition: partition.partition_index,
-                start_offset: producer.current_txn_start_offset,
-                producer_id: producer.producer_id.0,
-                producer_epoch: producer.producer_epoch,
-                coordinator_epoch: producer.coordinator_epoch,
-                last_timestamp: producer.last_timestamp,
-            }));
+            refused.with_context(|| format!("partition {} of {}", name.partition, name.topic))?;
+            producers.extend(partition.active_producers.into_iter().map(|producer| (name.clone(), producer)));
         }
     }
-    Ok(open)
+    Ok(producers)
 }
 
 /// Pairs each of `open` with the transactional id whose coordinator is going to end it, if there is one. Errors: not all coordinators

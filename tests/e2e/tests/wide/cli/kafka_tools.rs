@@ -4,8 +4,8 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::symlink;
 use std::process::{Command, Output, Stdio};
 
-use tempfile::TempDir;
-use testkit::{Broker, binary};
+use tempfile::{NamedTempFile, TempDir};
+use testkit::{Broker, Launcher, binary, wait};
 
 /// Links to the binary, and the broker that they are for.
 struct Tools {
@@ -30,7 +30,9 @@ impl Tools {
         // The time limit keeps a test from hanging.
         let mut command = Command::new("timeout");
         command.args(["--signal=KILL", "60"]).arg(link).args(line.split_whitespace());
-        command.args(["--bootstrap-server", &self.bootstrap]);
+        if tool != "kafka-storage.sh" {
+            command.args(["--bootstrap-server", &self.bootstrap]);
+        }
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     }
@@ -57,6 +59,68 @@ fn ended(output: Output) -> Ended {
 /// The words of each line, as scripts cut them.
 fn words(output: &str) -> Vec<Vec<&str>> {
     output.lines().map(|line| line.split_whitespace().collect()).collect()
+}
+
+fn file_with(content: &str) -> NamedTempFile {
+    let mut file = NamedTempFile::new().expect("a file");
+    file.write_all(content.as_bytes()).expect("it has room");
+    file
+}
+
+#[test]
+fn a_start_script_formats_and_the_node_has_its_cluster_id() {
+    let mut tools = Tools { links: tempfile::tempdir().expect("a folder"), bootstrap: String::new() };
+    let data = tools.links.path().join("data");
+    let config = file_with(&format!("log.dirs={}", data.display()));
+    let (path, config) = (data.display(), config.path().display());
+    let storage = |tools: &Tools, line: &str| tools.run("kafka-storage.sh", &format!("{line} -c {config}"), "");
+    let missing = format!("Found problem:\n  {path} does not exist\n\n");
+    assert_eq!(storage(&tools, "info"), (Some(1), missing, String::new()));
+
+    let id = tools.output("kafka-storage.sh", "random-uuid").trim_end().to_owned();
+    let formatting = format!("Formatting dynamic metadata voter directory {path} with metadata.version 4.3-IV0.\n");
+    assert_eq!(storage(&tools, &format!("format --standalone -t {id}")), (Some(0), formatting, String::new()));
+    let found =
+        format!("Found log directory:\n  {path}\n\nFound metadata: {{cluster.id={id}, node.id=1, version=1}}\n\n");
+    assert_eq!(storage(&tools, "info"), (Some(0), found, String::new()));
+
+    // The launcher appends the binary, `start` and the overrides.
+    let link = tools.links.path().join("kafka-server-start.sh");
+    symlink(binary(), &link).expect("a link");
+    let script = format!("shift && exec {} {config} \"$@\"", link.display());
+    let launcher = Launcher::default().data_dir(&data).started_by(vec!["sh".into(), "-c".into(), script]);
+    let broker = launcher.start().expect("a broker");
+    tools.bootstrap = broker.bootstrap();
+    assert_eq!(tools.output("kafka-cluster.sh", "cluster-id"), format!("Cluster ID: {id}\n"));
+    let (code, _, errors) = storage(&tools, &format!("format -t {id}"));
+    assert!(code == Some(1) && errors.starts_with(&format!("Log directory {path} is already formatted.")), "{errors}");
+    assert_eq!(storage(&tools, &format!("format -g -t {id}")).1, "All of the log directories are already formatted.\n");
+}
+
+#[test]
+fn a_reassignment_moves_a_replica_to_its_log_directory() {
+    let disks = tempfile::tempdir().expect("a folder");
+    let [a, b] = ["a", "b"].map(|name| disks.path().join(name).display().to_string());
+    let broker = Launcher::default().setting("log.dirs", format!("{a},{b}")).start().expect("a broker");
+    let tools = Tools::of(&broker);
+    tools.output("kafka-topics.sh", "--create --topic t --replica-assignment 1");
+    tools.run("kafka-console-producer.sh", "--topic t", "one\ntwo\n");
+    let (from, to) = if disks.path().join("a/t-0").exists() { (a, b) } else { (b, a) };
+    let json = |path: &str| {
+        format!(r#"{{"version":1,"partitions":[{{"topic":"t","partition":0,"replicas":[1],"log_dirs":["{path}"]}}]}}"#)
+    };
+    let plan = file_with(&json(&to));
+    let reassign = |action: &str| {
+        let line = format!("{action} --reassignment-json-file {}", plan.path().display());
+        tools.output("kafka-reassign-partitions.sh", &line)
+    };
+    let started = reassign("--execute");
+    assert_eq!(started.lines().nth(2), Some(&*json(&from)), "{started}");
+    let last = format!("Successfully started moving log directory to {to} for replica t-0 with broker 1 \n");
+    assert!(started.ends_with(&last), "{started}");
+    wait::until("the move", || reassign("--verify").contains("replica t-0-1 completed successfully.").then_some(()));
+    assert!(reassign("--execute").contains(&json(&to)));
+    assert_eq!(tools.output("kafka-get-offsets.sh", "--topic t"), "t:0:2\n");
 }
 
 #[test]
@@ -124,8 +188,7 @@ fn records_are_deleted_and_log_directories_shown() {
     assert!(shown.contains(r#"[{"partition":"t-0","size":0,"offsetLag":0,"isFuture":false}],"error":null"#), "{shown}");
 
     tools.run("kafka-console-producer.sh", "--topic t", "a\nb\n");
-    let mut file = tempfile::NamedTempFile::new().expect("a file");
-    file.write_all(br#"{"partitions": [{"topic": "t", "partition": 0, "offset": 1}]}"#).expect("it has room");
+    let file = file_with(r#"{"partitions": [{"topic": "t", "partition": 0, "offset": 1}]}"#);
     let shown = tools.output("kafka-delete-records.sh", &format!("--offset-json-file {}", file.path().display()));
     assert!(shown.ends_with("completed:\npartition: t-0\tlow_watermark: 1\n"), "{shown}");
     assert_eq!(tools.output("kafka-get-offsets.sh", "--topic t --time earliest-local"), "t:0:1\n");
@@ -171,7 +234,7 @@ fn records_and_groups_are_handled_as_by_kafkas_tools() {
     let broker = Broker::start_default().expect("a broker");
     let tools = Tools::of(&broker);
     let keyed = "--topic t --property parse.key=true --property key.separator=:";
-    assert_eq!(tools.run("kafka-console-producer.sh", keyed, "a:1\nb:2\n"), (Some(0), String::new(), String::new()));
+    assert_eq!(tools.run("kafka-console-producer.sh", keyed, "a:1\r\nb:2\r"), (Some(0), String::new(), String::new()));
 
     let line = "--topic t --from-beginning --max-messages 2 --property print.key=true --property print.offset=true";
     let (code, output, errors) = tools.run("kafka-console-consumer", line, "");
@@ -214,9 +277,11 @@ fn health_checks_and_scripts_get_their_answers() {
     let expected = "Dynamic configs for topic t are:\n  retention.ms=5 sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:retention.ms=5";
     assert!(configs.starts_with(expected), "{configs}");
 
-    let (code, output, errors) = tools.run("kafka-transactions.sh", "list", "");
+    let (code, output, errors) = tools.run("kafka-groups.sh", "--list", "");
     assert_eq!((code, output.as_str(), errors.lines().count()), (Some(1), "", 1), "{errors}");
-    assert!(errors.starts_with("kafka-transactions: this tool of Kafka is not served yet"), "{errors}");
+    assert!(errors.starts_with("kafka-groups: this tool of Kafka is not served yet"), "{errors}");
+    let named = "kafka-topics: Kafka's option --topic-id is not served\n";
+    assert_eq!(tools.run("kafka-topics.sh", "--describe --topic-id x", ""), (Some(1), String::new(), named.to_owned()));
 
     // Scripts call a tool to wait for a broker.
     broker.stop().expect("it stops");

@@ -20,9 +20,13 @@ final class Tools {
     private static final String PACKAGE = "org.apache.kafka.tools.";
     /** The classes that the scripts in Kafka's bin folder start. */
     private static final Map<String, String> CLASSES = Map.ofEntries(
+        Map.entry("kafka-acls", PACKAGE + "AclCommand"),
+        Map.entry("kafka-broker-api-versions", PACKAGE + "BrokerApiVersionsCommand"),
         Map.entry("kafka-client-metrics", PACKAGE + "ClientMetricsCommand"),
         Map.entry("kafka-cluster", PACKAGE + "ClusterTool"),
         Map.entry("kafka-configs", "kafka.admin.ConfigCommand"),
+        Map.entry("kafka-console-consumer", PACKAGE + "consumer.ConsoleConsumer"),
+        Map.entry("kafka-console-producer", PACKAGE + "ConsoleProducer"),
         Map.entry("kafka-consumer-groups", PACKAGE + "consumer.group.ConsumerGroupCommand"),
         Map.entry("kafka-delete-records", PACKAGE + "DeleteRecordsCommand"),
         Map.entry("kafka-features", PACKAGE + "FeatureCommand"),
@@ -32,6 +36,7 @@ final class Tools {
         Map.entry("kafka-log-dirs", PACKAGE + "LogDirsCommand"),
         Map.entry("kafka-metadata-quorum", PACKAGE + "MetadataQuorumCommand"),
         Map.entry("kafka-reassign-partitions", PACKAGE + "reassign.ReassignPartitionsCommand"),
+        Map.entry("kafka-storage", "kafka.tools.StorageTool"),
         Map.entry("kafka-topics", PACKAGE + "TopicCommand"),
         Map.entry("kafka-transactions", PACKAGE + "TransactionsCommand"));
     private static final ByteArrayOutputStream OUTPUT = new ByteArrayOutputStream();
@@ -44,6 +49,11 @@ final class Tools {
         System.setIn(InputStream.nullInputStream());
         System.setOut(new PrintStream(OUTPUT, true, UTF_8));
         System.setErr(System.out);
+        // Some tools end the JVM after their --help, without Kafka's Exit.
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+            answers.print(OUTPUT.toString(UTF_8) + "\0");
+            answers.flush();
+        }));
         try {
             for (String command; (command = commands.readLine()) != null; ) {
                 String[] words = command.split("\t", -1);

@@ -2,7 +2,8 @@
 //!
 //! - [`Suite`] starts the nodes for a folder of conversations, and records or replays them.
 //! - `script`, `options`, `subject`, `answers`: the files. `value`, `yaml`: messages as trees and as text.
-//! - `player` plays a conversation, with `nodes`, `connection`, `tools` and `variables`.
+//! - `player` plays a conversation, with `nodes`, `connection`, `tools`, `own_tools` and `variables`.
+//! - `tool_options` lists the options of Kafka's tools.
 //! - `codec` turns trees into bytes and back, by the definitions that `protocol` reads.
 //! - `judge` compares answers. `served` finds the versions that have no conversation.
 //!
@@ -16,6 +17,7 @@ mod files;
 mod judge;
 mod nodes;
 mod options;
+mod own_tools;
 mod pattern;
 mod player;
 mod protocol;
@@ -24,6 +26,7 @@ mod script;
 mod served;
 mod subject;
 mod suite;
+mod tool_options;
 mod tools;
 mod value;
 mod variables;
@@ -31,3 +34,4 @@ mod versions;
 mod yaml;
 
 pub use suite::{Suite, check, record_protocol};
+pub use tool_options::{check_tool_options, record_tool_options};

@@ -31,8 +31,7 @@ pub(crate) struct Player<'a> {
     disks: &'a Path,
     /// The values of the variables that all conversations have.
     common: BTreeMap<String, String>,
-    /// The first step that runs a tool starts them.
-    tools: Option<Tools>,
+    pub(crate) tools: Tools,
 }
 
 /// The state of one conversation in one version.
@@ -54,7 +53,7 @@ impl<'a> Player<'a> {
     ) -> Result<Player<'a>> {
         let mut common = nodes.variables()?;
         common.insert("$disks".to_owned(), disks.display().to_string());
-        Ok(Player { protocol, preparations, nodes, disks, common, tools: None })
+        Ok(Player { protocol, preparations, nodes, disks, common, tools: Tools::Kafka(None) })
     }
 
     /// Plays the conversation in each version, and returns the normalised answers of each step.
@@ -115,11 +114,7 @@ impl<'a> Player<'a> {
     }
 
     fn run_tool(&mut self, command: &str) -> Result<Value> {
-        let tools = match &mut self.tools {
-            Some(tools) => tools,
-            None => self.tools.insert(Tools::start()?),
-        };
-        let lines = tools.run(command, self.nodes.address(1)?, self.disks)?;
+        let lines = self.tools.run(command, self.nodes.address(1)?, self.disks)?;
         self.nodes.settle()?;
         Ok(lines)
     }

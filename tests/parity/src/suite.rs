@@ -13,7 +13,8 @@ use crate::protocol::{self, Protocol};
 use crate::script::{Action, Conversation, Script, Step};
 use crate::served::Served;
 use crate::subject::Subject;
-use crate::{answers, files};
+use crate::tools::Tools;
+use crate::{answers, files, own_tools};
 
 /// The folders below `conversations`, each with its number of nodes.
 const FOLDERS: [(&str, u8); 6] = [("node", 1), ("quota", 1), ("acls", 1), ("cluster", 3), ("tools", 3), ("planted", 1)];
@@ -92,10 +93,27 @@ impl Suite {
 
     /// Asks Ottla. Returns the differences that are not accounted for, as text.
     pub fn replay(self) -> Result<String> {
+        self.replay_with(Tools::Kafka(None))
+    }
+
+    /// Like [`Suite::replay`], with Ottla's versions of the tools, which need no Java and print no stack traces.
+    pub fn replay_with_own_tools(mut self) -> Result<String> {
+        for conversation in self.scripts.iter_mut().flat_map(|script| &mut script.conversations) {
+            conversation.steps.retain(|step| !step.options.java_only);
+            for Step { answer, options, .. } in &mut conversation.steps {
+                let is_javas = |line: &str| options.java_lines.iter().any(|pattern| pattern.is_in(line));
+                answer.retain(|line| !own_tools::is_exception(line) && !is_javas(line));
+            }
+        }
+        self.replay_with(Tools::Ottla)
+    }
+
+    fn replay_with(self, tools: Tools) -> Result<String> {
         let preparations = Script::read(PREPARATIONS)?;
         self.with_ottla(|protocol, mut nodes, disks| {
             let served = Served::new(&nodes.api_versions(1)?)?;
             let mut player = Player::new(protocol, &preparations, nodes, disks)?;
+            player.tools = tools;
             let (mut judge, mut findings, mut compared) = (Judge::new(protocol), Vec::new(), 0);
             for conversation in self.conversations() {
                 let subject = Subject::of(conversation, protocol)?;

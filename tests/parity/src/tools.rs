@@ -1,4 +1,4 @@
-//! [`Tools`]: Kafka's console tools, which `java/Tools.java` runs in one JVM.
+//! [`Tools`]: the console tools. `java/Tools.java` runs Kafka's in one JVM.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::SocketAddr;
@@ -8,22 +8,25 @@ use std::process::{Child, Stdio};
 use anyhow::{Context as _, Result, ensure};
 use testkit::KafkaTools;
 
-use crate::files;
 use crate::pattern::Pattern;
 use crate::value::Value;
+use crate::{files, own_tools};
+
+/// The tools that play the steps.
+#[derive(Debug)]
+pub(crate) enum Tools {
+    /// The first step starts the JVM.
+    Kafka(Option<Jvm>),
+    Ottla,
+}
 
 /// The JVM. Dropping it kills the process.
 #[derive(Debug)]
-pub(crate) struct Tools {
+pub(crate) struct Jvm {
     child: Child,
 }
 
 impl Tools {
-    pub(crate) fn start() -> Result<Tools> {
-        let mut java = KafkaTools::get()?.program(&files::absolute("java"), "Tools")?;
-        Ok(Tools { child: java.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("start java")? })
-    }
-
     /// Runs a command, and returns the lines of both its outputs and its exit code. Stack frames are left out, and so is padding, which
     /// depends on ids. An argument in JSON is written to a file in `folder`.
     pub(crate) fn run(&mut self, command: &str, bootstrap: SocketAddr, folder: &Path) -> Result<Value> {
@@ -38,13 +41,24 @@ impl Tools {
         let at = if command.starts_with("kafka-cluster ") { 2 } else { 1 };
         words.splice(at..at, ["--bootstrap-server".to_owned(), bootstrap.to_string()]);
 
-        let output = self.call(&words)?;
+        let output = match self {
+            Tools::Kafka(Some(jvm)) => jvm.call(&words)?,
+            Tools::Kafka(jvm) => jvm.insert(Jvm::start()?).call(&words)?,
+            Tools::Ottla => own_tools::call(&words)?,
+        };
         let is_frame = |line: &str| line.starts_with("\tat ") || line.starts_with("\t... ");
         let lines = output.lines().filter(|line| !line.trim().is_empty() && !is_frame(line));
         Ok(lines.map(|line| Value::Text(line.split_whitespace().collect::<Vec<_>>().join(" "))).collect())
     }
+}
 
-    fn call(&mut self, words: &[String]) -> Result<String> {
+impl Jvm {
+    pub(crate) fn start() -> Result<Jvm> {
+        let mut java = KafkaTools::get()?.program(&files::absolute("java"), "Tools")?;
+        Ok(Jvm { child: java.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("start java")? })
+    }
+
+    pub(crate) fn call(&mut self, words: &[String]) -> Result<String> {
         writeln!(self.child.stdin.as_mut().expect("it is piped"), "{}", words.join("\t")).context("write to java")?;
         // Nothing follows an answer, so the reader's buffer is empty when it is dropped.
         let mut output = Vec::new();
@@ -56,7 +70,7 @@ impl Tools {
     }
 }
 
-impl Drop for Tools {
+impl Drop for Jvm {
     fn drop(&mut self) {
         // The process may have ended by itself; then there is nothing to kill.
         let _ = self.child.kill();

@@ -51,7 +51,6 @@ impl BatchWalk {
     }
 
     /// The position of the next batch.
-    #[cfg(test)]
     pub(crate) fn position(&self) -> u64 {
         self.position
     }

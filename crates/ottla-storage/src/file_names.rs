@@ -11,7 +11,7 @@ pub(crate) const TXN_INDEX: &str = ".txnindex";
 pub(crate) const SNAPSHOT: &str = ".snapshot";
 /// A copy that is to replace a segment, while it is still incomplete.
 pub(crate) const CLEANED: &str = ".log.cleaned";
-/// An empty file that exists while the indexes of its segment are being rebuilt.
+/// An empty file that exists until the indexes of its segment have been rebuilt.
 pub(crate) const REBUILDING: &str = ".rebuilding";
 /// Bytes that recovery cut off the end of a log. The offset in the name is the one at which they began.
 pub(crate) const CUT: &str = ".cut";

@@ -24,9 +24,9 @@ use crate::batch_walk::{LOOKUP_CHUNK, LocatedBatch, has_records};
 use crate::disk::{File, Map};
 use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
-use crate::index::txn::AbortedTxn;
 use crate::segment::{BatchEnd, Published, Segment, segments_from};
 
+mod aborted;
 mod checked;
 mod timestamps;
 mod window;
@@ -150,6 +150,9 @@ enum Extent {
 /// the error forever.
 const RETRIES_MAX: usize = 8;
 
+/// The most segments in one [`LogReader::read_across_segments`].
+const JOINED_SEGMENTS_MAX: usize = 32;
+
 /// A handle for reading a log. Cheap to clone. Takes no locks except the short ones of a segment's handles and indexes.
 #[derive(Clone, Debug)]
 pub struct LogReader {
@@ -199,26 +202,31 @@ impl LogReader {
         self.noting_damage(request.from, |segments| self.read_batches(segments, &request))
     }
 
-    /// Like [`LogReader::read`], and also returns the aborted transactions that have records among the batches. Both come from the same
-    /// segments: a deletion between two calls would make aborted records look committed.
-    pub fn read_with_aborted(&self, request: ReadRequest) -> Result<(Read, Vec<AbortedTxn>)> {
-        self.noting_damage(request.from, |segments| {
-            let read = self.read_batches(segments, &request)?;
-            let aborted = if read.bytes.is_empty() {
-                Vec::new()
-            } else {
-                self.find_aborted(segments, request.from..read.end_offset)?
+    /// Like [`LogReader::read`], but goes on in the next segments while the result is less than half full. A follower
+    /// that got one segment for each round trip could not catch up with a log of small ones.
+    pub fn read_across_segments(&self, request: ReadRequest) -> Result<Read> {
+        assert_eq!(request.access, Access::Copy, "only the kernel may read a map");
+        let mut read = self.read(request)?;
+        let mut joined = Vec::new();
+        for _ in 1..JOINED_SEGMENTS_MAX {
+            let (from, size) = (read.end_offset, read.bytes.len() + joined.len());
+            let starts_a_segment = || segments_from(&self.shared.segments.load(), from)[0].base_offset() == from;
+            if size == 0 || size >= request.bytes_max / 2 || !starts_a_segment() {
+                break;
+            }
+            let rest = ReadRequest { from, bytes_max: request.bytes_max - size, at_least_one_batch: false, ..request };
+            // The caller's next read meets an error again.
+            let Some(next) = self.read(rest).ok().filter(|next| !next.bytes.is_empty() && next.base_offset >= from)
+            else {
+                break;
             };
-            Ok((read, aborted))
-        })
-    }
-
-    /// Returns the aborted transactions that have records in `offsets`, ordered by the offset of their marker. For checks of a log;
-    /// whoever passes records on uses [`LogReader::read_with_aborted`].
-    ///
-    /// Errors: `InvalidFile` for a damaged index, `Disk`.
-    pub fn aborted_transactions(&self, offsets: Range<Offset>) -> Result<Vec<AbortedTxn>> {
-        self.noting_damage(offsets.start, |segments| self.find_aborted(segments, offsets.clone()))
+            joined.extend_from_slice(&next.bytes);
+            (read.end_offset, read.is_hollow) = (next.end_offset, read.is_hollow && next.is_hollow);
+        }
+        if !joined.is_empty() {
+            read.bytes = [&read.bytes[..], &joined].concat().into();
+        }
+        Ok(read)
     }
 
     fn read_batches(&self, segments: &[Arc<Segment>], request: &ReadRequest) -> Result<Read> {
@@ -233,18 +241,6 @@ impl LogReader {
             }
         }
         Ok(Read::nothing(request.from))
-    }
-
-    /// A marker follows its transaction's records, so segments are searched from `offsets.start` on until an entry shows that no older
-    /// transaction is open. Source: Kafka `LocalLog.collectAbortedTransactions`.
-    fn find_aborted(&self, segments: &[Arc<Segment>], offsets: Range<Offset>) -> Result<Vec<AbortedTxn>> {
-        let mut found = Vec::new();
-        for segment in segments_from(segments, offsets.start) {
-            if segment.collect_aborted(&*self.shared.environment.disk, &offsets, &mut found)? {
-                break;
-            }
-        }
-        Ok(found)
     }
 
     fn available(&self) -> Range<Offset> {

@@ -221,6 +221,9 @@ impl Recovery<'_> {
             // Files are missing or were shortened, or the last header is damaged.
             return Ok(None);
         }
+        if segments.last().is_some_and(|last| last.lists_foreign_marker()) {
+            return Ok(None);
+        }
         let epochs = self.read_epochs()?;
         let log_start_offset = self.drop_below_log_start(&mut segments, options.log_start_offset, end_offset)?;
         let from = segments[0].base_offset();
@@ -472,6 +475,7 @@ impl Recovery<'_> {
         let (replayed, mut epochs, epochs_on_file) = replay.into_parts();
         epochs.truncate_from_end(end_offset);
         epochs.truncate_from_start(log_start_offset);
+        segments.last().expect("a log has a segment").trust_aborted_from(end_offset);
         Restored {
             segments,
             log_start_offset,

@@ -4,6 +4,7 @@
 //! change. A segment does not know its neighbours, the log's offsets or which readers may read which records. `log/append.rs` decides when
 //! to roll.
 
+mod aborted;
 #[cfg(test)]
 mod check;
 mod indexes;
@@ -12,14 +13,14 @@ mod times;
 
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use ottla_base::Offset;
 use ottla_records::Header;
 use parking_lot::Mutex;
 
-use self::indexes::{Aborted, Indexes};
+use self::indexes::{Aborted, Indexes, TimeCheck, TxnCheck};
 pub(crate) use self::lookup::segments_from;
 use crate::LogConfig;
 use crate::allocation::Allocation;
@@ -27,7 +28,7 @@ use crate::disk::{self, Disk, File, Map, Open, file_len, remove_if_there};
 use crate::error::Result;
 use crate::file_names::{self, LOG, OFFSET_INDEX, TIME_INDEX, TXN_INDEX};
 use crate::index::sorted::SortedIndex;
-use crate::index::txn::{self, AbortedTxn};
+use crate::index::txn;
 use crate::index::{OffsetEntry, TimeEntry};
 use crate::segment_cache::SegmentCache;
 
@@ -48,6 +49,8 @@ pub(crate) struct Segment {
     /// True if the file has bytes that are not synced.
     is_dirty: AtomicBool,
     indexes: Mutex<Indexes>,
+    /// The offset below which all transactions had ended at the base offset, once a reader has looked that up.
+    stable_at_base: OnceLock<Offset>,
 }
 
 /// The open file and its map, which the cache closes to limit the number of descriptors and maps.
@@ -101,7 +104,7 @@ impl Segment {
         Ok(segment)
     }
 
-    /// Opens a segment from existing files whose indexes can be trusted.
+    /// Opens a segment from existing files. Its indexes are checked when they are used.
     pub(crate) fn open(
         disk: &dyn Disk,
         directory: Arc<Path>,
@@ -115,7 +118,8 @@ impl Segment {
             is_dirty: false,
             bytes_since_entry: 0,
             largest: None,
-            is_largest_checked: false,
+            time_check: TimeCheck::Due,
+            txn_check: TxnCheck::from(Offset::MAX),
         };
         Ok(Segment::new(directory, base_offset, published, indexes))
     }
@@ -131,6 +135,7 @@ impl Segment {
             recently_used: AtomicBool::new(false),
             is_dirty: AtomicBool::new(false),
             indexes: Mutex::new(indexes),
+            stable_at_base: OnceLock::new(),
         };
         segment.publish(published);
         segment
@@ -138,6 +143,10 @@ impl Segment {
 
     pub(crate) fn base_offset(&self) -> Offset {
         self.base_offset
+    }
+
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
     }
 
     pub(crate) fn path(&self, suffix: &str) -> PathBuf {
@@ -235,10 +244,10 @@ impl Segment {
         cache: &SegmentCache,
         slices: &[IoSlice<'_>],
     ) -> Result<()> {
-        // Loaded before the write, so that nothing can fail between the write and its publication.
-        self.load_newest_times(disk, &mut self.indexes.lock())?;
-        let file = self.file(disk, cache)?;
         let position = self.published().size;
+        // This comes before the write, so that nothing can fail between the write and its publication.
+        self.prepare_time_index(disk, cache, position)?;
+        let file = self.file(disk, cache)?;
         self.set_dirty(true);
         let len: usize = slices.iter().map(|slice| slice.len()).sum();
         self.allocation.reach(&*file, position + len as u64);
@@ -269,7 +278,6 @@ impl Segment {
         let indexes = &mut *indexes;
         if indexes.largest.is_none_or(|largest| header.max_record_timestamp().0 > largest.timestamp) {
             indexes.largest = Some(TimeEntry { timestamp: header.max_record_timestamp().0, relative_offset });
-            indexes.is_largest_checked = true;
         }
         if indexes.bytes_since_entry > u64::from(config.index_interval_bytes) {
             indexes.offsets.push(OffsetEntry { relative_offset, position: position as u32 });
@@ -285,18 +293,12 @@ impl Segment {
         }
     }
 
-    /// Loads the newest time index entry. Must be called before [`Segment::index_batch`] if nothing was written to the segment before,
-    /// because that method compares with this entry.
-    pub(crate) fn load_newest_entries(&self, disk: &dyn Disk) -> disk::Result<()> {
-        self.load_newest_times(disk, &mut self.indexes.lock())
-    }
-
     /// Writes all index entries to their files. Returns true if any were written since the last call. `is_final` also adds the largest
     /// timestamp, for a segment that takes no more batches for now.
     pub(crate) fn write_indexes(&self, disk: &dyn Disk, is_final: bool) -> Result<bool> {
         let mut indexes = self.indexes.lock();
         if is_final {
-            self.load_newest_times(disk, &mut indexes)?;
+            indexes.times.last(disk, || self.path(TIME_INDEX))?;
             indexes.push_largest();
         }
         self.write_entries(disk, &mut indexes)?;
@@ -307,30 +309,6 @@ impl Segment {
         indexes.is_dirty |= indexes.offsets.write(disk, &self.path(OFFSET_INDEX))?;
         indexes.is_dirty |= indexes.times.write(disk, &self.path(TIME_INDEX))?;
         Ok(())
-    }
-
-    /// Loads the largest timestamp and the newest entry of the time index into memory.
-    fn load_newest_times(&self, disk: &dyn Disk, indexes: &mut Indexes) -> disk::Result<()> {
-        let last = indexes.times.last(disk, || self.path(TIME_INDEX))?;
-        indexes.largest = indexes.largest.or(last);
-        Ok(())
-    }
-
-    /// Adds a transaction that was aborted by a marker in this segment to the `.txnindex` file, unless it is listed already.
-    pub(crate) fn index_aborted(&self, disk: &dyn Disk, aborted: AbortedTxn) -> disk::Result<()> {
-        let mut indexes = self.indexes.lock();
-        let listed = indexes.aborted;
-        if listed.last_offset.is_none_or(|last_offset| last_offset < aborted.last_offset) {
-            txn::append(disk, &self.path(TXN_INDEX), listed.count, aborted)?;
-            indexes.aborted = Aborted { count: listed.count + 1, last_offset: Some(aborted.last_offset) };
-        }
-        Ok(())
-    }
-
-    /// True if the `.txnindex` file has bytes behind its valid entries.
-    pub(crate) fn has_damaged_txn_index(&self, disk: &dyn Disk) -> disk::Result<bool> {
-        let valid_len = u64::from(self.indexes.lock().aborted.count) * txn::ENTRY_LEN as u64;
-        Ok(file_len(disk, &self.path(TXN_INDEX))?.is_some_and(|len| len != valid_len))
     }
 
     /// Removes the index entries for `end_offset` and above, in the files too. Batches behind the last remaining entry must be indexed
@@ -351,7 +329,7 @@ impl Segment {
         // Later time index entries are removed, because the batches behind the last offset index entry are indexed again.
         let is_known = |entry: &TimeEntry| last.is_some_and(|last| entry.relative_offset <= last.relative_offset);
         indexes.times.truncate(disk, &times, is_known)?;
-        indexes.largest = None;
+        (indexes.largest, indexes.time_check) = (None, TimeCheck::Due);
         indexes.bytes_since_entry = 0;
         self.write_entries(disk, indexes)?;
         let path = self.path(TXN_INDEX);
@@ -363,6 +341,7 @@ impl Segment {
         }
         txn::truncate(disk, &path, kept.count)?;
         indexes.aborted = kept;
+        indexes.txn_check.checked_from = indexes.txn_check.checked_from.min(end_offset);
         Ok(())
     }
 

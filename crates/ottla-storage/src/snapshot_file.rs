@@ -33,6 +33,14 @@ pub(crate) fn read(disk: &dyn Disk, directory: &Path, offset: Offset) -> disk::R
     Ok(bytes.and_then(|bytes| Producers::from_snapshot(&bytes)))
 }
 
+/// Like [`read`], for a caller that can do without the snapshot: `None` also if the disk has lost it.
+pub(crate) fn read_unless_lost(disk: &dyn Disk, directory: &Path, offset: Offset) -> disk::Result<Option<Producers>> {
+    match read(disk, directory, offset) {
+        Err(error) if error.is_loss() => Ok(None),
+        producers => producers,
+    }
+}
+
 /// Makes the content of the snapshot at `offset` durable, if there is one. Its name becomes durable when the folder is synced.
 pub(crate) fn sync(disk: &dyn Disk, directory: &Path, offset: Offset) -> disk::Result<()> {
     match disk.open(&file_names::path(directory, offset, SNAPSHOT), Open::Write) {

@@ -162,21 +162,30 @@ impl Log {
     /// The caller renames and removes the files, without holding the partition's lock. Errors: `Disk`.
     pub fn delete_old_segments(&mut self, high_watermark: Offset, now: Timestamp) -> Result<Deletion> {
         let mut deletable = (self.segments_below(self.log_start_offset(), high_watermark), Reason::BelowLogStart);
-        if self.config().delete_old_segments {
-            if let Some(retention_ms) = self.config().retention_ms {
-                let by_age = self.segments_too_old(high_watermark, now, retention_ms)?;
-                if by_age == self.segment_count() {
-                    self.roll(now)?;
-                }
-                deletable = larger(deletable, (by_age, Reason::TooOld { retention_ms }));
+        if let Some(retention_ms) = self.config().retention_ms.filter(|_| self.config().delete_old_segments) {
+            let by_age = self.segments_too_old(high_watermark, now, retention_ms)?;
+            if by_age == self.segment_count() {
+                self.roll(now)?;
             }
-            if let Some(retention_bytes) = self.config().retention_bytes {
-                let by_size = self.segments_too_many(high_watermark, retention_bytes);
-                deletable = larger(deletable, (by_size, Reason::TooMany { retention_bytes }));
-            }
+            deletable = larger(deletable, (by_age, Reason::TooOld { retention_ms }));
+        }
+        Ok(self.take_with_surplus(deletable, high_watermark))
+    }
+
+    /// Like [`Log::delete_old_segments`], but deletes nothing by age.
+    pub fn delete_beyond_retention_bytes(&mut self, high_watermark: Offset) -> Deletion {
+        let below = self.segments_below(self.log_start_offset(), high_watermark);
+        self.take_with_surplus((below, Reason::BelowLogStart), high_watermark)
+    }
+
+    /// Takes the `deletable` segments out of the log, or more if `retention.bytes` asks for that.
+    fn take_with_surplus(&mut self, mut deletable: (usize, Reason), high_watermark: Offset) -> Deletion {
+        if let Some(retention_bytes) = self.config().retention_bytes.filter(|_| self.config().delete_old_segments) {
+            let by_size = self.segments_too_many(high_watermark, retention_bytes);
+            deletable = larger(deletable, (by_size, Reason::TooMany { retention_bytes }));
         }
         let (count, reason) = deletable;
-        Ok(self.take_segments(count.min(self.segment_count() - 1), reason))
+        self.take_segments(count.min(self.segment_count() - 1), reason)
     }
 
     /// Takes the segments below the log start offset out of the log, as [`Log::delete_old_segments`] does.

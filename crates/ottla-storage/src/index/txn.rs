@@ -89,16 +89,24 @@ pub(crate) fn collect(
         }
     }
     for first in (low..count).step_by(CHUNK_ENTRIES as usize) {
-        for entry in read(first, CHUNK_ENTRIES.min(count - first))? {
-            if entry.last_offset >= offsets.start && entry.first_offset < offsets.end {
-                found.push(entry);
-            }
-            if entry.last_stable_offset >= offsets.end {
-                return Ok(true);
-            }
+        if select(&read(first, CHUNK_ENTRIES.min(count - first))?, offsets, found) {
+            return Ok(true);
         }
     }
     Ok(false)
+}
+
+/// Does the same as [`collect`] with `entries` that are in memory.
+pub(crate) fn select(entries: &[AbortedTxn], offsets: &Range<Offset>, found: &mut Vec<AbortedTxn>) -> bool {
+    for entry in &entries[entries.partition_point(|entry| entry.last_offset < offsets.start)..] {
+        if entry.first_offset < offsets.end {
+            found.push(*entry);
+        }
+        if entry.last_stable_offset >= offsets.end {
+            return true;
+        }
+    }
+    false
 }
 
 /// Decodes the entries in `bytes`, up to the first invalid one.

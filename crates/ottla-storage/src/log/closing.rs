@@ -33,6 +33,7 @@ impl Log {
         }
         let plan = self.begin_flush();
         if plan.is_none() {
+            self.segments().iter().try_for_each(|segment| segment.schedule_rebuild(self.disk()))?;
             self.active.close_handles();
         }
         Ok(plan)

@@ -267,6 +267,7 @@ impl Log {
         last.close_handles();
         let published = Published { end_offset: cut.end_offset, size: cut.position };
         let reopened = Segment::open(&*environment.disk, self.directory.clone(), last.base_offset(), published)?;
+        reopened.trust_aborted_from(cut.end_offset);
         let segments = [older, &[Arc::new(reopened)]].concat();
         let replayed = recovery::replay_published(&environment, &self.directory, &self.config, &segments)?;
         self.producers = replayed.producers;

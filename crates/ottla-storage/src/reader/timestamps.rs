@@ -8,6 +8,7 @@ use ottla_records::{Batch, Record};
 
 use super::{LogReader, segments_from};
 use crate::batch_walk::{LocatedBatch, SCAN_CHUNK, read_range};
+use crate::clean::is_older;
 use crate::disk::{Disk, File};
 use crate::error::{Error, Result};
 use crate::segment::Segment;
@@ -69,6 +70,17 @@ impl LogReader {
         })
     }
 
+    /// Checks the time indexes of the oldest segments, up to the first with a record that is at most `age_ms` old. The check can take
+    /// long, so the owner calls this before it takes the log's lock for retention or compaction. Those meet any error again.
+    pub fn check_time_indexes(&self, age_ms: u64, now: Timestamp) {
+        for segment in self.shared.segments.load_full().iter() {
+            let Ok(largest) = segment.largest_timestamp(&self.shared.environment) else { return };
+            if largest.is_some_and(|(newest, _)| !is_older(newest, now, age_ms)) {
+                return;
+            }
+        }
+    }
+
     /// Returns the largest timestamp of the segment's records in `offsets`, and the last offset of the first batch that has it;
     /// [`Timestamp::NONE`] if no record has a timestamp.
     fn largest_timestamp_within(&self, segment: &Arc<Segment>, offsets: &Range<Offset>) -> Result<(Timestamp, Offset)> {
@@ -82,9 +94,20 @@ impl LogReader {
         // because its largest timestamp may be one of theirs.
         let known = segment.largest_timestamp_before(environment, offsets.end)?;
         let mut largest = known.filter(|_| offsets.start <= segment.base_offset()).unwrap_or(none);
-        self.each_batch(segment, largest.1..offsets.end, |_, found| {
-            if found.header.max_record_timestamp() > largest.0 {
-                largest = (found.header.max_record_timestamp(), found.header.last_offset());
+        self.each_batch(segment, largest.1..offsets.end, |file, found| {
+            let mut timestamp = found.header.max_record_timestamp();
+            if timestamp > largest.0 && found.header.base_offset < offsets.start {
+                // The header's timestamp may be that of a deleted record.
+                timestamp = Timestamp::NONE;
+                first_record(file, found, |record| {
+                    if record.offset >= offsets.start {
+                        timestamp = timestamp.max(record.timestamp);
+                    }
+                    false
+                })?;
+            }
+            if timestamp > largest.0 {
+                largest = (timestamp, found.header.last_offset());
             }
             Ok(None::<()>)
         })?;
@@ -153,7 +176,7 @@ fn segments_within<'a>(
 fn first_record(
     file: &Arc<dyn File>,
     found: &LocatedBatch,
-    matches: impl Fn(&Record) -> bool,
+    mut matches: impl FnMut(&Record) -> bool,
 ) -> Result<Option<Record>> {
     let bytes = read_range(&**file, found.position..found.end_position())?;
     let corrupt = Error::CorruptBatch { offset: found.header.base_offset };

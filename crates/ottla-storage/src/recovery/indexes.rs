@@ -27,6 +27,7 @@ impl Recovery<'_> {
             let is_indexed = next.is_some() || folder.snapshots.last().is_some_and(|last| *last > base_offset);
             let needs_rebuild = self.disk().entry(&segment.path(REBUILDING))?.is_some()
                 || segment.has_damaged_txn_index(self.disk())?
+                || (next.is_some() && segment.lists_foreign_marker())
                 || (is_indexed && self.lacks_index(&segment)?);
             segments.push(Arc::new(segment));
             if needs_rebuild {

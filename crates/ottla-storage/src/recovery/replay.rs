@@ -112,11 +112,12 @@ impl<'a> Replay<'a> {
     ) -> Result<Option<Fault>> {
         let disk = &*self.environment.disk;
         let file = segment.file(disk, &self.environment.segment_cache)?;
-        let size = segment.published().size;
-        segment.load_newest_entries(disk)?;
         let indexed_to = segment.floor_position(disk, Offset::MAX)?;
-        let start = segment.floor_position(disk, self.snapshot_offset)?.min(if index { indexed_to } else { u64::MAX });
-        let mut walk = BatchWalk::new(file.clone(), start, size, SCAN_CHUNK);
+        if index {
+            segment.prepare_time_index(disk, &self.environment.segment_cache, indexed_to)?;
+        }
+        let mut walk = segment.walk_before(disk, &file, self.snapshot_offset, SCAN_CHUNK)?;
+        let start = walk.position();
         // The walk starts at the index entry before the snapshot, so it reads at most one index interval that the snapshot covers. Those
         // batches only count for the indexes and the epochs.
         self.end_offset = segment.base_offset();
@@ -135,7 +136,7 @@ impl<'a> Replay<'a> {
             self.end_after(&found);
         };
         if self.end_position == start && start > 0 {
-            self.find_end_before(file, segment, start.min(size))?;
+            self.find_end_before(file, segment, start)?;
         }
         Ok(is_damaged.then(|| self.fault_at_end()))
     }
@@ -145,8 +146,8 @@ impl<'a> Replay<'a> {
         self.end_position = found.end_position();
     }
 
-    /// Finds the log's end if the batch at the last index entry is damaged or missing: the log then ends with the batch before it, which
-    /// has no index entry.
+    /// Finds the log's end if the batch at the last index entry is damaged: the log then ends with the batch before it, which has no index
+    /// entry.
     fn find_end_before(&mut self, file: Arc<dyn File>, segment: &Segment, position: u64) -> Result<()> {
         self.end_position = 0;
         let mut walk = BatchWalk::new(file, 0, position, SCAN_CHUNK);

@@ -15,10 +15,36 @@ pub(super) struct Indexes {
     /// True if entries were written that no flush has been asked to sync yet.
     pub(super) is_dirty: bool,
     pub(super) bytes_since_entry: u64,
-    /// The largest timestamp, with the last offset of its batch; `None` if it has not been loaded from the time index yet.
+    /// The largest timestamp, with the last offset of its batch. Until `time_check` is done, that of the batches indexed in this run only.
     pub(super) largest: Option<TimeEntry>,
-    /// True if `largest` comes from a batch, or has been compared with it.
-    pub(super) is_largest_checked: bool,
+    pub(super) time_check: TimeCheck,
+    pub(super) txn_check: TxnCheck,
+}
+
+/// The state of the comparison of the time index with the batches behind its last entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TimeCheck {
+    Due,
+    /// It takes too long for a start or an append.
+    Postponed,
+    Done,
+}
+
+/// The state of the comparison of the `.txnindex` file with the batches.
+#[derive(Debug)]
+pub(super) struct TxnCheck {
+    /// The entries of the markers from this offset on are known to be right.
+    pub(super) checked_from: Offset,
+    /// All entries, if those in the file differ from the batches.
+    pub(super) corrected: Option<Vec<AbortedTxn>>,
+    /// True if the file lacks entries.
+    pub(super) needs_rebuild: bool,
+}
+
+impl From<Offset> for TxnCheck {
+    fn from(checked_from: Offset) -> TxnCheck {
+        TxnCheck { checked_from, corrected: None, needs_rebuild: false }
+    }
 }
 
 /// The number of aborted transactions in a `.txnindex` file, and the offset of the last one's marker.
@@ -43,15 +69,18 @@ impl Indexes {
             is_dirty: false,
             bytes_since_entry: 0,
             largest: None,
-            is_largest_checked: false,
+            time_check: TimeCheck::Done,
+            txn_check: TxnCheck::from(Offset::ZERO),
         }
     }
 
-    /// Adds the largest timestamp to the time index if it is larger than the newest entry. That entry must be in memory, see
-    /// `load_newest_times`.
+    /// Adds the largest timestamp to the time index if it is larger than the newest entry, which must be in memory. An unchecked
+    /// index gets no entry, because that would vouch for the batches before it.
     pub(super) fn push_largest(&mut self) {
         let newest = self.times.last_known().map_or(Timestamp::NONE.0, |last| last.timestamp);
-        if let Some(largest) = self.largest.filter(|largest| largest.timestamp > newest) {
+        if self.time_check == TimeCheck::Done
+            && let Some(largest) = self.largest.filter(|largest| largest.timestamp > newest)
+        {
             self.times.push(largest);
         }
     }

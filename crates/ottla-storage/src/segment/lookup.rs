@@ -1,19 +1,16 @@
-//! Lookups in a segment: batches by offset, and aborted transactions.
+//! Lookups in a segment: batches by offset.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
 use ottla_records::{HEADER_LEN, Header};
 
-use super::indexes::Aborted;
 use super::{BatchEnd, Segment};
 use crate::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch};
 use crate::disk::{self, Disk, File};
 use crate::error::{Error, Result};
-use crate::file_names::{LOG, OFFSET_INDEX, TXN_INDEX};
+use crate::file_names::{LOG, OFFSET_INDEX};
 use crate::index::OffsetEntry;
-use crate::index::txn::{self, AbortedTxn};
 use crate::segment_cache::SegmentCache;
 
 /// Returns the segment that may contain `offset` and all later ones.
@@ -188,23 +185,6 @@ impl Segment {
     fn floor(&self, disk: &dyn Disk, offset: Offset) -> disk::Result<Option<OffsetEntry>> {
         let (relative, path) = (offset - self.base_offset, || self.path(OFFSET_INDEX));
         self.indexes.lock().offsets.floor(disk, path, |entry| i64::from(entry.relative_offset) <= relative)
-    }
-
-    /// Adds the transactions to `found` that have records in `offsets` and were aborted by markers in this segment. Returns true if later
-    /// segments have no more of them.
-    pub(crate) fn collect_aborted(
-        &self,
-        disk: &dyn Disk,
-        offsets: &Range<Offset>,
-        found: &mut Vec<AbortedTxn>,
-    ) -> Result<bool> {
-        // Under the lock, the file is neither cut nor renamed.
-        let indexes = self.indexes.lock();
-        let Aborted { count, last_offset } = indexes.aborted;
-        if last_offset.is_none_or(|last_offset| last_offset < offsets.start) {
-            return Ok(false);
-        }
-        txn::collect(disk, &self.path(TXN_INDEX), count, offsets, found)
     }
 
     /// Returns the timestamp of the first batch, from which the segment's age is counted; `None` if there is no batch or it has no

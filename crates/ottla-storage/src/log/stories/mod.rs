@@ -9,6 +9,7 @@ mod crashes;
 mod fixture;
 mod flipping;
 mod flushing;
+mod indexes;
 mod model;
 mod reading;
 mod recovering;

@@ -211,6 +211,48 @@ fn a_record_within_a_batch_is_found_by_its_own_time() {
 }
 
 #[test]
+fn lookups_by_time_pass_over_the_deleted_records_of_a_batch() {
+    let fixture = Fixture::new();
+    let mut log = fixture.create();
+    let timestamps = [90, 10, 70, 30, 20, 40, 25, 15];
+    for batch in timestamps.chunks(4) {
+        let mut builder = ottla_records::BatchBuilder::default();
+        for timestamp in batch {
+            builder.append(Timestamp(*timestamp), None, Some(b"x"));
+        }
+        log.append(&validated(builder.build()), LeaderEpoch(0), NOW).unwrap();
+    }
+    let reader = log.reader();
+    for (start, largest) in (0..).zip([0, 2, 2, 5, 5, 5, 6, 7]) {
+        log.advance_log_start_offset(Offset(start), Offset(8)).unwrap();
+        let found = reader.offset_of_max_timestamp(Offset(8)).unwrap();
+        assert_eq!(found.map(|found| found.offset.0), Some(largest), "from {start}");
+        for wanted in (0..100).step_by(5) {
+            let found = reader.offset_for_timestamp(Timestamp(wanted), Offset(8)).unwrap();
+            let expected = (start..8).find(|at| timestamps[*at as usize] >= wanted);
+            assert_eq!(found.map(|found| found.offset.0), expected, "{wanted} from {start}");
+        }
+    }
+}
+
+#[test]
+fn a_read_across_segments_joins_small_ones_within_its_limit() {
+    let fixture = Fixture::with_small_segments(150);
+    let mut log = fixture.create();
+    append_numbers(&mut log, 9);
+    assert_eq!(log.segment_count(), 5);
+    let batch_size = log.size_in_bytes() as usize / 9;
+    let read = |from, up_to, batches| {
+        let read = log.reader().read_across_segments(request(from, up_to, batches * batch_size)).unwrap();
+        (base_offsets(&read), read.end_offset.0)
+    };
+    assert_eq!(read(1, i64::MAX, 100), (Vec::from_iter(1..9), 9));
+    assert_eq!(read(1, 5, 100), (vec![1, 2, 3, 4], 5));
+    assert_eq!(read(1, i64::MAX, 4), (vec![1, 2, 3], 4));
+    assert_eq!(read(9, i64::MAX, 100), (vec![], 9));
+}
+
+#[test]
 fn records_without_timestamps_are_not_found_by_time() {
     let fixture = Fixture::new();
     let mut log = fixture.create();

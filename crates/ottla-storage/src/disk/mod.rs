@@ -54,7 +54,7 @@ pub enum Open {
 pub struct Entry {
     /// The name within the folder.
     pub name: String,
-    /// True if it is the name of a folder.
+    /// True if it is the name of a folder, or of a symbolic link that does not lead to a file: its disk may not be mounted.
     pub is_dir: bool,
 }
 
@@ -73,6 +73,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
 
     /// Returns the kind of the file or folder at `path`; `None` if there is none.
     fn entry(&self, path: &Path) -> Result<Option<EntryKind>>;
+
+    /// Returns true if `path` is a symbolic link. All other methods follow links, except those that rename and remove names.
+    fn is_link(&self, _path: &Path) -> Result<bool> {
+        Ok(false)
+    }
 
     /// Renames a file or folder within its folder. A file replaces an existing file at `to`. Never rename anything to the name of an
     /// existing folder, nor a folder to any existing name. After a crash either the old name or the new one exists.
@@ -169,7 +174,8 @@ fn holder(process_id: &Option<u32>) -> String {
 
 /// A file system, for its free space and for syncing all its files at once.
 pub trait FileSystem: Send + Sync + fmt::Debug {
-    /// True if [`FileSystem::sync`] is supported and reports errors: on ext4, xfs and btrfs with Linux 5.8 or later.
+    /// True if [`FileSystem::sync`] is supported and reports errors: on ext4, xfs and btrfs with Linux 5.8 or later, unless a
+    /// link in the directory leads to another file system.
     fn can_sync(&self) -> bool;
 
     /// Makes all data, lengths and names of the file system durable (syncfs). An error does not tell which file it is about, and the data
@@ -242,14 +248,23 @@ pub fn ensure_dir(disk: &dyn Disk, path: &Path) -> Result<()> {
 
 /// Removes the folder at `path` with all its contents. A missing folder is no error. The removal is durable after a sync of the parent
 /// folder.
+///
+/// If `path` is a symbolic link, the link goes, and the files in the folder that it leads to. That folder may be a mount point, so it stays
+/// with its subfolders. Other links are not followed.
 pub fn remove_tree(disk: &dyn Disk, path: &Path) -> Result<()> {
+    let is_link = disk.is_link(path)?;
     let entries = match disk.list(path) {
+        Err(error) if error.is_not_found() && is_link => Vec::new(),
         Err(error) if error.is_not_found() => return Ok(()),
         listed => listed?,
     };
     for entry in entries {
         let path = path.join(&entry.name);
-        if entry.is_dir { remove_tree(disk, &path)? } else { disk.remove_file(&path)? }
+        if !entry.is_dir || disk.is_link(&path)? {
+            disk.remove_file(&path)?;
+        } else if !is_link {
+            remove_tree(disk, &path)?;
+        }
     }
-    disk.remove_dir(path)
+    if is_link { disk.remove_file(path) } else { disk.remove_dir(path) }
 }

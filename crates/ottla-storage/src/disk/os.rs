@@ -9,7 +9,7 @@ use std::fs;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::fd::{AsFd, AsRawFd};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -72,6 +72,13 @@ impl Disk for OsDisk {
         }
     }
 
+    fn is_link(&self, path: &Path) -> Result<bool> {
+        match call("look at", path, || fs::symlink_metadata(path)) {
+            Err(error) if error.is_not_found() => Ok(false),
+            metadata => Ok(metadata?.is_symlink()),
+        }
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> Result<()> {
         if from.parent() != to.parent() {
             return Err(Error::new("rename", from, Cause::OtherFolder));
@@ -123,7 +130,9 @@ impl Disk for OsDisk {
         let folder = call("open folder", directory, || fs::File::open(directory))?;
         let kind = call("look at the file system of", directory, || rustix::fs::fstatfs(&folder))?.f_type;
         let release = rustix::system::uname().release().to_string_lossy().into_owned();
-        let can_sync = [EXT4, XFS, BTRFS].contains(&(kind as u64)) && reports_sync_errors(&release);
+        let can_sync = [EXT4, XFS, BTRFS].contains(&(kind as u64))
+            && reports_sync_errors(&release)
+            && !call("list", directory, || links_to_other_file_system(directory))?;
         Ok(Arc::new(OsFileSystem { folder, path: directory.into(), can_sync: can_sync.into() }))
     }
 }
@@ -132,13 +141,27 @@ fn list(directory: &Path) -> io::Result<Vec<Entry>> {
     let mut entries = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        let is_dir = entry.file_type()?.is_dir();
+        let kind = entry.file_type()?;
+        let is_dir = kind.is_dir() || (kind.is_symlink() && !entry.path().is_file());
         if let Ok(name) = entry.file_name().into_string() {
             entries.push(Entry { name, is_dir });
         }
     }
     entries.sort();
     Ok(entries)
+}
+
+/// True if a link in `directory` leads to another file system, or may do so once that is mounted. A sync of this one does not cover it.
+fn links_to_other_file_system(directory: &Path) -> io::Result<bool> {
+    let device = fs::metadata(directory)?.dev();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let is_link = entry.file_type().is_ok_and(|kind| kind.is_symlink());
+        if is_link && !fs::metadata(entry.path()).is_ok_and(|target| target.dev() == device) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// File systems whose syncfs is known to wait for all writes and to report errors (statfs(2), `f_type`).

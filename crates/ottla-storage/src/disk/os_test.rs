@@ -166,3 +166,42 @@ fn a_slice_of_a_map_tells_its_file_while_that_is_open() {
     assert!(file_of(&slice).is_none());
     assert_eq!(slice, b"4567"[..]);
 }
+
+#[test]
+fn a_link_to_a_folder_is_listed_as_one_and_removed_with_its_files() {
+    let (data, elsewhere) = (folder(), folder());
+    file_with(&elsewhere, b"records");
+    fs::create_dir(elsewhere.path().join("lost+found")).expect("the name is free");
+    let link = |name, target: &Path| std::os::unix::fs::symlink(target, data.path().join(name)).expect("it is free");
+    link("file", &elsewhere.path().join("a"));
+    link("t-0", elsewhere.path());
+    link("t-1", &elsewhere.path().join("not mounted"));
+    let kinds = |folder: &tempfile::TempDir| -> Vec<_> {
+        OsDisk.list(folder.path()).expect("it is there").into_iter().map(|entry| entry.is_dir).collect()
+    };
+    assert_eq!(kinds(&data), [false, true, true]);
+
+    for name in ["t-0", "t-1"] {
+        crate::disk::remove_tree(&OsDisk, &data.path().join(name)).expect("it can go");
+    }
+    assert_eq!((kinds(&data).len(), kinds(&elsewhere)), (1, vec![true]));
+}
+
+#[test]
+fn a_link_within_a_removed_folder_is_not_followed() {
+    let (data, elsewhere) = (folder(), folder());
+    file_with(&elsewhere, b"kept");
+    std::os::unix::fs::symlink(elsewhere.path(), data.path().join("link")).expect("the name is free");
+    crate::disk::remove_tree(&OsDisk, data.path()).expect("it can go");
+    assert!(!data.path().exists() && elsewhere.path().join("a").exists());
+}
+
+#[test]
+fn one_sync_does_not_serve_a_directory_with_a_link_to_another_file_system() {
+    let (data, elsewhere) = (folder(), folder());
+    std::os::unix::fs::symlink(elsewhere.path(), data.path().join("t-0")).expect("the name is free");
+    assert!(!links_to_other_file_system(data.path()).expect("it is there"));
+    std::os::unix::fs::symlink("/proc", data.path().join("t-1")).expect("the name is free");
+    assert!(links_to_other_file_system(data.path()).expect("it is there"));
+    assert!(!OsDisk.file_system(data.path()).expect("it is there").can_sync());
+}

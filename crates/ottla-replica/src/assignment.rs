@@ -56,6 +56,12 @@ impl Assignment {
         self.replicas.iter().filter(|replica| replica.is_in_sync).count()
     }
 
+    /// True if the ISR is large enough for `acks=all`, and its leader is not about to stop.
+    pub(crate) fn has_enough_in_sync(&self) -> bool {
+        let leader_stays = self.replicas.iter().any(|it| Some(it.broker_id) == self.leader && it.may_join);
+        leader_stays && self.in_sync_count() >= self.min_in_sync_replicas
+    }
+
     /// True if the replica on `broker_id` may be elected cleanly. Its log then has the leader's history.
     pub(crate) fn may_lead(&self, broker_id: BrokerId) -> bool {
         self.replicas.iter().any(|it| it.broker_id == broker_id && (it.is_in_sync || it.is_eligible))

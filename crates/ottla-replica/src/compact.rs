@@ -29,6 +29,9 @@ impl Partition {
 
     /// Returns the compaction that is due, if there is one. Blocks. Errors: as for [`Partition::roll_for_compaction`].
     pub fn plan_compaction(&self, options: CompactionOptions) -> Result<Option<Compaction>, Error> {
+        if let Some(config) = self.config().log.compaction.filter(|config| config.lag_ms_min > 0) {
+            self.log().check_time_indexes(config.lag_ms_min, options.now);
+        }
         let mut state = self.lock();
         self.replica_epoch()?;
         if self.future().is_some() {

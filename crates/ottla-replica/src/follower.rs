@@ -54,6 +54,8 @@ pub(crate) struct Follower {
     is_joining: bool,
     /// True if the leader has proposed an ISR with this follower, which the metadata may have accepted.
     is_proposed: bool,
+    /// True if the follower's last Fetch has said that it waits for disk space.
+    waits_for_disk_space: bool,
 }
 
 impl Follower {
@@ -68,6 +70,7 @@ impl Follower {
             eligible_at: None,
             is_joining: false,
             is_proposed: false,
+            waits_for_disk_space: false,
         }
     }
 
@@ -133,6 +136,7 @@ impl Follower {
             None => self.mark = Some((end, now)),
         }
         let is_eligible = !self.replica.is_in_sync && self.replica.may_join && counted >= epoch_start;
+        let is_eligible = is_eligible && !self.waits_for_disk_space;
         self.eligible_at = is_eligible.then_some(now);
         self.is_joining = is_eligible;
         self.end_late_joining(now);
@@ -155,6 +159,13 @@ impl Follower {
 
     pub(crate) fn set_log_start(&mut self, log_start: Option<Offset>) {
         self.log_start = log_start;
+    }
+
+    pub(crate) fn set_waits_for_disk_space(&mut self, waits: bool) {
+        self.waits_for_disk_space = waits;
+        if waits {
+            (self.eligible_at, self.is_joining) = (None, false);
+        }
     }
 
     /// True if the high watermark must not pass this follower.

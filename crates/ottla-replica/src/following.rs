@@ -11,6 +11,7 @@
 //! changes nothing.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, Timestamp, Wait};
@@ -39,6 +40,8 @@ pub struct FetchPosition {
     pub durable_offset: Offset,
     /// The log start that survives a power cut, if the follower tells it. The sender of a Fetch adds it.
     pub durable_log_start: Option<Offset>,
+    /// [`Partition::waits_for_disk_space`]: the follower is not to join the ISR. The sender of a Fetch adds it.
+    pub waits_for_disk_space: bool,
 }
 
 /// The records in a leader's answer to a Fetch.
@@ -94,6 +97,7 @@ impl State {
             last_epoch: self.epoch_before(offset),
             durable_offset: durable_and_whole(&self.log),
             durable_log_start: None,
+            waits_for_disk_space: false,
         })
     }
 
@@ -104,8 +108,9 @@ impl State {
 
     /// The follower's state, if its log still ends where it did when a request named `position`.
     fn following_from(&mut self, position: &FetchPosition) -> Option<(&mut Log, &mut Following)> {
-        let FetchPosition { durable_offset, durable_log_start, .. } = *position;
-        let current = FetchPosition { durable_offset, durable_log_start, ..self.fetch_position()? };
+        let FetchPosition { durable_offset, durable_log_start, waits_for_disk_space, .. } = *position;
+        let current =
+            FetchPosition { durable_offset, durable_log_start, waits_for_disk_space, ..self.fetch_position()? };
         match &mut self.duty {
             Duty::Follow(following) if current == *position => Some((&mut self.log, following)),
             _ => None,
@@ -172,6 +177,10 @@ impl Partition {
         let records = if room.is_ok() { fetched.records } else { Bytes::new() };
         let Some((log, following)) = state.following_from(position) else { return Ok(()) };
         following.is_aligned = true;
+        if position.offset < log.log_end_offset() {
+            self.withdraw_last_stable_offset();
+        }
+        let has_records = !records.is_empty();
         let appended = log.truncate_to_whole(now).and_then(|()| {
             if let Preparation::NoteEpoch(epoch) = preparation {
                 log.set_copy_epoch(epoch)?;
@@ -179,6 +188,9 @@ impl Partition {
             // The records are fetched again once the checkpoint has the lower log start.
             if log.has_stale_log_start() { Ok(()) } else { append(log, records, now) }
         });
+        if has_records && appended.is_ok() {
+            self.awaits_room.store(false, Ordering::Relaxed);
+        }
         self.bound_high_watermark(&mut state);
         state.learn_high_watermark(fetched.high_watermark);
         let State { log, high_watermark, .. } = &mut *state;
@@ -232,6 +244,7 @@ impl Partition {
         let _folder = self.lock_folder()?;
         let mut state = self.lock();
         let Some((log, following)) = state.following_from(position) else { return Ok(()) };
+        self.withdraw_last_stable_offset();
         let result = cut(log);
         let (start, durable_offset) = (log.log_start_offset(), durable_and_whole(log));
         std::mem::replace(&mut following.durable_offset, OffsetWatch::new(durable_offset)).interrupt();

@@ -21,11 +21,29 @@ impl Partition {
         damaged.or(lacked_room.then_some(Hindrance::Unwritable))
     }
 
+    /// True if this replica should stay out of the ISR although it may have all records: its disk is still full, and the partition can do
+    /// without it. It would otherwise rejoin at once, get the lead back from the next full replica, and resign again.
+    pub fn waits_for_disk_space(&self) -> bool {
+        if !self.awaits_room.load(Ordering::Relaxed) {
+            return false;
+        }
+        let durability = &self.home.load().durability;
+        let room = durability.health.room();
+        let is_full = if durability.room_guard.is_some() { room.full.is_some() } else { room.is_exhausted() };
+        self.awaits_room.fetch_and(is_full, Ordering::Relaxed);
+        is_full && self.is_spare.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn on_no_room(&self) {
+        self.lacked_room.store(true, Ordering::Relaxed);
+        self.awaits_room.store(true, Ordering::Relaxed);
+    }
+
     /// Checks that `log.dir.min.free.bytes` leaves room for `bytes` of records. Errors: that of a full disk.
     pub(crate) fn check_room(&self, bytes: usize, now: Timestamp) -> Result<(), Error> {
         self.home.load().durability.room_guard.as_ref().map_or(Ok(()), |guard| guard.admit(bytes, now)).map_err(
             |error| {
-                self.lacked_room.store(true, Ordering::Relaxed);
+                self.on_no_room();
                 Error::Log(error.into())
             },
         )

@@ -160,6 +160,13 @@ impl Leader {
         }
     }
 
+    /// Takes from a follower's Fetch whether it waits for disk space, and so does not join the ISR.
+    pub(crate) fn on_disk_space(&mut self, sender: (BrokerId, BrokerEpoch), is_awaited: bool) {
+        if let Some(follower) = self.follower(sender) {
+            follower.set_waits_for_disk_space(is_awaited);
+        }
+    }
+
     /// Checks that enough replicas are in sync for `acks=all`.
     pub(crate) fn check_in_sync_replicas(&self) -> Result<(), NotEnoughReplicas> {
         let needed = self.assignment.min_in_sync_replicas;

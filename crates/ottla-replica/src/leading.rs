@@ -81,11 +81,12 @@ impl Partition {
         let progress = Progress { end: position.offset, durable: position.durable_offset.min(position.offset) };
         leader.on_fetch((broker_id, broker_epoch), position.generation, progress, end, now);
         leader.on_log_start((broker_id, broker_epoch), position.durable_log_start);
+        leader.on_disk_space((broker_id, broker_epoch), position.waits_for_disk_space);
         let high_watermark = self.publish_progress(state);
         if position.offset == end || (bytes_max == 0 && !at_least_one_batch) {
             return Ok(ReplicaRead::Fetched(Fetched { records: Bytes::new(), high_watermark, log_start_offset }));
         }
-        let read = self.log().read(ReadRequest {
+        let read = self.log().read_across_segments(ReadRequest {
             from: position.offset,
             up_to: Offset::MAX,
             bytes_max,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ottla_base::Timestamp;
+use ottla_base::{Offset, Timestamp};
 use ottla_storage::{Deletion, Log, RecoveryPoint};
 
 use crate::partition::Duty;
@@ -27,23 +27,38 @@ impl Partition {
     ///
     /// The segments' files are renamed before this returns; the caller deletes them later. Errors: `Deleted`, `Log`.
     pub fn retain(&self, now: Timestamp) -> Result<Deletion, Error> {
-        self.delete_segments(true, now)
+        let config = &self.config().log;
+        if let Some(retention_ms) = config.retention_ms.filter(|_| config.delete_old_segments)
+            && self.leader_epoch().is_ok()
+        {
+            self.log().check_time_indexes(retention_ms, now);
+        }
+        self.lock().log.expire_producers(now);
+        self.delete_segments(|log, high_watermark| log.delete_old_segments(high_watermark, now), now)
+    }
+
+    /// Like [`Partition::retain`], but removes nothing by age. For a node whose clock may be wrong.
+    pub fn retain_by_size(&self, now: Timestamp) -> Result<Deletion, Error> {
+        self.delete_segments(|log, high_watermark| Ok(log.delete_beyond_retention_bytes(high_watermark)), now)
     }
 
     /// Like [`Partition::retain`], but only for the segments below the log start. Whoever deletes some records expects to find the others,
     /// however old their timestamps are, until retention has its turn.
     pub fn trim_to_log_start(&self, now: Timestamp) -> Result<Deletion, Error> {
-        self.delete_segments(false, now)
+        self.delete_segments(|log, high_watermark| Ok(log.delete_below_log_start(high_watermark)), now)
     }
 
-    fn delete_segments(&self, by_retention: bool, now: Timestamp) -> Result<Deletion, Error> {
+    fn delete_segments(
+        &self,
+        as_leader: impl FnOnce(&mut Log, Offset) -> ottla_storage::Result<Deletion>,
+        now: Timestamp,
+    ) -> Result<Deletion, Error> {
         let _folder = self.lock_folder()?;
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
-        state.log.expire_producers(now);
         let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.duty {
-            Duty::Lead(_) if by_retention => state.log.delete_old_segments(high_watermark, now),
-            Duty::Lead(_) | Duty::Follow(_) | Duty::None => Ok(state.log.delete_below_log_start(high_watermark)),
+            Duty::Lead(_) => as_leader(&mut state.log, high_watermark),
+            Duty::Follow(_) | Duty::None => Ok(state.log.delete_below_log_start(high_watermark)),
         });
         self.publish_progress(state);
         let renamed = deleted.and_then(|deletion| deletion.rename().map(|()| deletion));

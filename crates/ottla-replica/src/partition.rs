@@ -107,6 +107,10 @@ pub struct Partition {
     pub(crate) has_reported_damage: AtomicBool,
     /// True if an append has found no room since the last [`Partition::take_hindrance`].
     pub(crate) lacked_room: AtomicBool,
+    /// True from an append that has found no room until the disk has some again.
+    pub(crate) awaits_room: AtomicBool,
+    /// True if this replica is out of the ISR, and the partition can do without it.
+    pub(crate) is_spare: AtomicBool,
     /// True if the metadata has this replica in the ISR.
     pub(crate) is_in_sync: AtomicBool,
     state: Mutex<State>,
@@ -185,6 +189,8 @@ impl Partition {
             unsynced: Unsynced::default(),
             has_reported_damage: AtomicBool::new(false),
             lacked_room: AtomicBool::new(false),
+            awaits_room: AtomicBool::new(false),
+            is_spare: AtomicBool::new(false),
             is_in_sync: AtomicBool::new(false),
             state: Mutex::new(State {
                 log,
@@ -426,7 +432,7 @@ impl Partition {
             && cause.is_no_space()
         {
             self.home.load().durability.health.report_full_disk(cause, now);
-            self.lacked_room.store(true, Ordering::Relaxed);
+            self.on_no_room();
         }
         self.on_log_error(error)
     }
@@ -501,6 +507,12 @@ impl Partition {
             watch.advance(reached);
         }
         high_watermark
+    }
+
+    /// Hides all records from `read_committed` until the next [`Partition::publish_progress`]. A truncation may remove the marker of a
+    /// transaction that counted as ended, as all do after a restart, and its records would pass for committed.
+    pub(crate) fn withdraw_last_stable_offset(&self) {
+        self.last_stable_offset.store(self.log().log_start_offset().0, Ordering::SeqCst);
     }
 
     /// Takes the high watermark back to the log end offset if that is lower. Those who wait for it look at the partition again.

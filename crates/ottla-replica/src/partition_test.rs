@@ -510,6 +510,7 @@ fn a_follower_serves_consumers_up_to_its_high_watermark_and_deletes_only_what_it
     let later = Timestamp(NOW.0 + 1_000);
     assert!(fixture.partition.retain(later).unwrap().is_empty());
     fixture.lead(3, AckLevel::Appended);
+    assert!(fixture.partition.retain_by_size(later).unwrap().is_empty());
     assert!(!fixture.partition.retain(later).unwrap().is_empty());
 }
 
@@ -553,6 +554,7 @@ fn a_follower_in_sync_keeps_its_log_when_all_records_are_deleted() {
             last_epoch: Some(leader_epoch),
             durable_offset: offset,
             durable_log_start: None,
+            waits_for_disk_space: false,
         };
         let (broker_id, broker_epoch) = (BrokerId(2), BrokerEpoch(0));
         let fetch = FollowerFetch { broker_id, broker_epoch, position, bytes_max: 1, at_least_one_batch: true };

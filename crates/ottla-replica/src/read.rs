@@ -96,6 +96,17 @@ impl Partition {
     }
 
     fn read_visible(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
+        loop {
+            // The limits from before a truncation do not apply to the log after it.
+            let generation = self.log().generation();
+            let read = self.read_within_limits(request);
+            if self.log().generation() == generation {
+                return read;
+            }
+        }
+    }
+
+    fn read_within_limits(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
         let diverging = match request.last_fetched_epoch {
             Some(epoch) => self.with_log(|log| find_divergence(log, request.from, Some(epoch)))?,
             None => None,

@@ -44,6 +44,7 @@ impl Partition {
         let own = assignment.own_replica();
         state.is_added = own.is_added;
         self.is_in_sync.store(own.is_in_sync, Ordering::Relaxed);
+        self.is_spare.store(!own.is_in_sync && assignment.has_enough_in_sync(), Ordering::Relaxed);
         // The change that unfenced this broker has taken a replica with lost records out of the ISR. If it is a member now, it has joined.
         let is_sound = assignment.leader.is_some() && own.is_in_sync && own.is_active;
         let repaired = if is_sound { state.log.on_in_sync() } else { Ok(false) };

@@ -197,9 +197,11 @@ fn carry_out(work: Work<Arc<Partition>>, now: Timestamp) -> Applied {
     Applied { key, number, bytes, is_ok: error.is_none(), position: next }
 }
 
-/// The position with what has become durable since.
+/// The position with what has become durable since, and with the state of the disk.
 fn with_durable(partition: &Partition, position: FetchPosition) -> FetchPosition {
-    let position = FetchPosition { durable_log_start: Some(partition.durable_log_start()), ..position };
+    let (durable_log_start, waits_for_disk_space) =
+        (Some(partition.durable_log_start()), partition.waits_for_disk_space());
+    let position = FetchPosition { durable_log_start, waits_for_disk_space, ..position };
     let log = partition.log();
     let durable_offset = log.durable_offset().min(position.offset);
     // If the log has been cut since, it can have other records there.

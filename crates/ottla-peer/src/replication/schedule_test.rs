@@ -21,6 +21,7 @@ fn position(offset: i64) -> FetchPosition {
         last_epoch: None,
         durable_offset: offset,
         durable_log_start: None,
+        waits_for_disk_space: false,
     }
 }
 

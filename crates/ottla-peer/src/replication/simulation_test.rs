@@ -157,6 +157,7 @@ impl LeaderService {
             last_epoch: (partition.last_fetched_epoch >= 0).then_some(LeaderEpoch(partition.last_fetched_epoch)),
             durable_offset: log.durable_offset,
             durable_log_start: None,
+            waits_for_disk_space: partition.partition_max_bytes == 0,
         };
         let index = PartitionIndex(partition.partition);
         let leader = self.ledger.lock().leaders[&(index, position.leader_epoch)];

@@ -71,7 +71,9 @@ pub(super) fn request(
     let mut topics: Vec<FetchTopic> = Vec::new();
     for ((topic_id, index), position) in positions {
         let ration = ration.filter(|ration| ration.key == (topic_id, index));
-        let bytes_max = ration.map_or(PARTITION_BYTES_MAX, |ration| ration.bytes.min(RATION_BYTES_MAX) as i32);
+        let bytes_max = ration.map_or(PARTITION_BYTES_MAX, |ration| ration.bytes.clamp(1, RATION_BYTES_MAX) as i32);
+        // Asking for no bytes tells the leader that the follower is not to join the ISR.
+        let bytes_max = if position.waits_for_disk_space { 0 } else { bytes_max };
         let topic_id = messages::Uuid::from_bytes(topic_id.0.0);
         // The order of the partitions is that in which the leader reads them, so a topic can occur again.
         if topics.last().is_none_or(|last| last.topic_id != topic_id) {
@@ -139,7 +141,15 @@ mod tests {
 
     fn position(offset: i64, last_epoch: Option<LeaderEpoch>) -> FetchPosition {
         let (leader_epoch, offset, durable_offset) = (LeaderEpoch(4), Offset(offset), Offset(2));
-        FetchPosition { leader_epoch, generation: 9, offset, last_epoch, durable_offset, durable_log_start: None }
+        FetchPosition {
+            leader_epoch,
+            generation: 9,
+            offset,
+            last_epoch,
+            durable_offset,
+            durable_log_start: None,
+            waits_for_disk_space: false,
+        }
     }
 
     #[test]

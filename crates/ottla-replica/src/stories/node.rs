@@ -48,7 +48,7 @@ pub(super) struct Node {
     pub(super) starts: u64,
     /// True if the last end was a clean one.
     pub(super) was_clean: bool,
-    disk: Arc<SimDisk>,
+    pub(super) disk: Arc<SimDisk>,
     /// The offsets in the checkpoints: recovery point, log start, high watermark.
     checkpoint: (Offset, Offset, Offset),
 }

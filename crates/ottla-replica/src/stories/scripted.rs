@@ -2,9 +2,10 @@
 //! controller.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 
-use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, PartitionEpoch, Timestamp};
-use ottla_records::{BatchBuilder, batches};
+use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, PartitionEpoch, ProducerEpoch, ProducerId, Timestamp};
+use ottla_records::{BatchBuilder, EndTxnMarker, TransactionResult, batches};
 use ottla_storage::{CompactionConfig, CompactionOptions, CompactionStep};
 
 use super::node::{End, Node, Running, config, read_batches};
@@ -248,4 +249,31 @@ fn a_follower_that_has_deleted_other_records_gets_all_of_a_later_leader() {
     script.nodes[0].checkpoint();
     script.catch_up(0);
     assert_eq!(script.keys(0), "abcd");
+}
+
+#[test]
+fn a_restarted_follower_hides_a_transaction_before_it_truncates_its_marker() {
+    let mut script = Script::new(config(false), &[0, 1]);
+    let (producer_id, epoch) = (ProducerId(9), ProducerEpoch(0));
+    let mut records = BatchBuilder::default().producer(producer_id, epoch, 0).transactional();
+    records.append(NOW, None, Some(b"aborted"));
+    script.partition(0).append_as_coordinator(records.build().bytes(), LeaderEpoch(1), NOW).unwrap();
+    script.running(0).workers.run_all();
+    script.catch_up(1);
+    let marker =
+        EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 }.to_batch(producer_id, epoch, NOW);
+    script.partition(0).append_as_coordinator(marker.bytes(), LeaderEpoch(1), NOW).unwrap();
+    script.nodes[0].end(End::Stop);
+    script.start(0);
+    script.elect(1, &[0, 1]);
+    assert_eq!(script.partition(0).last_stable_offset().0, 1, "the snapshot does not tell where the marker is");
+
+    let (follower, seen) = (script.partition(0).clone(), Arc::new(AtomicI64::new(-1)));
+    let during_truncation = seen.clone();
+    script.nodes[0]
+        .disk
+        .before_next_read(Box::new(move || seen.store(follower.last_stable_offset().0, Ordering::SeqCst)));
+    script.fetch(0);
+    assert_eq!((during_truncation.load(Ordering::SeqCst), script.partition(0).log().log_end_offset().0), (0, 1));
+    assert_eq!(script.partition(0).last_stable_offset().0, 0);
 }

@@ -254,6 +254,7 @@ fn find_query(
         last_epoch: wire::named_epoch(partition.last_fetched_epoch),
         durable_offset,
         durable_log_start: Some(Offset(partition.log_start_offset)).filter(|offset| *offset >= Offset::ZERO),
+        waits_for_disk_space: partition.partition_max_bytes == 0,
     };
     let bytes_max = usize::try_from(partition.partition_max_bytes).unwrap_or(0);
     let fetch = FollowerFetch { broker_id, broker_epoch, position, bytes_max, at_least_one_batch: false };

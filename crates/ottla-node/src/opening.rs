@@ -45,6 +45,7 @@ impl Opening {
         assigned: DirectoryId,
         others_have_it: bool,
     ) -> anyhow::Result<(Arc<Partition>, bool)> {
+        self.logs.resolve_duplicates(name, topic_id, assigned)?;
         let logs = match self.logs.place(name, topic_id, assigned) {
             Err(error @ PlaceError::NotInLogDirs(_)) if others_have_it => {
                 tracing::warn!(partition = %name, "the log directory of this replica is gone: it is copied anew from another node");

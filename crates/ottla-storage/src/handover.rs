@@ -31,7 +31,7 @@ pub(crate) fn mark(disk: &dyn Disk, folder: &Path, source: DirectoryId) -> disk:
 }
 
 /// True if the partition's `folder` is a copy that has not taken the place of its original for good.
-pub fn is_unconfirmed_copy(disk: &dyn Disk, folder: &Path) -> bool {
+fn is_unconfirmed_copy(disk: &dyn Disk, folder: &Path) -> bool {
     disk.entry(&folder.join(MARK)).is_ok_and(|entry| entry.is_some())
 }
 

@@ -49,7 +49,7 @@ pub use disk_room::{DiskRoom, FullDisk};
 pub use environment::LogEnvironment;
 pub use error::{Error, Result};
 pub use flush::{FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams};
-pub use handover::{is_unconfirmed_copy, settle_moves};
+pub use handover::settle_moves;
 pub use index::txn::AbortedTxn;
 pub use locked_directory::LockedDirectory;
 pub use log::{AppendInfo, Condition, FutureLog, Log, LogOpenOptions, RecoveryPoint};

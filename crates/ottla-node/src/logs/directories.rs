@@ -3,19 +3,17 @@
 //! They are locked and compared before a run begins in any of them: if they do not fit together, the start ends with every directory as the
 //! last run left it. The metadata log is in one of `log.dirs` or in a directory of its own, which then holds no partitions.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
-use ottla_base::{BrokerId, DirectoryId, Entropy, Lane, TopicPartition, Workers};
+use ottla_base::{BrokerId, DirectoryId, Entropy, Lane, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::Disk;
-use ottla_storage::{
-    LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, is_unconfirmed_copy, read_topic_id, settle_moves,
-};
+use ottla_storage::{LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, settle_moves};
 use tokio::sync::{oneshot, watch};
 
 /// Room that is set aside on each disk, in bytes, for when the disk is full.
@@ -79,7 +77,6 @@ impl LogDirectories {
             let may_be_missing = !settings.is_sole_voter();
             check_metadata_log(&**disk, &locked, metadata_at, cluster_id, may_be_missing)?;
         }
-        check_no_partition_is_duplicated(&**disk, &locked[..data_paths.len()])?;
 
         let opened = open_all(locked, cluster_id.as_deref(), entropy)?;
         let mut data: Vec<_> = opened.into_iter().map(Arc::new).collect();
@@ -244,43 +241,6 @@ fn check_metadata_log(
          node with other log directories, and keep these until all partitions have leaders"
     );
     Ok(())
-}
-
-/// Checks that no partition lies in two directories, because only the operator can tell which one is the copy. Partitions of two topics
-/// that had the same name are told apart by the topic's id.
-fn check_no_partition_is_duplicated(disk: &dyn Disk, locked: &[LockedDirectory]) -> anyhow::Result<()> {
-    let mut folders: BTreeMap<TopicPartition, Vec<PathBuf>> = BTreeMap::new();
-    for directory in locked {
-        for partition in directory.folders()?.live {
-            let folder = directory.path().join(partition.to_string());
-            if !is_unconfirmed_copy(disk, &folder) {
-                folders.entry(partition).or_default().push(folder);
-            }
-        }
-    }
-    let mut twice = folders.iter().filter(|(_, folders)| are_copies(disk, folders));
-    let Some((partition, folders)) = twice.next() else { return Ok(()) };
-    let paths: Vec<_> = folders.iter().map(|folder| folder.display().to_string()).collect();
-    let others = match twice.count() {
-        0 => String::new(),
-        count => format!(" (as do {count} other partitions)"),
-    };
-    bail!(
-        "partition {partition} lies in more than one log directory: {}{others}. Only you can tell which is the copy: move it \
-         out of log.dirs. Nothing was changed",
-        paths.join(" and ")
-    )
-}
-
-/// Returns true if two of `folders`, which have the same name, are or may be of one topic. They may be if one of them does not say its
-/// topic's id.
-fn are_copies(disk: &dyn Disk, folders: &[PathBuf]) -> bool {
-    if folders.len() < 2 {
-        return false;
-    }
-    let ids = folders.iter().map(|folder| read_topic_id(disk, folder).ok().flatten());
-    let known: BTreeSet<_> = ids.flatten().collect();
-    known.len() < folders.len()
 }
 
 #[cfg(test)]

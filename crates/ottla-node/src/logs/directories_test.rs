@@ -3,7 +3,7 @@
 use ottla_base::{BrokerEpoch, SeededEntropy};
 use ottla_settings::load;
 use ottla_storage::disk::sim::{SimDisk, SimOptions};
-use ottla_storage::disk::{Entry, Open, atomic_write, ensure_dir, read_file};
+use ottla_storage::disk::{Open, atomic_write, ensure_dir, read_file};
 use ottla_storage::{CLEAN_SHUTDOWN_FILE, CleanShutdown, META_PROPERTIES_FILE};
 
 use super::*;
@@ -37,16 +37,6 @@ fn run(disk: &Arc<SimDisk>, log_dirs: &str) -> Vec<DirectoryId> {
     directories.adopt_cluster("cluster").unwrap();
     directories.data().iter().for_each(|directory| directory.mark_clean_shutdown(MARK).unwrap());
     directories.online()
-}
-
-fn put_partition(disk: &Arc<SimDisk>, folder: &str, topic_id: &str) {
-    ensure_dir(&**disk, Path::new(folder)).unwrap();
-    let text = format!("version: 0\ntopic_id: {topic_id}\n");
-    atomic_write(&**disk, &Path::new(folder).join("partition.metadata"), text.as_bytes()).unwrap();
-}
-
-fn entries(disk: &Arc<SimDisk>, directory: &str) -> Vec<Entry> {
-    disk.list(Path::new(directory)).unwrap()
 }
 
 #[test]
@@ -110,39 +100,6 @@ fn a_metadata_directory_of_its_own_is_locked_and_holds_no_partitions() {
     assert!(refusal(&disk, &["log.dirs=/meta"]).contains("/meta cannot be locked"));
     directories.adopt_cluster("cluster").unwrap();
     assert!(disk.entry(&Path::new("/meta").join(META_PROPERTIES_FILE)).unwrap().is_some());
-}
-
-#[test]
-fn a_partition_in_two_directories_is_refused_with_both_paths_and_nothing_changes() {
-    let disk = disk();
-    run(&disk, "/a,/b");
-    for folder in ["/a/t-0", "/b/t-0", "/b/t-1"] {
-        put_partition(&disk, folder, "AQAAAAAAAAAAAAAAAAAAAg");
-    }
-    let before = (entries(&disk, "/a"), entries(&disk, "/b"));
-    let message = refusal(&disk, &["log.dirs=/a,/b"]);
-    assert!(
-        message.starts_with("partition t-0 lies in more than one log directory: /a/t-0 and /b/t-0. Only"),
-        "{message}"
-    );
-    assert_eq!((entries(&disk, "/a"), entries(&disk, "/b")), before);
-
-    disk.rename(Path::new("/b/t-0"), Path::new("/b/t-7")).unwrap();
-    let directories = open(&disk, "/a,/b");
-    assert!(directories.was_clean(), "the refused start has not taken the marks away");
-    assert_eq!(directories.start_counter(), 2);
-}
-
-#[test]
-fn partitions_of_two_topics_with_the_same_name_are_accepted() {
-    let disk = disk();
-    run(&disk, "/a,/b,/c");
-    put_partition(&disk, "/a/t-0", "AQAAAAAAAAAAAAAAAAAAAg");
-    put_partition(&disk, "/b/t-0", "AgAAAAAAAAAAAAAAAAAAAg");
-    drop(open(&disk, "/a,/b,/c"));
-    ensure_dir(&*disk, Path::new("/c/t-0")).unwrap();
-    let message = refusal(&disk, &["log.dirs=/a,/b,/c"]);
-    assert!(message.contains("/a/t-0 and /b/t-0 and /c/t-0"), "it does not say which topic it is of: {message}");
 }
 
 #[test]

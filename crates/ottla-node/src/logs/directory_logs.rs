@@ -125,6 +125,29 @@ impl DirectoryLogs {
         self.claimed.lock().get(topic_partition) == Some(&topic_id) || unclaimed_id() == Some(topic_id)
     }
 
+    /// Returns true if the start has found a folder here that is unclaimed, and is or may be of this partition.
+    pub(super) fn has_found(&self, topic_partition: &TopicPartition, topic_id: TopicId) -> bool {
+        let may_be_it = |found: &RecoveredLog| found.log.topic_id().is_none_or(|id| id == topic_id);
+        self.unclaimed.lock().get(topic_partition).is_some_and(may_be_it)
+            || self.checkpoints.is_unopened(topic_partition)
+    }
+
+    /// Closes a log that the start has found. It counts as one that could not be opened, so that its folder stays as it is.
+    pub(super) fn leave_unopened(&self, topic_partition: &TopicPartition) {
+        self.checkpoints.set_unopened(topic_partition, true);
+        self.unclaimed.lock().remove(topic_partition);
+    }
+
+    /// Moves aside the unopened folder of a partition that goes on in another directory. If this one is offline, the next start does.
+    pub(super) fn set_duplicate_aside(&self, topic_partition: &TopicPartition) -> disk::Result<()> {
+        if self.directory.health().failure().is_none() {
+            let aside = self.directory.move_to_stray(topic_partition, &*self.entropy)?;
+            tracing::warn!(partition = %topic_partition, folder = %aside.display(), "the metadata has it in another log directory: moved aside and kept");
+        }
+        self.checkpoints.set_unopened(topic_partition, false);
+        Ok(())
+    }
+
     /// The partitions of `replicas` whose log is in this directory.
     pub(crate) fn partitions(&self, replicas: &Replicas) -> Vec<Arc<Partition>> {
         let mut partitions = replicas.all();

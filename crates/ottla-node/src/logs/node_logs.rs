@@ -1,11 +1,13 @@
 //! [`NodeLogs`]: the logs of all log directories. It finds the directory of each partition's log.
 //!
-//! A log is in the directory where a start finds it, whatever the metadata says. A new log is created in the directory that the metadata
-//! assigns to it, which is the one that had the fewest partitions, or in another one if that disk is full.
+//! A log is in the directory where a start finds it, whatever the metadata says. If it is found in several, the metadata decides. A new log
+//! is created in the directory that the metadata assigns to it, which is the one that had the fewest partitions, or in another one if that
+//! disk is full.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
+use anyhow::bail;
 use ottla_base::{DirectoryId, Offset, TopicId, TopicPartition};
 use ottla_replica::{Partition, Replicas};
 use ottla_settings::BrokerSettings;
@@ -65,6 +67,38 @@ impl NodeLogs {
     /// The logs of each directory, in the order of `log.dirs`.
     pub(crate) fn all(&self) -> &[Arc<DirectoryLogs>] {
         &self.directories
+    }
+
+    /// Keeps the folder in `assigned` if the start has found the partition in several directories, and moves the others aside. A folder
+    /// stays behind when its replica is removed or copied anew while its disk is offline or missing.
+    ///
+    /// Errors: none of the folders is in `assigned`, so that only the operator can choose; a folder cannot be renamed.
+    pub(crate) fn resolve_duplicates(
+        &self,
+        topic_partition: &TopicPartition,
+        topic_id: TopicId,
+        assigned: DirectoryId,
+    ) -> anyhow::Result<()> {
+        let mut holders: Vec<_> =
+            self.directories.iter().filter(|logs| logs.has_found(topic_partition, topic_id)).collect();
+        if holders.len() < 2 {
+            return Ok(());
+        }
+        let Some(kept) = holders.iter().position(|logs| logs.directory().id() == assigned) else {
+            holders.iter().for_each(|logs| logs.leave_unopened(topic_partition));
+            let paths: Vec<_> = holders
+                .iter()
+                .map(|logs| logs.directory().partition_path(topic_partition).display().to_string())
+                .collect();
+            bail!(
+                "it lies in {}, and the metadata names none of these: stop the node, and move all but the newest out of log.dirs",
+                paths.join(" and ")
+            );
+        };
+        holders.remove(kept);
+        // All are closed first, so that none passes for the partition if a rename fails.
+        holders.iter().for_each(|logs| logs.leave_unopened(topic_partition));
+        Ok(holders.iter().try_for_each(|logs| logs.set_duplicate_aside(topic_partition))?)
     }
 
     /// The logs of the directory that holds the partition's log. If none does, those of the directory where the log is to be created:

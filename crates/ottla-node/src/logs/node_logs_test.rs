@@ -136,3 +136,43 @@ fn a_deleted_partition_is_moved_in_the_directory_that_holds_it() {
     assert_eq!((logs.directory().id(), folder.starts_with("/b")), (b, true));
     assert!(node_logs.move_to_delete(&name("t"), TOPIC).unwrap().is_none());
 }
+
+/// The logs after a restart. Before it, the replica has left the node while `/a` was offline, and has come back to `/b`.
+fn with_partition_in_both_directories() -> (NodeLogs, [DirectoryId; 2]) {
+    let disk = SimDisk::new(SimOptions::default());
+    let (before, [a, b]) = node_logs(&disk);
+    claim(&before, &name("t"), TOPIC, a);
+    fail(&before.all()[0], &disk);
+    assert!(before.move_to_delete(&name("t"), TOPIC).unwrap().is_none(), "its folder cannot be touched");
+    assert_eq!(claim(&before, &name("t"), TOPIC, b).directory().id(), b);
+    drop(before);
+    let (after, ids) = node_logs(&disk.kill());
+    after.all().iter().for_each(|logs| logs.recover(&name("t")).unwrap());
+    (after, ids)
+}
+
+fn live_and_stray_folders(node_logs: &NodeLogs) -> Vec<(usize, usize)> {
+    let folders = node_logs.all().iter().map(|logs| logs.directory().folders().unwrap());
+    folders.map(|folders| (folders.live.len(), folders.stray.len())).collect()
+}
+
+#[test]
+fn of_two_folders_of_a_partition_the_assigned_one_counts_and_the_other_is_kept() {
+    let (node_logs, [_, b]) = with_partition_in_both_directories();
+    node_logs.resolve_duplicates(&name("t"), TOPIC, b).unwrap();
+    assert_eq!(claim(&node_logs, &name("t"), TOPIC, b).directory().id(), b);
+    assert_eq!(node_logs.directory_of(&name("t"), TOPIC), Some(b));
+    assert_eq!(live_and_stray_folders(&node_logs), [(0, 1), (1, 0)]);
+}
+
+#[test]
+fn two_folders_of_which_none_is_assigned_are_left_to_the_operator() {
+    let (node_logs, _) = with_partition_in_both_directories();
+    for _ in 0..2 {
+        let message = node_logs.resolve_duplicates(&name("t"), TOPIC, NOWHERE).unwrap_err().to_string();
+        assert!(message.contains("/a/t-0 and /b/t-0"), "{message}");
+        node_logs.set_strays_aside();
+    }
+    assert_eq!(node_logs.directory_of(&name("t"), TOPIC), None);
+    assert_eq!(live_and_stray_folders(&node_logs), [(1, 0), (1, 0)]);
+}

@@ -75,14 +75,8 @@ fn connect(broker: &Broker, topic: &str, partitions: i32) -> Client {
     client
 }
 
-fn stderr_of_failed_start(broker: &mut Broker) -> String {
-    broker.spawn().expect("it runs");
-    wait::until("it gives up", || (!broker.is_running()).then_some(()));
-    broker.stderr()
-}
-
 #[test]
-fn partitions_are_spread_and_a_partition_in_two_directories_is_refused() {
+fn partitions_are_spread_and_a_copy_in_another_directory_is_moved_aside() {
     let directories = Directories::new();
     let mut broker = directories.launcher().start().expect("the broker starts");
     let mut client = broker.client().expect("the broker listens");
@@ -115,20 +109,35 @@ fn partitions_are_spread_and_a_partition_in_two_directories_is_refused() {
         let file = file.expect("it is readable");
         fs::copy(file.path(), copy.join(file.file_name())).expect("there is room");
     }
-    let before = contents(directories.0.path());
-    let stderr = stderr_of_failed_start(&mut broker);
-    let expected = format!(
-        "ottla: partition spread-2 lies in more than one log directory: {} and {}.",
-        original.display(),
-        copy.display()
-    );
-    assert!(stderr.contains(&expected), "{stderr}");
-    assert_eq!(names_and_bytes(&contents(directories.0.path())), names_and_bytes(&before), "nothing was lost");
-
-    fs::remove_dir_all(&copy).expect("it can go");
-    let mut broker = directories.launcher().start().expect("the broker starts");
+    broker.start().expect("the metadata tells which is the copy");
     let mut client = connect(&broker, "spread", PARTITIONS);
     assert_eq!(read_all(&mut client, "spread", 2), ["to 2"]);
+    assert_eq!([directories.partitions("a", "spread"), directories.partitions("b", "spread")], placed);
+    broker.stop().expect("it stops");
+}
+
+#[test]
+fn a_partition_folder_may_be_a_symbolic_link() {
+    let directories = Directories::new();
+    let launcher = directories.launcher().setting("log.segment.delete.delay.ms", 0);
+    let mut broker = launcher.start().expect("the broker starts");
+    let mut client = broker.client().expect("the broker listens");
+    requests::make_topic(&mut client, "linked", 1, &[]);
+    assert_eq!(write(&mut client, "linked", 0, "before"), Ok(0));
+    broker.stop().expect("it stops");
+    let (link, target) = (directories.path("a/linked-0"), directories.path("elsewhere"));
+    fs::rename(&link, &target).expect("the folder can move");
+    std::os::unix::fs::symlink(&target, &link).expect("the name is free");
+
+    broker.start().expect("it starts again");
+    let mut client = connect(&broker, "linked", 1);
+    assert_eq!(write(&mut client, "linked", 0, "after"), Ok(1));
+    assert_eq!(read_all(&mut client, "linked", 0), ["before", "after"]);
+    let deleted = client.call(requests::DELETE_TOPICS_VERSION, &requests::delete_topic("linked")).expect("an answer");
+    assert_eq!(deleted.responses[0].error_code, 0);
+    wait::until("its files are removed", || {
+        fs::read_dir(&target).expect("the folder stays").next().is_none().then_some(())
+    });
     broker.stop().expect("it stops");
 }
 
@@ -144,7 +153,7 @@ fn a_directory_that_fails_takes_only_its_own_partitions_offline() {
     let (b, gone) = (directories.path("b"), directories.path("gone"));
     fs::rename(&b, &gone).expect("a disk can be pulled");
     let mut acknowledged = 1;
-    let refusal = wait::until("its partition is stderr_of_failed_start", || {
+    let refusal = wait::until("its partition is refused", || {
         let written = write(&mut client, "spread", 1, "away for a while");
         acknowledged += usize::from(written.is_ok());
         written.err()
@@ -267,12 +276,6 @@ fn contents(folder: &Path) -> BTreeMap<PathBuf, (Vec<u8>, SystemTime)> {
         }
     }
     found
-}
-
-/// The files without their times. Lock files are left out, since each start writes to them.
-fn names_and_bytes(contents: &BTreeMap<PathBuf, (Vec<u8>, SystemTime)>) -> Vec<(&Path, &[u8])> {
-    let files = contents.iter().map(|(path, (bytes, _))| (path.as_path(), bytes.as_slice()));
-    files.filter(|(path, _)| !path.ends_with(".lock")).collect()
 }
 
 #[test]

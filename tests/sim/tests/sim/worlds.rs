@@ -44,19 +44,10 @@ worlds! {
     node_groups: Groups on 1, found_bugs [], first 40;
     cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], first 8;
     cluster_groups: Groups on 3, found_bugs [], first 8;
-    cluster_moves: Moves on 4, found_bugs [], first 4;
+    cluster_moves: Moves on 4, found_bugs [15, 46], first 4;
     cluster_transactions: Transactions on 3, found_bugs [1, 2, 50, 102, 340], first 20;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62], first 10;
-}
-
-/// docs/proof.md describes these bugs. With its fix, a seed moves into the table above.
-#[test]
-#[ignore = "takes half a minute: cargo xtask test"]
-fn seeds_of_open_bugs_still_show_them() {
-    record_panics();
-    let summary = run_seeds(Workload { kind: Kind::Moves, nodes: 4 }, [15, 46], THREADS, |_| true);
-    assert_eq!(Vec::from_iter(summary.failed.iter().map(|(seed, _)| *seed)), [15, 46]);
 }
 
 fn seeds(found_bugs: &[u64], first: u64) -> Vec<u64> {

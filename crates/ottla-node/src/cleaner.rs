@@ -16,6 +16,7 @@ use ottla_settings::LiveSettings;
 use ottla_storage::{Compaction, CompactionOptions, CompactionReport, CompactionStep};
 use parking_lot::Mutex;
 
+use crate::cluster_clock::ClusterClock;
 use crate::logs::{DirectoryLogs, NodeLogs};
 
 /// The shortest pause between two looks for work.
@@ -41,6 +42,7 @@ pub(crate) struct Cleaner {
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) published: PublishedImage,
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) cluster_clock: Arc<ClusterClock>,
     pub(crate) workers: Arc<dyn Workers>,
     pub(crate) figures: Arc<CleanerFigures>,
 }
@@ -74,9 +76,10 @@ impl Cleaner {
         }
     }
 
+    /// False also while the clock may be wrong: tombstones and replaced records would go too early.
     fn is_on(&self) -> bool {
         let storage = &self.settings.get().storage;
-        storage.log_cleaner_enable && storage.log_cleaner_threads > 0
+        storage.log_cleaner_enable && storage.log_cleaner_threads > 0 && self.cluster_clock.is_own_trusted()
     }
 
     async fn look_after(&self, logs: &DirectoryLogs) {
@@ -96,7 +99,7 @@ impl Cleaner {
             let round: Vec<_> = partitions.iter().map(Arc::downgrade).collect();
             self.roll(partitions).await;
             for partition in round {
-                if let Some(partition) = partition.upgrade() {
+                if let Some(partition) = partition.upgrade().filter(|_| self.is_on()) {
                     self.note_outcome(&partition, self.compact(&partition).await);
                 }
             }

@@ -13,6 +13,7 @@ use ottla_replica::{Partition, Replicas};
 use ottla_settings::BrokerSettings;
 use ottla_storage::{Checkpoint, Deletion, ReplaceError};
 
+use crate::cluster_clock::ClusterClock;
 use crate::logs::{DirectoryLogs, Removal};
 
 /// The housekeeping of one log directory.
@@ -21,6 +22,7 @@ pub(crate) struct Housekeeping {
     /// The node's replicas, those in other directories included.
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) cluster_clock: Arc<ClusterClock>,
     pub(crate) intervals: Intervals,
 }
 
@@ -200,6 +202,11 @@ impl Housekeeping {
         self.partitions().iter().map(progress_of).collect()
     }
 
+    /// Applies retention to `partition`, by age only if the clock can be trusted.
+    fn retain(&self, partition: &Partition, now: Timestamp) -> Result<Deletion, ottla_replica::Error> {
+        if self.cluster_clock.is_own_trusted() { partition.retain(now) } else { partition.retain_by_size(now) }
+    }
+
     /// Applies `rule` to `partitions`. Its segments leave their log now; their files are removed after `file.delete.delay.ms`.
     fn delete_segments(
         &self,
@@ -294,7 +301,11 @@ impl Round {
         self.housekeeping.logs.restore_ballast();
         if now >= self.retention_at() {
             self.retained_at = now;
-            self.housekeeping.delete_segments(self.housekeeping.partitions(), Partition::retain, now);
+            self.housekeeping.delete_segments(
+                self.housekeeping.partitions(),
+                |partition, wall| self.housekeeping.retain(partition, wall),
+                now,
+            );
         }
         if now >= self.flush_at {
             self.flush_at = now + FLUSH_INTERVAL;

@@ -8,6 +8,7 @@
 //!   leaders and followers. `partition_config.rs`: turns a topic's settings into its partitions' configuration.
 //! - `isr.rs`: proposes other in-sync replicas to the controller. `replica_watch.rs`: hands over replicas that are full or damaged.
 //! - `housekeeping.rs`: periodic work: checkpoints, retention, the check for overdue syncs. `cleaner.rs`: compaction.
+//!   `cluster_clock.rs`: compares the clock that they delete by with those of other brokers.
 //! - `credentials.rs`: adds the initial users, and has expired delegation tokens removed.
 //! - `mover.rs`: copies replicas from one log directory to another.
 //! - `listen.rs`: binds the listeners. `advertise.rs`: the addresses by which others find them. `data_threads.rs`: the threads that serve
@@ -21,6 +22,7 @@ mod admin;
 mod advertise;
 mod audit;
 mod cleaner;
+mod cluster_clock;
 mod credentials;
 mod data_threads;
 mod directory_failures;

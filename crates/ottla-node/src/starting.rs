@@ -35,6 +35,7 @@ use crate::admin::{Admin, Directory, Observed, QuorumStatus, Readiness, RoleChan
 use crate::advertise;
 use crate::audit::AuditLog;
 use crate::cleaner::{Cleaner, CleanerFigures};
+use crate::cluster_clock::{ClockWatch, ClusterClock};
 use crate::credentials;
 use crate::directory_failures::{self, Outage};
 use crate::housekeeping::{Housekeeping, Intervals};
@@ -67,8 +68,9 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
     // The admin pages come before the steps that may take long, and say meanwhile that the node is starting.
     let admin_listeners = settings.network.admin_listeners.as_deref();
     let admin = Admin::start(&*environment.transport, admin_listeners, scope, &environment.control).await?;
+    let cluster_clock = ClusterClock::new(environment.clock.clone());
     let seams = CoordinatorSeams {
-        clock: environment.clock.clone(),
+        clock: cluster_clock.clone(),
         entropy: environment.entropy.clone(),
         workers: environment.workers.clone(),
         scope: scope.clone(),
@@ -98,6 +100,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         replicas,
         coordinators,
         cleaner_figures: Arc::default(),
+        cluster_clock,
         moves: Arc::default(),
         lost_leaders: watch::Sender::default(),
     };
@@ -167,6 +170,7 @@ struct Starting<'a> {
     replicas: Arc<Replicas>,
     coordinators: Arc<Coordinators>,
     cleaner_figures: Arc<CleanerFigures>,
+    cluster_clock: Arc<ClusterClock>,
     moves: Arc<MoveQueue>,
     /// The leaders to which replication has lost its connection.
     lost_leaders: watch::Sender<BTreeMap<BrokerId, timer::Instant>>,
@@ -400,6 +404,7 @@ impl Starting<'_> {
                 logs: logs.clone(),
                 replicas: self.replicas.clone(),
                 clock: self.environment.clock.clone(),
+                cluster_clock: self.cluster_clock.clone(),
                 intervals: Intervals::of(&self.settings),
             };
             housekeeping.start(self.environment.workers.clone(), self.scope)
@@ -418,11 +423,7 @@ impl Starting<'_> {
         }
         if TokenKey::of(&self.settings).is_some() {
             let interval = self.settings.credentials.token_expiry_check_interval;
-            self.scope.spawn(credentials::remove_expired_tokens(
-                quorum.clone(),
-                self.environment.clock.clone(),
-                interval,
-            ));
+            self.scope.spawn(credentials::remove_expired_tokens(quorum.clone(), self.cluster_clock.clone(), interval));
         }
         housekeeping
     }
@@ -436,8 +437,10 @@ impl Starting<'_> {
             clock: self.environment.clock.clone(),
             workers: self.environment.workers.clone(),
             figures: self.cleaner_figures.clone(),
+            cluster_clock: self.cluster_clock.clone(),
         };
         cleaner.start(self.scope);
+        ClockWatch::new(&self.cluster_clock, &self.settings, published, &self.to_brokers, &self.replication).start();
     }
 
     /// Starts to accept connections and shows the node on the admin pages. Returns the connections' scope and the addresses where they are

@@ -8,4 +8,5 @@ mod disks;
 mod leaders;
 mod newcomers;
 mod recovery;
+mod storage;
 mod transactions;

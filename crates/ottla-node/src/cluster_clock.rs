@@ -1,0 +1,233 @@
+//! [`ClusterClock`]: this node's wall clock, compared with those of other brokers. A clock that is days ahead would delete every record.
+//!
+//! Brokers tell their time in the response to DescribeCluster. Each reading is carried forward by the monotonic clock, so that a jump of
+//! the own wall clock shows at once.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use ottla_base::{BrokerId, Clock, Instant, Timestamp};
+use ottla_metadata::Image;
+use ottla_net::transport::{Endpoint, Transport};
+use ottla_net::{Client, ClientOptions, TaskScope, timer};
+use ottla_protocol::BrokerClock;
+use ottla_protocol::messages::{DescribeClusterRequest, StrBytes};
+use ottla_server::PublishedImage;
+use ottla_settings::BrokerSettings;
+use parking_lot::Mutex;
+
+/// The largest difference between two clocks that agree, in milliseconds.
+const DIFFERENCE_MAX_MS: u64 = 60_000;
+
+/// The most brokers that are asked.
+const BROKERS_MAX: usize = 6;
+
+/// The time between two comparisons, and the same while the clocks differ or no broker answers.
+const INTERVAL: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The time to connect, and again for the response.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The time for which readings count if no broker answers any more. Afterwards the node has only its own clock to go by.
+const READING_AGE_MAX: Duration = Duration::from_secs(60 * 60);
+
+/// The time between two warnings.
+const WARNING_INTERVAL: Duration = Duration::from_secs(600);
+
+/// A clock for whatever expires. Its wall time is the node's own, unless most clocks agree on another one.
+#[derive(Debug)]
+pub(crate) struct ClusterClock {
+    own: Arc<dyn Clock>,
+    /// `None` until the other brokers have been asked.
+    readings: Mutex<Option<Vec<Reading>>>,
+}
+
+/// The wall time of another broker at an instant of this node.
+#[derive(Clone, Copy, Debug)]
+struct Reading {
+    wall: Timestamp,
+    at: Instant,
+}
+
+/// The task that asks other brokers for their time.
+pub(crate) struct ClockWatch {
+    clock: Arc<ClusterClock>,
+    broker_id: BrokerId,
+    published: PublishedImage,
+    /// The name of the listener that brokers use among themselves; `None` on a node that is no broker.
+    listener: Option<String>,
+    transport: Arc<dyn Transport>,
+    scope: TaskScope,
+}
+
+impl ClusterClock {
+    pub(crate) fn new(own: Arc<dyn Clock>) -> Arc<ClusterClock> {
+        Arc::new(ClusterClock { own, readings: Mutex::default() })
+    }
+
+    /// True if the node may delete by its own clock: most of the known clocks agree with it.
+    pub(crate) fn is_own_trusted(&self) -> bool {
+        self.times().is_some_and(|times| has_majority(times[0], &times))
+    }
+
+    /// The time on each known clock, the own one first; `None` before the first comparison.
+    fn times(&self) -> Option<Vec<Timestamp>> {
+        let (now, readings) = (self.own.now(), self.readings.lock());
+        let others = readings.as_ref()?.iter().filter_map(|reading| {
+            let age = Some(now.since(reading.at)).filter(|age| *age <= READING_AGE_MAX)?;
+            Some(Timestamp(reading.wall.0.saturating_add(age.as_millis() as i64)))
+        });
+        Some([self.own.wall()].into_iter().chain(others).collect())
+    }
+
+    /// Takes the result of a comparison. If no broker has answered, the last readings stay.
+    fn update(&self, new: Vec<Reading>) {
+        let mut readings = self.readings.lock();
+        if readings.is_none() || !new.is_empty() {
+            *readings = Some(new);
+        }
+    }
+}
+
+impl Clock for ClusterClock {
+    fn now(&self) -> Instant {
+        self.own.now()
+    }
+
+    fn wall(&self) -> Timestamp {
+        let times = self.times().unwrap_or_default();
+        times.iter().copied().find(|time| has_majority(*time, &times)).unwrap_or_else(|| self.own.wall())
+    }
+}
+
+fn has_majority(time: Timestamp, times: &[Timestamp]) -> bool {
+    2 * times.iter().filter(|other| other.0.abs_diff(time.0) <= DIFFERENCE_MAX_MS).count() > times.len()
+}
+
+impl ClockWatch {
+    /// A watch over `clock`, whose task belongs to `scope`. `transport` leads to the listener between brokers.
+    pub(crate) fn new(
+        clock: &Arc<ClusterClock>,
+        settings: &BrokerSettings,
+        published: &PublishedImage,
+        transport: &Arc<dyn Transport>,
+        scope: &TaskScope,
+    ) -> ClockWatch {
+        let listener = settings.inter_broker_listener().filter(|_| settings.node.process_roles.broker);
+        ClockWatch {
+            clock: clock.clone(),
+            broker_id: BrokerId(settings.node.node_id),
+            published: published.clone(),
+            listener: listener.map(|own| own.listener.clone()),
+            transport: transport.clone(),
+            scope: scope.clone(),
+        }
+    }
+
+    /// Compares the clocks from now on, and tells the operator if they differ.
+    pub(crate) fn start(self) {
+        let (scope, stopping) = (self.scope.clone(), self.scope.stopping());
+        scope.spawn(async move {
+            tokio::select! {
+                biased;
+                () = stopping => (),
+                () = self.run() => (),
+            }
+        });
+    }
+
+    async fn run(mut self) {
+        let mut warned_at: Option<timer::Instant> = None;
+        loop {
+            let others = self.others(&self.published.get());
+            let readings: Vec<_> =
+                join_all(others.iter().map(|other| self.ask(other))).await.into_iter().flatten().collect();
+            let is_answered = !readings.is_empty();
+            self.clock.update(readings);
+            let is_trusted = self.clock.is_own_trusted();
+            if is_trusted && warned_at.take().is_some() {
+                tracing::info!(
+                    "the clock agrees with those of the other brokers again: retention and compaction go on"
+                );
+            } else if !is_trusted && warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+                warned_at = Some(timer::now());
+                self.warn();
+            }
+            if !others.is_empty() {
+                timer::sleep(if is_trusted && is_answered { INTERVAL } else { RETRY_INTERVAL }).await;
+            } else if !self.published.changed().await {
+                return;
+            }
+        }
+    }
+
+    fn warn(&self) {
+        let times = self.clock.times().unwrap_or_default();
+        let seconds_ahead_of_others: Vec<_> =
+            times.iter().skip(1).map(|other| times[0].0.saturating_sub(other.0) / 1000).collect();
+        tracing::warn!(
+            ?seconds_ahead_of_others,
+            "this node's clock is far from those of other brokers, so it deletes nothing by age and compacts nothing: synchronise the \
+             clocks (`ottla cluster describe` compares them)"
+        );
+    }
+
+    fn others(&self, image: &Image) -> Vec<Endpoint> {
+        let others = image.brokers.unfenced().filter(|broker| broker.broker_id != self.broker_id);
+        let listeners = others.filter_map(|broker| broker.listener(self.listener.as_ref()?));
+        listeners.take(BROKERS_MAX).map(|listener| Endpoint::new(&listener.host, listener.port)).collect()
+    }
+
+    async fn ask(&self, endpoint: &Endpoint) -> Option<Reading> {
+        let client_id = StrBytes::from_string(format!("broker-{}-clock", self.broker_id));
+        let options = ClientOptions { client_id, ..ClientOptions::default() };
+        let client = Client::connect(&*self.transport, endpoint, options, TIMEOUT, &self.scope).await.ok()?;
+        let response = client.call(0, &DescribeClusterRequest::default(), TIMEOUT).await.ok()?;
+        BrokerClock::of(&response).map(|BrokerClock(wall)| Reading { wall, at: self.clock.now() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_base::testing::HandClock;
+
+    use super::*;
+
+    const DAY_MS: i64 = 86_400_000;
+
+    /// A clock at time 0, after other brokers have told these times.
+    fn compared_with(others: &[i64]) -> (Arc<HandClock>, Arc<ClusterClock>) {
+        let own = Arc::new(HandClock::default());
+        let clock = ClusterClock::new(own.clone());
+        assert!(!clock.is_own_trusted(), "nobody has been asked");
+        clock.update(others.iter().map(|wall| Reading { wall: Timestamp(*wall), at: own.now() }).collect());
+        (own, clock)
+    }
+
+    #[test]
+    fn the_own_clock_counts_if_most_clocks_agree_with_it() {
+        let check = |others: &[i64], is_trusted: bool, wall: i64| {
+            let (_, clock) = compared_with(others);
+            assert_eq!((clock.is_own_trusted(), clock.wall()), (is_trusted, Timestamp(wall)), "{others:?}");
+        };
+        check(&[], true, 0);
+        check(&[-60_000], true, 0);
+        check(&[DAY_MS, 500], true, 0);
+        check(&[-DAY_MS], false, 0);
+        check(&[-DAY_MS, DAY_MS], false, 0);
+        check(&[-DAY_MS, 500 - DAY_MS], false, -DAY_MS);
+        check(&[0, DAY_MS, DAY_MS], false, 0);
+    }
+
+    #[test]
+    fn readings_count_for_an_hour_if_nobody_answers() {
+        let (own, clock) = compared_with(&[DAY_MS, DAY_MS]);
+        own.advance(READING_AGE_MAX);
+        clock.update(Vec::new());
+        assert_eq!((clock.is_own_trusted(), clock.wall().0), (false, own.wall().0 + DAY_MS));
+        own.advance(Duration::from_secs(1));
+        assert_eq!((clock.is_own_trusted(), clock.wall()), (true, own.wall()));
+    }
+}

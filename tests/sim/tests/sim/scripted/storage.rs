@@ -1,0 +1,85 @@
+//! Nodes whose disks are full, or whose clock is wrong.
+
+use std::time::Duration;
+
+use ottla_base::{BrokerId, Clock};
+use ottla_net::timer;
+use ottla_records::BatchBuilder;
+use testkit::requests;
+
+use super::cluster::{Cluster, TOPIC, check, run_seeds};
+
+const NODES: [i32; 3] = [1, 2, 3];
+
+async fn start_with(cluster: &mut Cluster, setting: &str) {
+    for id in NODES {
+        cluster.node(id).settings_mut().push(setting.to_owned());
+    }
+    cluster.start(&NODES).await;
+}
+
+async fn leader(cluster: &mut Cluster) -> i32 {
+    let partition = cluster.watch(3, |partition| partition.leader.is_some()).await;
+    partition.and_then(|partition| partition.leader).expect("a leader is elected").0
+}
+
+#[test]
+fn replicas_on_full_disks_resign_once_and_rejoin_when_needed_or_with_room() {
+    run_seeds(1, async |cluster| {
+        start_with(cluster, "log.dir.min.free.bytes=16000000").await;
+        cluster.create_topic(&NODES, 2).await;
+        assert_eq!(cluster.produce(1, "before").await, Ok(0));
+        for id in NODES {
+            let used = cluster.node(id).used_bytes();
+            cluster.node(id).disk().set_capacity(Some(used + 12_000_000));
+        }
+        // A measurement of the free space counts for a second.
+        timer::sleep(Duration::from_secs(1)).await;
+        for _ in 0..50 {
+            let leader = leader(cluster).await;
+            cluster.produce(leader, "rejected").await.expect_err("there is no room");
+            timer::sleep(Duration::from_millis(100)).await;
+        }
+        let partition = cluster.wait_until_leads(2).await;
+        assert_eq!((partition.isr.to_vec(), partition.partition_epoch.0), (vec![BrokerId(2), BrokerId(3)], 1));
+
+        cluster.node(3).stop().await;
+        cluster.watch(2, |partition| partition.isr.contains(&BrokerId(1))).await.expect("the partition needs it");
+        cluster.start(&[3]).await;
+        for id in NODES {
+            let capacity = cluster.world.options.disk.capacity;
+            cluster.node(id).disk().set_capacity(capacity);
+        }
+        assert_eq!(cluster.produce(2, "after").await, Ok(1));
+        cluster.assert_converges(2, &["before", "after"]).await;
+    });
+}
+
+#[test]
+fn a_node_whose_clock_is_days_ahead_deletes_nothing_by_age_and_says_so() {
+    run_seeds(1, async |cluster| {
+        const DAYS_MS: i64 = 2 * 86_400_000;
+        start_with(cluster, "log.retention.check.interval.ms=1000").await;
+        let request = requests::create_topic(TOPIC, 1, &[("retention.ms", "3600000")]);
+        assert_eq!(cluster.call(1, requests::CREATE_TOPICS_VERSION, &request).await.topics[0].error_code, 0);
+        let leader = leader(cluster).await;
+        cluster.wait_until_leads(leader).await;
+        let mut batch = BatchBuilder::default();
+        batch.append(cluster.node(leader).clock().wall(), None, Some(b"new"));
+        let request = requests::produce(TOPIC, 0, batch.build().bytes(), -1);
+        let response = cluster.call(leader, requests::PRODUCE_VERSION, &request).await;
+        assert_eq!(check(response.responses[0].partition_responses[0].error_code), Ok(()));
+        timer::sleep(Duration::from_secs(6)).await;
+
+        cluster.node(leader).clock().set_skew_ms(DAYS_MS);
+        timer::sleep(Duration::from_secs(61)).await;
+        assert_eq!(cluster.fetch(leader).await, Ok(vec!["new".to_owned()]));
+        assert_eq!(cluster.take_log().matches("clock is far from those of other brokers").count(), 1);
+
+        for id in NODES {
+            cluster.node(id).clock().set_skew_ms(DAYS_MS);
+        }
+        timer::sleep(Duration::from_secs(8)).await;
+        cluster.fetch(leader).await.expect_err("all clocks say that the record has expired");
+    });
+}

@@ -172,6 +172,8 @@ enum Progress {
     All,
     /// The next frame waits for memory, for replies to go out, or for the end of a muting.
     Blocked,
+    /// The next frame waits for the reply to an earlier request.
+    InLine,
     /// The task has handled [`TURN_BYTES_MAX`] and is to yield.
     TurnOver,
 }
@@ -249,7 +251,7 @@ impl Connection {
                 // Sending, or a reply that was there at once, may have made room for the next request.
                 Progress::Blocked if sent.is_ready() && self.has_room() && !self.is_waiting() => continue,
                 Progress::All if self.may_read() && self.poll_read(context)?.is_ready() => continue,
-                Progress::All | Progress::Blocked => (),
+                Progress::All | Progress::Blocked | Progress::InLine => (),
             }
             let is_woken = self.reply_signal.is_raised() || self.replies.needs_poll(self.reply_bytes_left());
             if !is_woken && !self.other_signal.is_raised() {
@@ -356,6 +358,9 @@ impl Connection {
             if !complete && !self.decoder.needs_large(head) {
                 return Progress::All;
             }
+            if self.replies.holds_back(head.api_key) {
+                return Progress::InLine;
+            }
             if !self.has_room() || self.is_muted() || !self.has_reply_room(head) {
                 // Other connections may need the memory sooner. A large frame keeps it, because its buffer is allocated; it has a deadline.
                 self.charged = self.charged.take().filter(|_| self.transfer_began_at.is_some());
@@ -394,15 +399,13 @@ impl Connection {
         if matches!(outcome, ServiceOutcome::Close) {
             self.ending = Some(End::ByService);
         }
-        let memory = self.held_replies.memory();
+        let with_room =
+            |reply| if head.has_long_reply() { self.held_replies.memory().finish_with_room(reply) } else { reply };
         let outcome = match outcome {
             ServiceOutcome::Done(reply) if self.replies.count() == 0 => return self.sender.push(reply),
-            ServiceOutcome::Later(reply) if head.has_long_reply() => {
-                ServiceOutcome::Later(memory.finish_with_room(reply))
-            }
-            ServiceOutcome::LaterAlone(reply) if head.has_long_reply() => {
-                ServiceOutcome::LaterAlone(memory.finish_with_room(reply))
-            }
+            ServiceOutcome::Later(reply) => ServiceOutcome::Later(with_room(reply)),
+            ServiceOutcome::LaterInOrder(reply, pipelined) => ServiceOutcome::LaterInOrder(with_room(reply), pipelined),
+            ServiceOutcome::LaterAlone(reply) => ServiceOutcome::LaterAlone(with_room(reply)),
             outcome => outcome,
         };
         self.replies.push(outcome, &mut self.reply_signal.context());
@@ -565,6 +568,8 @@ impl Future for Connection {
         match connection.poll_end(context) {
             Ok(Poll::Pending) => {
                 let held_bytes = connection.sender.held_bytes() + connection.replies.held_bytes();
+                // Brokers are few, and `Limits::unsent_bytes_max` bounds each of their connections.
+                let held_bytes = if held_bytes > 0 && connection.info.session.is_broker() { 0 } else { held_bytes };
                 let is_socket_full = !connection.sender.is_empty();
                 connection.held_replies.update(held_bytes, is_socket_full, connection.other_signal.waker());
                 Poll::Pending

@@ -19,8 +19,9 @@ pub struct Limits {
     /// The most unsent reply bytes of one connection. From this number on the connection is not read from. One more reply may exceed it, as
     /// may the replies to the requests in flight.
     pub unsent_bytes_max: usize,
-    /// The most memory, in bytes, of replies that clients do not take, over all connections. Record data in the log's maps does not count.
-    /// At this number, and from half of it on if requests wait, the connections whose clients have taken nothing for longest are closed.
+    /// The most memory, in bytes, of replies that clients do not take, over all connections. Record data in the log's maps does not count,
+    /// and neither do replies to other brokers. At this number, and from half of it on if requests wait, the connections whose clients have
+    /// taken nothing for longest are closed.
     pub held_reply_bytes_max: usize,
     /// The longest time without a byte in or out, after which the connection is closed (`connections.max.idle.ms`).
     pub idle_max: Duration,

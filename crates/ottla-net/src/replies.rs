@@ -5,7 +5,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use ottla_protocol::Encoded;
+use ottla_protocol::{ApiKey, Encoded};
 
 use crate::{Reply, ServiceOutcome};
 
@@ -25,26 +25,28 @@ pub(crate) struct Replies {
 
 enum Slot {
     Ready(Reply),
-    Pending(Pin<Box<dyn Future<Output = Reply> + Send>>),
+    /// With the APIs whose requests may be handled meanwhile; `None` for all.
+    Pending(Pin<Box<dyn Future<Output = Reply> + Send>>, Option<&'static [ApiKey]>),
 }
 
 impl Replies {
     /// Adds the outcome of the next request. A reply that comes later is polled for the first time, with `context`.
     pub(crate) fn push(&mut self, outcome: ServiceOutcome, context: &mut Context<'_>) {
         let is_alone = matches!(outcome, ServiceOutcome::LaterAlone(_));
+        let mut poll =
+            |mut future: Pin<Box<dyn Future<Output = Reply> + Send>>, pipelined| match future.as_mut().poll(context) {
+                Poll::Ready(reply) => Slot::Ready(reply),
+                Poll::Pending => Slot::Pending(future, pipelined),
+            };
         let slot = match outcome {
             ServiceOutcome::Done(reply) => Slot::Ready(Reply::Send(reply)),
             ServiceOutcome::NoReply => return,
             ServiceOutcome::Close => Slot::Ready(Reply::Close),
-            ServiceOutcome::Later(mut future) | ServiceOutcome::LaterAlone(mut future) => {
-                match future.as_mut().poll(context) {
-                    Poll::Ready(reply) => Slot::Ready(reply),
-                    Poll::Pending => Slot::Pending(future),
-                }
-            }
+            ServiceOutcome::Later(future) | ServiceOutcome::LaterAlone(future) => poll(future, None),
+            ServiceOutcome::LaterInOrder(future, pipelined) => poll(future, Some(pipelined)),
         };
         self.bytes += slot.bytes();
-        self.waits_alone = is_alone && matches!(slot, Slot::Pending(_));
+        self.waits_alone = is_alone && matches!(slot, Slot::Pending(..));
         self.queue.push_back(slot);
     }
 
@@ -69,14 +71,14 @@ impl Replies {
                 self.unpolled_from = Some(index);
                 break;
             }
-            if let Slot::Pending(future) = slot
+            if let Slot::Pending(future, _) = slot
                 && let Poll::Ready(reply) = future.as_mut().poll(context)
             {
                 *slot = Slot::Ready(reply);
                 self.bytes += slot.bytes();
             }
         }
-        self.waits_alone &= matches!(self.queue.back(), Some(Slot::Pending(_)));
+        self.waits_alone &= matches!(self.queue.back(), Some(Slot::Pending(..)));
     }
 
     /// Takes the first reply if it is finished.
@@ -86,7 +88,7 @@ impl Replies {
         self.unpolled_from = self.unpolled_from.map(|place| place.saturating_sub(1));
         match slot {
             Slot::Ready(reply) => Some(reply),
-            Slot::Pending(_) => None,
+            Slot::Pending(..) => None,
         }
     }
 
@@ -98,6 +100,14 @@ impl Replies {
     /// Returns true while no further request may be handled: see [`ServiceOutcome::LaterAlone`].
     pub(crate) fn waits_alone(&self) -> bool {
         self.waits_alone
+    }
+
+    /// Returns true if a request with this key must wait for a pending reply: see [`ServiceOutcome::LaterInOrder`].
+    pub(crate) fn holds_back(&self, api_key: i16) -> bool {
+        self.queue.iter().any(|slot| match slot {
+            Slot::Pending(_, Some(pipelined)) => pipelined.iter().all(|api| api.code() != api_key),
+            Slot::Pending(_, None) | Slot::Ready(_) => false,
+        })
     }
 
     /// The memory of the finished replies.
@@ -115,14 +125,14 @@ impl Slot {
     fn held_bytes(&self) -> usize {
         match self {
             Slot::Ready(Reply::Send(reply) | Reply::Last(reply)) => Encoded::held_bytes(reply),
-            Slot::Ready(Reply::Nothing | Reply::Close) | Slot::Pending(_) => 0,
+            Slot::Ready(Reply::Nothing | Reply::Close) | Slot::Pending(..) => 0,
         }
     }
 
     fn bytes(&self) -> usize {
         match self {
             Slot::Ready(Reply::Send(reply) | Reply::Last(reply)) => Encoded::size_in_bytes(reply),
-            Slot::Ready(Reply::Nothing | Reply::Close) | Slot::Pending(_) => 0,
+            Slot::Ready(Reply::Nothing | Reply::Close) | Slot::Pending(..) => 0,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! [`ReplyMemory`]: bounds the memory of the replies that clients do not take, over all connections.
 //!
 //! A reply is held from the moment at which the socket takes no more of it. Record data in a map of the log holds no memory and does not
-//! count. Two measures keep the sum within its bound:
+//! count, and neither do the replies to other brokers. Two measures keep the sum within its bound:
 //!
 //! - Requests with long replies, and those replies themselves, wait while half of the memory is held. So clients that do read get their
 //!   replies by turns.

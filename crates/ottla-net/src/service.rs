@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use ottla_base::Principal;
-use ottla_protocol::Encoded;
+use ottla_protocol::{ApiKey, Encoded};
 use parking_lot::Mutex;
 
 use crate::timer::{self, Instant};
@@ -21,7 +21,7 @@ use crate::{ClientName, MemoryPermit};
 /// Serves the requests of any number of connections.
 pub trait Service: Send + Sync {
     /// Takes one request and runs its ordered part. The requests of one connection come in the order in which they were sent. The next one
-    /// comes when this call has returned, whether or not the reply is there, and sees the effects of this one.
+    /// comes when this call has returned and its outcome allows it, and sees the effects of this one.
     ///
     /// Runs in the connection's own task, so it must not block. A slice of the frame that is kept after the call prevents the receive
     /// buffer from being reused: copy small ones.
@@ -52,8 +52,12 @@ pub enum ServiceOutcome {
     Done(Encoded),
     /// The request has no reply, and the client expects none (a Produce with acks=0).
     NoReply,
-    /// The reply comes later. The future is dropped if the connection ends before.
+    /// The reply comes later, and the connection's next requests are handled meanwhile. The future is dropped if the connection ends
+    /// before.
     Later(Pin<Box<dyn Future<Output = Reply> + Send>>),
+    /// The reply comes later. Until it is there, the connection handles only requests of these APIs: the first other one waits, and so do
+    /// all behind it.
+    LaterInOrder(Pin<Box<dyn Future<Output = Reply> + Send>>, &'static [ApiKey]),
     /// The reply comes later, and the connection's next request is not handled before the reply is there and mostly sent. For a reply that
     /// may take much memory: a client that requests many and reads none makes the node hold one. Also for an ordered part that goes on
     /// elsewhere.
@@ -124,6 +128,9 @@ pub struct Authenticated {
 /// Says that the client is known.
 struct Admitted;
 
+/// Says that the client is another broker.
+struct OfBroker;
+
 /// The end of the time for which the connection is muted; `None` once that is known to have passed.
 #[derive(Default)]
 struct Muted(Mutex<Option<Instant>>);
@@ -163,6 +170,19 @@ impl Session {
 
     pub(crate) fn is_admitted(&self) -> bool {
         self.get::<Admitted>().is_some()
+    }
+
+    /// Notes that the client has proven to be another broker of the cluster. From now on its replies do not count towards the
+    /// [memory of clients' replies](crate::Limits::held_reply_bytes_max), and it is never closed to make room there.
+    pub fn mark_as_broker(&self) {
+        if !self.is_broker() {
+            self.begin(OfBroker);
+        }
+    }
+
+    /// Returns true after [`Session::mark_as_broker`].
+    pub fn is_broker(&self) -> bool {
+        self.get::<OfBroker>().is_some()
     }
 
     /// Has the connection handle no further request before `until`, or before the end of an earlier muting. Replies are still sent.
@@ -215,6 +235,7 @@ impl fmt::Debug for ServiceOutcome {
             ServiceOutcome::Done(reply) => f.debug_tuple("Done").field(reply).finish(),
             ServiceOutcome::NoReply => f.write_str("NoReply"),
             ServiceOutcome::Later(_) => f.write_str("Later"),
+            ServiceOutcome::LaterInOrder(_, pipelined) => f.debug_tuple("LaterInOrder").field(pipelined).finish(),
             ServiceOutcome::LaterAlone(_) => f.write_str("LaterAlone"),
             ServiceOutcome::Close => f.write_str("Close"),
         }

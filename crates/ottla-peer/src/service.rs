@@ -203,6 +203,7 @@ impl PeerService {
                         "it reports the progress of a replica, and cannot prove to be a follower",
                     );
                 }
+                connection.session.mark_as_broker();
                 let high_watermarks = encode_high_watermarks(&node.on_progress((caller, broker_epoch), &progress));
                 ServiceOutcome::Done(reply_frame(header.correlation_id, &high_watermarks).into())
             }

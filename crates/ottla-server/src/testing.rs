@@ -4,9 +4,11 @@ mod led_partition;
 
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use ottla_base::testing::InlineWorkers;
 use ottla_base::{
@@ -19,9 +21,10 @@ use ottla_metadata::{
     QuotaAlteration, QuotaEntity, QuotaKind, QuotaValue, RegisterBroker, RequestType, UnfenceBroker, UpdateFeatures,
     supported_features,
 };
-use ottla_net::transport::SimNetwork;
+use ottla_net::transport::{SimNetwork, Transport};
 use ottla_net::{
-    ClientName, ConnectionId, ConnectionInfo, Frame, MemoryPermit, Reply, Service, ServiceOutcome, Session, TaskScope,
+    Acceptor, Client, ClientName, ClientOptions, ConnectionId, ConnectionInfo, Frame, Limits, MemoryPermit, Reply,
+    RequestMemory, Service, ServiceOutcome, Session, TaskScope,
 };
 use ottla_protocol::{Request, RequestHeader, Response};
 use ottla_replica::Replicas;
@@ -254,6 +257,20 @@ impl TestBroker {
         });
     }
 
+    /// Connects a client over a simulated network, so that its requests pass through a real connection.
+    pub(crate) async fn connect(&self) -> Client {
+        let network = SimNetwork::new(Default::default(), Arc::new(SeededEntropy::new(4)));
+        let address = SocketAddr::from(([10, 0, 0, 1], 9092));
+        let listener = network.host("b1", address.ip()).bind(address).expect("a new network");
+        let (service, runtimes) = (Arc::new(self.dispatcher.clone()), Arc::new([runtime::Handle::current()]));
+        let acceptor = Acceptor::new(service, Limits::default(), RequestMemory::new(64 << 20), runtimes);
+        acceptor.serve("PLAINTEXT", listener, &self.scope);
+        let (host, within) = (network.host("client", [10, 0, 0, 9].into()), Duration::from_secs(1));
+        Client::connect(&host, &address.into(), ClientOptions::default(), within, &self.scope)
+            .await
+            .expect("it listens")
+    }
+
     /// Sends a request in `version` and waits for its response.
     pub(crate) async fn call<R: Request>(&self, version: i16, request: R) -> R::Response {
         let Reply::Send(reply) = self.send(&connection_to("127.0.0.1:9092"), version, request).await else {
@@ -273,7 +290,9 @@ impl TestBroker {
             ServiceOutcome::Done(reply) => Reply::Send(reply),
             ServiceOutcome::NoReply => Reply::Nothing,
             ServiceOutcome::Close => Reply::Close,
-            ServiceOutcome::Later(reply) | ServiceOutcome::LaterAlone(reply) => reply.await,
+            ServiceOutcome::Later(reply)
+            | ServiceOutcome::LaterInOrder(reply, _)
+            | ServiceOutcome::LaterAlone(reply) => reply.await,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of the server side and the client by their public API, mostly over the simulated network and with paused time.
 
+mod brokers;
 mod client;
 mod cluster;
 mod common;

@@ -8,6 +8,8 @@ use bytes::Bytes;
 use ottla_base::{Entropy, SeededEntropy};
 use ottla_net::transport::{Endpoint, SimOptions, TcpTransport, Transport};
 use ottla_net::{Acceptor, Limits, Reply, RequestMemory, ServiceOutcome, TaskScope, timer};
+use ottla_protocol::ApiKey;
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Handle;
 
@@ -77,6 +79,33 @@ async fn the_next_request_is_served_while_an_earlier_one_waits() {
     assert_eq!(calls.load(Ordering::Relaxed), 2);
     assert_eq!(receive(&mut stream).await, numbered(0, 1_000)[4..]);
     assert_eq!(receive(&mut stream).await, numbered(1, 0)[4..]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_is_not_pipelined_waits_for_all_earlier_replies() {
+    let (begin, handled_at) = (timer::now(), Arc::new(Mutex::new(Vec::new())));
+    let world = World::new(Limits::default(), {
+        let handled_at = handled_at.clone();
+        move |frame| {
+            handled_at.lock().push(begin.elapsed().as_secs());
+            match echo_after_delay(frame) {
+                ServiceOutcome::Later(reply) => ServiceOutcome::LaterInOrder(reply, &[ApiKey::Produce]),
+                outcome => outcome,
+            }
+        }
+    });
+    let produce = |id, delay_ms| {
+        let mut frame = numbered(id, delay_ms);
+        frame[4..6].copy_from_slice(&PRODUCE.to_be_bytes());
+        frame
+    };
+    let requests = [produce(0, 3000), produce(1, 1000), numbered(2, 0), produce(3, 1000), numbered(4, 0)];
+    let mut stream = world.connect().await;
+    send(&mut stream, &requests.concat()).await;
+    for request in &requests {
+        assert_eq!(receive(&mut stream).await, request[4..]);
+    }
+    assert_eq!(*handled_at.lock(), [0, 0, 3, 3, 4]);
 }
 
 #[tokio::test(start_paused = true)]

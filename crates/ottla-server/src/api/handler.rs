@@ -14,6 +14,7 @@ use ottla_security::acl::Rights;
 use super::access::Access;
 use super::current_leaders::{self, CurrentLeaders};
 use super::expected_errors::expected_code;
+use super::pipelining::pipelined_behind;
 use crate::Broker;
 use crate::quotas::{Meter, admit_connection};
 
@@ -37,9 +38,9 @@ pub(crate) struct Call<'a> {
 pub(crate) enum Outcome<R> {
     /// The response is there.
     Done(R),
-    /// The response comes later. The ordered part is over.
+    /// The response comes later. The connection's next request waits for it, unless the two are [pipelined](pipelined_behind).
     Later(Pin<Box<dyn Future<Output = R> + Send>>),
-    /// The response comes later and may take much memory. The connection's next request waits for it.
+    /// The response comes later and may take much memory. The connection's next request waits for it, whatever its API.
     LaterAlone(Pin<Box<dyn Future<Output = R> + Send>>),
     /// The ordered part goes on elsewhere, as on a worker, and the future returns its outcome. The connection's next request waits until
     /// the response is there.
@@ -153,7 +154,10 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
                 Reply::Last(_) | Reply::Nothing | Reply::Close => ServiceOutcome::Close,
             }
         }
-        outcome @ Outcome::Later(_) => ServiceOutcome::Later(Box::pin(finish(outcome, exchange))),
+        outcome @ Outcome::Later(_) => {
+            let pipelined = pipelined_behind(H::Request::KEY, &connection.session);
+            ServiceOutcome::LaterInOrder(Box::pin(finish(outcome, exchange)), pipelined)
+        }
         outcome @ (Outcome::LaterAlone(_) | Outcome::Unfinished(_)) => {
             ServiceOutcome::LaterAlone(Box::pin(finish(outcome, exchange)))
         }

@@ -4,6 +4,7 @@
 //! - `handler.rs`: [`handler::Handler`], which each API implements, and how a request is decoded, handled and answered.
 //! - `access/`: the rights that an API needs.
 //! - `expected_errors.rs`: the error codes that clients do not expect, by API and version.
+//! - `pipelining.rs`: the requests that a connection handles while an earlier one waits.
 //! - `replica_fetch.rs`: the Fetch of a follower.
 //! - `by_topic.rs`, `by_partition.rs`, `named_partitions.rs`, `quorum_change.rs`, `client_view.rs`, `current_leaders.rs`,
 //!   `acls.rs`, `mutations.rs`, `sync_wait.rs`: shared by several handlers.
@@ -75,6 +76,9 @@ mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
+mod pipelining;
+#[cfg(test)]
+mod pipelining_stories;
 mod produce;
 mod push_telemetry;
 mod quorum_change;

@@ -59,6 +59,7 @@ pub(super) fn handle(broker: &Arc<Broker>, call: &Call<'_>, request: FetchReques
     if !is_proven(broker, &request.replica_state) {
         return Outcome::Done(refusal(request.topics, ErrorCode::ClusterAuthorizationFailed));
     }
+    call.connection.session.mark_as_broker();
     broker.replicas().on_follower_fetch(broker.clock().now());
     let mut fetch = ReplicaFetch::new(broker, call.connection, &request);
     let number = match fetch.session.lock().begin_request(request.session_epoch) {

@@ -93,7 +93,7 @@ impl Story {
 }
 
 /// A request that appends to each of the named partitions one batch.
-fn producing(acks: i16, batches: impl IntoIterator<Item = (i32, Bytes)>) -> ProduceRequest {
+pub(super) fn producing(acks: i16, batches: impl IntoIterator<Item = (i32, Bytes)>) -> ProduceRequest {
     let data = |(index, records)| PartitionProduceData::default().with_index(index).with_records(Some(records));
     let data = batches.into_iter().map(data).collect();
     let topic = TopicProduceData::default().with_name(wire::topic_name("t")).with_partition_data(data);
@@ -101,7 +101,7 @@ fn producing(acks: i16, batches: impl IntoIterator<Item = (i32, Bytes)>) -> Prod
 }
 
 /// A batch with one record, which has `timestamp`.
-fn record(timestamp: i64) -> Bytes {
+pub(super) fn record(timestamp: i64) -> Bytes {
     let mut batch = BatchBuilder::new(Compression::None);
     batch.append(Timestamp(timestamp), None, Some(b"value"));
     batch.build().bytes()

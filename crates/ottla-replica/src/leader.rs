@@ -249,7 +249,8 @@ impl Leader {
         let candidate = |follower: &Follower| {
             let AssignedReplica { broker_id, is_in_sync, is_active, .. } = *follower.replica();
             let end = follower.counted(AckLevel::Appended).filter(|end| *end >= from)?;
-            (is_in_sync && is_active && is_near(broker_id)).then_some((end, Reverse(broker_id)))
+            let has_deleted = follower.log_start().is_some_and(|start| start > from);
+            (is_in_sync && is_active && !has_deleted && is_near(broker_id)).then_some((end, Reverse(broker_id)))
         };
         self.followers.iter().filter_map(candidate).max().map(|(_, Reverse(broker_id))| broker_id)
     }

@@ -111,10 +111,15 @@ impl Partition {
     }
 
     /// The in-sync follower from which a consumer should read the records from `from` on, instead of from this leader (KIP-392). `is_near`
-    /// is true for the brokers in the consumer's rack. `None` if the leader is near, too, or if the partition is busy.
+    /// is true for the brokers in the consumer's rack. `None` if the leader is near, too, if no such follower has the offset, or if the
+    /// partition is busy.
     ///
     /// Source: Kafka `RackAwareReplicaSelector` and `ReplicaManager.findPreferredReadReplica`.
     pub fn preferred_read_replica(&self, from: Offset, is_near: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
+        // Followers are about to delete what their leader has deleted, though they have not reported it yet.
+        if from < self.log().log_start_offset() {
+            return None;
+        }
         self.try_lock()?.leader()?.preferred_read_replica(from, is_near)
     }
 

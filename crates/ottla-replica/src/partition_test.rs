@@ -505,7 +505,7 @@ fn a_follower_serves_consumers_up_to_its_high_watermark_and_deletes_only_what_it
     let late = ReadRequest { leader_epoch: Some(LeaderEpoch(1)), ..request };
     assert!(matches!(fixture.partition.read_from_replica(&late), Err(Error::FencedLeaderEpoch { .. })));
     let beyond = ReadRequest { from: Offset(4), ..request };
-    assert!(matches!(fixture.partition.read_from_replica(&beyond), Err(Error::NotLeader)));
+    assert!(matches!(fixture.partition.read_from_replica(&beyond), Err(Error::Log(_))), "it is out of range");
 
     let later = Timestamp(NOW.0 + 1_000);
     assert!(fixture.partition.retain(later).unwrap().is_empty());

@@ -1,6 +1,8 @@
 //! Reads by consumers, and the limits on what they may see. A read takes the partition's lock only if the reader names the epoch of its
 //! last record, to check that its log has not diverged.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset};
 use ottla_storage::{AbortedTxn, Access, ActiveProducer, ReadRequest as LogReadRequest};
@@ -73,8 +75,9 @@ impl Partition {
     /// Like [`Partition::read`], from the leader or from a follower, for consumers that may read from the replica in their rack (KIP-392).
     /// A follower knows the high watermark a little later than its leader.
     ///
-    /// A follower that lacks the reader's position answers `NotLeader`. It may be copying its log anew, and a consumer that was told
-    /// of an offset out of range, or of a divergence, would give up its place.
+    /// A follower outside the ISR that has not reached the reader's position answers `NotLeader`. It may be copying its log anew, and a
+    /// consumer that was told of an offset out of range, or of a divergence, would give up its place. Both errors are the truth where the
+    /// follower is in sync, and so is an offset below its log start.
     pub fn read_from_replica(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
         compare_epochs(request.leader_epoch, self.replica_epoch()?)?;
         let read = self.read_visible(request);
@@ -83,7 +86,7 @@ impl Partition {
             Ok(ReadResult { diverging: Some(_), .. })
                 | Err(Error::OffsetOutOfRange { .. } | Error::Log(ottla_storage::Error::OffsetOutOfRange { .. }))
         );
-        if lacks_position {
+        if lacks_position && !self.is_in_sync.load(Ordering::Relaxed) && request.from >= self.log().log_start_offset() {
             self.leader_epoch()?;
         }
         read

@@ -94,7 +94,7 @@ impl<'n> ClusterPlan<'n> {
         self
     }
 
-    /// Adds a setting of every node.
+    /// Adds a setting of every node. `{node}` in the value stands for its id.
     #[must_use]
     pub fn setting(mut self, name: &str, value: impl ToString) -> Self {
         self.settings.push((name.into(), value.to_string()));
@@ -163,7 +163,8 @@ impl<'n> ClusterPlan<'n> {
             if let Some(dir) = self.data_dirs.get(&node) {
                 launcher = launcher.data_dir(dir);
             }
-            self.settings.iter().fold(launcher, |launcher, (name, value)| launcher.setting(name, value))
+            let own = |value: &str| value.replace("{node}", &node.to_string());
+            self.settings.iter().fold(launcher, |launcher, (name, value)| launcher.setting(name, own(value)))
         };
         numbered().map(launcher).map(|it| if self.has_admin_pages { it.admin() } else { Ok(it) }).collect()
     }

@@ -311,9 +311,11 @@ fn partition_data(index: i32, result: PartitionResult, isolation: Isolation) -> 
     let data = match result {
         Ok(read) => read_data(PartitionData::default().with_partition_index(index), read),
         Err(Unread::Failed(failure)) => unread_data(index, failure.code),
-        Err(Unread::Nearer(replica)) => {
-            unread_data(index, ErrorCode::None).with_preferred_read_replica(BrokerId(replica.0))
-        }
+        Err(Unread::Nearer(replica)) => unread_data(index, ErrorCode::None)
+            .with_preferred_read_replica(BrokerId(replica.broker_id.0))
+            .with_high_watermark(replica.high_watermark.0)
+            .with_last_stable_offset(replica.last_stable_offset.0)
+            .with_log_start_offset(replica.log_start_offset.0),
     };
     if lists_aborted { data } else { data.with_aborted_transactions(None) }
 }

@@ -232,6 +232,31 @@ fn a_request_waits_for_as_many_bytes_as_all_partitions_can_return() {
 }
 
 #[test]
+fn a_request_with_a_backlog_does_not_wait_for_bytes_that_it_may_not_take() {
+    // Two batches fit into the limit, and leave some of it unused.
+    const LIMIT: i32 = 200;
+    run(async {
+        let story = Story::begin_with(&[]).await;
+        for _ in 0..3 {
+            story.write_durably(0).await;
+        }
+        for epoch in [-1, 0] {
+            let limited = |offset, partition_max_bytes, max_bytes| {
+                let mut request = request((0, epoch), &[(0, offset), (1, 0)], &[]);
+                request.topics[0].partitions[0].partition_max_bytes = partition_max_bytes;
+                story.broker.call(VERSION, request.with_min_bytes(LIMIT).with_max_bytes(max_bytes))
+            };
+            for (partition_max_bytes, max_bytes) in [(LIMIT, 1 << 20), (1 << 20, LIMIT)] {
+                let response = timer::timeout(Duration::ZERO, limited(0, partition_max_bytes, max_bytes)).await;
+                assert_eq!(partitions(&response.expect("a third batch waits"))[0], (0, ErrorCode::None, 3, true));
+                let at_the_end = timer::timeout(Duration::from_millis(99), limited(1, partition_max_bytes, max_bytes));
+                assert!(at_the_end.await.is_err(), "the last two batches are too few bytes");
+            }
+        }
+    });
+}
+
+#[test]
 fn without_slots_there_are_no_sessions() {
     run(async {
         let story = Story::begin_with(&["max.incremental.fetch.session.cache.slots=0"]).await;

@@ -417,3 +417,78 @@ fn a_consumer_reads_from_the_replica_in_its_rack() {
         assert_eq!(consume(10, "").await.0, ErrorCode::NotLeaderOrFollower);
     });
 }
+
+/// The response of the broker to a consumer in the follower's rack that reads partition 0 from `offset`.
+async fn consume_near_follower(story: &Story, offset: i64, leader_epoch: i32) -> PartitionData {
+    let partition = FetchPartition::default().with_fetch_offset(offset).with_current_leader_epoch(leader_epoch);
+    let topic = FetchTopic::default().with_topic(wire::topic_name("t")).with_partitions(vec![partition]);
+    let request = FetchRequest::default().with_rack_id(wire::text("r2")).with_topics(vec![topic]);
+    data(story.broker.call(11, request).await).remove(0)
+}
+
+/// A story with racks whose partition 0 has the offsets 2 and 3 on both replicas, and has deleted those before.
+async fn story_with_deleted_records() -> Story {
+    let selector = "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector";
+    let story = Story::begin_with(&[selector]).await;
+    (0..4).for_each(|_| story.write(0));
+    story.partitions[0].syncs.run_all();
+    story.fetch(vec![at(0, 4)]).await;
+    drop(story.partitions[0].partition.delete_records(Some(Offset(2))).expect("they are below the high watermark"));
+    story
+}
+
+#[test]
+fn the_leader_sends_a_consumer_only_to_a_replica_that_can_serve_it() {
+    run(async {
+        let story = story_with_deleted_records().await;
+        let sent_on = consume_near_follower(&story, 2, EPOCH.0).await;
+        let offsets = (sent_on.log_start_offset, sent_on.last_stable_offset, sent_on.high_watermark);
+        assert_eq!((sent_on.preferred_read_replica.0, offsets), (FOLLOWER.0, (2, 4, 4)));
+        for (offset, leader_epoch, expected) in [
+            (1, EPOCH.0, ErrorCode::OffsetOutOfRange),
+            (5, EPOCH.0, ErrorCode::OffsetOutOfRange),
+            (2, EPOCH.0 - 1, ErrorCode::FencedLeaderEpoch),
+        ] {
+            let read = consume_near_follower(&story, offset, leader_epoch).await;
+            assert_eq!((error(&read), read.preferred_read_replica.0), (expected, -1), "offset {offset}");
+        }
+
+        story.fetch(vec![at(0, 4).with_log_start_offset(3)]).await;
+        let read = consume_near_follower(&story, 2, EPOCH.0).await;
+        assert_eq!((error(&read), read.preferred_read_replica.0), (ErrorCode::None, -1), "the follower has deleted it");
+    });
+}
+
+#[test]
+fn a_follower_reports_an_offset_out_of_range_unless_it_is_still_copying() {
+    run(async {
+        let story = story_with_deleted_records().await;
+        for (epoch, is_in_sync, beyond_the_end) in
+            [(10, true, ErrorCode::OffsetOutOfRange), (11, false, ErrorCode::NotLeaderOrFollower)]
+        {
+            let mut follows = Assignment {
+                leader: Some(FOLLOWER),
+                leader_epoch: LeaderEpoch(EPOCH.0 + 1),
+                partition_epoch: PartitionEpoch(epoch),
+                ..assignment(story.follower_epoch)
+            };
+            follows.replicas[0].is_in_sync = is_in_sync;
+            story.partitions[0].partition.apply_role(&follows, Instant::default());
+            assert_eq!(error(&consume_near_follower(&story, 1, -1).await), ErrorCode::OffsetOutOfRange);
+            assert_eq!(error(&consume_near_follower(&story, 2, -1).await), ErrorCode::None);
+            assert_eq!(error(&consume_near_follower(&story, 5, -1).await), beyond_the_end);
+        }
+    });
+}
+
+#[test]
+fn only_a_proven_follower_is_exempt_from_the_limits_of_clients() {
+    run(async {
+        let (story, connection) = (Story::begin().await, connection_to("127.0.0.1:9092"));
+        let unproven = ReplicaState::default().with_replica_id(FOLLOWER.0.into());
+        story.broker.send(&connection, VERSION, story.request(vec![at(0, 0)]).with_replica_state(unproven)).await;
+        assert!(!connection.session.is_broker());
+        story.fetch_by(&connection, vec![at(0, 0)]).await;
+        assert!(connection.session.is_broker());
+    });
+}

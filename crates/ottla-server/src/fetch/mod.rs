@@ -100,13 +100,22 @@ pub(crate) fn bytes_possible(queries: &[Result<PartitionQuery, Failure>]) -> usi
     queries.iter().flatten().map(|query| query.terms.bytes_max).fold(0, usize::saturating_add)
 }
 
-/// The cause for which the response has no records of a partition, nor their offsets.
+/// The cause for which a partition is not read.
 #[derive(Clone, Debug)]
 pub(crate) enum Unread {
     /// The partition cannot be read.
     Failed(Failure),
-    /// The client is to read from this replica, which is in its rack.
-    Nearer(BrokerId),
+    /// The client is to read from a replica in its rack.
+    Nearer(NearerReplica),
+}
+
+/// The replica that a client is to read from, and the leader's offsets.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NearerReplica {
+    pub(crate) broker_id: BrokerId,
+    pub(crate) log_start_offset: Offset,
+    pub(crate) last_stable_offset: Offset,
+    pub(crate) high_watermark: Offset,
 }
 
 /// The last result of one partition.
@@ -190,16 +199,26 @@ impl PendingFetch {
         self.partitions.extend(added);
     }
 
-    /// The replica in the client's rack, if the client is to read from that and not from this node.
-    fn nearer_replica(&self, query: &PartitionQuery) -> Option<BrokerId> {
+    /// The replica in the client's rack, if the client is to read from that and not from this node. A client with another leader epoch,
+    /// or with an offset out of range, gets its error from the leader.
+    fn nearer_replica(&self, PartitionQuery { partition, terms }: &PartitionQuery) -> Option<NearerReplica> {
         let (rack, image) = (self.rack.as_ref()?, self.broker.image());
         let is_near = |id| image.brokers.get(id).is_some_and(|it| !it.fenced && it.rack.as_ref() == Some(rack));
-        query.partition.preferred_read_replica(query.terms.from, is_near)
+        partition.check_leader_epoch(terms.leader_epoch).ok()?;
+        Some(NearerReplica {
+            broker_id: partition.preferred_read_replica(terms.from, is_near)?,
+            log_start_offset: partition.log().log_start_offset(),
+            last_stable_offset: partition.last_stable_offset(),
+            high_watermark: partition.high_watermark(),
+        })
     }
 
-    /// Returns true if the response need not wait: there are enough bytes, or a partition has an error or a diverging epoch to report.
+    /// Returns true if the response need not wait: there are enough bytes, or a partition has an error or a diverging epoch to report, or
+    /// more records than the response may take. Whole batches seldom add up to a limit, so with a backlog the bytes may never be enough.
     pub(crate) fn is_done(&self) -> bool {
-        self.bytes >= self.terms.bytes_min || self.partitions.iter().any(|partition| partition.result.is_urgent())
+        // An empty response would only bring the same request again.
+        let is_due = |result: &PartitionResult| result.is_urgent() || (self.bytes > 0 && result.leaves_records());
+        self.bytes >= self.terms.bytes_min || self.partitions.iter().any(|partition| is_due(&partition.result))
     }
 
     /// Returns true if a worker has to read the data of some partition.
@@ -318,6 +337,11 @@ impl PartitionResult {
             }
             PartitionResult::Read(_) | PartitionResult::Unread(_) | PartitionResult::Cold => None,
         }
+    }
+
+    /// Returns true if the client may see more records than this result has.
+    fn leaves_records(&self) -> bool {
+        matches!(self, PartitionResult::Read(read) if !read.reaches_end)
     }
 
     /// Returns true if the client is to get this result at once.

@@ -8,6 +8,7 @@ mod faults;
 mod kill;
 mod membership;
 mod quorum;
+mod racks;
 mod restart;
 mod size;
 mod slow_disks;

@@ -21,11 +21,11 @@ use ottla_storage::LogDirectory;
 use tokio::sync::watch;
 
 use crate::api::WaitingRoom;
+use crate::auto_creation::AutoCreation;
 use crate::configs::Loggers;
 use crate::coordinators::Coordinators;
 use crate::error::Failure;
 use crate::fetch::{FetchSessions, RecordLoader};
-use crate::known_brokers::KnownBrokers;
 use crate::lost_leaders::LostLeaders;
 use crate::move_queue::MoveQueue;
 use crate::producer_ids::ProducerIds;
@@ -47,7 +47,7 @@ pub struct Broker {
     request_errors: RequestErrors,
     record_loader: Arc<RecordLoader>,
     fetch_sessions: FetchSessions,
-    known_brokers: KnownBrokers,
+    auto_creation: AutoCreation,
     quotas: Quotas,
     telemetry: Telemetry,
     links: BrokerLinks,
@@ -92,7 +92,7 @@ pub struct BrokerParts {
     pub workers: Arc<dyn Workers>,
     /// Leads to the listener between brokers, as this node.
     pub to_brokers: Arc<dyn Transport>,
-    /// The scope of the connections to other brokers.
+    /// The scope of the connections to other brokers, and of other work that outlasts a request.
     pub scope: TaskScope,
 }
 
@@ -145,11 +145,11 @@ impl Broker {
         let record_loader = Arc::new(RecordLoader::new(parts.workers.clone()));
         let sessions_max = parts.settings.network.max_incremental_fetch_session_cache_slots;
         let fetch_sessions = FetchSessions::new(sessions_max, parts.coordinators.entropy().clone());
-        let known_brokers = KnownBrokers::default();
         let quotas = Quotas::new(&parts.settings.quotas, parts.published.clone());
         Broker {
             producer_ids,
             quotas,
+            auto_creation: AutoCreation::new(parts.scope.clone()),
             telemetry: Telemetry::default(),
             links: BrokerLinks::new(&parts.to_brokers, &parts.scope),
             waiting_room: WaitingRoom::default(),
@@ -157,7 +157,6 @@ impl Broker {
             request_errors,
             record_loader,
             fetch_sessions,
-            known_brokers,
             parts,
         }
     }
@@ -227,9 +226,9 @@ impl Broker {
         Some(Endpoint::new(&listener.host, listener.port))
     }
 
-    /// The brokers that clients know.
-    pub(crate) fn known_brokers(&self) -> &KnownBrokers {
-        &self.known_brokers
+    /// The state of the creation of topics that clients ask about.
+    pub(crate) fn auto_creation(&self) -> &AutoCreation {
+        &self.auto_creation
     }
 
     /// Returns true while others may lead the partitions of this node.

@@ -72,18 +72,32 @@ fn create_topics_succeeds_though_the_broker_does_not_apply_the_topic_in_time() {
 fn metadata_creates_a_missing_topic_and_waits_for_it() {
     run(async {
         let broker = TestBroker::start(&[]).await;
-        assert_eq!(
-            error(&metadata(&broker, "t", true).await),
-            ErrorCode::UnknownTopicOrPartition,
-            "not applied in time"
-        );
         broker.follow_metadata();
         let created = metadata(&broker, "u", true).await;
         assert_eq!((error(&created), created.partitions.len()), (ErrorCode::None, 1));
-        assert_eq!(error(&metadata(&broker, "t", true).await), ErrorCode::None, "it was there already");
+        assert_eq!(error(&metadata(&broker, "u", true).await), ErrorCode::None, "it was there already");
         assert_eq!(error(&metadata(&broker, "v", false).await), ErrorCode::UnknownTopicOrPartition);
         assert_eq!(error(&metadata(&broker, "u/v", true).await), ErrorCode::InvalidTopic);
         assert_eq!(error(&metadata(&broker, "__consumer_offsets", true).await), ErrorCode::UnknownTopicOrPartition);
+    });
+}
+
+/// A producer would wait with its records for all other topics.
+#[test]
+fn metadata_does_not_wait_for_a_new_topic_while_creations_time_out() {
+    run(async {
+        let broker = TestBroker::start(&[]).await;
+        let ask = async |name| {
+            let began_at = timer::now();
+            (error(&metadata(&broker, name, true).await), began_at.elapsed().as_secs())
+        };
+        assert_eq!(ask("t").await, (ErrorCode::UnknownTopicOrPartition, 5), "not applied in time");
+        assert_eq!([ask("u").await, ask("v").await], [(ErrorCode::UnknownTopicOrPartition, 0); 2]);
+
+        broker.follow_metadata();
+        timer::sleep(Duration::from_secs(1)).await;
+        assert_eq!(error(&metadata(&broker, "u", false).await), ErrorCode::None, "it was created in the background");
+        assert_eq!(ask("v").await, (ErrorCode::None, 0), "the response waits again");
     });
 }
 

@@ -1,6 +1,6 @@
 //! Tests of the requests that administer a cluster, sent to one of its three brokers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId};
@@ -26,7 +26,6 @@ use ottla_protocol::{ApiKey, BrokerClock, ErrorCode};
 
 use super::table::served_versions;
 use crate::internal_topics::CLUSTER_METADATA;
-use crate::known_brokers::KnownBrokers;
 use crate::testing::{TestBroker, run};
 use crate::wire;
 
@@ -385,21 +384,21 @@ fn a_single_node_has_nothing_to_move_and_stays_what_it_is() {
     });
 }
 
+/// Admin clients ask every listed broker for its groups, and fail if one is gone.
 #[test]
-fn clients_hear_of_a_broker_for_a_moment_after_it_has_gone() {
+fn a_fenced_broker_is_listed_only_for_requests_that_came_before() {
     run(async {
         let cluster = Cluster::of_three().await;
-        let told = async || {
+        cluster.create("t", 1, &[3, 1]).await;
+        let listed = async || {
             let metadata = cluster.broker.call(12, MetadataRequest::default().with_topics(None)).await;
-            metadata.brokers.iter().map(|broker| broker.node_id.0).collect::<Vec<_>>()
+            let brokers: Vec<_> = metadata.brokers.iter().map(|broker| broker.node_id.0).collect();
+            (brokers, metadata.topics[0].partitions[0].leader_id.0)
         };
-        let (known, now) = (KnownBrokers::default(), timer::now());
-        let departed = |seconds| known.departed(now + Duration::from_secs(seconds), &cluster.broker.image());
-        assert_eq!((told().await, departed(0)), (vec![1, 2, 3], BTreeSet::new()));
-        cluster.fence(3).await;
-        assert_eq!(told().await, [1, 2, 3]);
-        assert_eq!([departed(60), departed(69)], [[BrokerId(3)].into(), [BrokerId(3)].into()]);
-        assert_eq!([departed(70), departed(71)], [BTreeSet::new(), BTreeSet::new()]);
+        assert_eq!(listed().await, (vec![1, 2, 3], 3));
+        cluster.broker.lose_leader(BrokerId(3));
+        assert_eq!(tokio::join!(listed(), cluster.fence(3)).0, (vec![1, 2, 3], 1));
+        assert_eq!(listed().await, (vec![1, 2], 1));
     });
 }
 

@@ -173,6 +173,8 @@ fn a_refusal_says_nothing_to_controllers_that_have_never_reached_the_broker() {
         let incarnation = Incarnation(Uuid([99; 16]));
         cluster.network.set_contact(12, Contact::Open(Some(incarnation)));
         let restarted = RegisterBroker { incarnation, start_counter: 9, ..registration_of(12) };
+        assert!(submit(&cluster, restarted.clone()).await.is_err(), "the last run has just sent a heartbeat");
+        assert_eq!(run(&cluster, &[11, 13], Duration::from_secs(1)).await, []);
         submit(&cluster, restarted).await.expect("a later start");
         cluster.network.set_contact(12, Contact::Refused);
         let image = cluster.nodes[&cluster.active().await].handle.image();

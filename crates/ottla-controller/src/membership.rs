@@ -279,9 +279,6 @@ impl Handle {
         if expected.is_some_and(|expected| expected != found && Some(expected) != successor) {
             return Err(MembershipError::OtherDirectory { node_id, found }.into());
         }
-        if successor.is_some() {
-            self.submit(SettleVote { controller_id: node_id }).await?;
-        }
         if members.voters.contains(&id) {
             if members.voters.len() == 1 {
                 return Err(MembershipError::LastVoter { node_id }.into());
@@ -300,6 +297,9 @@ impl Handle {
             tracing::info!(voter = %node_id, voters = self.members().voters.len(), "the quorum has one voter less");
         } else if !is_silent && successor.is_none() {
             return Err(MembershipError::VoterNotFound { node_id }.into());
+        }
+        if successor.is_some() {
+            self.submit(SettleVote { controller_id: node_id }).await?;
         }
         let is_registered = self.image().controllers.get(&node_id).is_some_and(|it| it.directory_id == found);
         if is_silent && is_registered {

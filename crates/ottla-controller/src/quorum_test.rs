@@ -32,13 +32,11 @@ impl Client {
     async fn register(&self, start: u64) -> bool {
         let handles: Vec<_> = self.handles.lock().values().cloned().collect();
         for handle in handles {
-            match timer::timeout(Duration::from_secs(1), handle.submit(registration(start))).await {
-                Ok(Ok(registered)) => {
-                    let epoch = registered.expect("no newer start was sent").broker_epoch.0;
-                    *self.acknowledged.lock() = (start, epoch);
-                    return true;
-                }
-                Ok(Err(_)) | Err(_) => {}
+            if let Ok(Ok(registered)) = timer::timeout(Duration::from_secs(1), handle.submit(registration(start))).await
+            {
+                let epoch = registered.expect("no newer start was sent").broker_epoch.0;
+                *self.acknowledged.lock() = (start, epoch);
+                return true;
             }
         }
         false

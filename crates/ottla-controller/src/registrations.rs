@@ -14,6 +14,8 @@ use crate::{Contact, Error, Handle};
 
 /// The time without a heartbeat after which a broker that cannot be dialled counts as gone, if another process wants its id.
 const BROKER_SILENCE_MIN: Duration = Duration::from_millis(1500);
+/// The same if the other process answers at the broker's address. A name can lead elsewhere while the broker still runs.
+const DISPLACED_SILENCE_MIN: Duration = Duration::from_millis(750);
 
 impl Handle {
     /// Registers a broker, with the note if it can be dialled. Rejects it while another process runs with its id.
@@ -43,13 +45,19 @@ impl Handle {
     /// True if the process of `broker` still runs. `contact` is the outcome of a dial at its listeners.
     async fn is_broker_alive(&self, broker: &Broker, contact: Contact) -> Result<bool, Error> {
         match contact {
-            Contact::Open(Some(found)) => Ok(found == broker.incarnation),
-            _ if broker.fenced => Ok(false),
-            _ => {
-                let (term, now) = (self.confirm_active().await?, self.inner.clock.now());
-                Ok(self.inner.active.lock().in_term(term, now).sessions.silence(broker, now) < BROKER_SILENCE_MIN)
-            }
+            Contact::Open(Some(found)) if found == broker.incarnation => Ok(true),
+            Contact::Open(Some(_)) => self.has_heartbeats(broker, DISPLACED_SILENCE_MIN).await,
+            _ => self.has_heartbeats(broker, BROKER_SILENCE_MIN).await,
         }
+    }
+
+    /// True if this registration of a broker has sent a heartbeat `within` that time.
+    async fn has_heartbeats(&self, broker: &Broker, within: Duration) -> Result<bool, Error> {
+        if broker.fenced {
+            return Ok(false);
+        }
+        let (term, now) = (self.confirm_active().await?, self.inner.clock.now());
+        Ok(self.inner.active.lock().in_term(term, now).sessions.silence(broker, now) < within)
     }
 
     /// Registers a controller. Rejects it while another process runs with its id. One with a new directory, as after the loss of a disk,
@@ -66,8 +74,12 @@ impl Handle {
         };
         self.confirm_active().await?;
         if old.directory_id == new.directory_id {
-            // Raft reaches a restarted voter before it has registered, so only a dial tells it from its predecessor.
-            let is_alive = self.dial(controller_id, &old.listeners).await == Contact::Open(Some(old.incarnation));
+            // Raft reaches a restarted voter before it has registered, so its replies do not tell it from its predecessor.
+            let contact = self.dial(controller_id, &old.listeners).await;
+            let is_alive = match image.brokers.get(controller_id).filter(|it| it.incarnation == old.incarnation) {
+                Some(broker) => self.is_broker_alive(broker, contact).await?,
+                None => contact == Contact::Open(Some(old.incarnation)),
+            };
             return if is_alive {
                 Ok(Err(Rejection::DuplicateBroker { broker_id: controller_id }))
             } else {
@@ -87,14 +99,16 @@ impl Handle {
         Ok(outcome)
     }
 
-    /// True if the process of a controller may still run. One that is neither heard nor reached gets as long as a broker's session.
+    /// True if the process of a controller may still run. One that a dial does not identify gets as long as a broker's session.
     async fn is_controller_alive(&self, old: &RegisterControllerRecord) -> bool {
         let id = raft_id(old.controller_id);
         match self.dial(old.controller_id, &old.listeners).await {
-            Contact::Open(Some(found)) if found != old.incarnation => self.is_heard(id),
-            Contact::Open(_) => true,
-            Contact::Refused => self.is_heard(id),
-            Contact::Silent => self.silence_of(id).is_some_and(|silence| silence < self.inner.options.session_timeout),
+            Contact::Open(Some(found)) if found == old.incarnation => true,
+            Contact::Open(Some(_)) | Contact::Refused => self.is_heard(id),
+            // Over a distance the greeting is late, and it may be the successor that accepts the connection.
+            Contact::Open(None) | Contact::Silent => {
+                self.silence_of(id).is_some_and(|silence| silence < self.inner.options.session_timeout)
+            }
         }
     }
 }

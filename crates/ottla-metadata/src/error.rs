@@ -125,7 +125,7 @@ pub enum Error {
     },
     /// Another incarnation with this id is alive, and has none of these directories.
     #[error(
-        "another process runs as node {broker_id}: stop it, or give this node another node.id and log directories of its own"
+        "another process runs as node {broker_id}, and may have newer records: give this node another node.id and log directories of its own"
     )]
     DuplicateBroker {
         /// The broker.

@@ -23,7 +23,7 @@ pub(crate) fn are_expected(settings: &BrokerSettings) -> bool {
             settings.protocol(&controller.listener),
             Some(SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
         );
-        logs_in || settings.authorization.has_authorizer() || settings.client_listeners().any(is_as_open)
+        logs_in || settings.client_listeners().any(is_as_open)
     };
     !settings.voters.is_empty()
         && settings.client_listeners().all(has_host)

@@ -30,6 +30,9 @@ const REMINDER_INTERVAL: Duration = Duration::from_secs(20);
 /// The time for which the same controllers have to answer at a name before they found a quorum, where the settings do not say how many
 /// there are. Names are known everywhere only after a while.
 const NAME_PATIENCE: Duration = Duration::from_secs(10);
+/// The time for which voters with a `cluster.id` wait before they found a quorum. A broker of an earlier cluster with that id has greeted
+/// one of them by then.
+const BROKER_PATIENCE: Duration = Duration::from_secs(1);
 /// The longest time to look up a name.
 const RESOLVE_MAX: Duration = Duration::from_secs(1);
 
@@ -101,6 +104,9 @@ pub async fn join_quorum(
                         [ConfiguredVoter { node_id: None, .. }] if members_since.elapsed() < NAME_PATIENCE => {
                             format!("it looks for other controllers at {}", voters[0].endpoint)
                         }
+                        _ if node.identity().cluster_id.is_some() && members_since.elapsed() < BROKER_PATIENCE => {
+                            "it looks for brokers with the data of this cluster id".to_owned()
+                        }
                         _ => {
                             controller.found(&members).await?;
                             tracing::info!(voters = %listed(members.keys()), "founded the metadata quorum");
@@ -170,7 +176,7 @@ fn next_step(own: BrokerId, count: usize, voters: &[ConfiguredVoter], answers: &
     if !with_data.is_empty() {
         return Step::Wait(format!(
             "no controller has the metadata, and a new cluster would not know the partitions on the disks of node {}: restore the metadata \
-             log of a controller; to found a new cluster instead, start those nodes with other log.dirs",
+             log of a controller; to found a new cluster instead, stop those nodes and restart the controllers",
             listed(with_data)
         ));
     }

@@ -66,7 +66,7 @@ fn nobody_founds_a_second_quorum() {
 #[test]
 fn nobody_founds_a_cluster_while_a_node_has_the_data_of_one() {
     let reason = "no controller has the metadata, and a new cluster would not know the partitions on the disks of node 2 and 7: restore the \
-                  metadata log of a controller; to found a new cluster instead, start those nodes with other log.dirs";
+                  metadata log of a controller; to found a new cluster instead, stop those nodes and restart the controllers";
     waits(1, reason, |answers| {
         let with_data = answers[1].as_mut().expect("it answers");
         (with_data.cluster_id, with_data.is_new) = (Some(Uuid([5; 16])), false);

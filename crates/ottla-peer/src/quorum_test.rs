@@ -96,13 +96,10 @@ pub(crate) async fn register(
     let count = running.len();
     running.rotate_left(start as usize % count);
     for entrance in running {
-        match entrance.submit(registration(start)).await {
-            Ok(answer) => {
-                let epoch = answer.response.expect("no newer start was sent").broker_epoch;
-                *acknowledged.lock() = (start, Offset(epoch.0));
-                return true;
-            }
-            Err(_) => {}
+        if let Ok(answer) = entrance.submit(registration(start)).await {
+            let epoch = answer.response.expect("no newer start was sent").broker_epoch;
+            *acknowledged.lock() = (start, Offset(epoch.0));
+            return true;
         }
     }
     false

@@ -39,7 +39,7 @@ pub async fn keep_registered(
     let mut reminder = timer::now() + PATIENCE;
     if let Some(endpoint) = find_original(&connections, &node).await {
         return controller.fail(format!(
-            "node {node_id} runs at {endpoint}, and these log directories are a copy of its own: stop that process first, or give this \
+            "node {node_id} runs at {endpoint}, and these log directories are a copy of its own that lacks its newer records: give this \
              node another node.id and log directories of its own"
         ));
     }

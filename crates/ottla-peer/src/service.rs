@@ -118,12 +118,12 @@ impl PeerService {
         let (node, connection) = (self.node.clone(), connection.clone());
         ServiceOutcome::later(async move {
             let caller = greeting.caller.identity.node_id;
-            node.on_greeting(&greeting.caller.identity);
             let introduction = node.introduction(Some(caller)).await;
             let checked = if is_misplaced { Err(misplaced(&introduction)) } else { check(&greeting, &introduction) };
             let welcome = match checked {
                 Ok(version) => {
                     let (purpose, incarnation) = (greeting.purpose, greeting.caller.identity.incarnation);
+                    node.on_greeting(&greeting.caller.identity);
                     if purpose == Purpose::Metadata {
                         node.on_broker();
                     }

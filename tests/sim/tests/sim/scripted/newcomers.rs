@@ -7,9 +7,9 @@ use ottla_base::{BrokerId, Entropy};
 use ottla_controller::{QuorumDescription, QuorumRequest};
 use ottla_net::timer;
 use ottla_storage::disk::sim::{Fate, SimDisk};
-use sim::NodeEvent;
+use sim::{Climate, NodeEvent};
 
-use super::cluster::{Cluster, run, run_seeds};
+use super::cluster::{Cluster, PATIENCE, run, run_in, run_seeds};
 
 const ALL: [i32; 3] = [1, 2, 3];
 
@@ -25,29 +25,32 @@ async fn start_with_a_record(cluster: &mut Cluster, nodes: &[i32], replicas: &[i
 
 #[test]
 fn voters_that_are_emptied_one_after_the_other_regain_their_votes_and_records() {
-    run(async |cluster| {
-        start_with_a_record(cluster, &ALL, &ALL).await;
-        let generation = cluster.image(1).generation_id();
-        for id in ALL {
-            // A host that has lost its power is silent, and one whose process has ended refuses connections.
-            if cluster.world.entropy.below(2) == 0 {
-                cluster.node(id).crash().await
-            } else {
-                cluster.node(id).stop().await
-            }
-            cluster.empty_disk(id);
-            cluster.start(&[id]).await;
-            let directory_id = cluster.image(id).controllers[&BrokerId(id)].directory_id;
-            let has_vote = |quorum: &QuorumDescription| {
-                voters(quorum) == ALL && quorum.voters.iter().any(|voter| voter.directory_id == directory_id)
-            };
-            cluster.watch_quorum(id, has_vote).await.expect("the new directory gets the vote");
-            cluster.watch(id, |partition| partition.isr.len() == 3).await.expect("the replica catches up");
+    run_seeds(2, empty_one_after_the_other);
+    run_in(Climate { round_trip: Duration::from_millis(150), ..Climate::default() }, 1, empty_one_after_the_other);
+}
+
+async fn empty_one_after_the_other(cluster: &mut Cluster) {
+    start_with_a_record(cluster, &ALL, &ALL).await;
+    let generation = cluster.image(1).generation_id();
+    for id in ALL {
+        // A host that has lost its power is silent, and one whose process has ended refuses connections.
+        if cluster.world.entropy.below(2) == 0 {
+            cluster.node(id).crash().await
+        } else {
+            cluster.node(id).stop().await
         }
-        assert_eq!(cluster.image(1).generation_id(), generation);
-        let leader = cluster.watch(1, |partition| partition.leader.is_some()).await.and_then(|it| it.leader);
-        cluster.assert_converges(leader.expect("one leads").0, &["kept"]).await;
-    });
+        cluster.empty_disk(id);
+        cluster.start(&[id]).await;
+        let directory_id = cluster.image(id).controllers[&BrokerId(id)].directory_id;
+        let has_vote = |quorum: &QuorumDescription| {
+            voters(quorum) == ALL && quorum.voters.iter().any(|voter| voter.directory_id == directory_id)
+        };
+        cluster.watch_quorum(id, has_vote).await.expect("the new directory gets the vote");
+        cluster.watch(id, |partition| partition.isr.len() == 3).await.expect("the replica catches up");
+    }
+    assert_eq!(cluster.image(1).generation_id(), generation);
+    let leader = cluster.watch(1, |partition| partition.leader.is_some()).await.and_then(|it| it.leader);
+    cluster.assert_converges(leader.expect("one leads").0, &["kept"]).await;
 }
 
 #[test]
@@ -68,11 +71,8 @@ fn emptied_voters_found_no_cluster_while_a_broker_has_its_data() {
     run_seeds(1, async |cluster| {
         start_with_a_record(cluster, &[1, 2, 3, 4], &[4]).await;
         cluster.crash(&ALL).await;
-        for id in ALL {
-            cluster.empty_disk(id);
-            cluster.node(id).begin_start();
-            assert!(cluster.next_event(id).await.is_none(), "node {id} has started");
-        }
+        ALL.into_iter().for_each(|id| cluster.empty_disk(id));
+        assert!(timer::timeout(PATIENCE / 2, cluster.start(&ALL)).await.is_err(), "they have founded a cluster");
         assert!(cluster.take_log().contains("would not know the partitions on the disks of node 4"));
     });
 }

@@ -132,6 +132,13 @@ impl DirectoryLogs {
             || self.checkpoints.is_unopened(topic_partition)
     }
 
+    /// Returns true if the unclaimed folder of this partition names its topic and lacks nothing. A move by hand can leave another behind.
+    pub(super) fn has_found_whole(&self, topic_partition: &TopicPartition) -> bool {
+        self.unclaimed.lock().get(topic_partition).is_some_and(|RecoveredLog { log, recovered }| {
+            log.topic_id().is_some() && recovered.missing.is_empty() && recovered.rot.is_none()
+        })
+    }
+
     /// Closes a log that the start has found. It counts as one that could not be opened, so that its folder stays as it is.
     pub(super) fn leave_unopened(&self, topic_partition: &TopicPartition) {
         self.checkpoints.set_unopened(topic_partition, true);

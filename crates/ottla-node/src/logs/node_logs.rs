@@ -72,7 +72,7 @@ impl NodeLogs {
     /// Keeps the folder in `assigned` if the start has found the partition in several directories, and moves the others aside. A folder
     /// stays behind when its replica is removed or copied anew while its disk is offline or missing.
     ///
-    /// Errors: none of the folders is in `assigned`, so that only the operator can choose; a folder cannot be renamed.
+    /// Errors: `assigned` has no folder or an incomplete one, so that only the operator can choose; a folder cannot be renamed.
     pub(crate) fn resolve_duplicates(
         &self,
         topic_partition: &TopicPartition,
@@ -84,14 +84,19 @@ impl NodeLogs {
         if holders.len() < 2 {
             return Ok(());
         }
-        let Some(kept) = holders.iter().position(|logs| logs.directory().id() == assigned) else {
+        // A link may lead to the other folder, which must then keep its name.
+        let is_link = |logs: &DirectoryLogs| {
+            logs.directory().disk().is_link(&logs.directory().partition_path(topic_partition)).unwrap_or(true)
+        };
+        let counts = |logs: &DirectoryLogs| logs.directory().id() == assigned && logs.has_found_whole(topic_partition);
+        let Some(kept) = holders.iter().position(|logs| counts(logs) && !is_link(logs)) else {
             holders.iter().for_each(|logs| logs.leave_unopened(topic_partition));
             let paths: Vec<_> = holders
                 .iter()
                 .map(|logs| logs.directory().partition_path(topic_partition).display().to_string())
                 .collect();
             bail!(
-                "it lies in {}, and the metadata names none of these: stop the node, and move all but the newest out of log.dirs",
+                "it lies in {}, and none is known to be the right one: stop the node, and move all but the newest out of log.dirs",
                 paths.join(" and ")
             );
         };

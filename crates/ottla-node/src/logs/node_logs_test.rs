@@ -166,6 +166,19 @@ fn of_two_folders_of_a_partition_the_assigned_one_counts_and_the_other_is_kept()
 }
 
 #[test]
+fn an_empty_folder_does_not_win_over_one_with_the_log() {
+    let disk = SimDisk::new(SimOptions::default());
+    let (before, [a, b]) = node_logs(&disk);
+    claim(&before, &name("t"), TOPIC, b);
+    ottla_storage::disk::ensure_dir(&*disk, &before.all()[0].directory().partition_path(&name("t"))).unwrap();
+    drop(before);
+    let (after, _) = node_logs(&disk.kill());
+    after.all().iter().for_each(|logs| logs.recover(&name("t")).unwrap());
+    assert!(after.resolve_duplicates(&name("t"), TOPIC, a).is_err());
+    assert_eq!(live_and_stray_folders(&after), [(1, 0), (1, 0)]);
+}
+
+#[test]
 fn two_folders_of_which_none_is_assigned_are_left_to_the_operator() {
     let (node_logs, _) = with_partition_in_both_directories();
     for _ in 0..2 {

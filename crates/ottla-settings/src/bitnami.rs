@@ -263,7 +263,17 @@ impl Translation<'_, '_> {
             let elements = value.iter().flat_map(|value| value.text.split([',', ';', ' ', '\t', '\r', '\n']));
             elements.filter(|element| !element.is_empty()).map(str::to_owned).collect()
         };
-        let (names, passwords) = (list(&names), list(&passwords));
+        if passwords.is_none() {
+            self.sources.warnings.push(Warning::without_effect(
+                USERS,
+                &format!("{PASSWORDS} is not set"),
+                origin.clone(),
+            ));
+            return Vec::new();
+        }
+        // Bitnami's default.
+        let names = if names.is_none() { vec!["user".to_owned()] } else { list(&names) };
+        let passwords = list(&passwords);
         if names.len() != passwords.len() {
             let (users, count) = (names.len(), passwords.len());
             self.reject(origin, format!("each user needs one password: {USERS} has {users}, and {PASSWORDS} {count}"));

@@ -10,9 +10,11 @@ use crate::error::{Error, Errors, Origin};
 use crate::files::{Files, FilesInMemory};
 use crate::layers::{Layer, Layers, RawValue, View, invalid};
 use crate::load::{Configuration, PropertiesFile};
-use crate::protection::is_critical;
+use crate::protection::{asks_for_security, is_critical};
 use crate::providers::Variables;
+use crate::quotes::LOG_DIRECTORIES;
 use crate::rules::{self, Values};
+use crate::sources::FOLDER_IN_USE;
 use crate::sources::Sources;
 use crate::spec::{Scope, Setting};
 use crate::table::Table;
@@ -148,7 +150,13 @@ impl Examination {
                 self.unresolved.get(name).filter(|_| table.broker_or_prefixed(name).is_some_and(is_plain))
             {
                 let statement = format!("has a placeholder that is not filled in: {why}");
-                self.warnings.push(Warning { name: name.clone(), statement, origin: value.origin.clone() });
+                let origin = value.origin.clone();
+                // A new directory with that name would hide the real one.
+                if LOG_DIRECTORIES.contains(&name.as_str()) && why != FOLDER_IN_USE {
+                    self.errors.push(Error::Syntax { origin, what: format!("{name} {statement}") });
+                } else {
+                    self.warnings.push(Warning { name: name.clone(), statement, origin });
+                }
             }
             let is_default = |setting: &Setting| setting.parse(&value.text) == Ok(setting.default_value());
             match check(table, name, value) {
@@ -245,6 +253,18 @@ fn check(table: &Table, name: &str, value: &RawValue) -> Verdict {
     match (origin, table.intended(name, origin)) {
         (Origin::Environment { .. } | Origin::File { .. }, None) => Verdict::Accepted(without_effect(NO_SUCH_SETTING)),
         (Origin::Environment { .. }, Some((meant, _))) => Verdict::Accepted(Some(misspelt(&meant))),
+        // Under a listener's prefix. The check of protection rejects a demand for security, and knows its right name.
+        (Origin::File { .. }, Some((meant, setting)))
+            if !is_at_stake() && is_critical(setting) && !asks_for_security(setting.name, text) =>
+        {
+            let hint = Some(format!("did you mean {meant}?"));
+            Verdict::Refused(Error::UnknownName {
+                name: name.to_owned(),
+                scope: "broker",
+                hint,
+                origin: origin.clone(),
+            })
+        }
         (Origin::File { .. }, Some((meant, _))) if !is_at_stake() => Verdict::Misspelt(misspelt(&meant)),
         _ => Verdict::Refused(table.unknown_broker_setting(name, origin)),
     }

@@ -39,7 +39,7 @@ pub(crate) fn is_critical(setting: &Setting) -> bool {
 }
 
 /// True if this value of the setting `name` keeps out clients or requests that its default lets in, or records them.
-fn asks_for_security(name: &str, text: &str) -> bool {
+pub(crate) fn asks_for_security(name: &str, text: &str) -> bool {
     let text = unquoted(text).unwrap_or(text).trim().to_lowercase();
     match name {
         _ if text.is_empty() => false,
@@ -187,6 +187,12 @@ mod tests {
     const LISTENERS: &str =
         "listeners=OUTSIDE://:1,SASL_SSL://:2\nlistener.security.protocol.map=OUTSIDE:SSL,OUTSIDE2:SSL\n";
     const EXTERNAL: &str = "listeners=EXTERNAL://:1\nlistener.security.protocol.map=EXTERNAL:SSL";
+
+    #[test]
+    fn a_misspelt_trust_store_of_a_listener_stops_the_start() {
+        let file = format!("{LISTENERS}listener.name.outside.ssl.truststore.locaton=ca.pem");
+        assert!(errors(&examine_with(&file, &[], &[])).contains("listener.name.outside.ssl.truststore.location?"));
+    }
 
     #[test]
     fn a_demand_for_security_under_a_wrong_name_stops_the_start() {

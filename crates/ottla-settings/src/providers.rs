@@ -288,6 +288,7 @@ config.providers.dir.class=\"org.apache.kafka.common.config.provider.DirectoryCo
     #[test]
     fn a_log_directory_that_has_the_placeholders_own_name_stays_in_use() {
         assert_eq!(value(&examine("log.dirs=/new/${env:ZONE}"), "log.dirs"), "/new/east");
+        assert!(!examine("log.dirs=/new/${env:UNSET}").errors.is_empty(), "it would begin an empty log");
         let kept = examine("log.dirs=/run, /old/${env:ZONE}");
         assert_eq!(value(&kept, "log.dirs"), "/run, /old/${env:ZONE}");
         assert!(warnings(&kept).contains("may have records"), "{}", warnings(&kept));

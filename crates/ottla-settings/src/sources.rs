@@ -188,13 +188,16 @@ impl Sources<'_> {
 fn fill_in(providers: &Providers<'_>, files: &dyn Files, name: &str, text: &str) -> Filled {
     let filled = providers.fill_in(text);
     let is_in_use = |path: &str| path.contains("${") && files.exists(path.trim());
-    if LOG_DIRECTORIES.contains(&name) && filled.text != text && text.split(',').any(is_in_use) {
-        let why =
-            "a folder has the placeholder's own name and may have records; stop the node, and move it to its place";
-        return Filled { text: text.to_owned(), unresolved: Some(why.to_owned()) };
+    let has_placeholder = filled.text != text || filled.unresolved.is_some();
+    if LOG_DIRECTORIES.contains(&name) && has_placeholder && text.split(',').any(is_in_use) {
+        return Filled { text: text.to_owned(), unresolved: Some(FOLDER_IN_USE.to_owned()) };
     }
     filled
 }
+
+/// The only reason for which a log directory may keep a placeholder.
+pub(crate) const FOLDER_IN_USE: &str =
+    "a folder has the placeholder's own name and may have records; stop the node, and rename it";
 
 const FRAGMENT: &str = "is no setting, and is left out with similar lines after it: a value such as a key in PEM needs \\n\\ at the \
     end of each line but its last";

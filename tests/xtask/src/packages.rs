@@ -45,6 +45,11 @@ const REQUIRED: &[RequiredPackage] = &[
         probe: &["docker-compose", "version"],
     },
     RequiredPackage { package: "busybox-static", purpose: "is the shell of the image", probe: &["busybox", "true"] },
+    RequiredPackage {
+        package: "ca-certificates",
+        purpose: "goes into the image",
+        probe: &["test", "-s", "/etc/ssl/certs/ca-certificates.crt"],
+    },
     RequiredPackage { package: "iproute2", purpose: "makes networks that can be cut", probe: &["ip", "-V"] },
     RequiredPackage { package: "git", purpose: "applies the planted bugs", probe: &["git", "--version"] },
     RequiredPackage { package: "g++", purpose: "builds node-rdkafka for its suite", probe: &["g++", "--version"] },

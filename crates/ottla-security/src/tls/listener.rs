@@ -245,14 +245,26 @@ impl ListenerTls {
         check_dates(&sources, self.clock.wall())?;
         let loaded = self.usage.load(sources, self.clock.clone())?;
         if let Some(trial) = self.usage.trial(self.clock.clone()).filter(|_| has_others) {
-            trial.check_change(&self.loaded.load_full().sources, &loaded.sources)?;
+            let current = self.loaded.load_full();
+            if let Err(error) = trial.check_change(&current.sources, &loaded.sources) {
+                // A new CA may come together with its certificate. It is trusted first, and the next reload takes the certificate.
+                let trusting = current.sources.with_trust_of(&loaded.sources);
+                if trusting != current.sources && trial.check_change(&current.sources, &trusting).is_ok() {
+                    self.put_into_effect(self.usage.load(trusting, self.clock.clone())?);
+                }
+                return Err(error);
+            }
         }
+        self.put_into_effect(loaded);
+        Ok(())
+    }
+
+    fn put_into_effect(&self, loaded: Loaded) {
         if let Some((connector, config)) = self.connector.as_ref().zip(loaded.client.clone()) {
             connector.replace(config);
         }
         self.loaded.store(Arc::new(loaded));
         tracing::info!(listener = self.usage.listener, "TLS is reloaded");
-        Ok(())
     }
 
     /// The state and the counts so far.

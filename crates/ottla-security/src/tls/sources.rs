@@ -48,7 +48,7 @@ const KEY_PASSWORD: &[Form] = &[Text("ssl.key.password"), SecretFile("ssl.key.cr
 const KEYSTORE_PASSWORD: &[Form] = &[Text("ssl.keystore.password"), SecretFile("ssl.keystore.credentials")];
 const TRUSTSTORE_PASSWORD: &[Form] = &[Text("ssl.truststore.password"), SecretFile("ssl.truststore.credentials")];
 
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 pub(super) struct Sources {
     pub(super) properties: Properties,
     key: Option<Source>,
@@ -59,7 +59,7 @@ pub(super) struct Sources {
     truststore_password: Option<String>,
 }
 
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 struct Source {
     /// The setting and its file, for errors.
     place: String,
@@ -67,6 +67,11 @@ struct Source {
 }
 
 impl Sources {
+    /// These sources with the trust store of `other`.
+    pub(super) fn with_trust_of(&self, other: &Sources) -> Sources {
+        Sources { trust: other.trust.clone(), truststore_password: other.truststore_password.clone(), ..self.clone() }
+    }
+
     /// Reads the files. Waits for the disk.
     pub(super) fn read(properties: &Properties) -> Result<Sources, Error> {
         let source = |forms| Source::read(properties, forms);

@@ -235,6 +235,18 @@ fn a_change_that_would_cut_a_node_off_from_the_others_is_rejected() {
 }
 
 #[test]
+fn a_new_ca_that_comes_with_its_certificate_takes_two_reloads() {
+    let (old, new) = (Authority::new(), Authority::new());
+    let listener = listener(&node(&old.issue("node", &["kafka.test"], 3000), &[&old])).unwrap();
+    let next = layers(&node(&new.issue("node", &["kafka.test"], 3000), &[&old, &new]));
+    let has_failed = [(); 2].map(|()| {
+        listener.reload(&next, true);
+        listener.figures().reload_error.is_some()
+    });
+    assert_eq!(has_failed, [true, false]);
+}
+
+#[test]
 fn a_node_that_does_not_trust_its_own_certificate_can_renew_it() {
     let (own, of_others) = (Authority::new(), Authority::new());
     let [current, next] = [(); 2].map(|()| node(&own.issue("node", &["kafka.test"], 3000), &[&of_others]));

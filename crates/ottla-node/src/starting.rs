@@ -421,7 +421,8 @@ impl Starting<'_> {
             };
             proposer.start(self.scope);
         }
-        if TokenKey::of(&self.settings).is_some() {
+        // Only brokers compare their clocks.
+        if broker_epoch.is_some() && TokenKey::of(&self.settings).is_some() {
             let interval = self.settings.credentials.token_expiry_check_interval;
             self.scope.spawn(credentials::remove_expired_tokens(quorum.clone(), self.cluster_clock.clone(), interval));
         }

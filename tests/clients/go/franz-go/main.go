@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,6 +20,11 @@ import (
 
 // Without this, franz-go takes a broker that is killed during the first request of a connection for one that wants SASL, and gives up.
 var survivingKills = kgo.AlwaysRetryEOF()
+
+// franz-go reports an error if it picks a killed broker twice in a row to look for the coordinator. The next attempt picks another.
+func hasPickedKilledBroker(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED)
+}
 
 func main() {
 	command, bootstrap, rest := os.Args[1], os.Args[2], os.Args[3:]
@@ -167,7 +173,7 @@ func group(bootstrap string, arguments []string) error {
 	}()
 	for until.Err() == nil {
 		fetches := client.PollRecords(until, 1)
-		if err := fetches.Err(); err != nil && !errors.Is(err, context.Canceled) {
+		if err := fetches.Err(); err != nil && !errors.Is(err, context.Canceled) && !hasPickedKilledBroker(err) {
 			return err
 		}
 		for _, record := range fetches.Records() {
@@ -193,7 +199,11 @@ func work(client *kgo.Client, member string, record *kgo.Record) error {
 		}
 		return nil
 	})
-	if err := client.CommitRecords(withMetadata, record); err != nil {
+	err = client.CommitRecords(withMetadata, record)
+	for hasPickedKilledBroker(err) {
+		err = client.CommitRecords(withMetadata, record)
+	}
+	if err != nil {
 		return err
 	}
 	// The committed offset is that of the next record to read.

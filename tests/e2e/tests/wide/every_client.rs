@@ -36,5 +36,6 @@ mod codecs;
 mod consumer_groups;
 mod groups;
 mod kafkas_tools;
+mod new_topics;
 mod restarts;
 mod static_members;

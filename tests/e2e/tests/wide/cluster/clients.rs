@@ -12,8 +12,9 @@ use testkit::{ClientProgram, ClusterPlan, requests, wait};
 
 const TOPIC: &str = "orders";
 
-const PROGRAMS: [ClientProgram; 5] = [
+const PROGRAMS: [ClientProgram; 6] = [
     ClientProgram::ConfluentKafka,
+    ClientProgram::ConfluentKafkaOfDebian,
     ClientProgram::Java,
     ClientProgram::FranzGo,
     ClientProgram::KafkaPython,
@@ -122,7 +123,8 @@ fn every_library_goes_on_with_the_next_leader() {
     let found: Vec<String> =
         samples.into_iter().map(|sample| String::from_utf8(sample.value.expect("a value")).expect("UTF-8")).collect();
     for program in PROGRAMS {
-        let mut of_program: Vec<&String> = found.iter().filter(|value| value.starts_with(program.name())).collect();
+        let is_its = |value: &&String| value.split(' ').next() == Some(program.name());
+        let mut of_program: Vec<&String> = found.iter().filter(is_its).collect();
         if !IDEMPOTENT.contains(&program) {
             let mut seen = BTreeSet::new();
             of_program.retain(|value| seen.insert(*value));

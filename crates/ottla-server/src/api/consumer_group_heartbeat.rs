@@ -2,6 +2,7 @@
 //!
 //! Versions 0 and 1. 1 can subscribe by a regular expression, and members choose their own ids (KIP-1082).
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use ottla_base::{PartitionIndex, TopicId, Uuid};
@@ -11,7 +12,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::consumer_group_heartbeat_request::TopicPartitions as OwnedPartitions;
 use ottla_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use ottla_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes};
-use ottla_security::acl::Resource;
+use ottla_security::acl::{Resource, Rights};
 
 use super::access::Access;
 use super::handler::{Call, HandleFn, Handler, Outcome};
@@ -46,10 +47,20 @@ fn handle(
         return Outcome::Done(refusal(failure));
     }
     let beat = heartbeat(&call, request);
-    let may_describe = |topic: &str| call.rights.allows(AclOperation::Describe, Resource::topic(topic));
+    let may_describe = may_describe(broker, &call.rights);
     let query =
         Query::on_group(broker, &beat.group_id, |shard, now| shard.consumer_heartbeat(&beat, &may_describe, now));
     respond(query, |reply| reply.map_or_else(refusal, response))
+}
+
+/// The check of the topics that an expression matches. The result stands until the metadata changes again, so the ACLs must not be older
+/// than the topics: they are read at the first call, and not at the request's arrival.
+pub(super) fn may_describe(broker: &Broker, rights: &Rights) -> impl Fn(&str) -> bool {
+    let renewed = OnceCell::new();
+    move |topic| {
+        let renewed = renewed.get_or_init(|| rights.renewed(|| broker.image().acls.clone()));
+        renewed.as_ref().unwrap_or(rights).allows(AclOperation::Describe, Resource::topic(topic))
+    }
 }
 
 /// Checks that the cluster has consumer groups. It has none while it may have nodes that cannot load their records.

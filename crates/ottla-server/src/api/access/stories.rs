@@ -61,6 +61,18 @@ fn a_waiting_fetch_gets_no_record_after_its_right_is_gone() {
 }
 
 #[test]
+fn an_expression_is_matched_with_a_right_that_was_granted_after_its_heartbeat_arrived() {
+    run(async {
+        let world = World::new().await;
+        let broker = world.broker.broker();
+        let rights = broker.rights(&connection_to("127.0.0.1:9092"), ottla_protocol::ApiKey::ConsumerGroupHeartbeat);
+        let may_describe = crate::api::consumer_group_heartbeat::may_describe(broker, &rights);
+        world.set(Allow, "*", &[(Read, TOPIC)]).await;
+        assert!(may_describe(TOPIC.name) && !may_describe("other"));
+    });
+}
+
+#[test]
 fn a_refusal_does_not_tell_whether_the_topic_exists() {
     run(async {
         let (with, without) = (World::new().await, World::new().await);

@@ -423,3 +423,30 @@ fn a_group_whose_coordinator_assigns_the_partitions_is_described_like_any_other(
     let refusal = cli.refusal(&reset, b"").expect("it has a member");
     assert!(refusal.contains("has members"), "{refusal}");
 }
+
+#[test]
+fn a_member_that_is_to_exit_waits_for_the_partitions_that_members_of_kip_848_give_up() {
+    let target = Target::start();
+    let cli = OttlaCli::new(target.bootstrap());
+    let topic = target.create_topic("handed", 2, &[]);
+    let group = target.unused_topic_name("group");
+    for partition in ["0", "1"] {
+        cli.run(&["produce", &topic, "--partition", partition], numbers(0..3).as_bytes()).expect("written");
+    }
+    let settings = [("group.id", &*group), ("group.protocol", "consumer"), ("enable.auto.commit", "false")];
+    let consumer: BaseConsumer = config(target.bootstrap(), &settings).create().expect("a consumer");
+    consumer.subscribe(&[&topic]).expect("it subscribes");
+    wait::until("the member has both partitions", || {
+        // Polled records and errors do not matter here.
+        let _ = consumer.poll(POLL);
+        (consumer.assignment().expect("its partitions").count() == 2).then_some(())
+    });
+    std::thread::scope(|scope| {
+        let guest = scope.spawn(|| cli.run(&["consume", &topic, "--group", &group, "--exit"], b"").expect("read"));
+        wait::until("the guest exits", || {
+            let _ = consumer.poll(POLL);
+            guest.is_finished().then_some(())
+        });
+        assert_eq!(guest.join().expect("it has not failed"), numbers(0..3));
+    });
+}

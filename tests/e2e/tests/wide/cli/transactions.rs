@@ -1,7 +1,7 @@
 //! Listing, describing and aborting transactions, and what the other commands make of them.
 
 use std::fs::OpenOptions;
-use std::io::Write as _;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::time::Duration;
 
 use e2e::{config, log_files};
@@ -55,6 +55,22 @@ fn start_two_brokers() -> (Cluster, OttlaCli, BaseProducer) {
     cli.run(&["topic", "create", "orders", "--partitions", "1", "--replication-factor", "2"], b"").expect("created");
     let producer = producer(&cluster.bootstrap());
     (cluster, cli, producer)
+}
+
+#[test]
+fn a_member_waits_for_offsets_that_are_pending_in_a_transaction() {
+    let (broker, cli) = start(Launcher::default());
+    cli.run(&["produce", "orders"], b"skipped\n").expect("written");
+    let producer = producer(&broker.bootstrap());
+    begin(&broker.bootstrap(), &producer, "paid", 1);
+    let mut member = cli.spawn(&["consume", "orders", "--group", "billing", "--exit"]).expect("it runs");
+    let mut notes = BufReader::new(member.stderr());
+    let mut note = String::new();
+    notes.read_line(&mut note).expect("a line");
+    assert!(note.contains("waiting for an open transaction"), "{note}");
+    producer.commit_transaction(TIMEOUT).expect("committed");
+    let shown = std::io::read_to_string(member.stdout()).expect("its output");
+    assert_eq!((shown.as_str(), member.end().expect("it ends").code), ("paid\n", Some(0)));
 }
 
 #[test]

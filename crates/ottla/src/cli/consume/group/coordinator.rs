@@ -6,7 +6,8 @@ use std::time::Duration;
 use ottla_net::{BrokerClient, ClusterError, Retry};
 use ottla_protocol::Request;
 use ottla_protocol::messages::{
-    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest, SyncGroupResponse,
+    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, ListGroupsRequest, StrBytes,
+    SyncGroupRequest, SyncGroupResponse,
 };
 
 use crate::cli::connect::Session;
@@ -19,6 +20,9 @@ const HEARTBEAT_VERSIONS: RangeInclusive<i16> = 0..=4;
 
 /// Begins with the first version that has a list of members.
 const LEAVE_VERSIONS: RangeInclusive<i16> = 3..=5;
+
+/// Begins with the first version that can filter by state.
+const LIST_VERSIONS: RangeInclusive<i16> = 4..=5;
 
 /// Time that a request may wait for a rebalance. It is longer than Kafka's `max.poll.interval.ms`, the time for which a coordinator waits
 /// for members of other clients.
@@ -65,6 +69,19 @@ impl<'a> Coordinator<'a> {
             Ok(Refusal::check(response.error_code, None)?)
         };
         self.attempt(leave).await
+    }
+
+    /// Returns true while partitions move between the members of a group of KIP-848. ConsumerGroupDescribe would need rights to the topics
+    /// of all members.
+    pub(super) async fn is_reconciling(&mut self) -> anyhow::Result<bool> {
+        let states = ["Assigning", "Reconciling"].map(StrBytes::from_static_str);
+        let (group, request) = (self.group, ListGroupsRequest::default().with_states_filter(states.into()));
+        let list = async |coordinator: &BrokerClient| {
+            let response = coordinator.call(LIST_VERSIONS, &request).await?;
+            Refusal::check(response.error_code, None)?;
+            Ok(response.groups.iter().any(|listed| listed.group_id.as_str() == group))
+        };
+        self.attempt(list).await
     }
 
     /// Repeats `operation` until it succeeds, at a newly looked up coordinator after each transient error. Errors: a permanent refusal, or

@@ -51,6 +51,8 @@ pub(super) struct Membership {
     /// Empty until the coordinator has assigned one.
     member_id: StrBytes,
     generation_id: i32,
+    /// True if a member assigns the partitions. In a group of KIP-848 the coordinator does.
+    has_leader: bool,
     state: State,
 }
 
@@ -87,6 +89,7 @@ impl Membership {
             topic: topic.to_owned(),
             member_id: StrBytes::default(),
             generation_id: -1,
+            has_leader: true,
             state: State::Outside,
         }
     }
@@ -107,6 +110,11 @@ impl Membership {
         matches!(self.state, State::Reading { .. })
     }
 
+    /// Returns true if an assignment may lack partitions that other members have yet to give up, as in a group of KIP-848.
+    pub(super) fn is_assigned_in_steps(&self) -> bool {
+        !self.has_leader
+    }
+
     /// The identity that its commits carry.
     pub(super) fn identity(&self) -> Identity {
         Identity { generation_id: self.generation_id, member_id: self.member_id.clone() }
@@ -124,6 +132,7 @@ impl Membership {
         }
         self.member_id = response.member_id.clone();
         self.generation_id = response.generation_id;
+        self.has_leader = !response.leader.is_empty();
         let is_leader = response.leader == response.member_id && !response.skip_assignment;
         let to_assign = is_leader.then(|| response.members.iter().map(subscriber).collect());
         self.state = State::Joined { to_assign };

@@ -83,7 +83,8 @@ impl<'a> Member<'a> {
             let partitions = self.seat.take().await?;
             self.begin(partitions).await?;
             while self.seat.is_kept() {
-                if self.printer.is_done() || (self.consume.exit && self.fetcher.is_finished()) {
+                let is_at_end = self.consume.exit && self.fetcher.is_finished();
+                if self.printer.is_done() || (is_at_end && self.seat.has_whole_share().await?) {
                     return Ok(());
                 }
                 self.fetch().await?;
@@ -104,10 +105,11 @@ impl<'a> Member<'a> {
         committed.context(NOT_COMMITTED)
     }
 
-    /// Starts to read `partitions` where the group has stopped, or at `--from` if it has committed nothing.
+    /// Starts to read `partitions` where the group has stopped, or at `--from` if it has committed nothing. The seat may be
+    /// lost meanwhile.
     async fn begin(&mut self, partitions: Vec<i32>) -> anyhow::Result<()> {
         let (session, topic, isolation) = (self.session, &self.consume.topic, self.consume.isolation);
-        let mut positions = self.seat.committed(&partitions).await?;
+        let Some(mut positions) = self.seat.committed(&partitions).await? else { return Ok(()) };
         let new: Vec<i32> = partitions.into_iter().filter(|partition| !positions.contains_key(partition)).collect();
         positions.extend(self.consume.starts(session, &new).await?);
         if self.consume.exit {

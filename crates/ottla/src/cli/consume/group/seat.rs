@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use ottla_net::timer::{self, Instant};
 use ottla_net::{BrokerClient, Topics};
+use ottla_protocol::ErrorCode;
 
 use super::coordinator::Coordinator;
 use super::membership::{Membership, Next};
@@ -14,6 +15,7 @@ use crate::cli::connect::Session;
 use crate::cli::consumer_protocol::Partitions;
 use crate::cli::group::{self, ByPartition};
 use crate::cli::output::note;
+use crate::cli::refusal::Refusal;
 
 /// Kafka's `heartbeat.interval.ms`.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
@@ -23,6 +25,12 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Interval at which the group's leader checks if a topic has more partitions, because no response would say so.
 const COUNT_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Pause between two requests for offsets that are pending in a transaction.
+const PENDING_PAUSE: Duration = Duration::from_millis(100);
+
+/// Time after which the user is told of such a transaction. Most end sooner.
+const PENDING_NOTE_DELAY: Duration = Duration::from_secs(2);
 
 /// The place of a member that reads one topic.
 pub(super) struct Seat<'a> {
@@ -89,15 +97,43 @@ impl<'a> Seat<'a> {
         }
     }
 
-    /// Fetches the offsets that the group has committed for `partitions`.
-    pub(super) async fn committed(&mut self, partitions: &[i32]) -> anyhow::Result<BTreeMap<i32, i64>> {
+    /// Fetches the offsets that the group has committed for `partitions`. It waits for an open transaction that has offsets of them, which
+    /// may take until that times out. Returns `None` if the group rebalances meanwhile.
+    pub(super) async fn committed(&mut self, partitions: &[i32]) -> anyhow::Result<Option<BTreeMap<i32, i64>>> {
         let requested = Partitions::from([(self.topic.to_owned(), partitions.to_vec())]);
         let group = self.group;
-        let fetch = async |coordinator: &BrokerClient| group::fetch(coordinator, group, Some(&requested)).await;
-        let committed = self.coordinator.attempt(fetch).await?;
-        self.committed = committed.into_iter().map(|((_, partition), offset)| (partition, offset)).collect();
+        let fetch = async |coordinator: &BrokerClient| match group::fetch(coordinator, group, Some(&requested)).await {
+            Err(error) if error.downcast_ref().and_then(Refusal::code) == Some(ErrorCode::UnstableOffsetCommit) => {
+                Ok(None)
+            }
+            fetched => fetched.map(Some),
+        };
         self.shown.clear();
-        Ok(self.committed.clone())
+        let mut note_at = Some(timer::now() + PENDING_NOTE_DELAY);
+        while self.is_kept() {
+            if let Some(committed) = self.coordinator.attempt(&fetch).await? {
+                self.committed = committed.into_iter().map(|((_, partition), offset)| (partition, offset)).collect();
+                return Ok(Some(self.committed.clone()));
+            }
+            if note_at.take_if(|at| timer::now() >= *at).is_some() {
+                note(
+                    "waiting for an open transaction that has offsets of the group: `ottla transaction list --open` shows it",
+                );
+            }
+            self.keep(timer::sleep(PENDING_PAUSE)).await?;
+        }
+        Ok(None)
+    }
+
+    /// Returns true if the member has its whole share of the topic. In a group of KIP-848, it gets partitions only as others give them up.
+    pub(super) async fn has_whole_share(&mut self) -> anyhow::Result<bool> {
+        if !self.membership.is_assigned_in_steps() {
+            return Ok(true);
+        }
+        let is_reconciling = self.coordinator.is_reconciling().await?;
+        // The heartbeat tells of partitions that have become free, and of a group that has gone on without this member.
+        self.heartbeat().await?;
+        Ok(!is_reconciling && self.is_kept())
     }
 
     /// Returns true while the partitions belong to this member.

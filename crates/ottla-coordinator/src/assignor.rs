@@ -1,7 +1,8 @@
 //! [`Assignor`]: shares the partitions of topics among the members that subscribe to them. A plain function, which knows no group.
 //!
-//! Both assignors put balance first, then racks, then the partitions that members already have. They sort partitions into *pools*, whose
-//! units any subscriber of the pool may get, decide how many units each member gets (`quotas.rs`), and then which (`pool.rs`).
+//! Both assignors put balance first, then racks; `uniform` then leaves members the partitions that they have. They sort partitions into
+//! *pools*, whose units any subscriber of the pool may get, decide how many units each member gets (`quotas.rs`), and then which
+//! (`pool.rs`).
 
 mod pool;
 mod quotas;
@@ -21,7 +22,7 @@ pub enum Assignor {
     /// Members get the same number of partitions, over all topics, as far as their subscriptions allow.
     Uniform,
     /// Members get the same number of partitions of each topic. Of topics with the same subscribers and the same number of partitions, a
-    /// member gets the same indexes, so that it can join them by key.
+    /// member gets the same indexes, so that it can join them by key. As in Kafka, the ranges follow the order of the members.
     Range,
 }
 
@@ -65,7 +66,7 @@ impl Assignor {
     pub(crate) fn assign(self, topics: &[Topic], members: &[Member<'_>]) -> Vec<Partitions> {
         let owners =
             members.iter().enumerate().flat_map(|(at, member)| member.previous.iter().map(move |it| (*it, at)));
-        let owners: BTreeMap<PartitionId, usize> = owners.collect();
+        let owners: BTreeMap<PartitionId, usize> = owners.filter(|_| self == Assignor::Uniform).collect();
         let mut alike = BTreeMap::<(&[usize], Option<usize>), Vec<&Topic>>::new();
         for topic in topics.iter().filter(|topic| !topic.subscribers.is_empty()) {
             let size = (self == Assignor::Range).then_some(topic.racks.len());
@@ -75,7 +76,7 @@ impl Assignor {
         let mut pools: Vec<Pool<'_>> = alike.into_iter().map(pool).collect();
         match self {
             Assignor::Uniform => quotas::balance(&mut pools, members.len()),
-            Assignor::Range => pools.chunks_mut(1).for_each(|pool| quotas::balance(pool, members.len())),
+            Assignor::Range => pools.iter_mut().for_each(quotas::divide),
         }
         let mut assigned = vec![Partitions::new(); members.len()];
         for (member, unit) in pools.iter().flat_map(|pool| pool.share(members)) {

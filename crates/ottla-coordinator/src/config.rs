@@ -33,9 +33,9 @@ pub struct Config {
 pub struct ConsumerConfig {
     /// The time that a member may be silent before it is removed: `session.timeout.ms`.
     pub session_timeout: Duration,
-    /// The time between the heartbeats of a member that waits for nothing: `heartbeat.interval.ms`.
+    /// The time between the heartbeats of a member: `heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
-    /// The time for which members that join are gathered for one assignment: `assignment.interval.ms`.
+    /// The shortest time between two target assignments: `assignment.interval.ms`.
     pub assignment_interval: Duration,
     /// The most members: `max.size`.
     pub members_max: usize,

@@ -81,7 +81,6 @@ impl BrokerSettings {
         // Kafka reads 0 as no bound too.
         broker.network.queued_max_request_bytes = broker.network.queued_max_request_bytes.filter(|bytes| *bytes > 0);
         broker.raise_defaults(Values::of_broker(layers));
-        broker.consumer_groups.shorten_default(Values::of_broker(layers));
         Ok(broker)
     }
 

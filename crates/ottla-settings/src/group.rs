@@ -11,8 +11,8 @@ use crate::table::GROUP;
 use crate::table::consumer_groups::ConsumerGroups;
 use crate::value::Value;
 
-/// The heartbeat interval of consumers unless one is set. It is the interval at which an idle consumer fetches.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
+/// The fewest heartbeats in a session. Kafka's default bounds of both times allow no fewer, so this only helps a shortened session.
+const HEARTBEATS_PER_SESSION: u32 = 3;
 
 /// The times that a consumer group may have of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,18 +29,13 @@ impl ConsumerGroups {
     /// The times of a group with these configs of its own.
     pub fn times_of(&self, configs: Option<&BTreeMap<String, String>>) -> GroupTimes {
         let own = |name: &str| configs?.get(name)?.trim().parse().ok().map(Duration::from_millis);
+        let session_timeout = own("consumer.session.timeout.ms").unwrap_or(self.group_consumer_session_timeout);
+        let interval = own("consumer.heartbeat.interval.ms").unwrap_or(self.group_consumer_heartbeat_interval);
         GroupTimes {
-            session_timeout: own("consumer.session.timeout.ms").unwrap_or(self.group_consumer_session_timeout),
-            heartbeat_interval: own("consumer.heartbeat.interval.ms").unwrap_or(self.group_consumer_heartbeat_interval),
+            session_timeout,
+            heartbeat_interval: interval.min(session_timeout / HEARTBEATS_PER_SESSION),
             assignment_interval: own("consumer.assignment.interval.ms")
                 .unwrap_or(self.group_consumer_assignment_interval),
-        }
-    }
-
-    /// Shortens the heartbeat interval, unless it is set. Its default stays Kafka's, because the bounds of other settings depend on that.
-    pub(crate) fn shorten_default(&mut self, values: Values<'_>) {
-        if values.configured("group.consumer.heartbeat.interval.ms").is_none() {
-            self.group_consumer_heartbeat_interval = HEARTBEAT_INTERVAL;
         }
     }
 }
@@ -94,14 +89,15 @@ mod tests {
     use crate::load;
 
     #[test]
-    fn the_heartbeat_interval_is_short_unless_the_broker_or_the_group_sets_one() {
+    fn the_heartbeat_interval_is_kafkas_and_fits_into_a_short_session() {
         let interval_ms = |overrides: &[String], configs: Option<&BTreeMap<String, String>>| {
             load(None, overrides).unwrap().broker.consumer_groups.times_of(configs).heartbeat_interval.as_millis()
         };
-        let of_broker = ["group.consumer.heartbeat.interval.ms=5000".to_owned()];
+        let of_broker = ["group.consumer.heartbeat.interval.ms=500".to_owned()];
         let own = BTreeMap::from([("consumer.heartbeat.interval.ms".to_owned(), "7000".to_owned())]);
-        assert_eq!(interval_ms(&[], None), 500);
-        assert_eq!(interval_ms(&of_broker, None), 5000);
+        assert_eq!(interval_ms(&[], None), 5000);
+        assert_eq!(interval_ms(&["group.consumer.session.timeout.ms=3000".to_owned()], None), 1000);
+        assert_eq!(interval_ms(&of_broker, None), 500);
         assert_eq!(interval_ms(&of_broker, Some(&own)), 7000);
     }
 }

@@ -17,7 +17,8 @@ use crate::tools::Tools;
 use crate::{answers, files, own_tools};
 
 /// The folders below `conversations`, each with its number of nodes.
-const FOLDERS: [(&str, u8); 6] = [("node", 1), ("quota", 1), ("acls", 1), ("cluster", 3), ("tools", 3), ("planted", 1)];
+const FOLDERS: [(&str, u8); 7] =
+    [("node", 1), ("quota", 1), ("classic", 1), ("acls", 1), ("cluster", 3), ("tools", 3), ("planted", 1)];
 const PREPARATIONS: &str = "preparations.txt";
 
 /// Fails with the findings of `action`, if it has any. The action gets the files of `folder` whose paths begin with a word of

@@ -14,6 +14,11 @@ fn a_conversation_beyond_a_quota_goes_as_with_kafka() -> Result<()> {
 }
 
 #[test]
+fn conversations_without_the_consumer_protocol_go_as_with_kafka() -> Result<()> {
+    check("classic", Suite::replay)
+}
+
+#[test]
 fn conversations_with_an_authorizer_go_as_with_kafka() -> Result<()> {
     check("acls", Suite::replay)
 }

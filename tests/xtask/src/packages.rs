@@ -51,6 +51,7 @@ const REQUIRED: &[RequiredPackage] = &[
         probe: &["test", "-s", "/etc/ssl/certs/ca-certificates.crt"],
     },
     RequiredPackage { package: "iproute2", purpose: "makes networks that can be cut", probe: &["ip", "-V"] },
+    RequiredPackage { package: "strace", purpose: "makes syncs slow", probe: &["strace", "-V"] },
     RequiredPackage { package: "git", purpose: "applies the planted bugs", probe: &["git", "--version"] },
     RequiredPackage { package: "g++", purpose: "builds node-rdkafka for its suite", probe: &["g++", "--version"] },
     RequiredPackage { package: "nodejs", purpose: "runs the client in JavaScript", probe: &["node", "--version"] },

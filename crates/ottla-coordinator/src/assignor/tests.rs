@@ -122,8 +122,8 @@ fn range_balances_each_topic_and_gives_like_topics_the_same_indexes() {
 }
 
 #[test]
-fn range_begins_with_ranges() {
-    let assigned = Case::new(vec![topic(0, 7, 0..3)], 3).assign(Assignor::Range);
+fn range_gives_ranges_in_the_order_of_the_members_whatever_they_had() {
+    let assigned = Case::new(vec![topic(0, 7, 0..3)], 3).after(Assignor::Uniform).assign(Assignor::Range);
     let indexes: Vec<Vec<i32>> = assigned.iter().map(|share| share.iter().map(|it| it.1.0).collect()).collect();
     assert_eq!(indexes, [vec![0, 1, 2], vec![3, 4], vec![5, 6]]);
 }
@@ -139,22 +139,20 @@ fn nothing_moves_in_a_group_that_has_not_changed() {
 }
 
 #[test]
-fn only_the_share_of_a_member_that_comes_or_goes_moves() {
+fn uniform_moves_only_the_share_of_a_member_that_comes_or_goes() {
     for seed in 0..SEEDS {
-        for assignor in [Assignor::Uniform, Assignor::Range] {
-            let settled = Case::drawn(seed, true, false).after(assignor);
-            let (mut grown, mut shrunk) = (settled.clone(), settled.clone());
-            let newcomer = settled.racks.len();
-            grown.racks.push(None);
-            grown.previous.push(Partitions::new());
-            grown.topics.iter_mut().for_each(|topic| topic.subscribers.push(newcomer));
-            let assigned = grown.assign(assignor);
-            assert_eq!(lost(&settled.previous, &assigned), assigned[newcomer].len(), "seed {seed}, {assignor:?}");
+        let settled = Case::drawn(seed, true, false).after(Assignor::Uniform);
+        let (mut grown, mut shrunk) = (settled.clone(), settled.clone());
+        let newcomer = settled.racks.len();
+        grown.racks.push(None);
+        grown.previous.push(Partitions::new());
+        grown.topics.iter_mut().for_each(|topic| topic.subscribers.push(newcomer));
+        let assigned = grown.assign(Assignor::Uniform);
+        assert_eq!(lost(&settled.previous, &assigned), assigned[newcomer].len(), "seed {seed}");
 
-            shrunk.topics.iter_mut().for_each(|topic| topic.subscribers.retain(|member| *member != 0));
-            let moved = lost(&settled.previous, &shrunk.assign(assignor));
-            assert_eq!(moved, settled.previous[0].len(), "seed {seed}, {assignor:?}");
-        }
+        shrunk.topics.iter_mut().for_each(|topic| topic.subscribers.retain(|member| *member != 0));
+        let moved = lost(&settled.previous, &shrunk.assign(Assignor::Uniform));
+        assert_eq!(moved, settled.previous[0].len(), "seed {seed}");
     }
 }
 

@@ -66,8 +66,6 @@ pub(crate) struct ConsumerGroup {
     matched_at: BTreeMap<Arc<str>, (Offset, Instant)>,
     /// The time of the last attempt to assign.
     assigned_at: Option<Instant>,
-    /// True if a member has left or changed since then, so that there may be partitions which nobody reads.
-    is_urgent: bool,
     /// The group epoch at which the group was found too large for a classic group's record.
     too_large_at: Option<i32>,
     _charge: Charge,
@@ -94,7 +92,6 @@ impl ConsumerGroup {
             ConsumerRecord::TargetEpoch(value) => recorded.target_epoch = value,
             ConsumerRecord::Member(member_id, value) => {
                 self.checked_at = None;
-                self.is_urgent |= recorded.members.contains_key(&member_id);
                 if value.is_none() {
                     self.sessions.set(&member_id, None);
                     self.rebalances.set(&member_id, None);
@@ -156,7 +153,8 @@ impl ConsumerGroup {
         }
     }
 
-    fn group_epoch(&self) -> GroupEpoch {
+    /// The group epoch, with the hash of its topics.
+    pub(crate) fn group_epoch(&self) -> GroupEpoch {
         self.recorded.group_epoch.unwrap_or_default()
     }
 

@@ -12,12 +12,12 @@ settings! {
         group_consumer_session_timeout: Duration =
             Setting::int("group.consumer.session.timeout.ms").default("45000").at_least(1);
 
-        /// Interval at which members are told to send heartbeats. Unless it is set, they are told 500 ms, so that they soon
-        /// take the partitions of a member that leaves. A member that waits for partitions is told less.
+        /// Interval at which members are told to send heartbeats, and at most a third of the session timeout. librdkafka also
+        /// takes it as the timeout of a heartbeat.
         group_consumer_heartbeat_interval: Duration =
             Setting::int("group.consumer.heartbeat.interval.ms").default("5000").at_least(1);
 
-        /// Shortest time between two assignments of a group, unless a member has left or changed its subscription.
+        /// Shortest time between two assignments of a group.
         group_consumer_assignment_interval: Duration =
             Setting::int("group.consumer.assignment.interval.ms").default("1000").at_least(0).cluster_wide();
 

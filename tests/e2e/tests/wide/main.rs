@@ -35,6 +35,7 @@ mod recorded;
 mod scale;
 mod security;
 mod settings;
+mod slow_groups;
 mod start;
 mod suites;
 mod terminal;

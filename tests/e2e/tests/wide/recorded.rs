@@ -33,5 +33,7 @@ fn all_planted_differences_are_found() -> Result<()> {
 fn record() -> Result<()> {
     record_tool_options()?;
     record_protocol()?;
-    ["node", "quota", "acls", "cluster", "tools"].into_iter().try_for_each(|folder| check(folder, Suite::record))
+    ["node", "quota", "classic", "acls", "cluster", "tools"]
+        .into_iter()
+        .try_for_each(|folder| check(folder, Suite::record))
 }

@@ -268,9 +268,17 @@ pub(crate) const PROOFS: &[Proof] = &[
     Proof {
         name: "consumer-groups",
         shows: "Among 50 members of librdkafka and Java that join, leave and are killed, none of 200 partitions ever has two owners. The \
-                group goes from the classic protocol to that of KIP-848 and back without a fenced member, and a rolling restart stops no \
-                partition for more than a second.",
+                group goes from the classic protocol to that of KIP-848 and back without a fenced member. With a heartbeat interval of \
+                300 ms and no assignment interval, a rolling restart stops no partition for more than a second.",
         method: Method::RealBinary { module: "every_client::consumer_groups" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "slow-groups",
+        shows: "On three nodes with default settings and 400 ms a sync, librdkafka's groups of both protocols consume, rebalance and commit.",
+        method: Method::RealBinary { module: "slow_groups" },
         counted: "cases",
         goal: 1,
         round: 1,

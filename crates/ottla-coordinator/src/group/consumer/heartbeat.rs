@@ -8,7 +8,7 @@ use ottla_base::Instant;
 use super::ConsumerGroup;
 use super::members::distinct;
 use crate::partitions::Partitions;
-use crate::record::{ConsumerMember, Progress, STRING_LEN_MAX};
+use crate::record::{ConsumerMember, STRING_LEN_MAX};
 use crate::{ConsumerConfig, Error};
 
 /// The epoch with which a member joins, or joins again after it was fenced.
@@ -17,10 +17,6 @@ pub(crate) const JOIN_EPOCH: i32 = 0;
 pub(crate) const LEAVE_EPOCH: i32 = -1;
 /// The epoch with which a static member stops. Its partitions wait for its successor until its session ends.
 pub(crate) const PAUSE_EPOCH: i32 = -2;
-
-/// The heartbeat interval of a member that waits for partitions, as a share of the usual one, unless the group is large. librdkafka takes
-/// it as the timeout of its next heartbeat, so it has to grow with an interval that was set for a slow network.
-const WAITING_PERCENT: u32 = 40;
 
 /// A ConsumerGroupHeartbeat request. What is `None` has not changed since the member's last one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -161,7 +157,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// The response to a member's heartbeat. A member that waits for partitions is told to ask again soon.
+    /// The response to a member's heartbeat. Its interval is never shortened to speed up a rebalance: librdkafka takes it as the timeout of
+    /// the next heartbeat, whose response may queue behind slow commits.
     ///
     /// The assignment is repeated until the member has confirmed it, because librdkafka does not ask for it after a timeout. A new
     /// coordinator does not know what was confirmed, and repeats it to every member for the length of a session.
@@ -173,13 +170,14 @@ impl ConsumerGroup {
         now: Instant,
     ) -> ConsumerReply {
         let current = self.current(&member_id);
-        let usual = config.heartbeat_interval;
-        let is_settled = (current.progress, current.epoch) == (Progress::Stable, self.group_epoch().epoch);
-        let heartbeat_interval =
-            if is_settled { usual } else { self.pace().clamp(usual * WAITING_PERCENT / 100, usual) };
         let is_unconfirmed = self.unconfirmed.contains_key(&member_id) || !current.revoking.is_empty();
         let is_new_here = self.loaded_at.is_some_and(|loaded_at| now < loaded_at + config.session_timeout);
         let assignment = (is_told || is_unconfirmed || is_new_here).then(|| current.assigned.keys().copied().collect());
-        ConsumerReply { member_id, member_epoch: current.epoch, heartbeat_interval, assignment }
+        ConsumerReply {
+            member_id,
+            member_epoch: current.epoch,
+            heartbeat_interval: config.heartbeat_interval,
+            assignment,
+        }
     }
 }

@@ -54,7 +54,11 @@ impl ConsumerGroup {
         }
         let member = Arc::new(member);
         memory.check([member.bytes(member_id)], known.map_or(0, |(id, known)| known.bytes(id)))?;
-        let is_alike = known.is_some_and(|(_, known)| wishes(known) == wishes(&member));
+        let newcomer = ConsumerMember::default();
+        let before = known.map_or(&newcomer, |(_, known)| known);
+        // A new expression raises the epoch once its topics are known.
+        let is_alike =
+            wishes(before) == wishes(&member) || (before.topics == member.topics && self.is_unmatched(&member));
         let mut records: Vec<_> = predecessor.into_iter().flat_map(tombstones).collect();
         records.push(ConsumerRecord::Member(member_id.clone(), Some(member)));
         if let Some(predecessor) = predecessor {
@@ -92,9 +96,9 @@ pub(super) fn distinct(names: impl IntoIterator<Item = Arc<str>>) -> Arc<[Arc<st
     names.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// Everything about a member that the target assignment depends on.
-fn wishes(member: &ConsumerMember) -> (&[Arc<str>], [Option<&str>; 3]) {
-    (&member.topics, [&member.expression, &member.rack_id, &member.assignor].map(Option::as_deref))
+/// Everything about a member that calls for a new target assignment. As in Kafka, its assignor only counts in the next one.
+fn wishes(member: &ConsumerMember) -> (&[Arc<str>], [Option<&str>; 2]) {
+    (&member.topics, [&member.expression, &member.rack_id].map(Option::as_deref))
 }
 
 fn tombstones(member_id: &Arc<str>) -> [ConsumerRecord; 3] {

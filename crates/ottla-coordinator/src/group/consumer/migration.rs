@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
-use ottla_base::Timestamp;
+use ottla_base::{PartitionIndex, Timestamp};
 
 use super::ConsumerGroup;
 use super::members::distinct;
+use super::target::hash_topics;
 use crate::group::classic::{CONSUMER, ClassicGroup};
 use crate::partitions::Partitions;
 use crate::record::embedded::{Assignment, Subscription};
@@ -14,7 +15,7 @@ use crate::record::{
     ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, GroupMetadata, MemberMetadata,
     TargetEpoch,
 };
-use crate::{ConsumerConfig, Error, Protocol, Topics};
+use crate::{ConsumerConfig, Error, GroupState, Protocol, Topics};
 
 /// The assignors that come with clients. A member does not miss what they may add to its assignment.
 const STANDARD_PROTOCOLS: [&str; 4] = ["range", "roundrobin", "sticky", "cooperative-sticky"];
@@ -60,8 +61,16 @@ pub(crate) fn upgrade(
     decoded.iter_mut().for_each(|(_, assigned, ..)| assigned.retain(|partition| taken.insert(*partition)));
     let member_epoch = if decoded.is_empty() { 0 } else { classic.generation_id() };
     let epoch = member_epoch.max(1);
+    // With the hash of no topics, the first heartbeat brings a new assignment. A stable group that reads all its topics needs none.
+    let names = distinct(decoded.iter().flat_map(|(.., member)| member.topics.iter().cloned()));
+    let subscribed = names.iter().filter_map(|name| topics.find(name));
+    let all: Partitions =
+        subscribed.flat_map(|(id, count)| (0..count).map(move |it| (id, PartitionIndex(it)))).collect();
+    let has_racks = decoded.iter().any(|(.., member)| member.rack_id.is_some());
+    let is_assigned = classic.state() == GroupState::Stable && taken == all;
+    let topics_hash = if is_assigned { hash_topics(topics, names.iter(), has_racks) } else { 0 };
     let mut records = vec![
-        ConsumerRecord::GroupEpoch(Some(GroupEpoch { epoch, topics_hash: 0 })),
+        ConsumerRecord::GroupEpoch(Some(GroupEpoch { epoch, topics_hash })),
         ConsumerRecord::TargetEpoch(Some(TargetEpoch { epoch, timestamp: now })),
     ];
     for (member_id, mut held, owned, member) in decoded {

@@ -22,6 +22,7 @@ impl ConsumerGroup {
         &mut self,
         member_id: &Arc<str>,
         owned: Option<&Partitions>,
+        topics: &dyn Topics,
         now: Instant,
     ) -> bool {
         match owned {
@@ -29,7 +30,10 @@ impl ConsumerGroup {
             Some(_) => _ = self.unconfirmed.entry(member_id.clone()).or_insert(now + CONFIRMATION_TIMEOUT),
             None => {}
         }
-        let is_to_lose = || self.current(member_id).assigned.keys().any(|it| !self.target(member_id).contains(it));
+        let is_to_lose = || {
+            let target = self.subscribed_target(member_id, topics);
+            self.current(member_id).assigned.keys().any(|it| !target.contains(it))
+        };
         self.unconfirmed.get(member_id).is_some_and(|until| now < *until) && is_to_lose()
     }
 
@@ -55,10 +59,11 @@ impl ConsumerGroup {
     ) -> Option<(CurrentAssignment, bool)> {
         let (current, epoch) = (self.current(member_id), self.assignment_epoch());
         let reads_any = |held: &Held| held.keys().any(|partition| owned.is_none_or(|owned| owned.contains(partition)));
-        if (current.progress == Progress::Stable && current.epoch == epoch) || reads_any(&current.revoking) {
+        let has_arrived = current.progress == Progress::Stable && current.epoch == epoch;
+        if (has_arrived && !self.may_target_be_outdated(member_id)) || reads_any(&current.revoking) {
             return None;
         }
-        let target = self.target(member_id);
+        let target = self.subscribed_target(member_id, topics);
         let (mut assigned, mut revoking): (Held, Held) =
             current.assigned.iter().partition(|(it, _)| target.contains(it));
         if self.unconfirmed.contains_key(member_id) {

@@ -1,5 +1,6 @@
 //! The topics of a group, and the target assignment that follows from them.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use ottla_base::{Instant, PartitionIndex, TopicId};
 use super::ConsumerGroup;
 use super::index::Indexed;
 use crate::assignor::{self, Assignor};
+use crate::partitions::Partitions;
 use crate::record::{ConsumerMember, ConsumerRecord, GroupEpoch, ResolvedExpression, TargetEpoch};
 use crate::{ConsumerConfig, Error, MemberMemory, Now, Topics};
 
@@ -17,9 +19,9 @@ use crate::{ConsumerConfig, Error, MemberMemory, Now, Topics};
 const MATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 impl ConsumerGroup {
-    /// A time that grows with the group, and spaces what is to happen soon, so that it costs a large group no more than a small one.
-    pub(super) fn pace(&self) -> Duration {
-        Duration::from_millis(self.recorded.members.len() as u64)
+    /// True if the member has a regular expression whose topics are not known yet.
+    pub(crate) fn is_unmatched(&self, member: &ConsumerMember) -> bool {
+        member.expression.as_ref().is_some_and(|expression| !self.recorded.expressions.contains_key(expression))
     }
 
     /// The member's regular expression, if it may match other topics than are recorded and it is time to look.
@@ -47,11 +49,16 @@ impl ConsumerGroup {
         if known.is_some_and(|known| known.topics == names) {
             return Ok(Vec::new());
         }
+        // A new expression that matches nothing changes the assignment only if its members have partitions from before.
+        let has_target = |(member_id, member): (&Arc<str>, &Arc<ConsumerMember>)| {
+            member.expression.as_ref() == Some(expression) && !self.target(member_id).is_empty()
+        };
+        let is_change = known.is_some() || !names.is_empty() || self.recorded.members.iter().any(has_target);
         let resolved =
             ResolvedExpression { topics: names, metadata_offset: topics.metadata_offset(), timestamp: now.wall };
         memory.check([resolved.bytes(expression)], known.map_or(0, |known| known.bytes(expression)))?;
-        let epoch = ConsumerRecord::GroupEpoch(Some(self.unassigned_epoch()));
-        Ok(vec![ConsumerRecord::Expression(expression.clone(), Some(resolved)), epoch])
+        let epoch = is_change.then(|| ConsumerRecord::GroupEpoch(Some(self.next_epoch())));
+        Ok([ConsumerRecord::Expression(expression.clone(), Some(resolved))].into_iter().chain(epoch).collect())
     }
 
     /// Notes that the records of [`ConsumerGroup::decide_expression`] are applied.
@@ -71,17 +78,12 @@ impl ConsumerGroup {
     }
 
     /// The record that calls for a new assignment, if a subscribed topic has been created, grown, moved to other racks or deleted.
-    pub(crate) fn decide_topics(&self, topics: &dyn Topics) -> Option<ConsumerRecord> {
-        let mut hash = Hash::default();
-        for (topic_id, partition_count) in self.index.topics.keys().filter_map(|name| topics.find(name)) {
-            hash.add(&topic_id.0.0);
-            for racks in self.racks(topics, topic_id, partition_count) {
-                racks.iter().for_each(|rack| hash.add(rack.as_bytes()));
-                hash.add(&[]);
-            }
-        }
-        let changed = GroupEpoch { topics_hash: hash.0, ..self.unassigned_epoch() };
-        (hash.0 != self.group_epoch().topics_hash).then_some(ConsumerRecord::GroupEpoch(Some(changed)))
+    /// `epoch_before` is the group epoch at the beginning of the operation, which raises it only once, as in Kafka.
+    pub(crate) fn decide_topics(&self, topics: &dyn Topics, epoch_before: Option<i32>) -> Option<ConsumerRecord> {
+        let topics_hash = hash_topics(topics, self.index.topics.keys(), self.index.racked_count > 0);
+        let is_raised = self.is_assignment_stale() && Some(self.group_epoch().epoch) != epoch_before;
+        let changed = GroupEpoch { topics_hash, ..if is_raised { self.group_epoch() } else { self.next_epoch() } };
+        (topics_hash != self.group_epoch().topics_hash).then_some(ConsumerRecord::GroupEpoch(Some(changed)))
     }
 
     /// Notes that the record of [`ConsumerGroup::decide_topics`] is applied.
@@ -89,28 +91,13 @@ impl ConsumerGroup {
         self.checked_at = Some(topics.metadata_offset());
     }
 
-    /// A group epoch for which no assignment has been computed.
-    fn unassigned_epoch(&self) -> GroupEpoch {
-        if self.is_assignment_stale() { self.group_epoch() } else { self.next_epoch() }
-    }
-
-    /// The racks of each partition of a topic, as far as they matter to the group.
-    fn racks(&self, topics: &dyn Topics, topic_id: TopicId, count: i32) -> impl Iterator<Item = BTreeSet<String>> {
-        let do_matter = self.index.racked_count > 0;
-        (0..count)
-            .map(move |index| if do_matter { topics.racks((topic_id, PartitionIndex(index))) } else { BTreeSet::new() })
-    }
-
-    /// Returns true if a target assignment is to be computed now, and notes the attempt.
-    ///
-    /// Members that join share one assignment in each `consumer.assignment.interval.ms`. Partitions that may have lost their reader do not
-    /// wait that long.
+    /// Returns true if a target assignment is to be computed now, and notes the attempt. All changes within one
+    /// `consumer.assignment.interval.ms` share an assignment.
     pub(crate) fn begin_assignment(&mut self, config: &ConsumerConfig, now: Instant) -> bool {
-        let interval =
-            if self.is_urgent { config.assignment_interval.min(self.pace()) } else { config.assignment_interval };
-        let is_due = self.is_assignment_stale() && self.assigned_at.is_none_or(|at| now >= at + interval);
+        let is_due =
+            self.is_assignment_stale() && self.assigned_at.is_none_or(|at| now >= at + config.assignment_interval);
         if is_due {
-            (self.assigned_at, self.is_urgent) = (Some(now), false);
+            self.assigned_at = Some(now);
         }
         is_due
     }
@@ -136,7 +123,8 @@ impl ConsumerGroup {
         }
         let topic = |(name, subscribers)| {
             let (topic_id, count) = topics.find(name)?;
-            Some(assignor::Topic { topic_id, racks: self.racks(topics, topic_id, count).collect(), subscribers })
+            let racks = racks(topics, topic_id, count, self.index.racked_count > 0).collect();
+            Some(assignor::Topic { topic_id, racks, subscribers })
         };
         let subscribed: Vec<_> = subscribers.into_iter().filter_map(topic).collect();
         let candidates =
@@ -152,6 +140,21 @@ impl ConsumerGroup {
         Ok(records.chain([ConsumerRecord::TargetEpoch(Some(epoch))]).collect())
     }
 
+    /// The member's target, without the topics that it has ceased to subscribe to since that was computed.
+    pub(super) fn subscribed_target(&self, member_id: &str, topics: &dyn Topics) -> Cow<'_, Partitions> {
+        let target = self.target(member_id);
+        let Some(member) = self.member(member_id).filter(|_| self.may_target_be_outdated(member_id)) else {
+            return Cow::Borrowed(target);
+        };
+        let subscribed: BTreeSet<_> = self.topics_of(member).filter_map(|name| Some(topics.find(name)?.0)).collect();
+        Cow::Owned(target.iter().filter(|(topic_id, _)| subscribed.contains(topic_id)).copied().collect())
+    }
+
+    /// True if the target assignment may be older than the member's subscription.
+    pub(super) fn may_target_be_outdated(&self, member_id: &str) -> bool {
+        self.is_assignment_stale() || self.member(member_id).is_some_and(|member| self.is_unmatched(member))
+    }
+
     /// The names of a member's topics. Some may come twice.
     fn topics_of<'a>(&'a self, member: &'a ConsumerMember) -> impl Iterator<Item = &'a str> {
         let resolved = member.expression.as_ref().and_then(|expression| self.recorded.expressions.get(expression));
@@ -165,6 +168,34 @@ impl ConsumerGroup {
         };
         config.assignors.iter().copied().min_by_key(|assignor| Reverse(votes(assignor))).unwrap_or(Assignor::Uniform)
     }
+}
+
+/// The hash of the topics that exist among `names`, which are in ascending order.
+pub(super) fn hash_topics<'a>(
+    topics: &dyn Topics,
+    names: impl Iterator<Item = &'a Arc<str>>,
+    do_racks_matter: bool,
+) -> i64 {
+    let mut hash = Hash::default();
+    for (topic_id, partition_count) in names.filter_map(|name| topics.find(name)) {
+        hash.add(&topic_id.0.0);
+        for racks in racks(topics, topic_id, partition_count, do_racks_matter) {
+            racks.iter().for_each(|rack| hash.add(rack.as_bytes()));
+            hash.add(&[]);
+        }
+    }
+    hash.0
+}
+
+/// The racks of each partition of a topic. They matter to a group only if a member has a rack.
+fn racks(
+    topics: &dyn Topics,
+    topic_id: TopicId,
+    count: i32,
+    do_matter: bool,
+) -> impl Iterator<Item = BTreeSet<String>> {
+    (0..count)
+        .map(move |index| if do_matter { topics.racks((topic_id, PartitionIndex(index))) } else { BTreeSet::new() })
 }
 
 /// A hash in the manner of FNV-1a, which is the same on every node and in every version. It is 0 for nothing.

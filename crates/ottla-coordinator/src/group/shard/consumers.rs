@@ -94,7 +94,7 @@ impl<W: PartitionWriter> GroupShard<W> {
                 member_id => member_id.into(),
             };
             steps.put_member(&member_id, member)?;
-            steps.assign()?;
+            steps.assign(&member_id)?;
             steps.reconcile(&member_id, Some(&owned), None)?;
             steps.group_mut().time_rebalance(&member_id, Some(now.monotonic));
             Ok(steps.group().joined(member_id, request))
@@ -120,7 +120,7 @@ impl<W: PartitionWriter> GroupShard<W> {
             if steps.downgrade() {
                 return Err(Error::RebalanceInProgress);
             }
-            steps.assign()?;
+            steps.assign(member_id)?;
             steps.group_mut().call_to_join(member_id, now.monotonic)
         })
     }
@@ -150,7 +150,11 @@ fn heartbeat<W: PartitionWriter>(
     match request.member_epoch {
         LEAVE_EPOCH => steps.remove(std::slice::from_ref(&member_id))?,
         PAUSE_EPOCH => steps.pause(&member_id)?,
-        _ => return stay(steps, member_id, request, may_describe),
+        _ => {
+            let reply = stay(steps, member_id, request)?;
+            // Kafka matches in the background, so members hear of the result with their next heartbeat.
+            return steps.match_expression(&reply.member_id, may_describe).map(|()| reply);
+        }
     }
     Ok(ConsumerReply {
         member_id,
@@ -165,14 +169,12 @@ fn stay<W: PartitionWriter>(
     steps: &mut Steps<'_, W>,
     member_id: Arc<str>,
     request: &ConsumerHeartbeat,
-    may_describe: &dyn Fn(&str) -> bool,
 ) -> Result<ConsumerReply, Error> {
     let (owned, now) = (request.owned.as_ref(), steps.now.monotonic);
     steps.put_member(&member_id, request.member(steps.group().member(&member_id).map(Arc::as_ref)))?;
-    steps.match_expression(&member_id, may_describe)?;
-    steps.assign()?;
+    steps.assign(&member_id)?;
     let named_epoch = Some(request.member_epoch).filter(|epoch| *epoch != JOIN_EPOCH);
-    if named_epoch.is_some() && steps.group_mut().awaits_confirmation(&member_id, owned, now) {
+    if named_epoch.is_some() && steps.awaits_confirmation(&member_id, owned) {
         return Ok(steps.group().reply(member_id, true, &steps.config, now));
     }
     let has_missed_response = steps.group().check_epoch(&member_id, request.member_epoch).is_err();

@@ -19,12 +19,15 @@ pub(super) struct Steps<'a, W> {
     pub(super) config: ConsumerConfig,
     pub(super) topics: Box<dyn Topics>,
     pub(super) now: Now,
+    /// The group epoch at the beginning, if there was a consumer group.
+    epoch_before: Option<i32>,
 }
 
 impl<'a, W: PartitionWriter> Steps<'a, W> {
     pub(super) fn new(shard: &'a mut GroupShard<W>, group_id: &'a str, now: Now) -> Steps<'a, W> {
         let (config, topics) = (shard.config.cluster.consumer_config(group_id), shard.config.cluster.topics());
-        Steps { shard, group_id, config, topics, now }
+        let epoch_before = shard.consumer_group(group_id).ok().map(|group| group.group_epoch().epoch);
+        Steps { shard, group_id, config, topics, now, epoch_before }
     }
 
     /// Runs `operation` on a consumer group that exists.
@@ -99,12 +102,15 @@ impl<'a, W: PartitionWriter> Steps<'a, W> {
             now,
         )?)?;
         self.change(|group, _, topics| group.on_matched(expression, topics, now.monotonic));
-        Ok(())
+        self.check_topics()
     }
 
-    /// Computes a new target assignment, if the members or their topics have changed and it is time.
-    pub(super) fn assign(&mut self) -> Result<(), Error> {
-        self.check_topics()?;
+    /// Computes a new target assignment, if the members or their topics have changed and it is time. `member_id` has sent the request.
+    pub(super) fn assign(&mut self, member_id: &str) -> Result<(), Error> {
+        // The topics of a new expression are not known before `match_expression`, which then checks them all.
+        if !self.group().member(member_id).is_some_and(|member| self.group().is_unmatched(member)) {
+            self.check_topics()?;
+        }
         let now = self.now;
         if !self.change(|group, config, _| group.begin_assignment(config, now.monotonic)) {
             return Ok(());
@@ -120,10 +126,16 @@ impl<'a, W: PartitionWriter> Steps<'a, W> {
     fn check_topics(&mut self) -> Result<(), Error> {
         if self.group().are_topics_unchecked(&*self.topics) {
             self.append_in_parts(self.group().decide_unused_expressions())?;
-            self.append(self.group().decide_topics(&*self.topics).into_iter().collect())?;
+            self.append(self.group().decide_topics(&*self.topics, self.epoch_before).into_iter().collect())?;
             self.change(|group, _, topics| group.on_topics_checked(topics));
         }
         Ok(())
+    }
+
+    /// Returns true if the member is to lose partitions, and has to confirm its assignment first.
+    pub(super) fn awaits_confirmation(&mut self, member_id: &Arc<str>, owned: Option<&Partitions>) -> bool {
+        let now = self.now.monotonic;
+        self.change(|group, _, topics| group.awaits_confirmation(member_id, owned, topics, now))
     }
 
     /// Takes a member as far towards its target as it can go. Returns true if the partitions that it may read have changed.

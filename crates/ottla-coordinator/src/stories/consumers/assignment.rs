@@ -1,7 +1,5 @@
 //! The target assignment follows the topics, the subscriptions and the racks.
 
-use std::time::Duration;
-
 use super::{World, beat, join};
 use crate::testing::seconds;
 use crate::{Assignor, ConsumerHeartbeat, Partitions};
@@ -39,34 +37,54 @@ fn a_topic_that_is_created_grown_and_made_again_is_assigned_anew() {
 fn an_expression_stands_for_the_topics_that_match_and_may_be_described() {
     let mut world = World::new();
     world.cluster.put("orders-secret", 1);
-    assert_eq!(world.told(&matching("orders.*", join("a"))), (2, Some(vec![0, 1, 2, 3])));
+    assert_eq!(world.told(&matching("orders.*", join("a"))), (1, Some(vec![])));
+    assert_eq!(world.told(&beat("a", 1)), (2, Some(vec![0, 1, 2, 3])));
     world.cluster.put("orders-eu", 1);
     world.cluster.put("payments", 1);
     world.coordinator.advance(seconds(1));
-    assert_eq!(world.told(&beat("a", 2)).0, 3);
+    assert_eq!([world.told(&beat("a", 2)).0, world.told(&beat("a", 2)).0], [2, 3]);
     assert_eq!(target_topics(&world), ["orders", "orders-eu"]);
 
     let mut world = world.fail_over();
     assert_eq!(world.told(&beat("a", 3)).0, 3);
     world.told(&matching("pay.*", beat("a", 3)));
+    world.told(&beat("a", 3));
     assert_eq!(target_topics(&world), ["payments"]);
     world.told(&matching("", beat("a", 3)));
     assert_eq!(target_topics(&world), [""; 0]);
 }
 
 #[test]
-fn members_that_join_share_an_assignment_and_one_that_leaves_does_not_wait_for_it() {
+fn a_member_whose_new_expression_matches_nothing_leaves_its_partitions_to_the_others() {
+    let mut world = World::new();
+    world.pair(&join("a"), &join("b"));
+    world.told(&matching("orders.*", beat("b", 3)));
+    world.told(&beat("b", 3));
+    assert_eq!(world.describe().members[1].target[0].indexes, [2, 3]);
+    world.told(&matching("nothing.*", world.owning("b", 3, &[])));
+    assert_eq!(world.told(&beat("a", 3)).1, Some(vec![0, 1, 2, 3]));
+}
+
+#[test]
+fn changes_within_the_assignment_interval_share_an_assignment() {
     let mut world = World::new();
     world.cluster.configure(|config| config.assignment_interval = seconds(1));
     assert_eq!(world.told(&join("a")), (2, Some(vec![0, 1, 2, 3])));
     assert_eq!([world.told(&join("b")), world.told(&join("c"))], [(2, Some(vec![])), (2, Some(vec![]))]);
-    assert_eq!(world.listed(), Some(("consumer", "Assigning")));
-    world.coordinator.advance(seconds(1));
-    assert_eq!(world.told(&beat("b", 2)), (4, None));
-
     world.told(&beat("a", -1));
-    world.coordinator.advance(Duration::from_millis(2));
-    assert_eq!(world.told(&beat("b", 4)).1.map(|indexes| indexes.len()), Some(2));
+    assert_eq!((world.told(&beat("b", 2)), world.listed()), ((2, None), Some(("consumer", "Assigning"))));
+    world.coordinator.advance(seconds(1));
+    assert_eq!(world.told(&beat("b", 2)), (5, Some(vec![0, 1])));
+}
+
+#[test]
+fn a_member_gives_up_a_topic_that_it_has_left_without_waiting_for_an_assignment() {
+    let mut world = World::new();
+    world.cluster.configure(|config| config.assignment_interval = seconds(1));
+    world.told(&join("a"));
+    let leaving = ConsumerHeartbeat { topics: Some(Vec::new()), ..world.owning("a", 2, &[0, 1, 2, 3]) };
+    assert_eq!(world.told(&leaving), (2, Some(vec![])));
+    assert_eq!(world.told(&world.owning("a", 2, &[])), (2, None));
 }
 
 #[test]

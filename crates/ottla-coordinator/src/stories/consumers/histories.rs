@@ -1,5 +1,5 @@
-//! Histories that a seed draws: members of both protocols join, leave, die and lose responses, topics change, appends fail, and the
-//! coordinator loads a log that compaction has thinned out. No partition ever has two readers, and in the end each has one.
+//! Histories that a seed draws: members of both protocols join, leave, die and lose responses, topics and subscriptions change, appends
+//! fail, and the coordinator loads a log that compaction has thinned out. No partition ever has two readers, and in the end each has one.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -83,6 +83,7 @@ impl History {
             10 | 11 => self.reload(),
             12..16 => self.world.coordinator.fail_appends(self.entropy.one_in(6).then_some(AppendError::DiskFull)),
             16..22 => self.advance(Duration::from_millis(self.below(1500) as u64)),
+            22..24 if !self.clients.is_empty() => self.resubscribe(self.below(self.clients.len())),
             _ if !self.clients.is_empty() => self.act(self.below(self.clients.len())),
             _ => {}
         }
@@ -119,6 +120,13 @@ impl History {
             renewed_at: self.world.coordinator.now.monotonic,
             protocol,
         });
+    }
+
+    fn resubscribe(&mut self, at: usize) {
+        let expression = ["", "pay.*", "paym.*"][self.below(3)];
+        if let Protocol::Newer(newer) = &mut self.clients[at].protocol {
+            (newer.request.expression, newer.is_unsure) = (Some(expression.to_owned()), true);
+        }
     }
 
     fn leave(&mut self, client: &Client) {
@@ -285,8 +293,10 @@ impl History {
 
     /// Lets all clients act, until the group is stable as one of `group_type` and every partition of a subscribed topic is read.
     fn converge(&mut self, group_type: &str) {
-        let has_expression =
-            |it: &Client| matches!(&it.protocol, Protocol::Newer(it) if it.request.expression.is_some());
+        let has_expression = |it: &Client| match &it.protocol {
+            Protocol::Newer(newer) => newer.request.expression.as_ref().is_some_and(|it| !it.is_empty()),
+            Protocol::Classic(_) => false,
+        };
         let mut all = self.partitions("orders");
         all.extend(self.partitions("payments").iter().filter(|_| self.clients.iter().any(has_expression)));
         for _ in 0..10 * SESSION.as_secs() {

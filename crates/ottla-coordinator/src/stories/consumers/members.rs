@@ -50,10 +50,10 @@ fn a_member_that_confirms_nothing_is_not_waited_for_long() {
 }
 
 #[test]
-fn a_member_that_waits_is_told_to_ask_again_soon() {
+fn a_member_that_waits_is_told_the_same_interval() {
     let mut world = World::new();
     assert_eq!(world.send(&join("a")).unwrap().heartbeat_interval, HEARTBEAT_INTERVAL);
-    assert_eq!(world.send(&join("b")).unwrap().heartbeat_interval, HEARTBEAT_INTERVAL * 2 / 5);
+    assert_eq!(world.send(&join("b")).unwrap().heartbeat_interval, HEARTBEAT_INTERVAL);
 }
 
 #[test]

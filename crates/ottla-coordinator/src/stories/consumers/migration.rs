@@ -98,13 +98,22 @@ fn a_static_member_changes_its_protocol_and_keeps_its_partitions() {
     let classic = JoinGroup { group_instance_id: Some("desk".to_owned()), ..join_classic("", &[]) };
     world.classic_group(&classic, orders_assignment(&[0, 1, 2, 3]));
     let newer = crate::ConsumerHeartbeat { instance_id: Some("desk".to_owned()), ..join("new") };
-    assert_eq!(world.told(&newer).1, Some(vec![0, 1, 2, 3]));
+    assert_eq!(world.told(&newer), (1, Some(vec![0, 1, 2, 3])));
     assert_eq!(world.describe().members.len(), 1);
     assert_eq!(
         world.coordinator.leave(&[("", Some("desk")), ("gone", None)]),
         Ok(vec![Ok(()), Err(Error::UnknownMember)])
     );
     assert_eq!(world.listed(), Some(("consumer", "Empty")));
+}
+
+#[test]
+fn an_upgrade_assigns_the_partitions_that_the_classic_leader_has_missed() {
+    let mut world = World::new();
+    let classic = JoinGroup { group_instance_id: Some("desk".to_owned()), ..join_classic("", &[]) };
+    world.classic_group(&classic, orders_assignment(&[0, 1]));
+    let newer = crate::ConsumerHeartbeat { instance_id: Some("desk".to_owned()), ..join("new") };
+    assert_eq!(world.told(&newer), (2, Some(vec![0, 1, 2, 3])));
 }
 
 #[test]

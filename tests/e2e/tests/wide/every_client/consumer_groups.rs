@@ -10,7 +10,10 @@ use std::thread;
 use std::time::Duration;
 
 use e2e::config;
-use ottla_protocol::messages::ListGroupsRequest;
+use ottla_protocol::messages::leave_group_request::MemberIdentity;
+use ottla_protocol::messages::{
+    ConsumerGroupDescribeRequest, DeleteGroupsRequest, GroupId, LeaveGroupRequest, ListGroupsRequest,
+};
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, ThreadedProducer};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
@@ -26,6 +29,13 @@ const RECORD_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The longest time for which a rolling restart may stop a partition: from its revocation to the first record that its next owner gets.
 const STOP_MS_MAX: u64 = 1000;
+
+/// The settings for short stops that `docs/groups.md` names, and room for a short session.
+const QUICK_GROUPS: [&str; 3] = [
+    "group.consumer.heartbeat.interval.ms=300",
+    "group.consumer.assignment.interval.ms=0",
+    "group.consumer.min.session.timeout.ms=1",
+];
 
 /// The processes that hold the members, and the one file to which they append their events. An event that a member prints before it calls
 /// the broker comes before any event that another member prints as a result.
@@ -238,7 +248,7 @@ fn write(bootstrap: &str, partition_count: usize, is_done: &AtomicBool) {
 #[test]
 fn a_group_migrates_restarts_and_loses_members_and_no_partition_has_two_owners() {
     let (member_count, partition_count) = if proof::is_proving() { (50, 200) } else { (10, 40) };
-    let broker = Launcher::default().setting("group.consumer.min.session.timeout.ms", 1).start().expect("it starts");
+    let broker = Launcher::default().settings(QUICK_GROUPS).start().expect("it starts");
     let cli = |arguments: &[&str]| OttlaCli::new(broker.bootstrap()).run(arguments, b"").expect("it succeeds");
     let time_sessions =
         |ms: u32| cli(&["config", "alter", "--group", GROUP, "--set", &format!("consumer.session.timeout.ms={ms}")]);
@@ -275,4 +285,27 @@ fn a_group_migrates_restarts_and_loses_members_and_no_partition_has_two_owners()
             "a partition has stopped for {longest_stop_ms} ms"
         );
     });
+}
+
+/// Kafka responds with GROUP_ID_NOT_FOUND, and Ottla with UNKNOWN_MEMBER_ID.
+#[test]
+fn a_member_whose_group_was_deleted_joins_again() {
+    for program in [ClientProgram::ConfluentKafka, ClientProgram::Java] {
+        let broker = Launcher::default().settings(QUICK_GROUPS).start().expect("it starts");
+        OttlaCli::new(broker.bootstrap()).run(&["topic", "create", TOPIC], b"").expect("created");
+        let mut fleet = Fleet::new(&broker, 1);
+        let process = fleet.spawn(program);
+        fleet.join(process, CONSUMER);
+        let (mut client, group_id) = (broker.client().expect("it listens"), GroupId(GROUP.into()));
+        wait::until("the group is deleted between two heartbeats", || {
+            let describe = ConsumerGroupDescribeRequest::default().with_group_ids(vec![group_id.clone()]);
+            let member = client.call(0, &describe).expect("answered").groups.pop()?.members.pop()?;
+            let members = vec![MemberIdentity::default().with_member_id(member.member_id)];
+            let leave = LeaveGroupRequest::default().with_group_id(group_id.clone()).with_members(members);
+            client.call(5, &leave).expect("answered");
+            let delete = DeleteGroupsRequest::default().with_groups_names(vec![group_id.clone()]);
+            (client.call(2, &delete).expect("answered").results[0].error_code == 0).then_some(())
+        });
+        assert_eq!(fleet.stable_type(), CONSUMER);
+    }
 }

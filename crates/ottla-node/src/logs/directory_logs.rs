@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use anyhow::ensure;
 use ottla_base::{Clock, Entropy, Instant, Lane, Offset, TopicId, TopicName, TopicPartition};
@@ -24,6 +25,9 @@ use crate::Environment;
 /// Largest number of new logs that are synced file by file. One sync for all of them would also wait for the other dirty data on the file
 /// system, such as that of another program's build, and delay the topic's first client.
 const SYNCED_ONE_BY_ONE_MAX: usize = 64;
+
+/// Time of one sync from which on the remaining files are synced together: each would take as long.
+const SLOW_SYNC: Duration = Duration::from_millis(25);
 
 /// The logs of one log directory, with their checkpoints and the files that wait to be removed. Methods that use the disk block: they are
 /// for workers.
@@ -355,7 +359,7 @@ impl DirectoryLogs {
     }
 
     /// Carries out the flush plans of partitions and returns the partitions. With `at_once`, one sync of the whole file system does that,
-    /// if the system has such a call.
+    /// if the system has such a call. So it does on a slow disk.
     fn flush(&self, plans: Vec<(Arc<Partition>, FlushPlan)>, at_once: bool) -> disk::Result<Vec<Arc<Partition>>> {
         if plans.is_empty() {
             return Ok(Vec::new());
@@ -363,10 +367,13 @@ impl DirectoryLogs {
         let files: Vec<_> = plans.iter().flat_map(|(_, plan)| &plan.files).cloned().collect();
         let directories: BTreeSet<_> = plans.iter().flat_map(|(_, plan)| &plan.directories).cloned().collect();
         let (disk, directories) = (&**self.directory.disk(), Vec::from_iter(directories));
-        if at_once {
-            sync_together(disk, &**self.directory.file_system(), &files, &directories)?;
+        let (first, rest) = files.split_at(usize::from(!at_once).min(files.len()));
+        let began_at = self.clock.now();
+        sync_each(disk, first, &[])?;
+        if at_once || (rest.len() > 1 && self.clock.now().since(began_at) >= SLOW_SYNC) {
+            sync_together(disk, &**self.directory.file_system(), rest, &directories)?;
         } else {
-            sync_each(disk, &files, &directories)?;
+            sync_each(disk, rest, &directories)?;
         }
         let flushed = |(partition, plan): (Arc<Partition>, FlushPlan)| {
             partition.with_log(|log| log.on_flushed(plan.ticket));

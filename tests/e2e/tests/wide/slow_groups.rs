@@ -131,9 +131,6 @@ fn groups_of_both_protocols_consume_rebalance_and_commit_at_400_ms_a_sync() {
         let create = ["topic", "create", topic, "--partitions", &PARTITIONS.to_string(), "--replication-factor", "3"];
         cli.run(&create, b"").expect("created");
     }
-    // The topic of the offsets is created while the disks are fast.
-    cli.run(&["consume", LOAD, "--group", "first", "--exit"], b"").expect("read");
-    cluster.wait_until_in_sync("__consumer_offsets");
     let _slow: Vec<_> = cluster.ids().map(|id| SlowDisk::of(cluster.node(id).pid())).collect();
     wait::until("the disks are slow", || {
         let sent = wait::now();

@@ -26,6 +26,7 @@ use crate::configs::Loggers;
 use crate::coordinators::Coordinators;
 use crate::error::Failure;
 use crate::fetch::{FetchSessions, RecordLoader};
+use crate::known_brokers::KnownBrokers;
 use crate::lost_leaders::LostLeaders;
 use crate::move_queue::MoveQueue;
 use crate::producer_ids::ProducerIds;
@@ -47,6 +48,7 @@ pub struct Broker {
     request_errors: RequestErrors,
     record_loader: Arc<RecordLoader>,
     fetch_sessions: FetchSessions,
+    known_brokers: KnownBrokers,
     auto_creation: AutoCreation,
     quotas: Quotas,
     telemetry: Telemetry,
@@ -149,6 +151,7 @@ impl Broker {
         Broker {
             producer_ids,
             quotas,
+            known_brokers: KnownBrokers::default(),
             auto_creation: AutoCreation::new(parts.scope.clone()),
             telemetry: Telemetry::default(),
             links: BrokerLinks::new(&parts.to_brokers, &parts.scope),
@@ -224,6 +227,11 @@ impl Broker {
         let (image, own) = (self.image(), self.settings().inter_broker_listener()?);
         let listener = image.brokers.get(broker_id)?.listener(&own.listener)?;
         Some(Endpoint::new(&listener.host, listener.port))
+    }
+
+    /// The brokers that clients know.
+    pub(crate) fn known_brokers(&self) -> &KnownBrokers {
+        &self.known_brokers
     }
 
     /// The state of the creation of topics that clients ask about.

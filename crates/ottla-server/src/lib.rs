@@ -10,7 +10,7 @@
 //! - `coordinators/`: [`Coordinators`], which hosts the coordinators of this node. `groups/`, `transactions/`: their two kinds.
 //! - `quotas/`: [`Quotas`], which slow down clients that take too much. `telemetry/`: [`Telemetry`], the metrics that clients push.
 //! - `request_times.rs`: [`RequestTimes`], durations by API. `request_errors.rs`: [`RequestErrors`], error counts by API.
-//! - `endpoints.rs`: the endpoints of brokers as one client sees them.
+//! - `endpoints.rs`: the endpoints of brokers as one client sees them. `known_brokers.rs`: the brokers that clients know.
 //! - `error.rs`: maps every cause to one of Kafka's error codes. `wire.rs`: converts names and ids to those in messages and back.
 //!
 //! **Architecture invariant:** server knows no segment and no index, and keeps no state that must survive a restart.
@@ -29,6 +29,7 @@ mod error;
 mod fetch;
 mod groups;
 mod internal_topics;
+mod known_brokers;
 mod lost_leaders;
 mod move_queue;
 mod producer_ids;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId};
 use ottla_metadata::{
-    AlterConfigs, ConfigChange, ConfigResource, FenceBroker, METADATA_FEATURE, ResourceChange, TRANSACTION_FEATURE,
-    UnregisterBroker,
+    AlterConfigs, ConfigChange, ConfigResource, FenceBroker, METADATA_FEATURE, ResourceChange, ShutDownBroker,
+    TRANSACTION_FEATURE, UnregisterBroker,
 };
 use ottla_net::timer;
 use ottla_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
@@ -384,21 +384,24 @@ fn a_single_node_has_nothing_to_move_and_stays_what_it_is() {
     });
 }
 
-/// Admin clients ask every listed broker for its groups, and fail if one is gone.
 #[test]
-fn a_fenced_broker_is_listed_only_for_requests_that_came_before() {
+fn metadata_lists_a_crashed_broker_for_a_moment_and_a_stopped_one_no_more() {
     run(async {
         let cluster = Cluster::of_three().await;
-        cluster.create("t", 1, &[3, 1]).await;
         let listed = async || {
             let metadata = cluster.broker.call(12, MetadataRequest::default().with_topics(None)).await;
-            let brokers: Vec<_> = metadata.brokers.iter().map(|broker| broker.node_id.0).collect();
-            (brokers, metadata.topics[0].partitions[0].leader_id.0)
+            metadata.brokers.iter().map(|broker| broker.node_id.0).collect::<Vec<_>>()
         };
-        assert_eq!(listed().await, (vec![1, 2, 3], 3));
-        cluster.broker.lose_leader(BrokerId(3));
-        assert_eq!(tokio::join!(listed(), cluster.fence(3)).0, (vec![1, 2, 3], 1));
-        assert_eq!(listed().await, (vec![1, 2], 1));
+        assert_eq!(listed().await, [1, 2, 3]);
+        let stop = ShutDownBroker { broker_id: BrokerId(2), broker_epoch: cluster.epochs[&2] };
+        cluster.broker.decide(stop).await.expect("it is registered");
+        cluster.fence(2).await;
+        cluster.fence(3).await;
+        assert_eq!(listed().await, [1, 3]);
+        timer::sleep(Duration::from_secs(9)).await;
+        assert_eq!(listed().await, [1, 3]);
+        timer::sleep(Duration::from_secs(1)).await;
+        assert_eq!(listed().await, [1]);
     });
 }
 

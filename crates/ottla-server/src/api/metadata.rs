@@ -60,9 +60,8 @@ struct Query {
     topics: RequestedTopics,
     /// The missing topics that the client would create and may not.
     forbidden: BTreeSet<String>,
-    /// The brokers that were unfenced when the request arrived, if it has waited for the successor of a leader. The response has them, as
-    /// Kafka's would. If a broker vanishes in the response that names the next leaders, librdkafka takes another second to find those.
-    unfenced_at_arrival: BTreeSet<BrokerId>,
+    /// The fenced brokers that the response has all the same.
+    departed: BTreeSet<BrokerId>,
     cluster_operations: bool,
     topic_operations: bool,
 }
@@ -77,7 +76,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: MetadataRequest) -> Out
         rights: call.rights.clone(),
         topics,
         forbidden: BTreeSet::new(),
-        unfenced_at_arrival: BTreeSet::new(),
+        departed: broker.known_brokers().departed(timer::now(), &image),
         cluster_operations: request.include_cluster_authorized_operations,
         topic_operations: request.include_topic_authorized_operations,
     };
@@ -115,12 +114,13 @@ fn respond_with_live_leaders(
     let Some(verdict) = broker.lost_leaders().wait_for_verdict(&mut leaders, broker.published()) else {
         return Outcome::Done(response);
     };
-    query.unfenced_at_arrival = image.brokers.unfenced().map(|broker| broker.broker_id).collect();
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::LaterAlone(Box::pin(async move {
         let _memory = memory;
         verdict.await;
-        query.response(&broker.image(), &BTreeMap::new())
+        let image = broker.image();
+        query.departed = broker.known_brokers().departed(timer::now(), &image);
+        query.response(&image, &BTreeMap::new())
     }))
 }
 
@@ -194,7 +194,7 @@ impl Query {
     }
 
     fn brokers(&self, image: &Image) -> Vec<MetadataResponseBroker> {
-        let known = image.brokers.iter().filter(|it| !it.fenced || self.unfenced_at_arrival.contains(&it.broker_id));
+        let known = image.brokers.iter().filter(|it| !it.fenced || self.departed.contains(&it.broker_id));
         let reachable = known.filter_map(|broker| {
             let endpoint = self.view.endpoints.endpoint(broker)?;
             let response = MetadataResponseBroker::default()

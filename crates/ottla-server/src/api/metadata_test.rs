@@ -87,7 +87,7 @@ fn query(version: i16, topics: RequestedTopics) -> Query {
         rights: Rights::UNLIMITED,
         topics,
         forbidden: BTreeSet::new(),
-        unfenced_at_arrival: BTreeSet::new(),
+        departed: BTreeSet::new(),
         cluster_operations: false,
         topic_operations: false,
     }

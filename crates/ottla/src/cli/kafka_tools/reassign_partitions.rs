@@ -245,7 +245,7 @@ impl ReassignPartitions {
         }
         let brokers = Vec::from_iter(survey.running());
         let topics = Vec::from_iter(wanted.iter().map(|partition| &*partition.topic).collect::<BTreeSet<_>>());
-        throttle::set_rates(session, &survey, None).await?;
+        throttle::remove_rates(session, &survey).await?;
         throttle::set_directory_rate(session, survey.running(), None).await?;
         throttle::remove_lists(session, &topics).await?;
         print(&format!("Clearing broker-level throttles on broker{} {}\n", plural(brokers.len()), list(&brokers)))?;

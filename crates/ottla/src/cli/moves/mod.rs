@@ -26,6 +26,7 @@ pub(super) use self::proposal::propose;
 use self::sizes::Sizes;
 use self::summary::Summary;
 pub(super) use self::survey::Survey;
+use self::throttle::Throttle;
 use super::confirm::confirm;
 use super::connect::Session;
 use super::output::{Output, counted, note, write_to_stdout};
@@ -100,10 +101,10 @@ impl Moving {
         if let Goal::Drain(brokers) = goal {
             cordon::set(session, survey, brokers).await;
         }
-        let outcomes = begin(session, survey, &moves, self.throttle).await?;
+        let (outcomes, throttle) = begin(session, survey, &moves, self.throttle).await?;
         let refused: Vec<_> = outcomes.iter().filter_map(|(name, refusal)| Some((name, refusal.as_ref()?))).collect();
         refused.iter().for_each(|(name, refusal)| note(format_args!("{name}: {refusal}")));
-        finish(session, &moves, &outcomes, self.throttle).await?;
+        finish(session, &moves, &outcomes, throttle).await?;
         if !refused.is_empty() {
             bail!("the cluster has refused to move {}", counted(refused.len(), "partition", "partitions"));
         }
@@ -137,17 +138,18 @@ pub(super) async fn begin(
     survey: &Survey,
     moves: &[Move],
     rate: Option<u64>,
-) -> anyhow::Result<Outcomes> {
-    if let Some(rate) = rate {
-        throttle::set(session, survey, moves, rate).await?;
-    }
+) -> anyhow::Result<(Outcomes, Option<Throttle>)> {
+    let throttle = match rate {
+        Some(rate) => Some(throttle::set(session, survey, moves, rate).await?),
+        None => None,
+    };
     let (under_way, new): (Vec<_>, Vec<_>) = moves.iter().partition(|it| it.under_way);
     let mut outcomes: Outcomes = under_way.iter().map(|it| (it.name.clone(), None)).collect();
     for moves in new.chunks(REQUEST_ITEMS_MAX) {
         outcomes
             .extend(reassign(session, moves.iter().map(|it| (it.name.clone(), Some(it.to.clone()))).collect()).await?);
     }
-    Ok(outcomes)
+    Ok((outcomes, throttle))
 }
 
 /// Follows the `moves` that [`begin`] has begun to their end, and removes the throttles that are needed no more. Errors: the command is
@@ -156,16 +158,18 @@ pub(super) async fn finish(
     session: &Session,
     moves: &[Move],
     begun: &Outcomes,
-    rate: Option<u64>,
+    mut throttle: Option<Throttle>,
 ) -> anyhow::Result<()> {
     let refused: Vec<&Name> = begun.iter().filter(|(_, refusal)| refusal.is_some()).map(|(name, _)| name).collect();
     let followed: Vec<&Move> = moves.iter().filter(|it| !refused.contains(&&it.name)).collect();
     let mut stop = StopSignal::listen()?;
     let diverted = tokio::select! {
-        followed = progress::follow(session, &followed) => followed.map_err(|error| session.advise(error)).context(GOING_ON)?,
+        followed = progress::follow(session, &followed, throttle.as_mut()) => {
+            followed.map_err(|error| session.advise(error)).context(GOING_ON)?
+        }
         () = stop.received() => bail!("interrupted; {GOING_ON}"),
     };
-    throttle::remove_unneeded(session, if rate.is_some() { moves } else { &[] }).await?;
+    throttle::remove_unneeded(session, if throttle.is_some() { moves } else { &[] }).await?;
     if diverted > 0 {
         bail!("another command has cancelled or changed {}", counted(diverted, "move", "moves"));
     }

@@ -6,6 +6,7 @@ use ottla_net::timer;
 
 use super::sizes::Sizes;
 use super::summary::span;
+use super::throttle::Throttle;
 use super::{Move, Survey};
 use crate::cli::connect::Session;
 use crate::cli::output::{counted, note, size};
@@ -20,7 +21,11 @@ const REPORT_INTERVAL_MAX: Duration = Duration::from_secs(30);
 const KNOWN_WITHIN: Duration = Duration::from_secs(10);
 
 /// Waits until none of `moves` is under way. Returns the number of those that have ended on other brokers than planned.
-pub(super) async fn follow(session: &Session, moves: &[&Move]) -> anyhow::Result<usize> {
+pub(super) async fn follow(
+    session: &Session,
+    moves: &[&Move],
+    mut throttle: Option<&mut Throttle>,
+) -> anyhow::Result<usize> {
     let begun_at = timer::now();
     let (mut report_at, mut interval, mut measured) = (begun_at, REPORT_INTERVAL_MIN, None);
     loop {
@@ -32,6 +37,9 @@ pub(super) async fn follow(session: &Session, moves: &[&Move]) -> anyhow::Result
         let now = timer::now();
         if moving.is_empty() && (diverted == 0 || now >= begun_at + KNOWN_WITHIN) {
             return Ok(diverted);
+        }
+        if let Some(throttle) = &mut throttle {
+            throttle.catch_up(session, &survey).await?;
         }
         if !moving.is_empty() && now >= report_at {
             let sizes = Sizes::measure(session, &survey).await;

@@ -42,18 +42,41 @@ pub(in crate::cli) fn rate(text: &str) -> anyhow::Result<u64> {
     Ok(bytes as u64)
 }
 
+/// A rate that has been set, and the brokers that lack it because they were away.
+pub(in crate::cli) struct Throttle {
+    rate: u64,
+    missed: BTreeSet<i32>,
+}
+
+impl Throttle {
+    /// Sets the rate on the brokers that are back. With their old rate, or none, the moves would crawl or flood.
+    pub(super) async fn catch_up(&mut self, session: &Session, survey: &Survey) -> anyhow::Result<()> {
+        let back = self.missed.iter().copied().filter(|id| survey.is_running(*id));
+        let reached = set_on_brokers(session, back, RATES, Some(self.rate)).await?;
+        self.missed.retain(|id| !reached.contains(id));
+        Ok(())
+    }
+}
+
 /// Throttles `moves`, and the other moves of their topics, to `rate` bytes a second on each broker.
-pub(in crate::cli) async fn set(session: &Session, survey: &Survey, moves: &[Move], rate: u64) -> anyhow::Result<()> {
+pub(in crate::cli) async fn set(
+    session: &Session,
+    survey: &Survey,
+    moves: &[Move],
+    rate: u64,
+) -> anyhow::Result<Throttle> {
     let topics = copied_topics(moves);
     if topics.is_empty() {
-        return Ok(());
+        return Ok(Throttle { rate, missed: BTreeSet::new() });
     }
     let all = survey.moves_under_way().chain(moves.iter().cloned()).filter(|it| topics.contains(&*it.name.topic));
     let all: BTreeMap<_, _> = all.map(|it| (it.name.clone(), it)).collect();
     for moves in Vec::from_iter(all.into_values()).chunk_by(|one, other| one.name.topic == other.name.topic) {
         set_lists(session, &moves[0].name.topic, lists(moves).map(Some)).await?;
     }
-    set_rates(session, survey, Some(rate)).await
+    let mut throttle = Throttle { rate, missed: survey.brokers.keys().copied().collect() };
+    throttle.catch_up(session, survey).await?;
+    Ok(throttle)
 }
 
 fn copied_topics(moves: &[Move]) -> BTreeSet<&str> {
@@ -87,7 +110,7 @@ pub(in crate::cli) async fn remove_unneeded(session: &Session, throttled: &[Move
     }
     let others = found.len() - unneeded.len();
     if others == 0 {
-        set_rates(session, &survey, None).await?;
+        remove_rates(session, &survey).await?;
     }
     remove_lists(session, &unneeded).await?;
     note(format_args!("removed the throttle of {}", counted(unneeded.len(), "topic", "topics")));
@@ -134,9 +157,9 @@ async fn set_lists(session: &Session, topic: &str, lists: [Option<String>; 2]) -
     unless_deleted(change(session, &Resource::Topic(topic.to_owned()), LISTS, lists).await)
 }
 
-/// Sets or removes the rates of all brokers. One that is away keeps its own, which do nothing without the lists.
-pub(in crate::cli) async fn set_rates(session: &Session, survey: &Survey, rate: Option<u64>) -> anyhow::Result<()> {
-    set_on_brokers(session, survey.running(), RATES, rate).await
+/// Removes the rates of all brokers. One that is away keeps its own, which do nothing without the lists.
+pub(in crate::cli) async fn remove_rates(session: &Session, survey: &Survey) -> anyhow::Result<()> {
+    set_on_brokers(session, survey.running(), RATES, None).await.map(drop)
 }
 
 /// Sets or removes the rate at which `brokers` move replicas between their log directories.
@@ -145,24 +168,28 @@ pub(in crate::cli) async fn set_directory_rate(
     brokers: impl Iterator<Item = i32>,
     rate: Option<u64>,
 ) -> anyhow::Result<()> {
-    set_on_brokers(session, brokers, [DIRECTORY_RATE], rate).await
+    set_on_brokers(session, brokers, [DIRECTORY_RATE], rate).await.map(drop)
 }
 
+/// Returns the brokers that were reached. The others have gone away meanwhile.
 async fn set_on_brokers<const N: usize>(
     session: &Session,
     brokers: impl Iterator<Item = i32>,
     names: [&str; N],
     rate: Option<u64>,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Vec<i32>> {
+    let mut reached = Vec::new();
     for id in brokers {
         let values = names.map(|_| rate.map(|rate| rate.to_string()));
-        if let Err(error) = change(session, &Resource::Broker(Some(id)), names, values).await
-            && Survey::take(session).await?.is_running(id)
-        {
-            return Err(error.context(format!("change the throttle of broker {id}")));
+        match change(session, &Resource::Broker(Some(id)), names, values).await {
+            Ok(()) => reached.push(id),
+            Err(error) if Survey::take(session).await?.is_running(id) => {
+                return Err(error.context(format!("change the throttle of broker {id}")));
+            }
+            Err(_) => (),
         }
     }
-    Ok(())
+    Ok(reached)
 }
 
 /// Sets the settings to their values, or removes them.

@@ -109,8 +109,8 @@ async fn move_throttled(
     let survey = Survey::take(session).await?;
     let moves = wanted.into_iter().filter_map(|(name, to)| Some(survey.move_of(&name, to?)));
     let moves: Vec<_> = moves.collect::<anyhow::Result<_>>()?;
-    let outcomes = moves::begin(session, &survey, &moves, rate).await?;
-    moves::finish(session, &moves, &outcomes, rate).await?;
+    let (outcomes, throttle) = moves::begin(session, &survey, &moves, rate).await?;
+    moves::finish(session, &moves, &outcomes, throttle).await?;
     Ok(outcomes)
 }
 

@@ -54,6 +54,23 @@ fn a_cluster_grows_from_one_node_and_then_does_without_it() {
 }
 
 #[test]
+fn a_broker_that_was_away_gets_the_throttle_when_it_is_back() {
+    let mut cluster = ClusterPlan::combined(3).start().expect("it starts");
+    ottla(&cluster, "topic create t --partitions 1 --replication-factor 1");
+    ottla(&cluster, "partition reassign t --partition 0 --to 1 --throttle 20M");
+    fill(&cluster, "t", 4_000);
+    // At this rate the move would take an hour.
+    ottla(&cluster, "config alter --broker 3 --set follower.replication.throttled.rate=1000");
+    cluster.node(3).stop().expect("it stops");
+
+    let reassign = spawn(&cluster, "partition reassign t --partition 0 --to 1,3 --throttle 20M");
+    wait::until("the move has begun", || (moving(&cluster) == 1).then_some(()));
+    cluster.node(3).start().expect("it starts again");
+    succeed(reassign);
+    expect_throttle(&cluster, "t", false);
+}
+
+#[test]
 fn kafkas_tool_and_ours_understand_each_others_throttles() {
     let (tools, cluster) =
         (KafkaTools::get().expect("Kafka's tools"), ClusterPlan::combined(2).start().expect("it starts"));

@@ -34,7 +34,9 @@ fn term(cli: &OttlaCli) -> serde_json::Value {
 fn is_in_sync_soon_after_a_restart_without_an_election() {
     let mut cluster = ClusterPlan::combined(3).start().expect("the nodes start");
     let cli = OttlaCli::new(cluster.bootstrap());
-    cli.run(&["topic", "create", TOPIC, "--partitions", "10000", "--timeout", "300"], b"").expect("it is created");
+    // One request writes at most 10,000 metadata records, and the topic itself is one.
+    cli.run(&["topic", "create", TOPIC, "--partitions", "5000", "--timeout", "300"], b"").expect("it is created");
+    cli.run(&["topic", "alter", TOPIC, "--partitions", "10000", "--timeout", "300"], b"").expect("it grows");
     cluster.ids().for_each(|id| wait_for_isr(&cluster, id, 3).expect("the new topic is in sync"));
     for _ in proof::cases(1) {
         let active = cluster.active_controller(1);

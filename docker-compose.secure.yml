@@ -4,7 +4,7 @@
 #   docker compose -f docker-compose.secure.yml run --rm -T init tar -cC / secure/admin | tar -x
 #   kcat -F secure/admin/librdkafka.properties -L
 #
-# Clients in other containers of this project connect to ottla-1:19092, ottla-2:19092 or ottla-3:19092. docs/security.md tells how to add
+# Clients in other containers of this project connect to ottla-1:19092, ottla-2:19092 or ottla-3:19092. docs/operating/security.md tells how to add
 # users. The nodes' certificates are valid for a year, and each `up` renews them.
 
 x-node: &node

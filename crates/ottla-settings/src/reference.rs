@@ -14,7 +14,7 @@ Every setting that Ottla knows. `cargo xtask docs` writes this page from the tab
 Names, types, ranges and resolution are Apache Kafka's. A node reads them, weakest first, from a properties file, from
 the environment under the names of the apache/kafka image (`KAFKA_LOG_RETENTION_MS` is `log.retention.ms`; `__` stands
 for an underscore, `___` for a hyphen), and from `--override name=value`. A topic's own config wins over what its broker
-has. The settings of topics, groups and subscriptions can be [altered](../docs/configuration.md#altering-settings) at
+has. The settings of topics, groups and subscriptions can be [altered](../docs/reference/configuration.md#altering-settings) at
 any time. A broker's setting is read at the start only, unless its entry says otherwise.
 
 Where a default is not Kafka's, the entry says why; settings marked *ours* are unknown to Kafka; settings marked

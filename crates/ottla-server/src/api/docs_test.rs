@@ -1,4 +1,4 @@
-//! The table of served APIs in `docs/apis.md`, which is generated: `cargo xtask docs` runs this test with `OTTLA_WRITE_DOCS` set.
+//! The table of served APIs in `docs/reference/apis.md`, which is generated: `cargo xtask docs` runs this test with `OTTLA_WRITE_DOCS` set.
 
 use super::TABLE;
 use super::table::Api;

@@ -1,4 +1,4 @@
-//! `docs/first-hour.md`, executed word for word in an empty folder: the test saves its files, runs its commands in a shell, and looks for
+//! `docs/using/first-hour.md`, executed word for word in an empty folder: the test saves its files, runs its commands in a shell, and looks for
 //! the output that it shows.
 #![expect(clippy::disallowed_methods, reason = "saves and reads files as a newcomer does, outside of any simulation")]
 
@@ -8,7 +8,7 @@ use script::Step;
 
 use crate::terminal::Terminal;
 
-const PAGE: &str = include_str!("../../../../docs/first-hour.md");
+const PAGE: &str = include_str!("../../../../docs/using/first-hour.md");
 
 #[test]
 fn the_first_hour_works_as_written() {

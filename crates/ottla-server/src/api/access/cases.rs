@@ -1,4 +1,4 @@
-//! A request of each API, with the rights that it needs. `table_test.rs` tries them, and writes them into `docs/acls.md`.
+//! A request of each API, with the rights that it needs. `table_test.rs` tries them, and writes them into `docs/operating/acls.md`.
 
 use futures_util::future::LocalBoxFuture;
 use ottla_metadata::AclOperation::*;

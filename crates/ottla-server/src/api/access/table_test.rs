@@ -1,4 +1,4 @@
-//! Every API in every version, as an anonymous, a wrong, a denied, an allowed and a super user. `docs/acls.md` has the same cases.
+//! Every API in every version, as an anonymous, a wrong, a denied, an allowed and a super user. `docs/operating/acls.md` has the same cases.
 
 use ottla_metadata::AclOperation::{
     self, All, Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, Read, Write,

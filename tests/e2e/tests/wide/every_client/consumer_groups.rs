@@ -30,7 +30,7 @@ const RECORD_INTERVAL: Duration = Duration::from_millis(100);
 /// The longest time for which a rolling restart may stop a partition: from its revocation to the first record that its next owner gets.
 const STOP_MS_MAX: u64 = 1000;
 
-/// The settings for short stops that `docs/groups.md` names, and room for a short session.
+/// The settings for short stops that `docs/using/groups.md` names, and room for a short session.
 const QUICK_GROUPS: [&str; 3] = [
     "group.consumer.heartbeat.interval.ms=300",
     "group.consumer.assignment.interval.ms=0",

@@ -1,4 +1,4 @@
-//! The way to a safe cluster in `docs/security.md`, executed word for word, and then used by real clients with the files that it wrote.
+//! The way to a safe cluster in `docs/operating/security.md`, executed word for word, and then used by real clients with the files that it wrote.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use testkit::{ClientProgram, KafkaTools};
 
 use crate::terminal::Terminal;
 
-const PAGE: &str = include_str!("../../../../../docs/security.md");
+const PAGE: &str = include_str!("../../../../../docs/operating/security.md");
 
 /// Programs that write a record with the settings for Python.
 const PYTHON: [(ClientProgram, &str); 2] = [

@@ -1,4 +1,4 @@
-//! The change of a running cluster from plaintext to TLS with SASL, in the steps of docs/tls.md.
+//! The change of a running cluster from plaintext to TLS with SASL, in the steps of docs/operating/tls.md.
 
 use std::io::Write as _;
 use std::process::Stdio;

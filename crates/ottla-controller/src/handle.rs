@@ -10,7 +10,7 @@ use ottla_storage::disk::Disk;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::active::Active;
+use crate::brokers::active::Active;
 use crate::feed::Feed;
 use crate::propose::{PendingRequest, SubmittedRequest};
 use crate::raft::backoff::ElectionBackoff;

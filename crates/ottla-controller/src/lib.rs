@@ -1,67 +1,42 @@
 //! The metadata quorum: openraft behind one handle.
 //!
-//! - `handle.rs`: the quorum as the rest of the node uses it: submit a request, watch the image. `submit.rs`: the same for a node that may
-//!   not be the active controller. `options.rs`: the settings of a controller.
-//! - `start.rs`: opens the files, starts Raft, founds a new cluster.
-//! - `propose.rs`: decides requests in batches, one proposal in flight. `upkeep.rs`: snapshots, timers, the report of a failure.
-//!   `transfer.rs`: hands the active role to another voter.
-//! - `membership.rs`: the members of the quorum. `describe.rs`: their progress.
-//!   `recover.rs`: goes on from one survivor. `start_over.rs`: lets those follow that come back later.
-//!   `repair.rs`: a voter whose files are damaged. `successors.rs`: one whose disk was emptied.
-//! - `registrations.rs`: rejects a node while another process runs with its id.
-//! - `active.rs`: what the active controller does by itself. `heartbeat.rs`, `sessions.rs`: brokers that are alive, and those that stop.
-//!   `elections.rs`: leaders that nobody asks for.
-//! - `feed.rs`: the metadata, for nodes that have no controller of their own.
-//! - `peers.rs`: the seam to other voters. `raft/`: the adapter to openraft: entries as bytes, log store, state machine, network.
+//! - `handle.rs`: [`Handle`], the quorum as the rest of the node uses it: submit a request, watch the image. `submit.rs`: the same for a
+//!   node that may not be the active controller. `options.rs`: the settings of a controller.
+//! - `start.rs`: opens the files, starts Raft, bootstraps a new cluster.
+//! - `propose.rs`: decides requests in batches, with one proposal in flight.
+//! - `brokers/`: registration, heartbeats and fencing of brokers, and the leader elections that follow.
+//! - `quorum/`: voters and observers, the seam to other voters, snapshots, and the transfer of leadership.
+//! - `recovery/`: recovery from a lost majority, and from damaged files.
+//! - `feed/`: serves the metadata to nodes that have no controller.
+//! - `raft/`: the adapter to openraft: entries as bytes, log store, state machine, network.
 //!
 //! **Architecture invariant:** brokers do what the image says, and get no orders beside it. The controller holds no decision of its own
 //! (those are `ottla_metadata`'s), and nothing of openraft is written to disk as it is.
 
-mod active;
-#[cfg(test)]
-mod brokers_test;
-#[cfg(test)]
-mod controller_test;
-mod describe;
-mod elections;
+mod brokers;
 mod error;
 mod feed;
 mod handle;
-mod heartbeat;
-mod membership;
-#[cfg(test)]
-mod membership_test;
 mod options;
-#[cfg(test)]
-mod os_disk_test;
-mod peers;
 mod propose;
-#[cfg(test)]
-mod quorum_test;
+mod quorum;
 mod raft;
-mod recover;
-#[cfg(test)]
-mod recover_test;
-mod registrations;
-mod repair;
-mod sessions;
+mod recovery;
 mod start;
-mod start_over;
 mod submit;
-mod successors;
 #[cfg(test)]
 mod testing;
-mod transfer;
-mod upkeep;
+#[cfg(test)]
+mod tests;
 
-pub use active::{Contact, Dial};
-pub use describe::{QuorumDescription, QuorumMember};
+pub use brokers::active::{Contact, Dial};
+pub use brokers::heartbeat::{Heartbeat, HeartbeatAnswer, RegistrationState};
 pub use error::{Error, Failure, StartError};
 pub use feed::{FeedRequest, Position, Update, UpdatePiece};
 pub use handle::Handle;
-pub use heartbeat::{Heartbeat, HeartbeatAnswer, Standing};
-pub use membership::{MembershipError, QuorumRequest, QuorumResponse};
 pub use options::{Options, Seams};
-pub use peers::{Call, CallError, MalformedMessage, NoPeers, Peers, Reply, ReplyFuture, Target, Urgency};
-pub use recover::{RecoverError, Recovered, recover};
+pub use quorum::describe::{QuorumDescription, QuorumMember};
+pub use quorum::membership::{MembershipError, QuorumRequest, QuorumResponse};
+pub use quorum::peers::{Call, CallError, MalformedMessage, NoPeers, Peers, Reply, ReplyFuture, Target, Urgency};
+pub use recovery::recover::{RecoverError, Recovered, recover};
 pub use submit::{Answer, AnswerFuture, QuorumFuture, Submit};

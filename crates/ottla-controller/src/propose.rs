@@ -23,9 +23,9 @@ use ottla_storage::Ballast;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::handle::broker_id;
+use crate::quorum::transfer::hand_over;
 use crate::raft::types::{ApplyOutcome, Proposal, Raft, TypeConfig};
 use crate::start::voters;
-use crate::transfer::hand_over;
 use crate::{Error, Options};
 
 /// Number of requests that may wait to be decided. Further callers wait for room.

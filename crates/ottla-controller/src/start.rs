@@ -14,16 +14,18 @@ use parking_lot::Mutex;
 use tokio::runtime;
 use tokio::sync::{mpsc, watch};
 
-use crate::active::Active;
+use crate::brokers::active::Active;
 use crate::feed::Feed;
 use crate::handle::{Handle, Inner, broker_id};
-use crate::peers::{NoPeers, Peers};
 use crate::propose::{Proposer, QUEUE_MAX};
+use crate::quorum::maintenance;
+use crate::quorum::peers::{NoPeers, Peers};
 use crate::raft::backoff::ElectionBackoff;
 use crate::raft::network::Network;
 use crate::raft::types::{Raft, TypeConfig, Voter};
-use crate::repair::{self, Opened};
-use crate::{Error, Options, Seams, StartError, upkeep};
+use crate::recovery::repair;
+use crate::recovery::repair::Opened;
+use crate::{Error, Options, Seams, StartError};
 
 /// Number of heartbeats that a leader sends within an election timeout.
 const HEARTBEATS_PER_ELECTION_TIMEOUT: u64 = 5;
@@ -78,9 +80,9 @@ impl Handle {
 
         let (requests, queue) = mpsc::channel(QUEUE_MAX);
         let failure = watch::Sender::new(None);
-        scope.spawn(upkeep::watch_for_failure(raft.clone(), failure.clone()));
-        scope.spawn(upkeep::end_backoff_on_commit(raft.clone(), backoff.clone()));
-        scope.spawn(upkeep::keep_up(raft.clone(), options.clone(), upkeep));
+        scope.spawn(maintenance::watch_for_failure(raft.clone(), failure.clone()));
+        scope.spawn(maintenance::end_backoff_on_commit(raft.clone(), backoff.clone()));
+        scope.spawn(maintenance::keep_up(raft.clone(), options.clone(), upkeep));
         scope.spawn({
             let files = files.clone();
             async move { files.watch_for_overdue_syncs().await }

@@ -26,9 +26,9 @@ mod partitions;
 mod record;
 mod runtime;
 #[cfg(test)]
-mod stories;
-#[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod tests;
 mod transaction;
 
 pub use assignor::Assignor;

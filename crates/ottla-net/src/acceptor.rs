@@ -13,8 +13,9 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use crate::connection::{Connection, End, EndCounts, Shares};
-use crate::entrance::{self, Entrance};
-use crate::refusals::{ClientName, Refusals};
+use crate::listener_policy;
+use crate::listener_policy::ListenerPolicy;
+use crate::rejections::{ClientName, Rejections};
 use crate::reply_memory::{HeldReplies, ReplyMemory};
 use crate::timer::{self, Instant};
 use crate::traffic::Traffic;
@@ -47,7 +48,7 @@ struct Shared {
     runtimes: Arc<[Handle]>,
     open: Mutex<OpenConnections>,
     refused: AtomicU64,
-    refusals: Arc<Refusals>,
+    rejections: Arc<Rejections>,
     pauses: AtomicU64,
     pause_warning: WarningLimiter,
     /// One for each runtime.
@@ -134,7 +135,7 @@ impl Acceptor {
             traffic: runtimes.iter().map(|_| Arc::default()).collect(),
             runtimes,
             refused: AtomicU64::new(0),
-            refusals: Arc::default(),
+            rejections: Arc::default(),
             pauses: AtomicU64::new(0),
             pause_warning: WarningLimiter::default(),
             end_counts: EndCounts::default(),
@@ -145,12 +146,18 @@ impl Acceptor {
     /// Accepts connections from `listener`, whose name in `listeners` is `name`, until `scope` stops. The connections are tasks of `scope`.
     /// At a stop they send the replies to the requests that they have taken, and end.
     pub fn serve(&self, name: impl Into<Arc<str>>, listener: Box<dyn Listener>, scope: &TaskScope) {
-        self.serve_through(Entrance::default(), name.into(), listener, scope);
+        self.serve_through(ListenerPolicy::default(), name.into(), listener, scope);
     }
 
-    /// The same for a listener whose clients have to pass `entrance`.
-    pub fn serve_through(&self, entrance: Entrance, name: Arc<str>, listener: Box<dyn Listener>, scope: &TaskScope) {
-        scope.spawn(accept_all(self.shared.clone(), name, entrance, listener, scope.clone()));
+    /// The same for a listener whose clients have to pass `policy`.
+    pub fn serve_through(
+        &self,
+        policy: ListenerPolicy,
+        name: Arc<str>,
+        listener: Box<dyn Listener>,
+        scope: &TaskScope,
+    ) {
+        scope.spawn(accept_all(self.shared.clone(), name, policy, listener, scope.clone()));
     }
 
     /// Takes the limits on the number of connections from `limits`. Connections that are open stay so.
@@ -163,7 +170,7 @@ impl Acceptor {
 
     /// Logs, a minute later, the clients that were turned away and had no line in the log of their own. Never ends.
     pub async fn log_refusals(&self) {
-        self.shared.refusals.log_left_out().await;
+        self.shared.rejections.log_left_out().await;
     }
 
     /// The counts so far.
@@ -185,7 +192,7 @@ impl Acceptor {
 async fn accept_all(
     shared: Arc<Shared>,
     name: Arc<str>,
-    entrance: Entrance,
+    policy: ListenerPolicy,
     mut listener: Box<dyn Listener>,
     scope: TaskScope,
 ) {
@@ -197,7 +204,7 @@ async fn accept_all(
             accepted = shared.accept(&mut *listener) => accepted,
         };
         match accepted {
-            Ok((stream, runtime)) => shared.admit(&name, &entrance, stream, runtime, &scope),
+            Ok((stream, runtime)) => shared.admit(&name, &policy, stream, runtime, &scope),
             // The client has left before its connection was accepted.
             Err(e) if e.kind() == io::ErrorKind::ConnectionAborted => (),
             Err(error) => {
@@ -230,13 +237,13 @@ impl Shared {
     fn admit(
         self: &Arc<Self>,
         listener: &Arc<str>,
-        entrance: &Entrance,
+        policy: &ListenerPolicy,
         stream: Box<dyn Stream>,
         runtime: usize,
         scope: &TaskScope,
     ) {
         let (peer_address, local_address) = (stream.peer_address(), stream.local_address());
-        let client = ClientName::new(self.refusals.clone());
+        let client = ClientName::new(self.rejections.clone());
         let slot = match self.take_slot(listener, peer_address.ip(), runtime) {
             Ok(slot) => slot,
             Err(limit) => {
@@ -253,22 +260,22 @@ impl Shared {
             held_replies: HeldReplies::new(self.reply_memory.clone(), id),
             traffic: self.traffic[runtime].clone(),
         };
-        let (handshake, strangers) = (entrance.handshake.clone(), entrance.strangers.or(self.limits.strangers));
+        let (handshake, pre_auth) = (policy.handshake.clone(), policy.pre_auth.or(self.limits.pre_auth));
         let (service, own_scope, accepted_at) = (self.service.clone(), scope.clone(), timer::now());
         scope.spawn_on(&self.runtimes[runtime], async move {
             let stream = match handshake {
                 Some(handshake) => {
-                    entrance::finish(handshake.accept(stream, info.clone()), accepted_at, &own_scope).await
+                    listener_policy::finish(handshake.accept(stream, info.clone()), accepted_at, &own_scope).await
                 }
                 None => Ok(stream),
             };
             let end = match stream {
-                Ok(stream) => Connection::new(stream, info, service, shares, strangers, accepted_at, &own_scope).await,
+                Ok(stream) => Connection::new(stream, info, service, shares, pre_auth, accepted_at, &own_scope).await,
                 Err(end) => end,
             };
             slot.shared.end_counts.count(&end);
             match &end {
-                End::Frame(error) => client.refuse_frame(peer_address, error),
+                End::Frame(error) => client.reject_frame(peer_address, error),
                 End::Slow => client.refuse(peer_address, ("slow", ""), "a large request comes too slowly", None),
                 End::Unread => {
                     let reason = "it does not take its responses, and others need their memory";

@@ -1,16 +1,6 @@
 //! [`Client`]: a connection to a broker, with any number of requests in flight.
 //!
-//! Built on it: [`BrokerClient`], which picks versions, and [`ClusterClient`], which picks brokers.
-
-mod broker_client;
-mod cluster_client;
-mod coordinator;
-mod retry;
-
-pub use broker_client::{BrokerClient, BrokerError};
-pub use cluster_client::{ClusterClient, ClusterClientOptions, ClusterError, Topics};
-pub use coordinator::CoordinatorError;
-pub use retry::Retry;
+//! It knows no API and no cluster: `ottla-client` builds on it.
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};

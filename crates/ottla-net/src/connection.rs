@@ -35,7 +35,7 @@ use crate::timer::{self, Instant};
 use crate::traffic::Traffic;
 use crate::transport::{BoxFuture, Stream};
 use crate::{ConnectionInfo, Frame, FrameDecoder, FrameError, FrameHead, Limits, MemoryPermit, Reply, RequestMemory};
-use crate::{Service, ServiceOutcome, StrangerLimits, TaskScope};
+use crate::{PreAuthLimits, Service, ServiceOutcome, TaskScope};
 
 /// After handling this many bytes of requests, which takes half a millisecond, the task yields to the other tasks and sockets of its
 /// thread.
@@ -155,9 +155,9 @@ pub(crate) struct Connection {
     /// The time at which bytes last came in or went out.
     active_at: Instant,
     /// The time at which the connection ends if the client is still a stranger; `None` once it is none.
-    stranger_until: Option<Instant>,
+    pre_auth_until: Option<Instant>,
     /// The number of requests that the client has sent as a stranger.
-    stranger_requests: u8,
+    pre_auth_requests: u8,
     /// The time since which a frame that is still arriving holds memory.
     transfer_began_at: Option<Instant>,
     stopping: BoxFuture<()>,
@@ -167,7 +167,7 @@ pub(crate) struct Connection {
 }
 
 /// The progress of [`Connection::handle_frames`].
-enum Progress {
+enum FrameProgress {
     /// All complete frames are handled.
     All,
     /// The next frame waits for memory, for replies to go out, or for the end of a muting.
@@ -184,20 +184,20 @@ impl Connection {
         info: ConnectionInfo,
         service: Arc<dyn Service>,
         shares: Shares,
-        strangers: Option<StrangerLimits>,
+        pre_auth: Option<PreAuthLimits>,
         accepted_at: Instant,
         scope: &TaskScope,
     ) -> Connection {
         let Shares { limits, memory, held_replies, traffic } = shares;
         let active_at = timer::now();
         let sizes = FrameSizes::of_requests(&limits);
-        let stranger_until = strangers.map(|strangers| accepted_at + strangers.time_max);
+        let pre_auth_until = pre_auth.map(|pre_auth| accepted_at + pre_auth.time_max);
         let idle_at = active_at + limits.idle_max;
         Connection {
             stream,
             info,
             service,
-            decoder: FrameDecoder::new(strangers.map_or(sizes, |strangers| sizes.up_to(strangers.frame_bytes_max))),
+            decoder: FrameDecoder::new(pre_auth.map_or(sizes, |pre_auth| sizes.up_to(pre_auth.frame_bytes_max))),
             memory,
             traffic,
             charged: None,
@@ -209,12 +209,12 @@ impl Connection {
             muted: None,
             reply_signal: Signal::new(),
             other_signal: Signal::new(),
-            timer: Box::pin(scope.rare_timer(stranger_until.map_or(idle_at, |until| until.min(idle_at)))),
+            timer: Box::pin(scope.rare_timer(pre_auth_until.map_or(idle_at, |until| until.min(idle_at)))),
             limits,
             was_active: false,
             active_at,
-            stranger_until,
-            stranger_requests: 0,
+            pre_auth_until,
+            pre_auth_requests: 0,
             transfer_began_at: None,
             stopping: Box::pin(scope.stopping()),
             ending: None,
@@ -247,11 +247,11 @@ impl Connection {
                 return Ok(Pin::new(&mut *self.stream).poll_shutdown(context).map(|_| self.take_end()));
             }
             match progress {
-                Progress::TurnOver => yield_turn(context),
+                FrameProgress::TurnOver => yield_turn(context),
                 // Sending, or a reply that was there at once, may have made room for the next request.
-                Progress::Blocked if sent.is_ready() && self.has_room() && !self.is_waiting() => continue,
-                Progress::All if self.may_read() && self.poll_read(context)?.is_ready() => continue,
-                Progress::All | Progress::Blocked | Progress::InLine => (),
+                FrameProgress::Blocked if sent.is_ready() && self.has_room() && !self.is_waiting() => continue,
+                FrameProgress::All if self.may_read() && self.poll_read(context)?.is_ready() => continue,
+                FrameProgress::All | FrameProgress::Blocked | FrameProgress::InLine => (),
             }
             let is_woken = self.reply_signal.is_raised() || self.replies.needs_poll(self.reply_bytes_left());
             if !is_woken && !self.other_signal.is_raised() {
@@ -298,7 +298,7 @@ impl Connection {
             self.note_activity(now);
         }
         self.look_if_admitted();
-        if self.stranger_until.is_some_and(|until| until <= now) {
+        if self.pre_auth_until.is_some_and(|until| until <= now) {
             return Err(End::Idle);
         }
         let transfer_deadline = self.transfer_deadline();
@@ -319,14 +319,14 @@ impl Connection {
             self.decoder.shrink();
         }
         let rest_at = self.decoder.is_grown().then(|| now + REST);
-        let others = [transfer_deadline, self.stranger_until, rest_at].into_iter().flatten();
+        let others = [transfer_deadline, self.pre_auth_until, rest_at].into_iter().flatten();
         Ok(others.fold(idle_deadline, Instant::min))
     }
 
     /// Ends the limits on strangers once the client is known.
     fn look_if_admitted(&mut self) {
-        if self.stranger_until.is_some() && self.info.session.is_admitted() {
-            self.stranger_until = None;
+        if self.pre_auth_until.is_some() && self.info.session.is_admitted() {
+            self.pre_auth_until = None;
             self.decoder.set_sizes(FrameSizes::of_requests(&self.limits));
         }
     }
@@ -343,49 +343,49 @@ impl Connection {
     }
 
     /// Hands every complete frame to the service, as far as the limits and the memory allow. Begins a large frame once it is charged.
-    fn handle_frames(&mut self, turn_bytes: &mut usize) -> Progress {
+    fn handle_frames(&mut self, turn_bytes: &mut usize) -> FrameProgress {
         while self.ending.is_none() {
             self.look_if_admitted();
             let head = match self.decoder.head() {
                 Ok(Some(head)) => head,
-                Ok(None) => return Progress::All,
+                Ok(None) => return FrameProgress::All,
                 Err(e) => {
                     self.ending = Some(e.into());
-                    return Progress::All;
+                    return FrameProgress::All;
                 }
             };
             let complete = self.decoder.is_complete(head);
             if !complete && !self.decoder.needs_large(head) {
-                return Progress::All;
+                return FrameProgress::All;
             }
             if self.replies.holds_back(head.api_key) {
-                return Progress::InLine;
+                return FrameProgress::InLine;
             }
             if !self.has_room() || self.is_muted() || !self.has_reply_room(head) {
                 // Other connections may need the memory sooner. A large frame keeps it, because its buffer is allocated; it has a deadline.
                 self.charged = self.charged.take().filter(|_| self.transfer_began_at.is_some());
-                return Progress::Blocked;
+                return FrameProgress::Blocked;
             }
             if !self.charge(head) {
-                return Progress::Blocked;
+                return FrameProgress::Blocked;
             }
             if !complete {
                 self.begin_large(head);
-                return Progress::All;
+                return FrameProgress::All;
             }
             if *turn_bytes >= TURN_BYTES_MAX {
-                return Progress::TurnOver;
+                return FrameProgress::TurnOver;
             }
             *turn_bytes += head.size;
             self.handle(head);
         }
-        Progress::All
+        FrameProgress::All
     }
 
     fn handle(&mut self, head: FrameHead) {
-        if self.stranger_until.is_some() {
-            self.stranger_requests += 1;
-            if self.stranger_requests > StrangerLimits::REQUESTS_MAX {
+        if self.pre_auth_until.is_some() {
+            self.pre_auth_requests += 1;
+            if self.pre_auth_requests > PreAuthLimits::REQUESTS_MAX {
                 self.info.refuse(("stranger", ""), "it goes on sending requests without saying who it is", None);
                 self.ending = Some(End::ByService);
                 return;

@@ -1,26 +1,24 @@
 //! Moves frames over sockets, real and simulated, and limits what clients may use.
 //!
 //! [`Acceptor`] is the server side: it hands each frame of each connection to a [`Service`] and sends the replies in request order.
-//! [`Client`] is the client side; [`BrokerClient`] agrees with its broker on versions, and [`ClusterClient`] finds the broker that a
-//! request is for. Both sides run over a [`Transport`](transport::Transport): the operating system's or a simulated one. All tasks of a
-//! node are spawned in its [`TaskScope`], and every wait goes through [`timer`].
+//! [`Client`] is the client side of one connection. Both sides run over a [`Transport`](transport::Transport): the operating system's or a
+//! simulated one. All tasks of a node are spawned in its [`TaskScope`], and every wait goes through [`timer`].
 //!
 //! To follow a request, read `connection.rs`, then `frame.rs` and `limits.rs`.
 //!
 //! **Architecture invariant:** net knows frames and no API's policy. The server side reads a request's API key, which decides how large the
-//! frame may be, and nothing else of a message. The client reads the three messages that routing needs: ApiVersions, Metadata and
-//! FindCoordinator.
+//! frame may be, and nothing else of a message.
 
 mod acceptor;
 mod client;
 mod connection;
-mod entrance;
 mod frame;
 mod gather;
 mod limits;
+mod listener_policy;
 mod offload;
 mod outbox;
-mod refusals;
+mod rejections;
 mod replies;
 mod reply_memory;
 mod reply_sender;
@@ -32,15 +30,12 @@ mod traffic;
 pub mod transport;
 
 pub use acceptor::{Acceptor, AcceptorCounts};
-pub use client::{
-    BrokerClient, BrokerError, CallError, Client, ClientOptions, ClusterClient, ClusterClientOptions, ClusterError,
-    CoordinatorError, Retry, Topics,
-};
-pub use entrance::{Entrance, Handshake};
+pub use client::{CallError, Client, ClientOptions};
 pub use frame::{FrameDecoder, FrameError, FrameHead, FrameSizes};
-pub use limits::{ExemptListener, Limits, MemoryPermit, RequestMemory, StrangerLimits};
+pub use limits::{ExemptListener, Limits, MemoryPermit, PreAuthLimits, RequestMemory};
+pub use listener_policy::{Handshake, ListenerPolicy};
 pub use offload::offload;
-pub use refusals::ClientName;
+pub use rejections::ClientName;
 pub use reply_sender::PIECE_BYTES;
 pub use service::{Authenticated, ConnectionId, ConnectionInfo, Frame, Reply, Service, ServiceOutcome, Session};
 pub use tasks::TaskScope;

@@ -34,7 +34,7 @@ pub struct Limits {
     /// The most connections from one IP address (`max.connections.per.ip`).
     pub connections_per_ip_max: usize,
     /// Further limits on clients that are not [admitted](crate::Session::admit) yet; `None` if clients need not be.
-    pub strangers: Option<StrangerLimits>,
+    pub pre_auth: Option<PreAuthLimits>,
 }
 
 /// A listener with a limit of its own on connections. Source: Kafka `ConnectionQuotas.protectedListener`.
@@ -48,17 +48,17 @@ pub struct ExemptListener {
 
 /// The limits on a client that is not admitted yet.
 #[derive(Clone, Copy, Debug)]
-pub struct StrangerLimits {
+pub struct PreAuthLimits {
     /// The time after which its connection is closed, whatever it sends.
     pub time_max: Duration,
     /// The largest frame, in bytes.
     pub frame_bytes_max: usize,
 }
 
-impl StrangerLimits {
+impl PreAuthLimits {
     /// The limits until a client has authenticated. With the buffers of TLS, such a connection holds less than 64 KiB.
-    pub const BEFORE_AUTHENTICATION: StrangerLimits =
-        StrangerLimits { time_max: Duration::from_secs(10), frame_bytes_max: 16 * 1024 };
+    pub const BEFORE_AUTHENTICATION: PreAuthLimits =
+        PreAuthLimits { time_max: Duration::from_secs(10), frame_bytes_max: 16 * 1024 };
 
     /// The most requests of a stranger, which bounds the replies that it can leave unread. A login takes five at most.
     pub const REQUESTS_MAX: u8 = 16;
@@ -78,7 +78,7 @@ impl Default for Limits {
             connections_max: 10_000,
             exempt: None,
             connections_per_ip_max: 10_000,
-            strangers: None,
+            pre_auth: None,
         }
     }
 }

@@ -112,7 +112,7 @@ pub struct ConnectionInfo {
 pub struct Session(Arc<Place>);
 
 /// A place for one value and those after it.
-type Place = OnceLock<Box<Fact>>;
+type Place = OnceLock<Box<Attribute>>;
 
 /// The result of a connection's authentication, a fact of its [`Session`]. A re-authentication has to find the same.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -135,7 +135,7 @@ struct OfBroker;
 #[derive(Default)]
 struct Muted(Mutex<Option<Instant>>);
 
-struct Fact {
+struct Attribute {
     value: Box<dyn Any + Send + Sync>,
     next: Place,
 }
@@ -143,7 +143,7 @@ struct Fact {
 impl Session {
     /// Sets the facts of type `T`. Returns false if there are some already, which stay.
     pub fn begin<T: Any + Send + Sync>(&self, facts: T) -> bool {
-        let mut fact = Box::new(Fact { value: Box::new(facts), next: Place::new() });
+        let mut fact = Box::new(Attribute { value: Box::new(facts), next: Place::new() });
         let mut place = &*self.0;
         loop {
             match place.get() {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use ottla_net::transport::{Listener, Transport};
-use ottla_net::{Acceptor, Entrance, ExemptListener, Limits};
+use ottla_net::{Acceptor, ExemptListener, Limits, ListenerPolicy};
 use ottla_server::PublishedImage;
 use ottla_settings::{BrokerSettings, Endpoint, LiveSettings};
 use tokio::runtime;
@@ -29,7 +29,7 @@ pub(crate) struct Bound {
     pub(crate) name: Arc<str>,
     pub(crate) address: SocketAddr,
     pub(crate) listener: Box<dyn Listener>,
-    pub(crate) entrance: Entrance,
+    pub(crate) policy: ListenerPolicy,
 }
 
 /// A failure to listen at an address.
@@ -61,13 +61,13 @@ pub(crate) async fn bind(
     let mut listening = Vec::new();
     for endpoint in endpoints {
         let Endpoint { listener: name, host, port } = endpoint;
-        let entrance = security.entrance(name)?;
+        let policy = security.policy(name)?;
         let bound = bind_host(transport, host, *port, &format!("listeners={endpoint}"), runtime).await?;
         listening.extend(bound.into_iter().map(|listener| Bound {
             name: name.as_str().into(),
             address: listener.local_address(),
             listener,
-            entrance: entrance.clone(),
+            policy: policy.clone(),
         }));
     }
     Ok(listening)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock};
-use ottla_controller::Standing;
+use ottla_controller::RegistrationState;
 use ottla_net::{TaskScope, timer};
 use ottla_peer::Heartbeats;
 use ottla_replica::Replicas;
@@ -66,16 +66,16 @@ impl Member {
             while answers.changed().await.is_ok() {
                 let last = *answers.borrow_and_update();
                 match last.filter(|last| last.sent_at >= unfenced_at).map(|last| last.answer.standing) {
-                    None | Some(Standing::Active) => {}
-                    Some(Standing::Superseded) => {
+                    None | Some(RegistrationState::Active) => {}
+                    Some(RegistrationState::Superseded) => {
                         excluded.send_replace(Some(SUPERSEDED));
                         return;
                     }
-                    Some(Standing::Unregistered) => {
+                    Some(RegistrationState::Unregistered) => {
                         excluded.send_replace(Some(UNREGISTERED));
                         return;
                     }
-                    Some(Standing::Fenced) => {
+                    Some(RegistrationState::Fenced) => {
                         tracing::warn!(
                             "the controllers have not heard from this node for a while, and others lead its partitions: it rejoins the cluster"
                         );

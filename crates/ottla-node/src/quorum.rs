@@ -195,7 +195,7 @@ impl Quorum {
         let memory = RequestMemory::new(MESSAGE_MEMORY);
         let acceptor = Acceptor::new(service, ottla_peer::limits(), memory, Arc::new([runtime::Handle::current()]));
         for bound in listening {
-            acceptor.serve_through(bound.entrance, bound.name, bound.listener, &scope);
+            acceptor.serve_through(bound.policy, bound.name, bound.listener, &scope);
         }
         acceptor.log_refusals().await;
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Lane, PartitionIndex, TopicId, Workers};
 use ottla_controller::Answer;
-use ottla_metadata::{Hindrance, ResignReplicas, Resignation};
+use ottla_metadata::{ReplicaFault, ResignReplicas, Resignation};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, Replicas};
 
@@ -74,15 +74,15 @@ impl ReplicaWatch {
     fn resignations(&self) -> Vec<Resignation> {
         let image = self.publisher.published().borrow().clone();
         let hindered = self.replicas.all().into_iter().filter_map(|replica| {
-            let hindrance = replica.take_hindrance()?;
-            Some(((replica.topic_id(), replica.topic_partition().partition), hindrance))
+            let fault = replica.take_fault()?;
+            Some(((replica.topic_id(), replica.topic_partition().partition), fault))
         });
-        let unopened = self.publisher.unopened().into_iter().map(|key| (key, Hindrance::Unwritable));
-        let resignation = |((topic_id, partition), hindrance): ((TopicId, PartitionIndex), Hindrance)| {
+        let unopened = self.publisher.unopened().into_iter().map(|key| (key, ReplicaFault::Unwritable));
+        let resignation = |((topic_id, partition), fault): ((TopicId, PartitionIndex), ReplicaFault)| {
             let known = image.partition(topic_id, partition)?;
             let has_successor = known.isr.iter().any(|id| *id != self.broker_id);
-            let is_due = has_successor && (hindrance == Hindrance::Damaged || known.isr.contains(&self.broker_id));
-            is_due.then_some(Resignation { topic_id, partition, leader_epoch: known.leader_epoch, hindrance })
+            let is_due = has_successor && (fault == ReplicaFault::Damaged || known.isr.contains(&self.broker_id));
+            is_due.then_some(Resignation { topic_id, partition, leader_epoch: known.leader_epoch, fault })
         };
         hindered.chain(unopened).filter_map(resignation).collect()
     }

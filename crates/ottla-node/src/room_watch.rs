@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use ottla_base::{Clock, Lane, Timestamp, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::Replicas;
-use ottla_storage::{DiskRoom, FullDisk};
+use ottla_storage::{DiskSpace, FullDisk};
 use tokio::sync::{Notify, watch};
 
 use crate::Environment;
@@ -68,10 +68,10 @@ impl RoomWatch {
         let _ = timer::timeout(MEASUREMENT_MAX, all).await;
     }
 
-    async fn measure_one(&self, logs: &Arc<DirectoryLogs>) -> DiskRoom {
+    async fn measure_one(&self, logs: &Arc<DirectoryLogs>) -> DiskSpace {
         let (directory, now) = (logs.directory().clone(), self.clock.wall());
         let measured = offload(&*self.workers, Lane::Background, move || {
-            directory.health().measure_room(&**directory.file_system(), now)
+            directory.health().measure_disk_space(&**directory.file_system(), now)
         });
         // If the space cannot be told, the last state stands.
         measured.await.unwrap_or_else(|_| logs.directory().health().room())
@@ -83,7 +83,7 @@ impl RoomWatch {
         loop {
             full.notified().await;
             let mut is_told = false;
-            while let DiskRoom { full: Some(full), space, .. } = self.measure_one(&logs).await {
+            while let DiskSpace { full: Some(full), space, .. } = self.measure_one(&logs).await {
                 let now = self.clock.wall();
                 let is_due = warned_at.is_none_or(|at| now.0.abs_diff(at.0) >= WARNING_INTERVAL_MS);
                 // Later warnings are for those whose writes are still refused.

@@ -10,11 +10,11 @@ use anyhow::{Context, anyhow};
 use ottla_base::Lane;
 use ottla_metadata::Image;
 use ottla_net::transport::{BoxFuture, Endpoint, Listener, Stream, Transport};
-use ottla_net::{Entrance, Handshake, StrangerLimits, TaskScope, offload, timer};
+use ottla_net::{Handshake, ListenerPolicy, PreAuthLimits, TaskScope, offload, timer};
 use ottla_peer::Route;
 use ottla_security::audit::Audit;
 use ottla_security::client::ClientSecurity;
-use ottla_security::tls::{self, Expiry, Figures, ListenerTls, Usage};
+use ottla_security::tls::{self, Expiry, ListenerMetrics, ListenerTls, Usage};
 use ottla_security::{problems, sasl};
 use ottla_settings::{BrokerSettings, Layers, LiveSettings, SecurityProtocol};
 use tokio::sync::{Semaphore, watch};
@@ -113,24 +113,24 @@ impl Security {
             reloading: Semaphore::new(1),
             images: OnceLock::new(),
         };
-        security.settings.client_listeners().try_for_each(|own| security.entrance(&own.listener).map(drop))?;
+        security.settings.client_listeners().try_for_each(|own| security.policy(&own.listener).map(drop))?;
         security_warnings(&security.settings, &layers).iter().for_each(|line| tracing::warn!("{line}"));
         Ok(Arc::new(security))
     }
 
     /// The conditions for the clients of `listener`.
-    pub(crate) fn entrance(&self, listener: &str) -> anyhow::Result<Entrance> {
+    pub(crate) fn policy(&self, listener: &str) -> anyhow::Result<ListenerPolicy> {
         self.sasl.check(listener)?;
         let handshake = self.tls(listener)?.map(|tls| tls as Arc<dyn Handshake>);
         // After TLS alone a client is known, and another node still has to greet.
         let has_strangers = self.settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl)
             || (handshake.is_some() && self.settings.is_controller_listener(listener));
-        let mut limits = StrangerLimits::BEFORE_AUTHENTICATION;
+        let mut limits = PreAuthLimits::BEFORE_AUTHENTICATION;
         if self.sasl.takes_tokens(listener) {
             limits.frame_bytes_max =
                 if handshake.is_some() { TOKEN_FRAME_BYTES_MAX_WITH_TLS } else { TOKEN_FRAME_BYTES_MAX };
         }
-        Ok(Entrance { handshake, strangers: has_strangers.then_some(limits) })
+        Ok(ListenerPolicy { handshake, pre_auth: has_strangers.then_some(limits) })
     }
 
     /// The way to the controllers.
@@ -169,8 +169,8 @@ impl Security {
     }
 
     /// The figures of each listener with TLS.
-    pub(crate) fn figures(&self) -> Vec<(&str, Figures)> {
-        self.tls.iter().filter_map(|(name, tls)| Some((name.as_str(), tls.as_ref().ok()?.figures()))).collect()
+    pub(crate) fn figures(&self) -> Vec<(&str, ListenerMetrics)> {
+        self.tls.iter().filter_map(|(name, tls)| Some((name.as_str(), tls.as_ref().ok()?.metrics()))).collect()
     }
 
     /// The days that are left of a certificate.

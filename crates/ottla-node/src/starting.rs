@@ -505,7 +505,7 @@ impl Starting<'_> {
         self.scope.spawn(async move { refusing.log_refusals().await });
         let addresses: Vec<_> = listening.iter().map(|bound| bound.address).collect();
         for bound in listening {
-            acceptor.serve_through(bound.entrance, bound.name, bound.listener, &connections);
+            acceptor.serve_through(bound.policy, bound.name, bound.listener, &connections);
         }
         admin.show(Observed {
             broker_id: self.broker_id(),

@@ -53,7 +53,7 @@ pub(crate) const METADATA: i16 = 1006;
 
 /// The reply to a greeting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Welcome {
+pub(crate) enum HandshakeResponse {
     /// The nodes may talk, in this version of the protocol.
     Accepted { version: i16, identity: Identity },
     /// They may not, for this reason.

@@ -10,17 +10,17 @@ use ottla_base::{BrokerId, Incarnation};
 use ottla_controller::{CallError, FeedRequest, Heartbeat, QuorumRequest};
 use ottla_metadata::{AclOperation, Request};
 use ottla_net::transport::{BoxFuture, FilePosition};
-use ottla_net::{ConnectionInfo, Frame, Limits, MemoryPermit, Reply, Service, ServiceOutcome, StrangerLimits};
+use ottla_net::{ConnectionInfo, Frame, Limits, MemoryPermit, PreAuthLimits, Reply, Service, ServiceOutcome};
 use ottla_security::acl::{Authorizer, Resource};
 
 use crate::messages::{
-    Decided, GREETING, HEARTBEAT, Header, METADATA, QUORUM_CALL, QUORUM_REQUEST, REPLICA_PROGRESS, SUBMISSION,
-    VERSIONS, Welcome, decode_call, decode_progress, encode_answer, encode_high_watermarks, encode_piece, from_json,
+    Decided, GREETING, HEARTBEAT, HandshakeResponse, Header, METADATA, QUORUM_CALL, QUORUM_REQUEST, REPLICA_PROGRESS,
+    SUBMISSION, VERSIONS, decode_call, decode_progress, encode_answer, encode_high_watermarks, encode_piece, from_json,
     reply_frame, split_frame, to_json,
 };
-use crate::progress::is_follower;
-use crate::submissions::Question;
-use crate::{Greeting, Introduction, LocalNode, Purpose, Refusal, check};
+use crate::quorum::submissions::ControllerRequest;
+use crate::replication::progress::is_follower;
+use crate::{HandshakeParty, HandshakeRejection, HandshakeRequest, LocalNode, Purpose, check};
 
 /// The largest message of another node, in bytes: an entry of the metadata log is smaller than a segment of 32 MiB.
 const MESSAGE_BYTES_MAX: usize = 40 << 20;
@@ -40,7 +40,7 @@ pub fn limits() -> Limits {
         memory_charge,
         idle_max: Duration::from_secs(3600),
         connections_max: 1000,
-        strangers: Some(StrangerLimits { time_max: GREETING_TIME_MAX, frame_bytes_max: GREETING_BYTES_MAX }),
+        pre_auth: Some(PreAuthLimits { time_max: GREETING_TIME_MAX, frame_bytes_max: GREETING_BYTES_MAX }),
         ..Limits::default()
     }
 }
@@ -65,7 +65,7 @@ pub struct PeerService {
 }
 
 /// Says of a connection that its greeting has come, though it may not be answered yet.
-struct HasGreeted;
+struct HandshakeReceived;
 
 /// The facts that a connection has after its handshake.
 struct Session {
@@ -93,7 +93,7 @@ impl PeerService {
     /// Serves `clients`, and at the same listeners those nodes that look if this one is there, or follow its partitions. Everything else
     /// between nodes goes to the listeners of controllers, which clients may not reach.
     pub fn beside(self, clients: Arc<dyn Service>) -> impl Service {
-        Beside { clients, peers: PeerService { is_beside_clients: true, ..self } }
+        SharedListener { clients, peers: PeerService { is_beside_clients: true, ..self } }
     }
 
     /// Returns true if the caller may act as a node. Each message asks, so that the loss of the right ends open connections too.
@@ -104,39 +104,41 @@ impl PeerService {
 
     /// Decides if the caller may talk to this node. The connection is usable once the caller has the reply.
     fn greet(&self, connection: &ConnectionInfo, header: Header, body: &Bytes) -> ServiceOutcome {
-        if !connection.session.begin(HasGreeted) {
+        if !connection.session.begin(HandshakeReceived) {
             return refuse(connection, "it greets a second time");
         }
         if body.len() > GREETING_BYTES_MAX {
             return refuse(connection, format!("its greeting has {} bytes", body.len()));
         }
-        let greeting: Greeting = match from_json(body) {
-            Ok(greeting) => greeting,
+        let handshake_request: HandshakeRequest = match from_json(body) {
+            Ok(handshake_request) => handshake_request,
             Err(error) => return refuse(connection, error),
         };
-        let is_misplaced = self.is_beside_clients && !greeting.purpose.is_between_brokers();
+        let is_misplaced = self.is_beside_clients && !handshake_request.purpose.is_between_brokers();
         let (node, connection) = (self.node.clone(), connection.clone());
         ServiceOutcome::later(async move {
-            let caller = greeting.caller.identity.node_id;
+            let caller = handshake_request.caller.identity.node_id;
             let introduction = node.introduction(Some(caller)).await;
-            let checked = if is_misplaced { Err(misplaced(&introduction)) } else { check(&greeting, &introduction) };
-            let welcome = match checked {
+            let checked =
+                if is_misplaced { Err(misplaced(&introduction)) } else { check(&handshake_request, &introduction) };
+            let handshake_response = match checked {
                 Ok(version) => {
-                    let (purpose, incarnation) = (greeting.purpose, greeting.caller.identity.incarnation);
-                    node.on_greeting(&greeting.caller.identity);
+                    let (purpose, incarnation) =
+                        (handshake_request.purpose, handshake_request.caller.identity.incarnation);
+                    node.on_handshake(&handshake_request.caller.identity);
                     if purpose == Purpose::Metadata {
                         node.on_broker();
                     }
                     connection.session.begin(Session { purpose, caller, incarnation, node });
                     connection.session.admit();
-                    Welcome::Accepted { version, identity: introduction.identity }
+                    HandshakeResponse::Accepted { version, identity: introduction.identity }
                 }
                 Err(refusal) => {
                     connection.refuse(("another node", ""), refusal.to_called, Some(&format!("node {caller}")));
-                    Welcome::Refused { reason: refusal.to_caller }
+                    HandshakeResponse::Refused { reason: refusal.to_caller }
                 }
             };
-            Reply::Send(reply_frame(header.correlation_id, &to_json(&welcome)).into())
+            Reply::Send(reply_frame(header.correlation_id, &to_json(&handshake_response)).into())
         })
     }
 
@@ -167,15 +169,15 @@ impl PeerService {
     }
 
     /// Has the local controller decide a request, if it is the active one.
-    fn decide<Q: Question>(
+    fn decide<Q: ControllerRequest>(
         &self,
         connection: &ConnectionInfo,
         header: Header,
         body: &Bytes,
         memory: MemoryPermit,
     ) -> ServiceOutcome {
-        let has_greeted = connection.session.get::<Session>().is_some();
-        let Some(controller) = self.node.controller().filter(|_| has_greeted).cloned() else {
+        let has_handshake = connection.session.get::<Session>().is_some();
+        let Some(controller) = self.node.controller().filter(|_| has_handshake).cloned() else {
             return refuse(connection, "it submits a request without a handshake, or to a node that is no controller");
         };
         let request: Q = match from_json(body) {
@@ -213,8 +215,8 @@ impl PeerService {
 
     /// Gives a node without a controller the metadata that it lacks.
     fn answer_feed(&self, connection: &ConnectionInfo, header: Header, body: &Bytes) -> ServiceOutcome {
-        let has_greeted = session(connection, Purpose::Metadata).is_some();
-        let Some(controller) = self.node.controller().filter(|_| has_greeted).cloned() else {
+        let has_handshake = session(connection, Purpose::Metadata).is_some();
+        let Some(controller) = self.node.controller().filter(|_| has_handshake).cloned() else {
             return refuse(
                 connection,
                 "it asks for metadata without a handshake for that, or a node without a controller",
@@ -235,8 +237,8 @@ impl PeerService {
 
     /// Has the local controller answer a heartbeat. One that is not the active one answers `null`.
     fn answer_broker(&self, connection: &ConnectionInfo, header: Header, body: &Bytes) -> ServiceOutcome {
-        let has_greeted = session(connection, Purpose::Heartbeats).is_some();
-        let Some(controller) = self.node.controller().filter(|_| has_greeted).cloned() else {
+        let has_handshake = session(connection, Purpose::Heartbeats).is_some();
+        let Some(controller) = self.node.controller().filter(|_| has_handshake).cloned() else {
             return refuse(
                 connection,
                 "it sends a heartbeat without a handshake for that, or to a node without a controller",
@@ -259,24 +261,24 @@ fn session(connection: &ConnectionInfo, purpose: Purpose) -> Option<&Session> {
 }
 
 /// The refusal of a node that has reached a listener for clients with messages for a controller.
-fn misplaced(called: &Introduction) -> Refusal {
+fn misplaced(called: &HandshakeParty) -> HandshakeRejection {
     let sentence = format!(
         "the address of node {} is that of a listener for clients: name its listener for controllers in controller.quorum.voters or \
          controller.quorum.bootstrap.servers",
         called.identity.node_id
     );
-    Refusal { to_caller: sentence.clone(), to_called: sentence }
+    HandshakeRejection { to_caller: sentence.clone(), to_called: sentence }
 }
 
 /// Turns away a caller that lacks the right to be a node. Its first greeting gets the reason, and nothing about this node.
 fn unauthorized(connection: &ConnectionInfo, frame: Bytes) -> ServiceOutcome {
     match split_frame(frame) {
-        Some((Header { key: GREETING, correlation_id, .. }, _)) if connection.session.begin(HasGreeted) => {
+        Some((Header { key: GREETING, correlation_id, .. }, _)) if connection.session.begin(HandshakeReceived) => {
             let principal = connection.session.principal();
             let reason = format!(
                 "this node is {principal} there, and lacks the right CLUSTER_ACTION: add it to super.users on all nodes"
             );
-            ServiceOutcome::Done(reply_frame(correlation_id, &to_json(&Welcome::Refused { reason })).into())
+            ServiceOutcome::Done(reply_frame(correlation_id, &to_json(&HandshakeResponse::Refused { reason })).into())
         }
         _ => ServiceOutcome::Close,
     }
@@ -336,12 +338,12 @@ impl Service for PeerService {
 }
 
 /// Serves clients, and a connection as that of a node from its greeting on.
-struct Beside {
+struct SharedListener {
     clients: Arc<dyn Service>,
     peers: PeerService,
 }
 
-impl Service for Beside {
+impl Service for SharedListener {
     fn call(&self, connection: &ConnectionInfo, frame: Frame) -> ServiceOutcome {
         let key = frame.bytes.first_chunk().map(|key| i16::from_be_bytes(*key));
         match key {

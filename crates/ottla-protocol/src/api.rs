@@ -15,7 +15,7 @@ use crate::charge::PRODUCE_OVERHEAD_MAX;
 use crate::header::decode_response_header;
 use crate::metered::Metered;
 use crate::splice::Splicer;
-use crate::{Encoded, Malformed, RequestHeader, Unencodable, by_hand, intended_node};
+use crate::{Encoded, Malformed, RequestHeader, Unencodable, intended_node, manual_codec};
 
 /// An API key that Kafka does not have, or that this crate cannot decode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -87,7 +87,7 @@ impl ApiKey {
     }
 
     /// The version in which the codec reads and writes the messages of `version`. It is an older one where the codec does not know a
-    /// version that has changed no field, or only those of `intended_node.rs` and `by_hand.rs`.
+    /// version that has changed no field, or only those of `intended_node.rs` and `manual_codec.rs`.
     const fn layout(self, version: i16) -> i16 {
         match (self, version) {
             (ApiKey::ListOffsets, 11) => 10,
@@ -99,7 +99,7 @@ impl ApiKey {
 
     /// The newest version that can be read and written, if the codec itself knows those up to `max`.
     const fn newest_version(self, max: i16) -> i16 {
-        if self.layout(max + 1) == max || by_hand::has(self, max + 1) { max + 1 } else { max }
+        if self.layout(max + 1) == max || manual_codec::has(self, max + 1) { max + 1 } else { max }
     }
 }
 
@@ -234,9 +234,9 @@ apis! {
     /// Lists brokers, topics, partitions and their leaders.
     Metadata = 3, MetadataRequest => MetadataResponse;
     /// Commits a group's offsets.
-    OffsetCommit = 8, OffsetCommitRequest {by_hand} => OffsetCommitResponse;
+    OffsetCommit = 8, OffsetCommitRequest {manual_codec} => OffsetCommitResponse;
     /// Returns a group's committed offsets.
-    OffsetFetch = 9, OffsetFetchRequest {by_hand} => OffsetFetchResponse;
+    OffsetFetch = 9, OffsetFetchRequest {manual_codec} => OffsetFetchResponse;
     /// Finds the broker that coordinates a group or a transactional id.
     FindCoordinator = 10, FindCoordinatorRequest => FindCoordinatorResponse;
     /// Makes a client a member of a group, and starts or joins a rebalance.
@@ -272,7 +272,7 @@ apis! {
     /// Commits or aborts a transaction (KIP-98).
     EndTxn = 26, EndTxnRequest => EndTxnResponse;
     /// Appends the markers that end transactions in partitions (KIP-98).
-    WriteTxnMarkers = 27, WriteTxnMarkersRequest {by_hand} => WriteTxnMarkersResponse, without_throttle_time;
+    WriteTxnMarkers = 27, WriteTxnMarkersRequest {manual_codec} => WriteTxnMarkersResponse, without_throttle_time;
     /// Commits a group's offsets as part of a transaction (KIP-98, KIP-447).
     TxnOffsetCommit = 28, TxnOffsetCommitRequest => TxnOffsetCommitResponse;
     /// Lists the ACLs that match a filter (KIP-140).

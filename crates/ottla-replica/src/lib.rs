@@ -1,16 +1,16 @@
 //! The partitions of this node: appends, reads, in-sync replicas, high watermark and leader epochs.
 //!
-//! - `partition.rs`: [`Partition`], its lock, and the state that is published to readers without it.
+//! - `partition/`: [`Partition`], its lock, and the state that is published to readers without it.
 //! - `read.rs`: reads by consumers. `lookup.rs`: finding the offset to read from.
 //! - `transactions.rs`: the guards under which transactions begin, and the markers that end them.
-//! - `unsynced.rs`: records that wait for the disk, which clients may already take for written.
-//! - `log_start.rs`: deleting the records before an offset, for good.
-//! - `maintain.rs`: retention, checkpoints and other work that no request asks for. `compact.rs`: compaction.
-//! - `home.rs`: the log directory that a partition is in. `moving.rs`: its move to another one.
+//! - `unsynced.rs`: records that wait for a sync, which clients may already consider written.
+//! - `log_start.rs`: deleting the records before an offset, durably.
+//! - `maintenance.rs`: retention, checkpoints and other background work. `compact.rs`: compaction.
+//! - `log_dir_binding.rs`: the log directory that a partition is in. `future_replica.rs`: its move to another one.
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
-//! - `leading.rs`: serving followers. `leader.rs`, `follower.rs`: the decisions on high watermark and ISR, without I/O.
-//! - `following.rs`: following another node's leader. `copying.rs`: filling a compacted log from its beginning.
-//! - `hindrance.rs`: a replica with a full disk or a damaged log. `throttle.rs`: the rate at which replicas catch up.
+//! - `leader/`: the decisions on high watermark and ISR, without I/O, and serving the fetches of followers.
+//! - `follower/`: appending and truncating as a follower.
+//! - `fault.rs`: a replica with a full disk or a damaged log. `throttle.rs`: the rate at which replicas catch up.
 //! - `replicas.rs`: [`Replicas`], the partitions that this node has. `traffic.rs`: counts of the bytes and records appended and read.
 //!
 //! **Architecture invariant:** this crate does not know sockets, wire messages or groups, and never calls the crates above it. A
@@ -19,24 +19,21 @@
 mod assignment;
 mod compact;
 mod config;
-mod copying;
 mod error;
+mod fault;
 mod follower;
-mod following;
-mod hindrance;
-mod home;
+mod future_replica;
 mod leader;
-mod leading;
+mod log_dir_binding;
 mod log_start;
 mod lookup;
-mod maintain;
-mod moving;
+mod maintenance;
 mod partition;
 mod read;
 mod replicas;
 mod role;
 #[cfg(test)]
-mod stories;
+mod tests;
 mod throttle;
 mod traffic;
 mod transactions;
@@ -45,12 +42,12 @@ mod unsynced;
 pub use assignment::{AckLevel, AssignedReplica, Assignment};
 pub use config::PartitionConfig;
 pub use error::Error;
-pub use following::{Divergence, FetchPosition, Fetched};
-pub use home::Durability;
+pub use follower::{Divergence, FetchPosition, Fetched};
+pub use future_replica::{CopyStep, FutureReplica, Switch};
+pub use leader::replication::{FollowerFetch, ReplicaProgress, ReplicaRead};
 pub use leader::{IsrChange, NotEnoughReplicas};
-pub use leading::{FollowerFetch, ReplicaProgress, ReplicaRead};
+pub use log_dir_binding::Durability;
 pub use lookup::{FoundOffset, OffsetLookup};
-pub use moving::{CopyStep, FutureReplica, Switch};
 pub use partition::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 pub use read::{Isolation, ReadRequest, ReadResult};
 pub use replicas::Replicas;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset};
 use ottla_storage::{AbortedTxn, Access, ActiveProducer, ReadRequest as LogReadRequest};
 
-use crate::leading::find_divergence;
+use crate::leader::replication::find_divergence;
 use crate::partition::compare_epochs;
 use crate::{Error, Partition};
 

@@ -8,9 +8,9 @@ use ottla_metadata::{LogPosition, ReplicaCondition, ReplicaReport};
 use ottla_storage::{Condition, DirectoryFailure};
 use parking_lot::MutexGuard;
 
-use crate::following::{Following, durable_and_whole};
+use crate::follower::{Following, durable_and_whole};
 use crate::leader::Leader;
-use crate::partition::{Duty, Role, State};
+use crate::partition::{ReplicaRole, Role, State};
 use crate::{AckLevel, Assignment, Partition, PartitionConfig};
 
 impl Partition {
@@ -28,12 +28,12 @@ impl Partition {
         }
         state.partition_epoch = assignment.partition_epoch;
         state.assigned_ack_level = assignment.ack_level;
-        let is_new_epoch = match &mut state.duty {
-            Duty::Lead(leader) if leader.assignment().leader_epoch == assignment.leader_epoch => {
+        let is_new_epoch = match &mut state.replica_role {
+            ReplicaRole::Lead(leader) if leader.assignment().leader_epoch == assignment.leader_epoch => {
                 leader.assign(assignment.clone(), now);
                 false
             }
-            Duty::Follow(following) if following.leader_epoch() == assignment.leader_epoch => false,
+            ReplicaRole::Follow(following) if following.leader_epoch() == assignment.leader_epoch => false,
             _ => {
                 self.take_role(&mut state, assignment, now);
                 true
@@ -85,17 +85,17 @@ impl Partition {
     /// Begins a leader epoch, as leader or as follower.
     fn take_role(&self, state: &mut State, assignment: &Assignment, now: Instant) {
         state.log.invalidate_flushes();
-        let (duty, role) = if assignment.leader == Some(assignment.broker_id) {
+        let (replica_role, role) = if assignment.leader == Some(assignment.broker_id) {
             state.log.assign_epoch(assignment.leader_epoch);
             let leader = Leader::new(assignment.clone(), state.log.log_start_offset()..state.log.log_end_offset(), now);
-            (Duty::Lead(leader), Role::Leader(assignment.leader_epoch))
+            (ReplicaRole::Lead(leader), Role::Leader(assignment.leader_epoch))
         } else {
             state.log.forget_unused_epochs();
             let durable_offset = durable_and_whole(&state.log);
             let following = Following::new(assignment.leader_epoch, durable_offset);
-            (Duty::Follow(following), Role::Follower(assignment.leader_epoch))
+            (ReplicaRole::Follow(following), Role::Follower(assignment.leader_epoch))
         };
-        state.replace_duty(duty);
+        state.replace_duty(replica_role);
         self.unsynced.set_follows_own_disk(false);
         self.role.store(Arc::new(role));
     }
@@ -113,7 +113,8 @@ impl Partition {
     pub(crate) fn publish_and_flush(self: &Arc<Self>, state: MutexGuard<'_, State>) {
         let is_dirty = state.log.durable_offset() < state.log.log_end_offset();
         let holds_log_start = state.log.durable_offset() < state.log.log_start_offset();
-        let is_awaited = (state.ack_level == AckLevel::Durable || holds_log_start) && !matches!(state.duty, Duty::None);
+        let is_awaited = (state.ack_level == AckLevel::Durable || holds_log_start)
+            && !matches!(state.replica_role, ReplicaRole::None);
         self.publish_progress(state);
         if is_dirty && is_awaited {
             self.request_flush();
@@ -140,7 +141,7 @@ impl Partition {
 
     fn step_down(&self, role: Role) {
         let mut state = self.lock();
-        state.replace_duty(Duty::None);
+        state.replace_duty(ReplicaRole::None);
         self.unsynced.set_follows_own_disk(false);
         state.log.invalidate_flushes();
         if !self.is_deleted() {
@@ -154,19 +155,19 @@ impl Partition {
 impl State {
     /// The epoch in which this replica leads or follows; [`LeaderEpoch::NONE`] if it has no role.
     pub(crate) fn leader_epoch(&self) -> LeaderEpoch {
-        match &self.duty {
-            Duty::Lead(leader) => leader.assignment().leader_epoch,
-            Duty::Follow(following) => following.leader_epoch(),
-            Duty::None => LeaderEpoch::NONE,
+        match &self.replica_role {
+            ReplicaRole::Lead(leader) => leader.assignment().leader_epoch,
+            ReplicaRole::Follow(following) => following.leader_epoch(),
+            ReplicaRole::None => LeaderEpoch::NONE,
         }
     }
 
     /// Replaces the duty, and ends the waits for progress in the old one.
-    fn replace_duty(&mut self, duty: Duty) {
-        match std::mem::replace(&mut self.duty, duty) {
-            Duty::Lead(leader) => leader.interrupt(),
-            Duty::Follow(following) => following.durable_offset().interrupt(),
-            Duty::None => {}
+    fn replace_duty(&mut self, replica_role: ReplicaRole) {
+        match std::mem::replace(&mut self.replica_role, replica_role) {
+            ReplicaRole::Lead(leader) => leader.interrupt(),
+            ReplicaRole::Follow(following) => following.durable_offset().interrupt(),
+            ReplicaRole::None => {}
         }
     }
 
@@ -174,7 +175,7 @@ impl State {
     /// acks once the earlier records are durable too.
     fn set_ack_level(&mut self, write_caching: bool) {
         self.ack_level = if write_caching { self.assigned_ack_level } else { AckLevel::Durable };
-        if let Duty::Lead(leader) = &mut self.duty {
+        if let ReplicaRole::Lead(leader) = &mut self.replica_role {
             leader.set_ack_level(self.ack_level);
         }
     }

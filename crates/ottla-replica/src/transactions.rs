@@ -15,7 +15,7 @@ use ottla_records::{EndTxnMarker, Header, Origin, Rules, TransactionResult, vali
 use ottla_storage::{Error as LogError, Log};
 
 use crate::leader::Leader;
-use crate::partition::{Duty, State};
+use crate::partition::{ReplicaRole, State};
 use crate::{AppendResult, Error, Partition, RequiredAcks};
 
 /// The most transactions that are about to begin in one partition. Only those that a coordinator has refused stay for long.
@@ -59,7 +59,7 @@ pub struct MarkerRound {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransactionGuard {
     leader_epoch: LeaderEpoch,
-    /// The number of the [`Beginning`]; `None` if the transaction was open already.
+    /// The number of the [`PendingTransaction`]; `None` if the transaction was open already.
     beginning: Option<u64>,
 }
 
@@ -83,7 +83,9 @@ impl Partition {
     ) -> Result<TransactionGuard, Error> {
         let mut state = self.lock();
         let leader_epoch = self.leader_epoch()?;
-        let State { log, duty: Duty::Lead(leader), .. } = &mut *state else { return Err(Error::NotLeader) };
+        let State { log, replica_role: ReplicaRole::Lead(leader), .. } = &mut *state else {
+            return Err(Error::NotLeader);
+        };
         let producer = (producer_id, producer_epoch);
         let beginning = (!is_open(log, producer)).then(|| leader.transactions.expect(producer, sequence_max));
         Ok(TransactionGuard { leader_epoch, beginning })
@@ -104,7 +106,9 @@ impl Partition {
         producer_epoch: ProducerEpoch,
         guard: Option<&TransactionGuard>,
     ) -> Result<(), Error> {
-        let State { log, duty: Duty::Lead(leader), .. } = &*self.lock() else { return Err(Error::NotLeader) };
+        let State { log, replica_role: ReplicaRole::Lead(leader), .. } = &*self.lock() else {
+            return Err(Error::NotLeader);
+        };
         check_guard(leader, log, (producer_id, producer_epoch), guard).map(drop)
     }
 
@@ -146,7 +150,7 @@ type Producer = (ProducerId, ProducerEpoch);
 /// A leader's knowledge of transactions that is not in the log. It ends with the leader epoch, and so do all guards.
 #[derive(Debug, Default)]
 pub(crate) struct Transactions {
-    beginnings: BTreeMap<Producer, Beginning>,
+    beginnings: BTreeMap<Producer, PendingTransaction>,
     next_number: u64,
     /// The latest round in which each broker has written a marker.
     rounds: BTreeMap<BrokerId, MarkerRound>,
@@ -154,7 +158,7 @@ pub(crate) struct Transactions {
 
 /// A transaction whose first batch is expected.
 #[derive(Clone, Copy, Debug)]
-struct Beginning {
+struct PendingTransaction {
     number: u64,
     sequence_max: i32,
 }
@@ -167,7 +171,8 @@ impl Transactions {
             self.beginnings.retain(|_, beginning| Some(beginning.number) != oldest);
         }
         self.next_number += 1;
-        let beginning = self.beginnings.entry(producer).or_insert(Beginning { number: self.next_number, sequence_max });
+        let beginning =
+            self.beginnings.entry(producer).or_insert(PendingTransaction { number: self.next_number, sequence_max });
         beginning.sequence_max = beginning.sequence_max.min(sequence_max);
         beginning.number
     }
@@ -205,7 +210,7 @@ impl Admission<'_> {
             Admission::Free => Ok(()),
             Admission::InEpoch(leader_epoch) => check_leader_epoch(leader, Some(leader_epoch)),
             Admission::Guarded(guard) => match check_guard(leader, log, (producer_id, producer_epoch), Some(guard))? {
-                Some(Beginning { sequence_max: expected, .. })
+                Some(PendingTransaction { sequence_max: expected, .. })
                     if found > expected && log.producer(producer_id).is_none() =>
                 {
                     Err(LogError::OutOfOrderSequence { producer_id, producer_epoch, found, expected }.into())
@@ -242,7 +247,7 @@ fn check_guard(
     log: &Log,
     producer: Producer,
     guard: Option<&TransactionGuard>,
-) -> Result<Option<Beginning>, Error> {
+) -> Result<Option<PendingTransaction>, Error> {
     let (producer_id, found) = producer;
     if is_open(log, producer) {
         return Ok(None);

@@ -20,22 +20,22 @@ use ottla_settings::{BrokerSettings, Layers, LiveSettings};
 use ottla_storage::LogDirectory;
 use tokio::sync::watch;
 
-use crate::api::WaitingRoom;
-use crate::auto_creation::AutoCreation;
+use crate::api::VerificationMemory;
+use crate::cluster::known_brokers::KnownBrokers;
+use crate::cluster::lost_leaders::LostLeaders;
 use crate::configs::Loggers;
 use crate::coordinators::Coordinators;
 use crate::error::Failure;
 use crate::fetch::{FetchSessions, RecordLoader};
-use crate::known_brokers::KnownBrokers;
-use crate::lost_leaders::LostLeaders;
-use crate::move_queue::MoveQueue;
-use crate::producer_ids::ProducerIds;
+use crate::log_dirs::move_queue::MoveQueue;
+use crate::log_dirs::unserved::Unserved;
+use crate::metrics::request_errors::RequestErrors;
+use crate::metrics::request_times::RequestTimes;
 use crate::quotas::Quotas;
-use crate::request_errors::RequestErrors;
-use crate::request_times::RequestTimes;
 use crate::telemetry::Telemetry;
+use crate::topics::auto_creation::AutoCreation;
 use crate::transactions::BrokerLinks;
-use crate::unserved::Unserved;
+use crate::transactions::producer_ids::ProducerIds;
 
 /// The time after the longest timeout from which on an open transaction counts as late. It is Kafka's.
 const LATE_TRANSACTION_MARGIN: Duration = Duration::from_secs(5 * 60);
@@ -53,7 +53,7 @@ pub struct Broker {
     quotas: Quotas,
     telemetry: Telemetry,
     links: BrokerLinks,
-    waiting_room: WaitingRoom,
+    verification_memory: VerificationMemory,
 }
 
 /// The parts of a [`Broker`] that the node provides.
@@ -155,7 +155,7 @@ impl Broker {
             auto_creation: AutoCreation::new(parts.scope.clone()),
             telemetry: Telemetry::default(),
             links: BrokerLinks::new(&parts.to_brokers, &parts.scope),
-            waiting_room: WaitingRoom::default(),
+            verification_memory: VerificationMemory::default(),
             request_times,
             request_errors,
             record_loader,
@@ -218,8 +218,8 @@ impl Broker {
     }
 
     /// The memory of batches that wait for the coordinator of their transaction.
-    pub(crate) fn waiting_room(&self) -> &WaitingRoom {
-        &self.waiting_room
+    pub(crate) fn verification_memory(&self) -> &VerificationMemory {
+        &self.verification_memory
     }
 
     /// The address at which this broker reaches another one.

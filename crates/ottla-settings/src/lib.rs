@@ -34,8 +34,6 @@ mod error;
 mod examination;
 mod files;
 mod group;
-#[cfg(test)]
-mod kafka_test;
 mod layers;
 mod listener_variables;
 mod listeners;
@@ -56,6 +54,8 @@ mod subscription;
 mod table;
 #[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod tests;
 mod text;
 mod topic;
 mod typed;

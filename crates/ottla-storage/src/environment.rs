@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use ottla_base::Entropy;
 
 use crate::disk::Disk;
-use crate::segment_cache::SegmentCache;
+use crate::segment::cache::SegmentCache;
 
 /// The disk, the entropy and the cache of open segments that all logs of a node share, across its log directories.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use ottla_base::{Offset, ProducerEpoch, ProducerId};
 use ottla_records::{InvalidControlRecord, Malformed};
 
-use crate::directory_health::DirectoryFailure;
+use crate::directory::health::DirectoryFailure;
 use crate::disk;
 
 /// The cause for which an operation on a log failed. All operations share this type; it does not name the operation.

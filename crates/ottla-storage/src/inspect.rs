@@ -5,7 +5,7 @@ use std::path::Path;
 use ottla_base::{Offset, Timestamp};
 
 use crate::AbortedTxn;
-use crate::file_names::{LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TXN_INDEX, offset_of};
+use crate::formats::file_names::{LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TXN_INDEX, offset_of};
 use crate::index::sorted::Entry;
 use crate::index::{OffsetEntry, TimeEntry, txn};
 

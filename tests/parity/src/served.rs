@@ -30,7 +30,8 @@ impl Served {
             by_key.insert(api.get("apiKey").to()?, versions);
         }
         let row = Pattern::fixed(r"^\| \w+ \| (\d+) \| (\d+(?: to \d+)?)");
-        for [key, versions] in files::read("../../docs/reference/apis.md")?.lines().filter_map(|line| row.groups(line)) {
+        for [key, versions] in files::read("../../docs/reference/apis.md")?.lines().filter_map(|line| row.groups(line))
+        {
             by_key.insert(key.parse()?, versions.replace(" to ", "-").parse()?);
         }
         Ok(Served { by_key })

@@ -11,8 +11,8 @@ pub(crate) fn run() -> anyhow::Result<()> {
     println!("wrote {}", path.display());
     prove::write_page()?;
     // Tests of the server write the tables of APIs: this binary does not depend on the server, so that it is built quickly.
-    let apis = "api::docs_tests::the_table_of_served_apis_is_fresh";
-    let rights = "api::access::table_test::the_table_of_rights_is_fresh";
+    let apis = "api::tests::docs::the_table_of_served_apis_is_fresh";
+    let rights = "api::access::tests::table::the_table_of_rights_is_fresh";
     let tests = ["test", "--package", "ottla-server", "--lib", "--", "--exact", apis, rights];
     execute(cargo(&tests).env("OTTLA_WRITE_DOCS", "1"))
 }

@@ -17,14 +17,14 @@ enum Judge {
     World { name: &'static str },
     /// A scripted world, by a part of its name, and the words with which it must fail.
     Script { test: &'static str, verdict: &'static str },
-    /// The stories among the unit tests of a package.
-    Stories { package: &'static str, module: &'static str },
+    /// The randomised and scripted tests in one module of a package.
+    Unit { package: &'static str, module: &'static str },
 }
 
 const RECORDS: Judge = Judge::World { name: "node_records" };
 const GROUPS: Judge = Judge::World { name: "node_groups" };
 const TRANSACTIONS: Judge = Judge::World { name: "cluster_transactions" };
-const REPLICATION: Judge = Judge::Stories { package: "ottla-replica", module: "stories" };
+const REPLICATION: Judge = Judge::Unit { package: "ottla-replica", module: "tests" };
 
 /// The known bugs, by the names of their patches.
 const PLANTED: &[(&str, Judge)] = &[
@@ -43,7 +43,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("loss-forgotten-at-restart", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),
     ("new-folder-counts-as-sound", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),
     // A lone leader never truncates its log, so the simulation of one node cannot find this bug. A test of the storage crate does.
-    ("flush-after-truncation", Judge::Stories { package: "ottla-storage", module: "log::stories" }),
+    ("flush-after-truncation", Judge::Unit { package: "ottla-storage", module: "log::tests" }),
     ("join-by-log-end", REPLICATION),
     ("truncate-to-high-watermark", REPLICATION),
     ("flush-of-an-earlier-role", REPLICATION),
@@ -127,7 +127,7 @@ impl Judge {
                 format!("test --package sim --test sim -- --ignored --exact worlds::fixed_seeds::{name}")
             }
             Judge::Script { test, .. } => format!("test --package sim --test sim {test}"),
-            Judge::Stories { package, module } => format!("test --package {package} --lib {module}"),
+            Judge::Unit { package, module } => format!("test --package {package} --lib {module}"),
         };
         cargo(&Vec::from_iter(line.split(' ')))
     }
@@ -140,8 +140,9 @@ impl Judge {
                 line.starts_with("seed ") && !line.contains("panicked") && !line.contains("proves nothing")
             }
             Judge::Script { verdict, .. } => line.contains(verdict),
-            Judge::Stories { .. } => {
-                line.split_once("panicked at ").is_some_and(|(_, place)| place.contains("stories"))
+            Judge::Unit { module, .. } => {
+                let folder = format!("src/{}/", module.replace("::", "/"));
+                line.split_once("panicked at ").is_some_and(|(_, place)| place.contains(&folder))
             }
         }
     }

@@ -31,7 +31,7 @@ use super::encoding::{decode_entry, encode_entry};
 use super::job;
 use super::quorum_state::{Progress, QuorumFiles, QuorumState};
 use super::types::{Entry, LogId, TypeConfig, Vote};
-use crate::start_over::empty_if_marked;
+use crate::recovery::rejoin::empty_if_marked;
 use crate::{Options, Seams, StartError};
 
 /// The folder of the log within the quorum's folder.

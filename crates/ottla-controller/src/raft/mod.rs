@@ -5,15 +5,13 @@ pub(crate) mod encoding;
 pub(crate) mod heartbeat;
 pub(crate) mod job;
 pub(crate) mod log_store;
-#[cfg(test)]
-mod log_store_test;
 pub(crate) mod network;
 pub(crate) mod quorum_state;
 mod runtime;
 pub(crate) mod snapshot;
 pub(crate) mod snapshot_transfer;
 pub(crate) mod state_machine;
+#[cfg(test)]
+mod tests;
 pub(crate) mod types;
 pub(crate) mod wire;
-#[cfg(test)]
-mod wire_test;

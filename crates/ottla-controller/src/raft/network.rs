@@ -19,7 +19,7 @@ use super::backoff::ElectionBackoff;
 use super::snapshot_transfer::{ChunkReply, Outgoing};
 use super::types::{Snapshot, TypeConfig, Vote, Voter};
 use crate::handle::broker_id;
-use crate::peers::{Call, CallError, Peers, Request, Response, Target};
+use crate::quorum::peers::{Call, CallError, Peers, Request, Response, Target};
 
 /// The time that another voter has to write entries and to sync them. Heartbeats travel apart from them, so that a slow disk does not count
 /// as a lost voter.

@@ -19,7 +19,7 @@ use super::types::{ApplyOutcome, Entry, LogId, Proposal, Snapshot, SnapshotMeta,
 
 /// The figures that the quorum's upkeep depends on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct UpkeepFigures {
+pub(crate) struct LogUsage {
     /// Number of bytes of records that were applied since the last snapshot.
     pub(crate) record_bytes: u64,
     /// Number of voters and observers in the applied membership.
@@ -38,7 +38,7 @@ struct State {
 pub(crate) struct StateMachine {
     state: State,
     images: watch::Sender<Arc<Image>>,
-    upkeep: Arc<watch::Sender<UpkeepFigures>>,
+    upkeep: Arc<watch::Sender<LogUsage>>,
     file: SnapshotFile,
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct StateMachine {
 pub(crate) struct Builder {
     state: State,
     record_bytes: u64,
-    upkeep: Arc<watch::Sender<UpkeepFigures>>,
+    upkeep: Arc<watch::Sender<LogUsage>>,
     file: SnapshotFile,
 }
 
@@ -58,7 +58,7 @@ impl StateMachine {
         let SnapshotMeta { last_log_id, last_membership } = meta;
         let state = State { last_applied: last_log_id, membership: last_membership, image: Arc::new(image) };
         let images = watch::Sender::new(state.image.clone());
-        let upkeep = UpkeepFigures { record_bytes: 0, members: state.membership.nodes().count() };
+        let upkeep = LogUsage { record_bytes: 0, members: state.membership.nodes().count() };
         Ok(StateMachine { state, images, upkeep: Arc::new(watch::Sender::new(upkeep)), file })
     }
 
@@ -66,7 +66,7 @@ impl StateMachine {
         self.images.subscribe()
     }
 
-    pub(crate) fn upkeep(&self) -> watch::Receiver<UpkeepFigures> {
+    pub(crate) fn upkeep(&self) -> watch::Receiver<LogUsage> {
         self.upkeep.subscribe()
     }
 
@@ -137,7 +137,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let SnapshotMeta { last_log_id, last_membership } = meta.clone();
         let members = last_membership.nodes().count();
         self.state = State { last_applied: last_log_id, membership: last_membership, image };
-        self.upkeep.send_replace(UpkeepFigures { record_bytes: 0, members });
+        self.upkeep.send_replace(LogUsage { record_bytes: 0, members });
         self.images.send_replace(self.state.image.clone());
         Ok(())
     }

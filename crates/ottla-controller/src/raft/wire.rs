@@ -32,7 +32,7 @@ use super::encoding::{
 };
 use super::snapshot_transfer::{Chunk, ChunkReply, SnapshotHead};
 use super::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
-use crate::peers::{Request, Response};
+use crate::quorum::peers::{Request, Response};
 
 const VERSION: u8 = 0;
 

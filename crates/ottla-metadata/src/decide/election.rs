@@ -10,7 +10,7 @@
 //!
 //! 1. the current leader, or else another sound member of the ISR,
 //! 2. a sound member of the ELR,
-//! 3. the [candidate](Partition::candidates) with the highest [`LogPosition`], once no better one can be expected ([`Patience`]).
+//! 3. the [candidate](Partition::candidates) with the highest [`LogPosition`], once no better one can be expected ([`ElectionWait`]).
 //!
 //! Source: Kafka `PartitionChangeBuilder`, KIP-966. Unlike in Kafka, an ISR loses its last member only if that one's data is missing or in
 //! doubt, and a replica without everything that was acknowledged is chosen by its log, not by its place in the assignment.
@@ -25,7 +25,7 @@ use crate::{
 
 /// The replicas for which a partition without a sound member waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Patience {
+pub(super) enum ElectionWait {
     /// All that may have what was acknowledged.
     All,
     /// None: they have had their time. Without any member of ISR and ELR, the last leader must be there.
@@ -48,7 +48,7 @@ pub(super) struct Change<'a> {
     removed: Option<BrokerId>,
     /// Has lost records, so that it is not even worth waiting for.
     lacking: Option<BrokerId>,
-    patience: Patience,
+    election_wait: ElectionWait,
     prefers_first: bool,
 }
 
@@ -63,8 +63,8 @@ impl<'a> Change<'a> {
     pub(super) fn of(context: &Context<'a>, topic: &'a Topic, index: PartitionIndex, old: &'a Partition) -> Self {
         let (leaving, removed, lacking) = (None, None, None);
         let (defaults, new) = (context.defaults, old.clone());
-        let (patience, prefers_first) = (Patience::All, false);
-        Change { defaults, topic, index, old, new, leaving, removed, lacking, patience, prefers_first }
+        let (election_wait, prefers_first) = (ElectionWait::All, false);
+        Change { defaults, topic, index, old, new, leaving, removed, lacking, election_wait, prefers_first }
     }
 
     /// Sets the ISR.
@@ -100,8 +100,8 @@ impl<'a> Change<'a> {
     }
 
     /// Sets the replicas for which the partition waits, if it has no sound leader.
-    pub(super) fn set_patience(&mut self, patience: Patience) {
-        self.patience = patience;
+    pub(super) fn set_patience(&mut self, election_wait: ElectionWait) {
+        self.election_wait = election_wait;
     }
 
     /// Elects the first replica of the assignment, if it is in the ISR.
@@ -237,7 +237,7 @@ impl<'a> Change<'a> {
             able.iter().rev().filter(|id| among.contains(id)).max_by_key(rank).copied()
         };
         // Level 1 has no candidates, so that there is nothing to wait for.
-        let is_over = self.patience == Patience::Over || after.metadata_level() < 2;
+        let is_over = self.election_wait == ElectionWait::Over || after.metadata_level() < 2;
         if (is_over || are_back(complete))
             && let Some(leader) = highest(complete)
         {
@@ -252,10 +252,10 @@ impl<'a> Change<'a> {
         let may_lose =
             unclean_election(after, self.defaults, self.topic) && (are_back(&expected) || (is_over && are_back(able)));
         let known: Vec<BrokerId> = able.iter().copied().filter(|id| position(id).is_some()).collect();
-        let leader = match self.patience {
-            Patience::Unclean => highest(able),
-            Patience::All | Patience::Over if is_lost || may_lose => highest(&known),
-            Patience::All | Patience::Over => None,
+        let leader = match self.election_wait {
+            ElectionWait::Unclean => highest(able),
+            ElectionWait::All | ElectionWait::Over if is_lost || may_lose => highest(&known),
+            ElectionWait::All | ElectionWait::Over => None,
         };
         leader.map(|leader| Leadership { leader, isr: vec![leader], is_clean: false })
     }

@@ -4,12 +4,12 @@
 //! plus the records of the earlier requests in the same batch. It is valid only if its records are applied to exactly that image.
 
 mod acls;
+mod alter_configs;
 mod brokers;
-mod configs;
 mod cordons;
 mod directories;
+mod elect_leaders;
 mod election;
-mod elections;
 mod fencing;
 mod isr;
 mod levels;
@@ -23,32 +23,21 @@ mod recovery;
 mod resignations;
 mod settings;
 mod successors;
+#[cfg(test)]
+mod tests;
 mod tokens;
 mod topics;
 mod users;
 
-#[cfg(test)]
-mod cluster_test;
-#[cfg(test)]
-mod credentials_test;
-#[cfg(test)]
-mod outages_test;
-#[cfg(test)]
-mod random_test;
-#[cfg(test)]
-mod replicas_test;
-#[cfg(test)]
-mod topics_test;
-
 use ottla_base::Entropy;
 
 pub use acls::{CreateAcls, DeleteAcls};
+pub use alter_configs::{AlterConfigs, ConfigChange, ResourceChange};
 pub use brokers::{
     RaiseStartCounter, RegisterBroker, RegisterController, RegisteredBroker, UnregisterBroker, UnregisterController,
 };
-pub use configs::{AlterConfigs, ConfigChange, ResourceChange};
 pub use directories::AssignDirectories;
-pub use elections::{ElectLeaders, ElectionReason};
+pub use elect_leaders::{ElectLeaders, ElectionReason};
 pub use fencing::{
     FenceBroker, OfflineDirectories, ReplicaCondition, ReplicaReport, ReportReplicas, ShutDownBroker, UnfenceBroker,
 };
@@ -61,7 +50,7 @@ pub use producer_ids::{AllocateProducerIds, ProducerIdBlock};
 pub use quotas::{AlterClientQuotas, QuotaAlteration};
 pub use reassignments::{AlterPartitionReassignments, Reassignment};
 pub use recovery::RecoverQuorum;
-pub use resignations::{Hindrance, ResignReplicas, Resignation};
+pub use resignations::{ReplicaFault, ResignReplicas, Resignation};
 pub use settings::{Defaults, effective_min_isr, internal_replication_factor};
 pub use successors::{ReplaceController, SettleVote};
 pub use tokens::{CreateDelegationToken, RemoveExpiredTokens, SetTokenExpiry};

@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use ottla_base::{BrokerId, PartitionIndex, TopicId};
 use serde::{Deserialize, Serialize};
 
+use super::elect_leaders::find;
 use super::election::Change;
-use super::elections::find;
 use super::missing_replicas::wanted_replicas;
 use super::placement::{Placer, check_assignment};
 use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};

@@ -6,8 +6,8 @@ use ottla_base::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionIndex, TopicId};
 use serde::{Deserialize, Serialize};
 
 use super::brokers::current;
+use super::elect_leaders::find;
 use super::election::{Change, may_join};
-use super::elections::find;
 use super::settings::effective_min_isr;
 use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
 use crate::{Error, PartitionChangeRecord, Record};
@@ -33,13 +33,14 @@ pub struct Resignation {
     pub partition: PartitionIndex,
     /// The partition's leader epoch, as the broker knows it. In a later one the resignation does not count.
     pub leader_epoch: LeaderEpoch,
-    /// The reason.
-    pub hindrance: Hindrance,
+    /// The reason. Its name between nodes cannot change.
+    #[serde(rename = "hindrance")]
+    pub fault: ReplicaFault,
 }
 
 /// The reason why a replica resigns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Hindrance {
+pub enum ReplicaFault {
     /// The replica takes no records: its disk is full, or its log cannot be opened. It leaves if the others are enough for `acks=all`.
     Unwritable,
     /// The replica has damaged records. It leaves ISR and ELR if another one can lead. A new leader epoch begins, in which the leader knows
@@ -64,7 +65,7 @@ impl Decide for ResignReplicas {
 }
 
 fn resign(context: &Context<'_>, broker_id: BrokerId, resignation: &Resignation) -> Option<PartitionChangeRecord> {
-    let Resignation { topic_id, partition: index, leader_epoch, hindrance } = *resignation;
+    let Resignation { topic_id, partition: index, leader_epoch, fault } = *resignation;
     let (topic, partition) = find(context, topic_id, index).ok()?;
     let others =
         partition.isr.iter().filter(|id| **id != broker_id && may_join(context.image, partition, **id)).count();
@@ -72,13 +73,15 @@ fn resign(context: &Context<'_>, broker_id: BrokerId, resignation: &Resignation)
         return None;
     }
     let mut change = Change::of(context, topic, index, partition);
-    match hindrance {
-        Hindrance::Unwritable if others < effective_min_isr(context.image, context.defaults, topic, partition) => None,
-        Hindrance::Unwritable => {
+    match fault {
+        ReplicaFault::Unwritable if others < effective_min_isr(context.image, context.defaults, topic, partition) => {
+            None
+        }
+        ReplicaFault::Unwritable => {
             change.leave_isr(broker_id);
             change.build(context.image)
         }
-        Hindrance::Damaged => {
+        ReplicaFault::Damaged => {
             change.remove_from_isr_and_elr(broker_id);
             let record = change.build(context.image).unwrap_or_else(|| PartitionChangeRecord::of(topic_id, index));
             // A record that names the leader begins an epoch, even if the leader is the same.
@@ -98,33 +101,33 @@ mod tests {
         cluster
     }
 
-    fn request(cluster: &Cluster, broker_id: i32, hindrance: Hindrance) -> ResignReplicas {
+    fn request(cluster: &Cluster, broker_id: i32, fault: ReplicaFault) -> ResignReplicas {
         let topic_id = cluster.image.topics.by_name("t").expect("it exists").topic_id;
         let leader_epoch = cluster.partition("t").leader_epoch;
-        let replicas = vec![Resignation { topic_id, partition: PartitionIndex(0), leader_epoch, hindrance }; 2];
+        let replicas = vec![Resignation { topic_id, partition: PartitionIndex(0), leader_epoch, fault }; 2];
         ResignReplicas { broker_id: BrokerId(broker_id), broker_epoch: cluster.broker_epoch(broker_id), replicas }
     }
 
     #[test]
     fn a_replica_without_room_leaves_only_if_the_others_can_acknowledge() {
         let mut cluster = three_replicas();
-        assert_eq!(cluster.submit(&request(&cluster, 0, Hindrance::Unwritable)), Ok(1));
+        assert_eq!(cluster.submit(&request(&cluster, 0, ReplicaFault::Unwritable)), Ok(1));
         assert_eq!(roles(cluster.partition("t")), (Some(1), vec![1, 2], vec![]));
         for broker_id in 0..3 {
-            assert_eq!(cluster.submit(&request(&cluster, broker_id, Hindrance::Unwritable)), Ok(0));
+            assert_eq!(cluster.submit(&request(&cluster, broker_id, ReplicaFault::Unwritable)), Ok(0));
         }
     }
 
     #[test]
     fn a_damaged_replica_leaves_in_a_new_epoch_unless_it_is_the_last() {
         let mut cluster = three_replicas();
-        let of_follower = request(&cluster, 2, Hindrance::Damaged);
+        let of_follower = request(&cluster, 2, ReplicaFault::Damaged);
         assert_eq!(cluster.submit(&of_follower), Ok(1));
         assert_eq!(roles(cluster.partition("t")), (Some(0), vec![0, 1], vec![]));
         assert_eq!(cluster.submit(&of_follower), Ok(0), "its epoch is over");
 
-        assert_eq!(cluster.submit(&request(&cluster, 0, Hindrance::Damaged)), Ok(1));
+        assert_eq!(cluster.submit(&request(&cluster, 0, ReplicaFault::Damaged)), Ok(1));
         assert_eq!(roles(cluster.partition("t")), (Some(1), vec![1], vec![]), "it is not eligible either");
-        assert_eq!(cluster.submit(&request(&cluster, 1, Hindrance::Damaged)), Ok(0));
+        assert_eq!(cluster.submit(&request(&cluster, 1, ReplicaFault::Damaged)), Ok(0));
     }
 }

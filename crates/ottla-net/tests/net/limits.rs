@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_net::transport::{Endpoint, Listener, Stream, Transport};
-use ottla_net::{ConnectionInfo, Frame, Limits, Reply, RequestMemory, Service, ServiceOutcome, StrangerLimits, timer};
+use ottla_net::{ConnectionInfo, Frame, Limits, PreAuthLimits, Reply, RequestMemory, Service, ServiceOutcome, timer};
 use parking_lot::Mutex;
 use tokio::io::AsyncWriteExt;
 
@@ -435,15 +435,15 @@ impl Service for Admitting {
     }
 }
 
-fn world_with_strangers() -> World {
-    let strangers = Some(StrangerLimits { time_max: Duration::from_secs(10), frame_bytes_max: 1000 });
-    let limits = Limits { strangers, ..Limits::default() };
+fn world_with_pre_auth_limits() -> World {
+    let pre_auth = Some(PreAuthLimits { time_max: Duration::from_secs(10), frame_bytes_max: 1000 });
+    let limits = Limits { pre_auth, ..Limits::default() };
     World::build(steady(), 1, limits, RequestMemory::new(64 << 20), Arc::new(Admitting))
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stranger_is_closed_in_time_whatever_it_sends() {
-    let world = world_with_strangers();
+    let world = world_with_pre_auth_limits();
     let (mut silent, mut busy, mut known) = (world.connect().await, world.connect().await, world.connect().await);
     send(&mut known, &request(METADATA, 10)).await;
     receive(&mut known).await;
@@ -461,9 +461,9 @@ async fn a_stranger_is_closed_in_time_whatever_it_sends() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stranger_gets_few_replies() {
-    let world = world_with_strangers();
+    let world = world_with_pre_auth_limits();
     let mut stream = world.connect().await;
-    for _ in 0..StrangerLimits::REQUESTS_MAX {
+    for _ in 0..PreAuthLimits::REQUESTS_MAX {
         send(&mut stream, &request(PRODUCE, 10)).await;
         receive(&mut stream).await;
     }
@@ -473,7 +473,7 @@ async fn a_stranger_gets_few_replies() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stranger_begins_no_large_frame_and_a_known_client_does() {
-    let world = world_with_strangers();
+    let world = world_with_pre_auth_limits();
     let mut stream = world.connect().await;
     send(&mut stream, &request(METADATA, 1000)).await;
     receive(&mut stream).await;

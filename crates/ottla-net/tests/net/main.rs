@@ -2,7 +2,6 @@
 
 mod brokers;
 mod client;
-mod cluster;
 mod common;
 mod fairness;
 mod limits;

@@ -71,7 +71,7 @@ impl DirectoryLogs {
         let file_system = directory.flusher_file_system().clone();
         let seams = FlusherSeams { disk, file_system, workers, clock: clock.clone() };
         let flusher = Flusher::new(Lane::Flush, settings.storage.log_dir_failure_timeout, health, seams);
-        directory.room_guard().keep_free(settings.storage.log_dir_min_free_bytes);
+        directory.space_guard().keep_free(settings.storage.log_dir_min_free_bytes);
         let checkpoints = Checkpoints::read(directory.clone());
         // The metadata may have a longer `producer.id.expiration.ms` than the start, so recovery forgets no producer.
         let producer_id_expiration_ms = i64::MAX.unsigned_abs();
@@ -104,8 +104,8 @@ impl DirectoryLogs {
     /// The parts of the directory that a partition in it needs. The node's own topics may use the room that is kept free.
     pub(crate) fn durability(&self, name: &TopicPartition) -> Durability {
         let (flusher, health) = (self.flusher.clone(), self.directory.health().clone());
-        let room_guard = (!is_internal(name.topic.as_str())).then(|| self.directory.room_guard().clone());
-        Durability { flusher, health, room_guard, log_starts: self.log_starts.clone().into() }
+        let space_guard = (!is_internal(name.topic.as_str())).then(|| self.directory.space_guard().clone());
+        Durability { flusher, health, space_guard, log_starts: self.log_starts.clone().into() }
     }
 
     /// Waits until a partition has a log start that the checkpoint lacks.

@@ -179,7 +179,7 @@ impl NodeLogs {
 
     /// Applies a new `log.dir.min.free.bytes`.
     pub(crate) fn keep_free(&self, bytes: Option<u64>) {
-        self.directories.iter().for_each(|logs| logs.directory().room_guard().keep_free(bytes));
+        self.directories.iter().for_each(|logs| logs.directory().space_guard().keep_free(bytes));
     }
 
     /// Takes each directory's partitions offline when it fails.

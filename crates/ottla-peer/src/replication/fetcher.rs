@@ -135,12 +135,12 @@ impl Fetcher {
         client: &'a Client,
         round: Round<Arc<Partition>>,
     ) -> impl Future<Output = Result<(u64, FetchResponse), CallError>> + use<'a> {
-        let Round { number, session, partitions, ration, wait } = round;
+        let Round { number, session, partitions, throttled_fetch, wait } = round;
         let positions = partitions.iter().map(|(key, partition, position)| (*key, with_durable(partition, *position)));
         let Follower { broker_id, broker_epoch, images, .. } = &*self.follower;
         let generation = images.borrow().generation.clone();
         let secret = generation.as_ref().map(|generation| &generation.secret);
-        let request = request((*broker_id, *broker_epoch), secret, positions, ration, wait);
+        let request = request((*broker_id, *broker_epoch), secret, positions, throttled_fetch, wait);
         let request = request.with_session_id(session.id).with_session_epoch(session.epoch);
         async move { Ok((number, client.call(VERSION, &request, RESPONSE_MAX).await?)) }
     }

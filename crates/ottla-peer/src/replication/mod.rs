@@ -15,9 +15,10 @@
 
 mod fetcher;
 mod lag;
+pub(crate) mod progress;
 mod schedule;
 #[cfg(test)]
-mod simulation_test;
+mod tests;
 mod wire;
 
 use std::collections::BTreeMap;

@@ -11,7 +11,7 @@ use ottla_protocol::messages::{self, FetchRequest, FetchResponse};
 use ottla_protocol::{ErrorCode, FollowerLog, prove_follower};
 use ottla_replica::{Divergence, FetchPosition, Fetched};
 
-use super::schedule::{Key, Ration};
+use super::schedule::{Key, ThrottledFetch};
 
 /// The version of all requests. Every node serves it. From version 15 on, a field of its own has the follower's id and epoch (KIP-903).
 pub(super) const VERSION: i16 = 17;
@@ -60,18 +60,19 @@ impl Answer {
 }
 
 /// The Fetch of a follower for `positions`, whose response may wait up to `wait` for records. No leader answers it without the `secret` of
-/// the cluster. The partition of `ration` gets no more than that.
+/// the cluster. The partition of `throttled_fetch` gets no more than that.
 pub(super) fn request(
     (broker_id, broker_epoch): (BrokerId, BrokerEpoch),
     secret: Option<&ClusterSecret>,
     positions: impl IntoIterator<Item = (Key, FetchPosition)>,
-    ration: Option<Ration>,
+    throttled_fetch: Option<ThrottledFetch>,
     wait: Duration,
 ) -> FetchRequest {
     let mut topics: Vec<FetchTopic> = Vec::new();
     for ((topic_id, index), position) in positions {
-        let ration = ration.filter(|ration| ration.key == (topic_id, index));
-        let bytes_max = ration.map_or(PARTITION_BYTES_MAX, |ration| ration.bytes.clamp(1, RATION_BYTES_MAX) as i32);
+        let throttled_fetch = throttled_fetch.filter(|throttled_fetch| throttled_fetch.key == (topic_id, index));
+        let bytes_max = throttled_fetch
+            .map_or(PARTITION_BYTES_MAX, |throttled_fetch| throttled_fetch.bytes.clamp(1, RATION_BYTES_MAX) as i32);
         // Asking for no bytes tells the leader that the follower is not to join the ISR.
         let bytes_max = if position.waits_for_disk_space { 0 } else { bytes_max };
         let topic_id = messages::Uuid::from_bytes(topic_id.0.0);
@@ -162,10 +163,15 @@ mod tests {
             ((other, PartitionIndex(0)), empty),
             ((one, PartitionIndex(1)), empty),
         ];
-        let ration = Some(Ration { key: positions[1].0, bytes: 900 });
+        let throttled_fetch = Some(ThrottledFetch { key: positions[1].0, bytes: 900 });
         let secret = ClusterSecret([3; 32]);
-        let request =
-            request((BrokerId(6), BrokerEpoch(77)), Some(&secret), positions, ration, Duration::from_millis(500));
+        let request = request(
+            (BrokerId(6), BrokerEpoch(77)),
+            Some(&secret),
+            positions,
+            throttled_fetch,
+            Duration::from_millis(500),
+        );
         let header = RequestHeader { api_key: ApiKey::Fetch, api_version: VERSION, correlation_id: 1, client_id: None };
         let mut frame = request.encode(&header).expect("it can be encoded").into_bytes();
         RequestHeader::decode(&mut frame).expect("whole");

@@ -1,4 +1,4 @@
-//! [`Guesses`]: limits the wrong passwords that one address can try at the listeners of controllers.
+//! [`FailedLogins`]: limits the wrong passwords that one address can try at the listeners of controllers.
 //!
 //! The rates of connections do not apply there, because a storm of clients must not cost the quorum. This limit counts only failures, and
 //! each address apart, so a node with the right password is not held up by anybody elsewhere.
@@ -24,9 +24,9 @@ const ADDRESSES_MAX: usize = 4096;
 
 /// The time at which each address has paid for its guesses.
 #[derive(Default)]
-pub(super) struct Guesses(Mutex<BTreeMap<IpAddr, Instant>>);
+pub(super) struct FailedLogins(Mutex<BTreeMap<IpAddr, Instant>>);
 
-impl Guesses {
+impl FailedLogins {
     /// Counts a password before it is looked at, or parallel connections would all get their answer. Returns the time from which on it may
     /// be checked; `None` if that is too far off.
     pub(super) fn count(&self, address: IpAddr, now: Instant) -> Option<Instant> {
@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn an_address_gets_a_burst_then_waits_and_then_is_rejected() {
-        let (guesses, now) = (Guesses::default(), timer::now());
+        let (guesses, now) = (FailedLogins::default(), timer::now());
         let count = |address: &str, at| guesses.count(address.parse().unwrap(), at).map(|turn| (turn - at).as_millis());
         let waits: Vec<_> = (0..101).map(|host| count(&format!("2001:db8::{host}"), now)).collect();
         assert_eq!([waits[49], waits[50], waits[99], waits[100]], [Some(0), Some(100), Some(5000), None]);
@@ -79,7 +79,7 @@ mod tests {
 
     #[test]
     fn the_number_of_addresses_is_bounded() {
-        let (guesses, now) = (Guesses::default(), timer::now());
+        let (guesses, now) = (FailedLogins::default(), timer::now());
         let count = |number: usize, at| guesses.count(Ipv4Addr::from_bits(number as u32).into(), at);
         assert_eq!((0..=ADDRESSES_MAX).filter_map(|number| count(number, now)).count(), ADDRESSES_MAX);
         assert!(count(ADDRESSES_MAX, now + COST).is_some());

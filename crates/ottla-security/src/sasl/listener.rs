@@ -63,7 +63,7 @@ pub enum Event {
 
 /// The count of one event.
 #[derive(Clone, Copy, Debug)]
-pub struct Figure<'a> {
+pub struct LoginCount<'a> {
     /// The listener's name.
     pub listener: &'a str,
     /// The mechanism's name.
@@ -113,10 +113,15 @@ impl Listener {
         }
     }
 
-    pub(super) fn figures<'a>(&'a self, listener: &'a str) -> impl Iterator<Item = Figure<'a>> {
+    pub(super) fn metrics<'a>(&'a self, listener: &'a str) -> impl Iterator<Item = LoginCount<'a>> {
         self.offers.iter().flat_map(move |offer| {
             let count = |event| offer.counts[event as usize].load(Ordering::Relaxed);
-            Event::ALL.map(|event| Figure { listener, mechanism: offer.mechanism.name(), event, count: count(event) })
+            Event::ALL.map(|event| LoginCount {
+                listener,
+                mechanism: offer.mechanism.name(),
+                event,
+                count: count(event),
+            })
         })
     }
 }

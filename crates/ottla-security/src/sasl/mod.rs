@@ -18,7 +18,7 @@ mod plain;
 mod scram;
 mod server;
 #[cfg(test)]
-mod stories;
+mod tests;
 mod users;
 
 use std::fmt;
@@ -30,7 +30,7 @@ use ottla_settings::Properties;
 
 use self::lease::Stored;
 pub(crate) use self::listener::unverified_claims;
-pub use self::listener::{Event, Figure};
+pub use self::listener::{Event, LoginCount};
 pub use self::login::Login;
 pub use self::server::{Seams, Server};
 

@@ -12,9 +12,9 @@ use ottla_settings::{BrokerSettings, Layers, Properties, SecurityProtocol};
 use tokio::sync::{Semaphore, watch};
 
 use super::gate::Gate;
-use super::guesses::Guesses;
+use super::guesses::FailedLogins;
 use super::listener::Listener;
-use super::{Error, Figure, Mechanism};
+use super::{Error, LoginCount, Mechanism};
 use crate::audit::Audit;
 use crate::credentials::{SaltedPassword, TokenKey};
 
@@ -54,7 +54,7 @@ pub(super) struct Context {
     /// The turn to salt a password. Strangers get one core at most, and a connection that ends leaves no job in a queue.
     turn: Arc<Semaphore>,
     of_controllers: Vec<String>,
-    guesses: Guesses,
+    guesses: FailedLogins,
 }
 
 impl Seams {
@@ -111,14 +111,14 @@ impl Server {
         let listeners = listeners.into_iter().map(|(name, listener)| (name, listener.unwrap_or_default())).collect();
         let mut own_secret = [0; 32];
         seams.entropy.fill(&mut own_secret);
-        let (turn, guesses) = (Arc::new(Semaphore::new(1)), Guesses::default());
+        let (turn, guesses) = (Arc::new(Semaphore::new(1)), FailedLogins::default());
         let context = Context { seams, audit, token_key, own_secret, images, turn, of_controllers, guesses };
         Arc::new(Gate { service, listeners, context: Arc::new(context) })
     }
 
     /// The counts of authentications.
-    pub fn figures(&self) -> impl Iterator<Item = Figure<'_>> {
-        self.listeners.iter().flat_map(|(name, listener)| listener.iter().flat_map(|it| it.figures(name)))
+    pub fn metrics(&self) -> impl Iterator<Item = LoginCount<'_>> {
+        self.listeners.iter().flat_map(|(name, listener)| listener.iter().flat_map(|it| it.metrics(name)))
     }
 }
 
@@ -150,7 +150,7 @@ impl Context {
     }
 
     /// The limit on wrong passwords, if `listener` has one.
-    pub(super) fn guesses_at(&self, listener: &str) -> Option<&Guesses> {
+    pub(super) fn guesses_at(&self, listener: &str) -> Option<&FailedLogins> {
         self.of_controllers.iter().any(|name| name == listener).then_some(&self.guesses)
     }
 

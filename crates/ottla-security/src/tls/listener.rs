@@ -61,7 +61,7 @@ pub struct Expiry {
 
 /// The state and the counts of a listener.
 #[derive(Clone, Debug)]
-pub struct Figures {
+pub struct ListenerMetrics {
     /// One for each store that the listener has.
     pub expiries: Vec<Expiry>,
     /// The reason why the present files or settings are not in use, but earlier ones.
@@ -268,8 +268,8 @@ impl ListenerTls {
     }
 
     /// The state and the counts so far.
-    pub fn figures(&self) -> Figures {
-        Figures {
+    pub fn metrics(&self) -> ListenerMetrics {
+        ListenerMetrics {
             expiries: self.loaded.load().expiries.clone(),
             reload_error: self.reload_error.lock().clone(),
             accepted: self.accepted.load(Ordering::Relaxed),

@@ -19,12 +19,12 @@ mod sources;
 mod store;
 mod stream;
 #[cfg(test)]
-mod tls_test;
+mod tests;
 mod trial;
 mod trust;
 
 pub use connector::Connector;
-pub use listener::{Expiry, Figures, ListenerTls, RequestedName, Usage, certified_name, has_other_nodes};
+pub use listener::{Expiry, ListenerMetrics, ListenerTls, RequestedName, Usage, certified_name, has_other_nodes};
 
 /// Settings or files with which TLS cannot be spoken. The text names the setting, and no secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

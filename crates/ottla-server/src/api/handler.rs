@@ -12,10 +12,11 @@ use ottla_protocol::{ErrorCode, Request, Response};
 use ottla_security::acl::Rights;
 
 use super::access::Access;
-use super::current_leaders::{self, CurrentLeaders};
-use super::expected_errors::expected_code;
-use super::pipelining::pipelined_behind;
 use crate::Broker;
+use crate::cluster::current_leaders;
+use crate::cluster::current_leaders::CurrentLeaders;
+use crate::dispatch::expected_errors::expected_code;
+use crate::dispatch::pipelining::pipelined_behind;
 use crate::quotas::{Meter, admit_connection};
 
 /// The circumstances of one request.

@@ -11,19 +11,32 @@ use bytes::Bytes;
 use ottla_net::ServiceOutcome;
 use ottla_protocol::{ApiKey, Request};
 
+use super::cluster::{
+    add_raft_voter, alter_replica_log_dirs, api_versions, describe_cluster, describe_log_dirs, describe_quorum,
+    remove_raft_voter, unregister_broker, update_features,
+};
+use super::configs::{
+    alter_client_quotas, alter_configs, describe_client_quotas, describe_configs, incremental_alter_configs,
+    list_config_resources,
+};
+use super::groups::{
+    consumer_group_describe, consumer_group_heartbeat, delete_groups, describe_groups, find_coordinator, heartbeat,
+    join_group, leave_group, list_groups, offset_commit, offset_delete, offset_fetch, sync_group,
+};
 use super::handler::{Call, Handler, serve};
-use super::{
-    add_offsets_to_txn, add_partitions_to_txn, add_raft_voter, alter_client_quotas, alter_configs,
-    alter_partition_reassignments, alter_replica_log_dirs, alter_user_scram_credentials, api_versions,
-    consumer_group_describe, consumer_group_heartbeat, create_acls, create_delegation_token, create_partitions,
-    create_topics, delete_acls, delete_groups, delete_records, delete_topics, describe_acls, describe_client_quotas,
-    describe_cluster, describe_configs, describe_delegation_token, describe_groups, describe_log_dirs,
-    describe_producers, describe_quorum, describe_topic_partitions, describe_transactions,
-    describe_user_scram_credentials, elect_leaders, end_txn, expire_delegation_token, fetch, find_coordinator,
-    get_telemetry_subscriptions, heartbeat, incremental_alter_configs, init_producer_id, join_group, leave_group,
-    list_config_resources, list_groups, list_offsets, list_partition_reassignments, list_transactions, metadata,
-    offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch, produce, push_telemetry, remove_raft_voter,
-    renew_delegation_token, sasl, sync_group, txn_offset_commit, unregister_broker, update_features, write_txn_markers,
+use super::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
+use super::security::{
+    alter_user_scram_credentials, create_acls, create_delegation_token, delete_acls, describe_acls,
+    describe_delegation_token, describe_user_scram_credentials, expire_delegation_token, renew_delegation_token, sasl,
+};
+use super::telemetry::{get_telemetry_subscriptions, push_telemetry};
+use super::topics::{
+    alter_partition_reassignments, create_partitions, create_topics, delete_topics, describe_topic_partitions,
+    elect_leaders, list_partition_reassignments, metadata,
+};
+use super::transactions::{
+    add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn, init_producer_id,
+    list_transactions, txn_offset_commit, write_txn_markers,
 };
 use crate::Broker;
 
@@ -143,7 +156,7 @@ impl fmt::Debug for Api {
 
 /// The versions of `key` that are served, for tests that go through all of them.
 #[cfg(test)]
-pub(super) fn served_versions(key: ApiKey) -> RangeInclusive<i16> {
+pub(crate) fn served_versions(key: ApiKey) -> RangeInclusive<i16> {
     find(key).expect("the API is served").served.clone()
 }
 

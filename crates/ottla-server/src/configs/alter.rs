@@ -62,7 +62,7 @@ pub(crate) async fn alter(
         return vec![Err(ErrorCode::PolicyViolation.into()); requests.len()];
     }
     let began_at = timer::now();
-    let mut outcomes = refuse_repeated(requests);
+    let mut outcomes = reject_repeated(requests);
     while let Some(left) = TIMEOUT.checked_sub(began_at.elapsed()).filter(|left| !left.is_zero()) {
         let mut plans = Vec::new();
         for (request, outcome) in requests.iter().zip(&mut outcomes).filter(|(_, outcome)| outcome.is_none()) {
@@ -96,7 +96,7 @@ pub(crate) async fn alter(
 }
 
 /// An error for each resource that is named more than once, and `None` for the others.
-fn refuse_repeated(requests: &[ResourceRequest]) -> Vec<Option<Result<(), Failure>>> {
+fn reject_repeated(requests: &[ResourceRequest]) -> Vec<Option<Result<(), Failure>>> {
     // `1` and `01` are one broker.
     let keys = requests.iter().map(|request| match request.name.parse::<i32>() {
         Ok(id) if request.type_code == ResourceType::Broker.code() => (request.type_code, id.to_string()),

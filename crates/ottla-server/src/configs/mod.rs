@@ -7,7 +7,7 @@ mod alter;
 mod loggers;
 mod request;
 #[cfg(test)]
-mod stories;
+mod tests;
 mod tls;
 
 use ottla_base::BrokerId;

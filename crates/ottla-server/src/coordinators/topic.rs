@@ -7,8 +7,8 @@ use ottla_metadata::{CreateTopics, Error, NewTopic, internal_replication_factor}
 
 use crate::Broker;
 use crate::error::Failure;
-use crate::internal_topics::TRANSACTION_STATE;
-use crate::topic_creation::create_topics;
+use crate::topics::creation::create_topics;
+use crate::topics::internal::TRANSACTION_STATE;
 
 /// The longest time that the response waits for the topic, which is well below clients' request timeouts.
 const WAIT_MAX: Duration = Duration::from_secs(5);

@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 
 use super::cluster::NodeCluster;
 use crate::coordinators::{self, Coordinator, Hosted, Leadership, Query, ReplicaWriter, Unacknowledged};
-use crate::internal_topics::CONSUMER_OFFSETS;
+use crate::topics::internal::CONSUMER_OFFSETS;
 use crate::{Broker, Coordinators, PublishedImage};
 
 /// The most memory of what the members of all groups say of themselves: names, subscriptions and assignments.

@@ -3,16 +3,16 @@
 //! - `hosted.rs`: [`GroupCoordinator`], one shard with its parked requests, and the queries by which handlers run operations on it.
 //! - `markers.rs`: the offsets of transactions, and the markers that end them.
 //! - `cluster.rs`: the topics and settings that consumer groups depend on, and their regular expressions.
-//! - `figures.rs`: [`GroupFigures`], the state of groups for the metrics.
+//! - `metrics.rs`: [`GroupMetrics`], the state of groups for the metrics.
 
 mod cluster;
-mod figures;
 mod hosted;
 mod markers;
+mod metrics;
 #[cfg(test)]
-mod stories;
+mod tests;
 
 pub(crate) use cluster::compile_expression;
-pub use figures::GroupFigures;
 pub(crate) use hosted::{GroupCoordinator, GroupSettings};
 pub(crate) use markers::write_marker;
+pub use metrics::GroupMetrics;

@@ -12,10 +12,11 @@
 mod bucket;
 mod connections;
 mod meter;
+pub(crate) mod mutations;
 mod rule;
 mod rules;
 #[cfg(test)]
-mod stories;
+mod tests;
 
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ use ottla_net::timer;
 
 pub(crate) use connections::{admit_connection, admit_login};
 pub(crate) use meter::Meter;
-pub use rule::QuotaFigures;
+pub use rule::QuotaMetrics;
 pub(crate) use rule::{Account, Receipt};
 
 use self::connections::ListenerBuckets;
@@ -61,8 +62,8 @@ impl Quotas {
     }
 
     /// The figures of all accounts.
-    pub fn figures(&self) -> Vec<QuotaFigures> {
-        self.rules.load().all().flat_map(|rule| rule.figures()).collect()
+    pub fn metrics(&self) -> Vec<QuotaMetrics> {
+        self.rules.load().all().flat_map(|rule| rule.metrics()).collect()
     }
 
     /// The account of the client that makes `call`; `None` if it has no quota of this kind.

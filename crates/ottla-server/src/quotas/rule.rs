@@ -61,7 +61,7 @@ pub(crate) struct Receipt(Duration);
 
 /// The figures of one account.
 #[derive(Clone, Debug)]
-pub struct QuotaFigures {
+pub struct QuotaMetrics {
     /// The entity that the quota is set for.
     pub entity: QuotaEntity,
     /// The resource that it limits.
@@ -103,14 +103,14 @@ impl Rule {
         accounts.by_name.entry(name).or_insert_with(|| Arc::new(Account::new(self.terms, now))).clone()
     }
 
-    pub(super) fn figures(&self) -> Vec<QuotaFigures> {
+    pub(super) fn metrics(&self) -> Vec<QuotaMetrics> {
         let Terms { kind, rate: limit, .. } = self.terms;
         let accounts = self.accounts.lock().by_name.clone();
-        let figures = accounts.into_iter().map(|((user, client), account)| {
+        let metrics = accounts.into_iter().map(|((user, client), account)| {
             let AccountState { used, throttled, .. } = *account.state.lock();
-            QuotaFigures { entity: self.entity.clone(), kind, user, client, limit, used, throttled }
+            QuotaMetrics { entity: self.entity.clone(), kind, user, client, limit, used, throttled }
         });
-        figures.collect()
+        metrics.collect()
     }
 }
 
@@ -203,7 +203,7 @@ mod tests {
             for (user, client) in [("a", "x"), ("a", "y"), ("a", "z"), ("b", "x")] {
                 rule.account(user, client, timer::now());
             }
-            rule.figures().len()
+            rule.metrics().len()
         };
         let default = || Some(EntityName::Default);
         let rules = [rule(default(), None), rule(None, default()), rule(default(), default())];
@@ -217,12 +217,12 @@ mod tests {
         for number in 0..ACCOUNTS_MAX + 50 {
             rule.account("", &format!("{number}{}", "é".repeat(200)), now).charge(1.0, now);
         }
-        assert_eq!(rule.figures().len(), ACCOUNTS_MAX + 1);
-        assert!(rule.figures().iter().all(|figures| figures.client.len() <= NAME_BYTES_MAX));
+        assert_eq!(rule.metrics().len(), ACCOUNTS_MAX + 1);
+        assert!(rule.metrics().iter().all(|metrics| metrics.client.len() <= NAME_BYTES_MAX));
         assert_eq!(rule.account("", "late", now).debt(now).as_secs(), 50, "the others share one quota");
 
         rule.account("", "late", now + Duration::from_secs(2));
-        let left: Vec<_> = rule.figures().into_iter().map(|figures| figures.client).collect();
+        let left: Vec<_> = rule.metrics().into_iter().map(|metrics| metrics.client).collect();
         assert_eq!(left, [OTHERS, "debtor", "late"]);
     }
 }

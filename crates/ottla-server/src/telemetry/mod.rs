@@ -8,9 +8,9 @@
 mod instances;
 mod otlp;
 mod report;
-#[cfg(test)]
-mod stories;
 mod subscriptions;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 

@@ -19,7 +19,7 @@ use super::endings::{Delivery, Endings};
 use crate::Broker;
 use crate::coordinators::{Coordinator, Leadership, ReplicaWriter, Unacknowledged};
 use crate::error::Failure;
-use crate::internal_topics::TRANSACTION_STATE;
+use crate::topics::internal::TRANSACTION_STATE;
 
 /// The most memory of the transactional ids of a node, which is enough for some 800,000.
 const MEMORY_BYTES: usize = 256 << 20;

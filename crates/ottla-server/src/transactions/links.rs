@@ -1,6 +1,6 @@
 //! [`Links`]: carries requests about transactions to other brokers, over the listener between brokers.
 //!
-//! Each kind of [`Errand`] has a few connections of its own to each broker, with one request in flight on each. So a response that waits
+//! Each kind of [`BatchedRequest`] has a few connections of its own to each broker, with one request in flight on each. So a response that waits
 //! for markers never stands before one that brings them. Errands that find all connections busy travel together in the next request.
 //!
 //! Every errand has a caller that waits for it, which bounds the queues.
@@ -36,7 +36,7 @@ const CONNECTING_MAX: Duration = Duration::from_secs(1);
 const RESPONSE_MAX: Duration = Duration::from_secs(8);
 
 /// The part of a request that concerns one transaction.
-pub(super) trait Errand: Send + Sync + Sized + 'static {
+pub(super) trait BatchedRequest: Send + Sync + Sized + 'static {
     /// The request.
     type Request: Request<Response: Send> + Send + Sync;
 
@@ -46,11 +46,11 @@ pub(super) trait Errand: Send + Sync + Sized + 'static {
     /// The partitions.
     fn targets(&self) -> &[Target];
 
-    /// The request for `errands`.
-    fn request(errands: &[Self], stamper: &Stamper) -> Self::Request;
+    /// The request for `items`.
+    fn request(items: &[Self], stamper: &Stamper) -> Self::Request;
 
-    /// The error code of each partition of each of `errands`, in order.
-    fn codes(errands: &[Self], response: &<Self::Request as Request>::Response) -> Vec<i16>;
+    /// The error code of each partition of each of `items`, in order.
+    fn codes(items: &[Self], response: &<Self::Request as Request>::Response) -> Vec<i16>;
 }
 
 /// The connections to other brokers for one kind of errand.
@@ -70,18 +70,18 @@ struct Link<E> {
     carriers: usize,
 }
 
-impl<E: Errand> Links<E> {
+impl<E: BatchedRequest> Links<E> {
     /// Links over `transport`, whose tasks belong to `scope`.
     pub(super) fn new(transport: Arc<dyn Transport>, scope: TaskScope) -> Arc<Links<E>> {
         Arc::new(Links { transport, scope, round: AtomicU64::new(0), by_broker: Mutex::default() })
     }
 
-    /// Sends `errand` from `broker` to the broker `to`, and returns the code of each of its partitions. After NETWORK_EXCEPTION the errand
+    /// Sends `item` from `broker` to the broker `to`, and returns the code of each of its partitions. After NETWORK_EXCEPTION the errand
     /// may have been carried out, or still be.
-    pub(super) async fn send(self: &Arc<Self>, broker: &Arc<Broker>, to: BrokerId, errand: E) -> Vec<ErrorCode> {
-        let (count, (reply, replied)) = (errand.targets().len(), oneshot::channel());
+    pub(super) async fn send(self: &Arc<Self>, broker: &Arc<Broker>, to: BrokerId, item: E) -> Vec<ErrorCode> {
+        let (count, (reply, replied)) = (item.targets().len(), oneshot::channel());
         let needs_carrier = self.with_link(to, |link| {
-            link.waiting.push_back((errand, reply));
+            link.waiting.push_back((item, reply));
             let has_room = link.carriers < CONNECTIONS_MAX;
             link.carriers += usize::from(has_room);
             has_room
@@ -102,15 +102,15 @@ impl<E: Errand> Links<E> {
     /// Sends requests until no errand is left.
     async fn carry(&self, broker: &Broker, to: BrokerId) {
         while let Some((waiting, client)) = self.with_link(to, Link::take_turn) {
-            let (errands, replies): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
-            match self.exchange(broker, to, client, &errands).await {
+            let (items, replies): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
+            match self.exchange(broker, to, client, &items).await {
                 Ok((client, codes)) => {
                     self.with_link(to, |link| link.idle.push(client));
                     let mut codes = codes.into_iter().map(ErrorCode::from_code);
                     let mut next = || codes.next().flatten().unwrap_or(ErrorCode::UnknownServerError);
-                    for (errand, reply) in errands.iter().zip(replies) {
+                    for (item, reply) in items.iter().zip(replies) {
                         // The caller may have lost interest.
-                        let _ = reply.send(errand.targets().iter().map(|_| next()).collect());
+                        let _ = reply.send(item.targets().iter().map(|_| next()).collect());
                     }
                 }
                 Err(error) => {
@@ -128,16 +128,16 @@ impl<E: Errand> Links<E> {
         broker: &Broker,
         to: BrokerId,
         client: Option<Client>,
-        errands: &[E],
+        items: &[E],
     ) -> Result<(Client, Vec<i16>), String> {
         let client = match client {
             Some(client) => client,
             None => self.connect(broker, to).await?,
         };
         let stamper = Stamper::new(broker, self.round.load(Ordering::SeqCst)).ok_or("this broker is not registered")?;
-        let request = E::request(errands, &stamper);
+        let request = E::request(items, &stamper);
         let response = client.call(E::VERSION, &request, RESPONSE_MAX).await.map_err(|error| error.to_string())?;
-        Ok((client, E::codes(errands, &response)))
+        Ok((client, E::codes(items, &response)))
     }
 
     async fn connect(&self, broker: &Broker, to: BrokerId) -> Result<Client, String> {
@@ -157,7 +157,7 @@ impl<E: Errand> Links<E> {
 /// The errands of one request, each with the way to its caller, and an open connection if there is one.
 type Turn<E> = (Vec<(E, oneshot::Sender<Vec<ErrorCode>>)>, Option<Client>);
 
-impl<E: Errand> Link<E> {
+impl<E: BatchedRequest> Link<E> {
     /// The next turn of a carrier. If there is none, the carrier has ended.
     fn take_turn(&mut self) -> Option<Turn<E>> {
         self.waiting.retain(|(_, reply)| !reply.is_closed());
@@ -166,8 +166,8 @@ impl<E: Errand> Link<E> {
             return None;
         }
         let mut partitions = 0;
-        let fitting = self.waiting.iter().take(ERRANDS_MAX).take_while(|(errand, _)| {
-            partitions += errand.targets().len();
+        let fitting = self.waiting.iter().take(ERRANDS_MAX).take_while(|(item, _)| {
+            partitions += item.targets().len();
             partitions <= PARTITIONS_MAX
         });
         let count = fitting.count().max(1);
@@ -179,7 +179,7 @@ impl<E: Errand> Link<E> {
 /// The links of a broker.
 pub(crate) struct BrokerLinks {
     pub(super) markers: Arc<Links<super::markers::WriteMarker>>,
-    pub(super) enlistments: Arc<Links<super::enlist::Enlistment>>,
+    pub(super) verifications: Arc<Links<super::verification::Verification>>,
 }
 
 impl BrokerLinks {
@@ -187,7 +187,7 @@ impl BrokerLinks {
     pub(crate) fn new(transport: &Arc<dyn Transport>, scope: &TaskScope) -> BrokerLinks {
         BrokerLinks {
             markers: Links::new(transport.clone(), scope.clone()),
-            enlistments: Links::new(transport.clone(), scope.clone()),
+            verifications: Links::new(transport.clone(), scope.clone()),
         }
     }
 }

@@ -16,12 +16,12 @@ use ottla_protocol::{ErrorCode, with_transaction_version};
 use ottla_records::TransactionResult;
 use ottla_replica::{AppendResult, Marker, MarkerTerms, Partition};
 
-use super::links::{Errand, PARTITIONS_MAX};
+use super::links::{BatchedRequest, PARTITIONS_MAX};
 use super::stamp::{Stamper, Target};
 use crate::api::acknowledged;
 use crate::error::Failure;
 use crate::groups::write_marker;
-use crate::internal_topics::CONSUMER_OFFSETS;
+use crate::topics::internal::CONSUMER_OFFSETS;
 use crate::{Broker, wire};
 
 /// The pause after the first attempt that fails. It doubles up to [`PAUSE_MAX`].
@@ -57,7 +57,7 @@ pub(crate) async fn deliver(
     };
     let attempts_for = |targets, failures| {
         by_leader(&broker.image(), targets).into_iter().map(move |(leader, targets)| {
-            Attempt { leader, errand: WriteMarker { marker, targets }, failures }.make(broker)
+            Attempt { leader, item: WriteMarker { marker, targets }, failures }.make(broker)
         })
     };
     let mut attempts: FuturesUnordered<_> =
@@ -123,7 +123,7 @@ fn by_leader(image: &Image, targets: Vec<Target>) -> Vec<(Option<BrokerId>, Vec<
 /// An attempt to write a marker to partitions of one leader.
 struct Attempt {
     leader: Option<BrokerId>,
-    errand: WriteMarker,
+    item: WriteMarker,
     /// The number of attempts for these partitions that have failed.
     failures: u32,
 }
@@ -139,17 +139,17 @@ struct Attempted {
 impl Attempt {
     /// Makes the attempt, and pauses if another one must follow.
     async fn make(self, broker: &Arc<Broker>) -> Attempted {
-        let Attempt { leader, errand, failures } = self;
+        let Attempt { leader, item, failures } = self;
         let codes = match leader {
-            None => vec![ErrorCode::LeaderNotAvailable; errand.targets.len()],
+            None => vec![ErrorCode::LeaderNotAvailable; item.targets.len()],
             Some(leader) if leader == broker.broker_id() => {
-                let written = join_all(errand.targets.iter().map(|it| write_here(broker, errand.marker, it))).await;
+                let written = join_all(item.targets.iter().map(|it| write_here(broker, item.marker, it))).await;
                 written.into_iter().map(|written| written.err().unwrap_or(ErrorCode::None)).collect()
             }
-            Some(leader) => send(broker, leader, &errand).await,
+            Some(leader) => send(broker, leader, &item).await,
         };
         let mut attempted = Attempted { left: Vec::new(), fenced: None, failures: failures + 1 };
-        for (target, code) in errand.targets.into_iter().zip(codes) {
+        for (target, code) in item.targets.into_iter().zip(codes) {
             match code {
                 ErrorCode::None => {}
                 ErrorCode::TransactionCoordinatorFenced => {
@@ -158,7 +158,7 @@ impl Attempt {
                 ErrorCode::InvalidProducerEpoch => attempted.fenced = Some(Fenced::Producer),
                 _ => {
                     if attempted.left.is_empty() && attempted.failures == FAILURES_TO_REPORT {
-                        let (partition, producer_id) = (&target.name, errand.marker.producer_id.0);
+                        let (partition, producer_id) = (&target.name, item.marker.producer_id.0);
                         tracing::warn!(%partition, producer_id, error = code.name(), "cannot end a transaction; trying on");
                     }
                     attempted.left.push(target);
@@ -179,18 +179,18 @@ async fn write_here(broker: &Broker, marker: Marker, target: &Target) -> Result<
     acknowledged(&partition, &appended).await.map_err(|failure| failure.code)
 }
 
-/// Sends `errand`, and waits for the response while `leader` still leads one of the partitions. If the request arrives after that, its
+/// Sends `item`, and waits for the response while `leader` still leads one of the partitions. If the request arrives after that, its
 /// leader epochs are refused.
-async fn send(broker: &Arc<Broker>, leader: BrokerId, errand: &WriteMarker) -> Vec<ErrorCode> {
-    let targets = errand.targets.clone();
+async fn send(broker: &Arc<Broker>, leader: BrokerId, item: &WriteMarker) -> Vec<ErrorCode> {
+    let targets = item.targets.clone();
     let all_moved = broker.published().satisfies(move |image| {
         let epoch = |target: &Target| Some(image.partition(target.topic_id, target.name.partition)?.leader_epoch);
         targets.iter().all(|target| epoch(target) != Some(target.leader_epoch))
     });
     tokio::select! {
         biased;
-        codes = broker.links().markers.send(broker, leader, errand.clone()) => codes,
-        () = all_moved => vec![ErrorCode::NotLeaderOrFollower; errand.targets.len()],
+        codes = broker.links().markers.send(broker, leader, item.clone()) => codes,
+        () = all_moved => vec![ErrorCode::NotLeaderOrFollower; item.targets.len()],
     }
 }
 
@@ -201,7 +201,7 @@ pub(super) struct WriteMarker {
     pub(super) targets: Vec<Target>,
 }
 
-impl Errand for WriteMarker {
+impl BatchedRequest for WriteMarker {
     type Request = WriteTxnMarkersRequest;
 
     const VERSION: i16 = 2;
@@ -210,7 +210,7 @@ impl Errand for WriteMarker {
         &self.targets
     }
 
-    fn request(errands: &[WriteMarker], stamper: &Stamper) -> WriteTxnMarkersRequest {
+    fn request(items: &[WriteMarker], stamper: &Stamper) -> WriteTxnMarkersRequest {
         let topic = |target: &Target| {
             WritableTxnMarkerTopic::default()
                 .with_name(wire::topic_name(&target.name.topic))
@@ -226,7 +226,7 @@ impl Errand for WriteMarker {
                 .with_topics(targets.iter().map(topic).collect());
             with_transaction_version(written, if marker.has_raised_epoch { 2 } else { 0 })
         };
-        WriteTxnMarkersRequest::default().with_markers(errands.iter().map(marker).collect())
+        WriteTxnMarkersRequest::default().with_markers(items.iter().map(marker).collect())
     }
 
     fn codes(_: &[WriteMarker], response: &WriteTxnMarkersResponse) -> Vec<i16> {

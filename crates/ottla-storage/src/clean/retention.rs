@@ -12,10 +12,10 @@ use ottla_base::{Offset, Timestamp};
 
 use crate::disk::{Disk, remove_if_there};
 use crate::error::{Error, Result};
-use crate::file_names::{DELETED, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TXN_INDEX, path};
+use crate::formats::file_names::{DELETED, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TXN_INDEX, path};
 use crate::log::Log;
+use crate::producers::snapshot_file;
 use crate::segment::Segment;
-use crate::snapshot_file;
 
 /// The files of segments that were taken out of their log. Until [`Deletion::rename`] has run, a crash brings the segments back.
 #[derive(Debug)]

@@ -15,6 +15,8 @@
 
 mod atomic_write;
 mod error;
+pub(crate) mod file_by_name;
+pub(crate) mod file_copy;
 mod os;
 pub mod sim;
 #[cfg(test)]

@@ -4,8 +4,8 @@
 use super::Log;
 use crate::disk::{self, file_len, rename_temporary, write_temporary};
 use crate::error::Result;
-use crate::file_names::{EPOCHS, LOG};
 use crate::flush::FlushPlan;
+use crate::formats::file_names::{EPOCHS, LOG};
 
 impl Log {
     /// Makes the log durable, including what a clean start reads: complete indexes, a producer snapshot at the log end offset and the

@@ -7,11 +7,12 @@ use std::sync::atomic::Ordering;
 use ottla_base::{Offset, Timestamp};
 
 use super::Log;
-use crate::clean::compaction::{Filter, Progress};
+use crate::clean::compaction::{CleanerCheckpoint, Filter};
 use crate::clean::is_older;
 use crate::error::Result;
+use crate::producers::snapshot_file;
 use crate::segment::{Segment, segments_from};
-use crate::{Compaction, CompactionConfig, CompactionOptions, snapshot_file};
+use crate::{Compaction, CompactionConfig, CompactionOptions};
 
 /// The size from which on [`Log::roll_if_outgrown`] closes an active segment, and the same for one that has had no record for a while.
 const OUTGROWN_BYTES: u64 = 256 << 10;
@@ -99,7 +100,7 @@ impl Log {
         config: &CompactionConfig,
         options: &CompactionOptions,
     ) -> Result<usize> {
-        let Progress { first_dirty, delete_horizon } = self.compacted;
+        let CleanerCheckpoint { first_dirty, delete_horizon } = self.compacted;
         if cleanable.last().is_none_or(|last| last.published().end_offset < first_dirty) {
             // The high watermark may not be known yet after a start.
             return Ok(0);
@@ -157,7 +158,7 @@ impl Log {
         self.check_invariants();
     }
 
-    pub(crate) fn on_compacted(&mut self, progress: Progress) {
+    pub(crate) fn on_compacted(&mut self, progress: CleanerCheckpoint) {
         self.compacted = progress;
     }
 
@@ -165,8 +166,8 @@ impl Log {
     /// pass for compacted, and a tombstone among them would be removed before the values that it deletes.
     pub(super) fn forget_compaction_above(&mut self, offset: Offset) -> Result<()> {
         if self.compacted.first_dirty > offset {
-            Progress::remove(self.disk(), &self.directory)?;
-            self.compacted = Progress::NONE;
+            CleanerCheckpoint::remove(self.disk(), &self.directory)?;
+            self.compacted = CleanerCheckpoint::NONE;
         }
         Ok(())
     }

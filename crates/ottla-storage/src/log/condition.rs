@@ -7,7 +7,8 @@ use ottla_base::{Offset, Timestamp};
 
 use super::Log;
 use crate::error::Result;
-use crate::partition_metadata::{self, PartitionMetadata};
+use crate::formats::partition_metadata;
+use crate::formats::partition_metadata::PartitionMetadata;
 use crate::recovery::RecoveryReport;
 
 /// The condition of a replica's log after a start.

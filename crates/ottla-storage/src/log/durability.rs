@@ -11,10 +11,10 @@ use std::sync::atomic::Ordering;
 use ottla_base::Offset;
 
 use super::Log;
+use crate::disk::file_by_name::FileByName;
 use crate::disk::{File, remove_if_there};
-use crate::file_by_name::FileByName;
-use crate::file_names::{LOG, OFFSET_INDEX, TIME_INDEX, TXN_INDEX};
 use crate::flush::{FlushPlan, FlushTicket};
+use crate::formats::file_names::{LOG, OFFSET_INDEX, TIME_INDEX, TXN_INDEX};
 use crate::segment::Segment;
 
 use super::truncation_path;

@@ -8,12 +8,12 @@ use std::sync::atomic::Ordering;
 use ottla_base::{DirectoryId, Offset, Timestamp, TopicId, TopicPartition};
 
 use super::{Log, LogOpenOptions};
-use crate::clean::compaction::Progress;
+use crate::clean::compaction::CleanerCheckpoint;
+use crate::directory::handover;
 use crate::disk::{self, remove_tree};
 use crate::error::{Error, Result};
-use crate::{
-    DirectoryFailure, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport, handover, snapshot_file,
-};
+use crate::producers::snapshot_file;
+use crate::{DirectoryFailure, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport};
 
 /// The copy of a log in another directory.
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl FutureLog {
     /// Closes the marked and complete copy, gives it the partition's name, durably, and opens it under that name. The directory's
     /// checkpoints must have its offsets. After an error it can only be discarded.
     pub fn take_name(&mut self, now: Timestamp) -> Result<Log> {
-        if self.log.compacted != Progress::NONE {
+        if self.log.compacted != CleanerCheckpoint::NONE {
             // Only closed segments count as compacted.
             self.log.roll(now)?;
             self.log.compacted.write(self.log.disk(), &self.folder)?;

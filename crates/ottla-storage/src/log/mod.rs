@@ -22,10 +22,11 @@ mod condition;
 mod copy_epoch;
 mod damage;
 mod durability;
+pub(crate) mod epochs;
 mod future;
 mod start_checkpoint;
 #[cfg(test)]
-mod stories;
+mod tests;
 mod truncate;
 
 use std::path::{Path, PathBuf};
@@ -36,19 +37,21 @@ use arc_swap::ArcSwap;
 use ottla_base::{LeaderEpoch, Offset, ProducerId, Timestamp, TopicId};
 
 use crate::LogConfig;
-use crate::clean::compaction::Progress;
+use crate::clean::compaction::CleanerCheckpoint;
 use crate::disk::{self, Disk, atomic_write, remove_if_there};
 use crate::environment::LogEnvironment;
-use crate::epochs::LeaderEpochs;
 use crate::error::{Error, Result};
-use crate::file_names::{self, EPOCHS, SNAPSHOT, TRUNCATION};
 use crate::flush::FlushPlan;
-use crate::partition_metadata::{self, PartitionMetadata};
+use crate::formats::file_names;
+use crate::formats::file_names::{EPOCHS, SNAPSHOT, TRUNCATION};
+use crate::formats::partition_metadata;
+use crate::formats::partition_metadata::PartitionMetadata;
+use crate::log::epochs::LeaderEpochs;
+use crate::producers::snapshot_file;
 use crate::producers::{ActiveProducer, Producers};
 use crate::reader::{AtomicOffset, Checks, LogReader, Shared};
 use crate::recovery::{self, RecoveryReport, Restored};
 use crate::segment::Segment;
-use crate::snapshot_file;
 
 pub use append::AppendInfo;
 pub use condition::Condition;
@@ -114,7 +117,7 @@ pub struct Log {
     /// No recovery after a crash has a recovery point below this offset, unless it has none at all.
     checkpointed: Offset,
     checkpointed_log_start_max: Offset,
-    compacted: Progress,
+    compacted: CleanerCheckpoint,
     /// The number of truncations since the log was opened.
     truncations: u64,
     copy_epoch: Option<LeaderEpoch>,
@@ -210,7 +213,7 @@ impl Log {
             segment_bytes: AtomicU64::new(u64::from(options.config.segment_bytes)),
             checks: Checks::new(end_offset, restored.epochs.clone()),
         });
-        let compacted = Progress::read(disk, &directory)?;
+        let compacted = CleanerCheckpoint::read(disk, &directory)?;
         let copy_epoch = copy_epoch::read(disk, &directory)?;
         let mut log = Log {
             environment: environment.clone(),

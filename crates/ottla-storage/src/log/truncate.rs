@@ -13,12 +13,13 @@ use std::sync::atomic::Ordering;
 use ottla_base::{Offset, Timestamp};
 
 use super::{Log, truncation_path};
-use crate::batch_walk::{BatchWalk, LOOKUP_CHUNK};
+use crate::disk::file_copy::copy_to_new_file;
 use crate::disk::{atomic_write, remove_if_there};
 use crate::error::{Error, Result};
-use crate::file_copy::copy_to_new_file;
-use crate::file_names::{self, CLEANED, LOG, OF_SEGMENT, SNAPSHOT};
+use crate::formats::file_names;
+use crate::formats::file_names::{CLEANED, LOG, OF_SEGMENT, SNAPSHOT};
 use crate::recovery;
+use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 use crate::segment::{Published, Segment};
 
 /// The point at which the log is truncated.

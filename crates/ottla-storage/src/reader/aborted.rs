@@ -12,14 +12,15 @@ use ottla_base::Offset;
 use ottla_records::{Batch, EndTxnMarker};
 
 use super::{Access, LogReader, Read, ReadRequest};
-use crate::batch_walk::{LOOKUP_CHUNK, LocatedBatch, SCAN_CHUNK};
+use crate::LogEnvironment;
 use crate::disk::Disk;
 use crate::error::{Error, Result};
-use crate::file_names::{SNAPSHOT, offset_of};
+use crate::formats::file_names::{SNAPSHOT, offset_of};
 use crate::index::txn::AbortedTxn;
 use crate::producers::Producers;
+use crate::producers::snapshot_file;
+use crate::segment::batch_walk::{LOOKUP_CHUNK, LocatedBatch, SCAN_CHUNK};
 use crate::segment::{Segment, segments_from};
-use crate::{LogEnvironment, snapshot_file};
 
 impl LogReader {
     /// Like [`LogReader::read`], and also returns the aborted transactions that have records among the batches. Both come from the same

@@ -13,11 +13,11 @@ use arc_swap::ArcSwap;
 use ottla_base::Offset;
 
 use super::{AtomicOffset, Extent, LogReader, ReadRequest, Shared};
-use crate::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 use crate::disk::File;
-use crate::epochs::LeaderEpochs;
 use crate::error::{Error, Result};
+use crate::log::epochs::LeaderEpochs;
 use crate::segment::Segment;
+use crate::segment::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 
 /// The most bytes that a check reads at once. They are still in the processor's cache when their CRC is computed.
 const CHECK_CHUNK: usize = 128 * 1024;

@@ -6,8 +6,9 @@ use ottla_base::Offset;
 
 use crate::disk::{Disk, TEMPORARY_SUFFIX};
 use crate::error::{Error, Result};
-use crate::file_names::{
-    self, CLEANED, DELETED, LOG, OFFSET_INDEX, REBUILDING, SNAPSHOT, TIME_INDEX, TXN_INDEX, offset_of,
+use crate::formats::file_names;
+use crate::formats::file_names::{
+    CLEANED, DELETED, LOG, OFFSET_INDEX, REBUILDING, SNAPSHOT, TIME_INDEX, TXN_INDEX, offset_of,
 };
 
 /// The files in a partition's folder, each list in ascending order.

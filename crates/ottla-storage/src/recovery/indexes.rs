@@ -10,10 +10,11 @@ use ottla_base::Offset;
 use super::Recovery;
 use super::folder::Folder;
 use crate::disk::{Open, file_len, remove_if_there};
-use crate::epochs::LeaderEpochs;
 use crate::error::Result;
-use crate::file_names::{self, LOG, OFFSET_INDEX, REBUILDING, TIME_INDEX, TXN_INDEX};
+use crate::formats::file_names;
+use crate::formats::file_names::{LOG, OFFSET_INDEX, REBUILDING, TIME_INDEX, TXN_INDEX};
 use crate::index::{OFFSET_ENTRY_LEN, TIME_ENTRY_LEN};
+use crate::log::epochs::LeaderEpochs;
 use crate::segment::{Published, Segment, segments_from};
 
 impl Recovery<'_> {

@@ -9,13 +9,13 @@ use ottla_records::{Batch, EndTxnMarker, Header};
 
 use super::Replayed;
 use crate::LogConfig;
-use crate::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 use crate::disk::File;
 use crate::environment::LogEnvironment;
-use crate::epochs::LeaderEpochs;
 use crate::error::Result;
+use crate::log::epochs::LeaderEpochs;
 use crate::producers::Producers;
 use crate::segment::Segment;
+use crate::segment::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 
 pub(super) struct Replay<'a> {
     environment: &'a LogEnvironment,

@@ -8,12 +8,13 @@ use ottla_base::Offset;
 use ottla_records::{Batch, HEADER_LEN, Header};
 
 use super::{CUT, LOG};
-use crate::batch_walk::read_range;
+use crate::disk::file_copy::copy_to_new_file;
 use crate::disk::{self, Disk, File};
 use crate::error::Result;
-use crate::file_copy::copy_to_new_file;
-use crate::file_names::{self, offset_of};
+use crate::formats::file_names;
+use crate::formats::file_names::offset_of;
 use crate::segment::Segment;
+use crate::segment::batch_walk::read_range;
 
 /// Bytes that are read at once.
 const WINDOW: u64 = 1 << 20;

@@ -11,9 +11,9 @@ use super::Segment;
 use super::indexes::Aborted;
 use crate::disk::{self, Disk, Open, file_len};
 use crate::error::{Error, Result};
-use crate::file_names::{REBUILDING, TXN_INDEX};
+use crate::formats::file_names::{REBUILDING, TXN_INDEX};
 use crate::index::txn::{self, AbortedTxn};
-use crate::snapshot_file;
+use crate::producers::snapshot_file;
 
 impl Segment {
     /// Adds a transaction that was aborted by a marker in this segment to the `.txnindex` file, unless it is listed already.

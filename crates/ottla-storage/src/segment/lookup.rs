@@ -6,12 +6,12 @@ use ottla_base::{Offset, Timestamp};
 use ottla_records::{HEADER_LEN, Header};
 
 use super::{BatchEnd, Segment};
-use crate::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch};
 use crate::disk::{self, Disk, File};
 use crate::error::{Error, Result};
-use crate::file_names::{LOG, OFFSET_INDEX};
+use crate::formats::file_names::{LOG, OFFSET_INDEX};
 use crate::index::OffsetEntry;
-use crate::segment_cache::SegmentCache;
+use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch};
+use crate::segment::cache::SegmentCache;
 
 /// Returns the segment that may contain `offset` and all later ones.
 pub(crate) fn segments_from(segments: &[Arc<Segment>], offset: Offset) -> &[Arc<Segment>] {

@@ -8,12 +8,12 @@ use ottla_base::{Offset, Timestamp};
 
 use super::Segment;
 use super::indexes::TimeCheck;
-use crate::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch, SCAN_CHUNK};
 use crate::disk::Disk;
 use crate::environment::LogEnvironment;
-use crate::file_names::TIME_INDEX;
+use crate::formats::file_names::TIME_INDEX;
 use crate::index::TimeEntry;
-use crate::segment_cache::SegmentCache;
+use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch, SCAN_CHUNK};
+use crate::segment::cache::SegmentCache;
 use crate::{Error, Result};
 
 /// The most bytes that a start or an append reads to check a time index. Where timestamps ascend, hardly any follow the last entry.

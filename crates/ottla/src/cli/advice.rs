@@ -3,8 +3,9 @@
 use std::io;
 
 use anyhow::{Error, anyhow};
+use ottla_client::{BrokerError, ClusterError};
+use ottla_net::CallError;
 use ottla_net::transport::Endpoint;
-use ottla_net::{BrokerError, CallError, ClusterError};
 use ottla_protocol::ApiKey;
 
 /// Turns an error of the client into one line that says what to do. Others stay as they are. `bootstrap` are the addresses that the user

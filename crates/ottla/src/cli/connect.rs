@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use ottla_base::OsEntropy;
-use ottla_net::transport::{Endpoint, TcpTransport};
-use ottla_net::{
-    BrokerClient, BrokerError, CallError, ClientOptions, ClusterClient, ClusterClientOptions, ClusterError,
-    CoordinatorError, Retry, TaskScope,
+use ottla_client::{
+    BrokerClient, BrokerError, ClusterClient, ClusterClientOptions, ClusterError, CoordinatorError, Retry,
 };
+use ottla_net::transport::{Endpoint, TcpTransport};
+use ottla_net::{CallError, ClientOptions, TaskScope};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{BrokerId, SaslHandshakeRequest};
 use tokio::runtime::{Builder, Runtime};

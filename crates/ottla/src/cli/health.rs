@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ottla_net::Topics;
+use ottla_client::Topics;
 use serde::Serialize;
 
 use super::connect::{Connect, Session};

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use ottla_net::{BrokerClient, Topics};
+use ottla_client::{BrokerClient, Topics};
 use ottla_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use ottla_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use ottla_protocol::messages::{AlterReplicaLogDirsRequest, BrokerId, DescribeLogDirsRequest, StrBytes};

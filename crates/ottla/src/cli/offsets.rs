@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use anyhow::Context;
 use futures_util::future::join_all;
 use ottla_base::Timestamp;
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use ottla_protocol::messages::{BrokerId, ListOffsetsRequest};

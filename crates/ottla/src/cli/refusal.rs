@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use ottla_net::BrokerError;
+use ottla_client::BrokerError;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::StrBytes;
 
@@ -105,9 +105,9 @@ fn plain_words(code: ErrorCode) -> Option<&'static str> {
 /// Returns true if the broker is too old for a request.
 pub(super) fn is_not_served(error: &anyhow::Error) -> bool {
     let of_broker = |error: &BrokerError| matches!(error, BrokerError::NotServed { .. });
-    let of_cluster = |error: &ottla_net::ClusterError| match error {
-        ottla_net::ClusterError::Broker(error) => of_broker(error),
-        ottla_net::ClusterError::NoBroker(_) => false,
+    let of_cluster = |error: &ottla_client::ClusterError| match error {
+        ottla_client::ClusterError::Broker(error) => of_broker(error),
+        ottla_client::ClusterError::NoBroker(_) => false,
     };
     let refused = error.downcast_ref().and_then(Refusal::code) == Some(ErrorCode::UnsupportedVersion);
     refused || error.downcast_ref().is_some_and(of_broker) || error.downcast_ref().is_some_and(of_cluster)

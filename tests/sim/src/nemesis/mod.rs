@@ -4,9 +4,9 @@
 //! kinds of faults, `cluster.rs` injects those that involve several nodes.
 
 mod cluster;
-#[cfg(test)]
-mod cluster_test;
 mod fault;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -6,5 +6,5 @@ mod cluster;
 mod next_version;
 mod restarts;
 mod scripted;
-mod stories;
+mod single_node;
 mod worlds;

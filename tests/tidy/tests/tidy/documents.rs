@@ -58,7 +58,11 @@ fn exactly_the_metrics_that_exist_are_documented() {
     let is_code = |source: &Source| source.path.starts_with("crates/ottla-node/src/admin/metrics/");
     let code: String = sources().into_iter().filter(is_code).map(|source| source.text).collect();
     let page = read("docs/operating/monitoring.md");
-    assert_eq!(metrics_in(&page, '`'), metrics_in(&code, '"'), "docs/operating/monitoring.md on the left, the code on the right");
+    assert_eq!(
+        metrics_in(&page, '`'),
+        metrics_in(&code, '"'),
+        "docs/operating/monitoring.md on the left, the code on the right"
+    );
 }
 
 #[test]

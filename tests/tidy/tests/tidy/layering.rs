@@ -10,7 +10,7 @@ const LAYERS: &[&[&str]] = &[
     &["ottla-base", "base2histogram"],
     &["ottla-records", "ottla-protocol", "ottla-settings"],
     &["ottla-storage", "ottla-metadata", "ottla-coordinator", "ottla-net"],
-    &["ottla-replica", "ottla-controller", "ottla-security"],
+    &["ottla-replica", "ottla-controller", "ottla-security", "ottla-client"],
     &["ottla-server", "ottla-peer"],
     &["ottla-node"],
     &["ottla"],

@@ -29,7 +29,7 @@ pub(crate) const PROOFS: &[Proof] = &[
                 deleted.",
         method: Method::Unit {
             package: "ottla-storage",
-            test: "log::stories::crashes::every_crash_leaves_a_log_that_keeps_its_promises",
+            test: "log::tests::crashes::every_crash_leaves_a_log_that_keeps_its_promises",
         },
         counted: "images",
         goal: 200_000,
@@ -41,7 +41,7 @@ pub(crate) const PROOFS: &[Proof] = &[
                 one.",
         method: Method::Unit {
             package: "ottla-storage",
-            test: "log::stories::compaction_crashes::every_crash_leaves_the_table_of_the_model",
+            test: "log::tests::compaction_crashes::every_crash_leaves_the_table_of_the_model",
         },
         counted: "images",
         goal: 100_000,
@@ -53,7 +53,7 @@ pub(crate) const PROOFS: &[Proof] = &[
                 cut off.",
         method: Method::Unit {
             package: "ottla-controller",
-            test: "raft::log_store_test::no_crash_loses_an_acknowledged_entry_or_takes_a_vote_back",
+            test: "raft::tests::log_store::no_crash_loses_an_acknowledged_entry_or_takes_a_vote_back",
         },
         counted: "images",
         goal: 20_000,
@@ -65,7 +65,7 @@ pub(crate) const PROOFS: &[Proof] = &[
                 change no record that was committed; a case is one seed.",
         method: Method::Unit {
             package: "ottla-replica",
-            test: "stories::no_sequence_of_failures_loses_or_changes_a_committed_record",
+            test: "tests::no_sequence_of_failures_loses_or_changes_a_committed_record",
         },
         counted: "cases",
         goal: 200_000,

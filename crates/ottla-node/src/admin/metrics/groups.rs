@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_base::{Offset, TopicPartition};
-use ottla_server::GroupFigures;
+use ottla_server::GroupMetrics;
 
 use super::SERIES_MAX;
 use super::exposition::{Exposition, Kind};
@@ -14,7 +14,7 @@ const STATES: [&str; 7] =
     ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "Dead"];
 
 pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let groups = node.coordinators.figures(&node.published.get());
+    let groups = node.coordinators.metrics(&node.published.get());
     let high_watermark = |partition: &TopicPartition| {
         let partition = node.replicas.get(partition.topic.as_str(), partition.partition)?;
         Some(partition.high_watermark())
@@ -23,7 +23,7 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
     write_lags(text, &lags(&groups, high_watermark));
 }
 
-fn write_states(text: &mut Exposition, groups: &[GroupFigures]) {
+fn write_states(text: &mut Exposition, groups: &[GroupMetrics]) {
     let mut family = text.family("ottla_groups", Kind::Gauge, "Groups that this node coordinates, by state.");
     for state in STATES {
         family.sample(&[("state", state)], groups.iter().filter(|group| group.state == state).count());
@@ -33,7 +33,7 @@ fn write_states(text: &mut Exposition, groups: &[GroupFigures]) {
 /// The lag of each group in each topic: records from the committed offset to the high watermark, over the partitions that have a replica
 /// on this node.
 fn lags(
-    groups: &[GroupFigures],
+    groups: &[GroupMetrics],
     high_watermark: impl Fn(&TopicPartition) -> Option<Offset>,
 ) -> BTreeMap<(&str, &str), u64> {
     let mut lags = BTreeMap::new();
@@ -72,7 +72,7 @@ mod tests {
     fn lag_counts_committed_partitions_that_are_led_here() {
         let committed = [("a", 0, 10), ("a", 1, 25), ("a", 2, 7), ("b", 0, 3)];
         let committed = committed.map(|(topic, index, offset)| (partition(topic, index), Offset(offset)));
-        let group = GroupFigures { group_id: "g".to_owned(), state: "Stable", committed: committed.to_vec() };
+        let group = GroupMetrics { group_id: "g".to_owned(), state: "Stable", committed: committed.to_vec() };
         // Of a's partitions one is behind, one ahead, and one not led here.
         let high_watermark = |partition: &TopicPartition| (partition.partition.0 < 2).then_some(Offset(20));
         let groups = [group];

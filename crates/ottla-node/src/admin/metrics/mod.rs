@@ -41,7 +41,7 @@ pub(super) fn render(node: &Observed) -> String {
     compaction::write(&mut text, &node.cleaner);
     replication::write(&mut text, node);
     groups::write(&mut text, node);
-    transactions::write(&mut text, node.broker.transaction_figures());
+    transactions::write(&mut text, node.broker.transaction_metrics());
     quotas::write(&mut text, node);
     audit::write(&mut text, node);
     clients::write(&mut text, node);

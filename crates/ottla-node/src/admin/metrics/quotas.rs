@@ -2,20 +2,20 @@
 
 use std::cmp::Reverse;
 
-use ottla_server::QuotaFigures;
+use ottla_server::QuotaMetrics;
 
 use super::SERIES_MAX;
 use super::exposition::{Exposition, Kind};
 use crate::admin::Observed;
 
 pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let mut accounts = node.broker.quotas().figures();
+    let mut accounts = node.broker.quotas().metrics();
     accounts.sort_by_key(|account| Reverse(account.throttled));
     accounts.truncate(SERIES_MAX);
-    let mut write = |name, kind, help, value: fn(&QuotaFigures) -> f64| {
+    let mut write = |name, kind, help, value: fn(&QuotaMetrics) -> f64| {
         let mut family = text.family(name, kind, help);
         for account in &accounts {
-            let (entity, QuotaFigures { kind, user, client, .. }) = (account.entity.to_string(), account);
+            let (entity, QuotaMetrics { kind, user, client, .. }) = (account.entity.to_string(), account);
             family.sample(
                 &[("quota", kind.name()), ("entity", &entity), ("user", user), ("client", client)],
                 value(account),

@@ -12,7 +12,7 @@ pub(super) fn write(text: &mut Exposition, sasl: &Server) {
         (Event::Expired, "ottla_sasl_expired_sessions_total", "Connections closed because their session had ended."),
     ] {
         let mut family = text.family(name, Kind::Counter, help);
-        for figure in sasl.figures().filter(|figure| figure.event == event) {
+        for figure in sasl.metrics().filter(|figure| figure.event == event) {
             family.sample(&[("listener", figure.listener), ("mechanism", figure.mechanism)], figure.count);
         }
     }

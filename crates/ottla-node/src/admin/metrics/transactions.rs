@@ -1,10 +1,10 @@
 //! Metrics of the transactions that this node coordinates.
 
-use ottla_server::TransactionFigures;
+use ottla_server::TransactionMetrics;
 
 use super::exposition::{Exposition, Kind};
 
-pub(super) fn write(text: &mut Exposition, TransactionFigures { states, oldest, tally }: TransactionFigures) {
+pub(super) fn write(text: &mut Exposition, TransactionMetrics { states, oldest, tally }: TransactionMetrics) {
     let help = "Transactional ids that this node coordinates, by the state of their latest transaction.";
     let mut family = text.family("ottla_transactional_ids", Kind::Gauge, help);
     for (state, count) in states {

@@ -7,9 +7,9 @@ mod claims;
 mod key_set;
 mod keys;
 mod location;
-#[cfg(test)]
-mod location_test;
 mod proxy;
+#[cfg(test)]
+mod tests;
 mod tokens;
 
 use std::sync::Arc;

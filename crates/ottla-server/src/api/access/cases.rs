@@ -1,4 +1,4 @@
-//! A request of each API, with the rights that it needs. `table_test.rs` tries them, and writes them into `docs/operating/acls.md`.
+//! A request of each API, with the rights that it needs. `tests/table.rs` tries them, and writes them into `docs/operating/acls.md`.
 
 use futures_util::future::LocalBoxFuture;
 use ottla_metadata::AclOperation::*;
@@ -26,7 +26,7 @@ pub(super) struct Case {
     /// The client needs all of these.
     pub(super) needs: Vec<Right>,
     /// The answer to a client that lacks the last of them, unless it is the error of that right's resource.
-    pub(super) refusal: Option<Refusal>,
+    pub(super) refusal: Option<Denial>,
     pub(super) first_version: i16,
     pub(super) last_version: i16,
     pub(super) send: Box<SendFn>,
@@ -34,7 +34,7 @@ pub(super) struct Case {
 
 /// The answer to a client that lacks a right.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Refusal {
+pub(super) enum Denial {
     Error(ErrorCode),
     /// A listing does not have this text, such as a name.
     LeftOut(&'static str),
@@ -70,7 +70,7 @@ impl Case {
     }
 
     fn refused_for(self, resource: Resource<'_>) -> Case {
-        Case { refusal: Some(Refusal::Error(resource.error_code())), ..self }
+        Case { refusal: Some(Denial::Error(resource.error_code())), ..self }
     }
 
     fn hiding(self, resource: Resource<'static>) -> Case {
@@ -78,7 +78,7 @@ impl Case {
     }
 
     fn leaving_out(self, text: &'static str) -> Case {
-        Case { refusal: Some(Refusal::LeftOut(text)), ..self }
+        Case { refusal: Some(Denial::LeftOut(text)), ..self }
     }
 }
 

@@ -1,13 +1,11 @@
-//! [`Access`]: the rights that an API needs. No handler compiles without saying so, and `table_test.rs` holds each to its word.
+//! [`Access`]: the rights that an API needs. No handler compiles without saying so, and `tests/table.rs` holds each to its word.
 
 #[cfg(test)]
 mod cases;
 #[cfg(test)]
-mod stories;
-#[cfg(test)]
-mod table_test;
-#[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod tests;
 
 use ottla_metadata::AclOperation;
 use ottla_protocol::Request;

@@ -14,8 +14,8 @@ use ottla_records::BatchBuilder;
 use ottla_security::acl::Resource;
 use ottla_security::credentials::{TokenKey, fingerprint};
 
-use crate::internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use crate::testing::{LedPartition, TestBroker, connection_to};
+use crate::topics::internal::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use crate::wire;
 
 pub(super) const TOPIC: Resource<'_> = Resource::topic("orders");

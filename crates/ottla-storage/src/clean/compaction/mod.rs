@@ -31,7 +31,7 @@ use ottla_base::{Offset, Timestamp};
 
 pub(crate) use self::filter::Filter;
 use self::key_map::KeyMap;
-pub(crate) use self::progress::Progress;
+pub(crate) use self::progress::CleanerCheckpoint;
 use self::scan::{Chunk, decode, unreadable};
 use self::staged::StagedSegment;
 pub use self::swap::SwapError;
@@ -194,7 +194,8 @@ impl Compaction {
         self.report.bytes_after += staged.size();
         self.phase = if self.sources.is_empty() { Phase::Done } else { Phase::Copy };
         if self.phase == Phase::Done {
-            let progress = Progress { first_dirty: self.keys.end_offset(), delete_horizon: self.filter.next_horizon() };
+            let progress =
+                CleanerCheckpoint { first_dirty: self.keys.end_offset(), delete_horizon: self.filter.next_horizon() };
             lock().on_compacted(progress);
             progress.write(disk, &self.directory).map_err(SwapError::Harmless)?;
         }

@@ -1,4 +1,4 @@
-//! [`Progress`]: the extent to which a log is compacted, and the file `compaction-checkpoint` in its folder.
+//! [`CleanerCheckpoint`]: the extent to which a log is compacted, and the file `compaction-checkpoint` in its folder.
 //!
 //! Format, version 0, text: a line each with the version, the first dirty offset, the earliest delete horizon or -1, and the CRC-32C of the
 //! lines before. Without a valid file the whole log counts as dirty, which costs time and nothing else.
@@ -13,21 +13,21 @@ const FILE_NAME: &str = "compaction-checkpoint";
 
 /// The result of a log's last compaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Progress {
+pub(crate) struct CleanerCheckpoint {
     /// Below this offset, no key has two records.
     pub(crate) first_dirty: Offset,
     /// The time at which the next tombstone may go.
     pub(crate) delete_horizon: Option<Timestamp>,
 }
 
-impl Progress {
+impl CleanerCheckpoint {
     /// The progress of a log that was never compacted.
-    pub(crate) const NONE: Progress = Progress { first_dirty: Offset::ZERO, delete_horizon: None };
+    pub(crate) const NONE: CleanerCheckpoint = CleanerCheckpoint { first_dirty: Offset::ZERO, delete_horizon: None };
 
-    pub(crate) fn read(disk: &dyn Disk, directory: &Path) -> disk::Result<Progress> {
+    pub(crate) fn read(disk: &dyn Disk, directory: &Path) -> disk::Result<CleanerCheckpoint> {
         match disk::read_file(disk, &directory.join(FILE_NAME), 128) {
-            Err(error) if matches!(error.cause(), Cause::TooLarge { .. }) => Ok(Progress::NONE),
-            bytes => Ok(bytes?.and_then(|bytes| Progress::decode(&bytes)).unwrap_or(Progress::NONE)),
+            Err(error) if matches!(error.cause(), Cause::TooLarge { .. }) => Ok(CleanerCheckpoint::NONE),
+            bytes => Ok(bytes?.and_then(|bytes| CleanerCheckpoint::decode(&bytes)).unwrap_or(CleanerCheckpoint::NONE)),
         }
     }
 
@@ -47,10 +47,10 @@ impl Progress {
         format!("{lines}{}\n", crc32c::crc32c(lines.as_bytes()))
     }
 
-    fn decode(bytes: &[u8]) -> Option<Progress> {
+    fn decode(bytes: &[u8]) -> Option<CleanerCheckpoint> {
         let mut numbers = str::from_utf8(bytes).ok()?.lines().skip(1).map_while(|line| line.parse::<i64>().ok());
         let (first_dirty, horizon) = (Offset(numbers.next()?), numbers.next()?);
-        let progress = Progress { first_dirty, delete_horizon: (horizon >= 0).then_some(Timestamp(horizon)) };
+        let progress = CleanerCheckpoint { first_dirty, delete_horizon: (horizon >= 0).then_some(Timestamp(horizon)) };
         (progress.encode().as_bytes() == bytes).then_some(progress)
     }
 }
@@ -62,13 +62,13 @@ mod tests {
     #[test]
     fn a_file_with_a_flipped_bit_is_not_believed() {
         for delete_horizon in [None, Some(Timestamp(i64::MAX))] {
-            let progress = Progress { first_dirty: Offset(1234), delete_horizon };
+            let progress = CleanerCheckpoint { first_dirty: Offset(1234), delete_horizon };
             let bytes = progress.encode().into_bytes();
-            assert_eq!(Progress::decode(&bytes), Some(progress));
+            assert_eq!(CleanerCheckpoint::decode(&bytes), Some(progress));
             for bit in 0..8 * bytes.len() {
                 let mut flipped = bytes.clone();
                 flipped[bit / 8] ^= 1 << (bit % 8);
-                assert_eq!(Progress::decode(&flipped), None, "bit {bit}");
+                assert_eq!(CleanerCheckpoint::decode(&flipped), None, "bit {bit}");
             }
         }
     }

@@ -10,7 +10,8 @@ use ottla_records::Batch;
 use crate::clean::is_older;
 use crate::disk::{Open, remove_if_there};
 use crate::error::{Error, Result};
-use crate::file_names::{self, OF_SEGMENT, STAGED, TXN_INDEX};
+use crate::formats::file_names;
+use crate::formats::file_names::{OF_SEGMENT, STAGED, TXN_INDEX};
 use crate::segment::{Published, Segment};
 use crate::{AbortedTxn, LogConfig, LogEnvironment};
 

@@ -14,9 +14,11 @@ use std::path::{Path, PathBuf};
 use ottla_base::Offset;
 
 use super::staged::StagedSegment;
+use crate::LogEnvironment;
 use crate::disk::{self, Disk, Open, remove_if_there};
-use crate::file_names::{self, DELETED, OF_SEGMENT, SNAPSHOT, STAGED, offset_of};
-use crate::{LogEnvironment, snapshot_file};
+use crate::formats::file_names;
+use crate::formats::file_names::{DELETED, OF_SEGMENT, SNAPSHOT, STAGED, offset_of};
+use crate::producers::snapshot_file;
 
 const SWAP: &str = ".swap";
 

@@ -387,5 +387,4 @@ impl fmt::Debug for SimFileSystem {
 }
 
 #[cfg(test)]
-#[path = "sim_test.rs"]
 mod tests;

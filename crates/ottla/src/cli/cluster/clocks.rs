@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::{Clock as _, SystemClock};
-use ottla_net::{BrokerError, Topics, timer};
+use ottla_client::{BrokerError, Topics};
+use ottla_net::timer;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest};
 use ottla_protocol::{BrokerClock, BrokerProblems};
 use serde::Serialize;

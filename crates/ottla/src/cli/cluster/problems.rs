@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::BrokerId;
 
 use super::clocks::difference;

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use anyhow::{Context, bail};
-use ottla_net::{BrokerClient, Topics};
+use ottla_client::{BrokerClient, Topics};
 use ottla_protocol::ResourceType;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;

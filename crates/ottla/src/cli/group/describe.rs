@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use ottla_net::Topics;
+use ottla_client::Topics;
 use serde::Serialize;
 
 use super::committed::{self, ByPartition};

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use anyhow::Context;
 use futures_util::future::try_join_all;
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::list_groups_response::ListedGroup;
 use ottla_protocol::messages::{BrokerId, ListGroupsRequest};
 use serde::Serialize;

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use anyhow::Context;
-use ottla_net::BrokerClient;
+use ottla_client::BrokerClient;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use ottla_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, consumer_group_describe_response};

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::ApiKey;
 use ottla_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 

@@ -1,7 +1,7 @@
 //! `kafka-cluster.sh cluster-id`.
 
 use anyhow::{Context as _, bail};
-use ottla_net::Topics;
+use ottla_client::Topics;
 
 use super::server::Server;
 use crate::cli::output::write_to_stdout;

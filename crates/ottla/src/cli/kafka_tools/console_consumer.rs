@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use clap::Parser;
-use ottla_net::{Retry, Topics};
+use ottla_client::{Retry, Topics};
 use ottla_protocol::ErrorCode;
 
 use super::console_format::Console;

@@ -1,7 +1,7 @@
 //! `kafka-consumer-groups.sh`: lists, describes and deletes consumer groups, and resets their offsets.
 
 use anyhow::{Context as _, ensure};
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::ErrorCode;
 
 use super::columns::Columns;

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use anyhow::{Context as _, bail};
 use ottla_base::Timestamp;
-use ottla_net::Topics;
+use ottla_client::Topics;
 
 use super::name_filter::NameFilter;
 use super::server::Server;

@@ -1,7 +1,7 @@
 //! `kafka-log-dirs.sh`: prints the log directories of brokers and the sizes of their replicas, as JSON.
 
 use anyhow::{Context as _, ensure};
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use serde::Serialize;
 

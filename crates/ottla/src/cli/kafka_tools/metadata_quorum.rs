@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use anyhow::Context as _;
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages;
 use serde::Serialize;
 

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use ottla_net::Topics;
+use ottla_client::Topics;
 
 use self::generate::Generate;
 use super::duplicates;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Parser;
-use ottla_net::Retry;
+use ottla_client::Retry;
 
 use crate::cli::client_settings::ClientSettings;
 use crate::cli::connect::{Connect, Session};

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use ottla_base::{Clock, SystemClock, Timestamp};
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::describe_producers_response::ProducerState;
 use ottla_protocol::messages::{BrokerId, ListTransactionsRequest, StrBytes};
 

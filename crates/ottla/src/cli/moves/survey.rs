@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Context as _;
 use futures_util::future::join_all;
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::BrokerId;
 
 use super::plan::Broker;

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use ottla_net::BrokerClient;
+use ottla_client::BrokerClient;
 use ottla_protocol::messages::{BrokerId, ListPartitionReassignmentsRequest};
 use serde::Serialize;
 

@@ -13,7 +13,7 @@ use anyhow::{Context, bail};
 use bytes::Bytes;
 use clap::ValueEnum;
 use ottla_base::{Clock, SystemClock, ThreadWorkers, Timestamp};
-use ottla_net::{Retry, Topics};
+use ottla_client::{Retry, Topics};
 use ottla_protocol::ErrorCode;
 use ottla_records::Compression;
 use serde::Serialize;

@@ -1,6 +1,6 @@
 //! `ottla topic list`.
 
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::metadata_response::MetadataResponseTopic;
 use serde::Serialize;
 

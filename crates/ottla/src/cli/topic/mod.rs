@@ -8,7 +8,7 @@ mod describe;
 mod list;
 
 use anyhow::bail;
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::metadata_response::MetadataResponseTopic;
 use ottla_protocol::messages::{StrBytes, TopicName};
 

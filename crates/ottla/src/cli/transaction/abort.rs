@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use anyhow::{Context, bail, ensure};
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use ottla_protocol::messages::{InitProducerIdRequest, ProducerId, WriteTxnMarkersRequest};
 use serde::Serialize;

@@ -1,7 +1,7 @@
 //! `ottla transaction find-hanging`.
 
 use ottla_base::{Clock, SystemClock, Timestamp};
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::BrokerId;
 
 use super::open::{self, Open};

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use futures_util::future::try_join_all;
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::messages::{BrokerId, ListTransactionsRequest};
 use serde::Serialize;
 

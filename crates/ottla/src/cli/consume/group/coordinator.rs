@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use ottla_net::{BrokerClient, ClusterError, Retry};
+use ottla_client::{BrokerClient, ClusterError, Retry};
 use ottla_protocol::Request;
 use ottla_protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, ListGroupsRequest, StrBytes,

@@ -5,8 +5,8 @@ use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::Context;
+use ottla_client::{BrokerClient, Topics};
 use ottla_net::timer::{self, Instant};
-use ottla_net::{BrokerClient, Topics};
 use ottla_protocol::ErrorCode;
 
 use super::coordinator::Coordinator;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use anyhow::{Context as _, bail};
-use ottla_net::Topics;
+use ottla_client::Topics;
 use ottla_protocol::ResourceType;
 use ottla_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
 use ottla_protocol::messages::{ListConfigResourcesRequest, StrBytes};

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use ottla_net::{Retry, Topics};
+use ottla_client::{Retry, Topics};
 use ottla_protocol::ErrorCode;
 
 use super::{Terse, plural, print};

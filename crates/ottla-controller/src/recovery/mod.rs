@@ -1,0 +1,5 @@
+//! Recovery from a lost majority, and from damaged metadata files.
+
+pub(crate) mod recover;
+pub(crate) mod rejoin;
+pub(crate) mod repair;

@@ -1,0 +1,51 @@
+//! [`Handle::start_over`]: a controller that has missed a [recovery](crate::recovery::recover) of its quorum gets the metadata anew.
+//!
+//! A mark in the quorum's folder has the next start empty the folder. The mark goes last, so that a start that was cut off is repeated.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use ottla_base::Lane;
+use ottla_storage::disk::{self, Disk, atomic_write, remove_tree};
+
+use crate::raft::job;
+use crate::{Handle, StartError};
+
+const MARK: &str = "start-over";
+
+impl Handle {
+    /// Gives up this controller's metadata log, for which the cluster has no use any more: it has gone on from that of another controller.
+    /// The controller [fails](Handle::failed), and begins with an empty log at its next start. The node's partitions are kept.
+    ///
+    /// Errors: the disk has failed.
+    pub async fn start_over(&self) -> Result<(), StartError> {
+        let directory = self.inner.options.directory.clone();
+        let (disk, mark) = (self.inner.disk.clone(), directory.join(MARK));
+        let write = move || atomic_write(&*disk, &mark, b"");
+        let written = job::run(&self.inner.workers, Lane::Background, write).await;
+        let written = written.and_then(|written| written.map_err(io::Error::other));
+        written.map_err(|error| StartError::Files { directory, reason: error.to_string() })?;
+        let reason =
+            "the cluster was recovered without this node, which gets the metadata anew when it is started again";
+        self.fail(reason.to_owned());
+        Ok(())
+    }
+}
+
+/// Empties the quorum's folder if it has the mark. Blocks.
+pub(crate) fn empty_if_marked(disk: &Arc<dyn Disk>, directory: &Path) -> disk::Result<()> {
+    let entries = disk.list(directory)?;
+    if !entries.iter().any(|entry| entry.name == MARK) {
+        return Ok(());
+    }
+    for entry in entries.iter().filter(|entry| entry.name != MARK) {
+        let path = directory.join(&entry.name);
+        if entry.is_dir { remove_tree(&**disk, &path)? } else { disk.remove_file(&path)? }
+    }
+    disk.sync_dir(directory)?;
+    disk.remove_file(&directory.join(MARK))?;
+    disk.sync_dir(directory)?;
+    tracing::info!("this node has given up its metadata, and gets that of the recovered cluster");
+    Ok(())
+}

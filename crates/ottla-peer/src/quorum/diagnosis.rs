@@ -1,0 +1,77 @@
+//! Tells the operator of a controller why there is no quorum.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use ottla_base::BrokerId;
+use ottla_net::timer;
+
+use crate::quorum::bootstrap::listed;
+use crate::{Connections, LocalNode};
+
+/// The time between two looks at the quorum.
+const INTERVAL: Duration = Duration::from_millis(500);
+/// The time without a quorum after which the log says so. An election on a fast disk takes less.
+const PATIENCE: Duration = Duration::from_secs(3);
+/// The time that a voter has to answer before the line names it.
+const ANSWER_MAX: Duration = Duration::from_secs(1);
+/// The time between two lines about that.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(20);
+
+/// Logs which voters are missing whenever this controller has metadata and no quorum, until the node's tasks end.
+pub async fn report_lost_quorum(connections: Connections, node: LocalNode) {
+    let controller = node.controller().expect("a voter has a controller");
+    let mut reminder = timer::now() + PATIENCE;
+    loop {
+        timer::sleep(INTERVAL).await;
+        let voters = controller.voters();
+        if voters.is_empty() || controller.has_quorum().await {
+            reminder = timer::now() + PATIENCE;
+        } else if timer::now() >= reminder {
+            let others = voters.keys().filter(|id| **id != node.identity().node_id);
+            let missing: Vec<_> =
+                join_all(others.map(|id| absence(&connections, *id))).await.into_iter().flatten().collect();
+            tracing::warn!("this node waits for an active controller: {}", advice(voters.len(), &missing));
+            reminder = timer::now() + REMINDER_INTERVAL;
+        }
+    }
+}
+
+/// The reason why a voter does not answer; `None` if it does.
+async fn absence(connections: &Connections, node_id: BrokerId) -> Option<String> {
+    let Some(endpoint) = connections.address(node_id) else {
+        return Some(format!("voter {node_id} (no address is known)"));
+    };
+    match timer::timeout(ANSWER_MAX, connections.meet(&endpoint, Some(node_id))).await {
+        Ok(met) => met.err().map(|error| format!("voter {node_id} ({error})")),
+        Err(_) => Some(format!("voter {node_id} ({endpoint} does not answer)")),
+    }
+}
+
+fn advice(voters: usize, missing: &[String]) -> String {
+    let majority = voters / 2 + 1;
+    if voters.saturating_sub(missing.len()) >= majority {
+        return format!(
+            "a majority of the {voters} voters answers, and has elected none that calls this node; if the network or the disks are very \
+             slow, raise controller.quorum.election.timeout.ms"
+        );
+    }
+    format!(
+        "it takes {majority} of the {voters} voters, and there is no connection to {}; start them, or, if they are lost for good, stop this \
+         node and run `ottla quorum recover`",
+        listed(missing)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recovery_is_advised_only_without_a_majority() {
+        let missing = ["voter 2 (down)".to_owned(), "voter 3 (down)".to_owned()];
+        assert!(!advice(3, &missing[..1]).contains("recover"));
+        assert!(advice(3, &missing).contains("no connection to voter 2 (down) and voter 3 (down); start them"));
+        assert!(advice(3, &missing).ends_with("`ottla quorum recover`"));
+    }
+}

@@ -1,0 +1,180 @@
+//! Reports of what has become durable on a follower, to its leaders at once.
+//!
+//! Each Fetch says the same, but the one that follows the records is parked at the leader until there are more. Without a report, a
+//! producer that waits for `acks=all` would wait as long. So a report only saves time, and a lost one does no harm.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::{BrokerEpoch, BrokerId, Clock, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use ottla_metadata::Image;
+use ottla_net::TaskScope;
+use ottla_protocol::is_follower_proof;
+use ottla_replica::{FetchPosition, Partition, ReplicaProgress, Replicas};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::messages::{PartitionProgress, REPLICA_PROGRESS, decode_high_watermarks, encode_progress};
+use crate::{Connections, LeaderAddress, Purpose};
+
+/// The time for an answer. Afterwards the next Fetch has told the leader.
+const ANSWER_MAX: Duration = Duration::from_millis(500);
+
+type Key = (TopicId, PartitionIndex);
+
+/// Tells the leaders of the partitions that this broker follows what becomes durable here. Clones share it.
+#[derive(Clone)]
+pub struct ProgressReports {
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    connections: Connections,
+    broker_epoch: BrokerEpoch,
+    scope: TaskScope,
+    /// The leader epoch in which each partition is followed.
+    followed: Mutex<BTreeMap<Key, LeaderEpoch>>,
+    unreported: Mutex<BTreeMap<BrokerId, Arc<UnreportedProgress>>>,
+}
+
+/// The progress of which one leader has not been told.
+#[derive(Default)]
+struct UnreportedProgress {
+    positions: Mutex<BTreeMap<Key, (Arc<Partition>, FetchPosition)>>,
+    arrived: Notify,
+}
+
+impl ProgressReports {
+    /// Follows nothing yet. `connections` knows the addresses of the leaders, and `broker_epoch` is that of this broker's registration.
+    /// `scope` must not be on the runtime of the quorum, since its tasks take the locks of partitions.
+    pub fn new(connections: Connections, broker_epoch: BrokerEpoch, scope: TaskScope) -> ProgressReports {
+        let (followed, unreported) = (Mutex::default(), Mutex::default());
+        ProgressReports { shared: Arc::new(Shared { connections, broker_epoch, scope, followed, unreported }) }
+    }
+
+    /// Tells `leader` what becomes durable in `partition`, until the leader epoch ends. Call this after each [`Partition::apply_role`] that
+    /// makes this broker a follower. Changes nothing if the epoch is the same.
+    pub fn follow(&self, partition: &Arc<Partition>, leader: &LeaderAddress) {
+        self.shared.connections.set_broker_address(leader.broker_id, leader.endpoint.clone());
+        let Some(position) = partition.fetch_position() else { return };
+        let before = self.shared.followed.lock().insert(key(partition), position.leader_epoch);
+        if before != Some(position.leader_epoch) {
+            let (shared, partition) = (self.shared.clone(), partition.clone());
+            let unreported = self.shared.news_for(leader.broker_id);
+            self.shared.scope.spawn(async move {
+                watch(&partition, position, &unreported).await;
+                let mut followed = shared.followed.lock();
+                if followed.get(&key(&partition)) == Some(&position.leader_epoch) {
+                    followed.remove(&key(&partition));
+                }
+            });
+        }
+    }
+}
+
+impl Shared {
+    /// The news for `leader`, which a task sends.
+    fn news_for(self: &Arc<Self>, leader: BrokerId) -> Arc<UnreportedProgress> {
+        let begin = || {
+            let unreported = Arc::new(UnreportedProgress::default());
+            self.scope.spawn(self.clone().report(leader, unreported.clone()));
+            unreported
+        };
+        self.unreported.lock().entry(leader).or_insert_with(begin).clone()
+    }
+
+    /// Sends one report after the other. What becomes durable meanwhile goes into the next one.
+    async fn report(self: Arc<Self>, leader: BrokerId, unreported: Arc<UnreportedProgress>) {
+        loop {
+            unreported.arrived.notified().await;
+            let positions = std::mem::take(&mut *unreported.positions.lock());
+            let progress = positions.iter().map(|((topic_id, partition), (_, position))| PartitionProgress {
+                topic_id: *topic_id,
+                partition: *partition,
+                leader_epoch: position.leader_epoch,
+                generation: position.generation,
+                durable_offset: position.durable_offset,
+            });
+            let Some(proof) = self.connections.follower_proof(self.broker_epoch) else { continue };
+            let report = encode_progress(self.broker_epoch, proof, progress);
+            let purpose = Purpose::ReplicaProgress;
+            match self.connections.call(leader, purpose, REPLICA_PROGRESS, &report, ANSWER_MAX).await {
+                Ok(answer) => {
+                    for ((partition, position), committed) in positions.values().zip(decode_high_watermarks(answer)) {
+                        if let Some(high_watermark) = committed {
+                            partition.on_leader_high_watermark(position.leader_epoch, high_watermark);
+                        }
+                    }
+                }
+                Err(error) => tracing::debug!(%error, "a leader was not told what is durable here"),
+            }
+        }
+    }
+}
+
+/// Notes whatever becomes durable in the leader epoch of `reported`. Returns when that has ended.
+async fn watch(partition: &Arc<Partition>, mut reported: FetchPosition, unreported: &UnreportedProgress) {
+    // The wait begins before the look at the log, so that it ends if the log is cut after that.
+    while let Some(progress) = partition.wait_for_durable_offset(reported.durable_offset + 1) {
+        let Some(position) = partition.fetch_position().filter(|now| now.leader_epoch == reported.leader_epoch) else {
+            return;
+        };
+        if position.generation == reported.generation && position.durable_offset <= reported.durable_offset {
+            progress.await;
+            continue;
+        }
+        reported = position;
+        unreported.positions.lock().insert(key(partition), (partition.clone(), position));
+        unreported.arrived.notify_one();
+    }
+}
+
+/// True if `proof` shows that the sender of a report knows the secret of the cluster, as brokers do and clients do not.
+pub(crate) fn is_follower(image: &Image, broker_id: BrokerId, broker_epoch: BrokerEpoch, proof: &[u8]) -> bool {
+    let generation = image.generation.as_ref();
+    generation.is_some_and(|record| is_follower_proof(&record.secret.0, broker_id.0, broker_epoch.0, proof))
+}
+
+fn key(partition: &Partition) -> Key {
+    (partition.topic_id(), partition.topic_partition().partition)
+}
+
+/// The partitions of this node, for the reports of their followers.
+#[derive(Debug)]
+pub(crate) struct Leading {
+    pub(crate) replicas: Arc<Replicas>,
+    pub(crate) clock: Arc<dyn Clock>,
+}
+
+impl Leading {
+    /// Notes the progress of a follower. Returns the high watermark of each partition; `None` for one that this node does not lead in that
+    /// epoch.
+    pub(crate) fn on_progress(
+        &self,
+        image: &Image,
+        (broker_id, broker_epoch): (BrokerId, BrokerEpoch),
+        progress: &[PartitionProgress],
+    ) -> Vec<Option<Offset>> {
+        let now = self.clock.now();
+        let note = |progress: &PartitionProgress| {
+            let PartitionProgress { topic_id, partition, leader_epoch, generation, durable_offset } = *progress;
+            let name = &image.topics.by_id(topic_id)?.name;
+            let partition =
+                self.replicas.get(name.as_str(), partition).filter(|partition| partition.topic_id() == topic_id)?;
+            let progress = ReplicaProgress { broker_id, broker_epoch, leader_epoch, generation, durable_offset };
+            partition.on_replica_progress(&progress, now).ok()
+        };
+        progress.iter().map(note).collect()
+    }
+}
+
+impl fmt::Debug for ProgressReports {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ProgressReports").field("followed", &self.shared.followed.lock().len()).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,387 @@
+//! [`Schedule`]: decides which partitions go into the next request to a leader, and what happens to each after the response. Has no I/O.
+//!
+//! A request without new records waits at the leader for half a second. If a partition becomes ready meanwhile, because it is new, its disk
+//! was slow, or a pause is over, it goes into a second request, which does not wait. The leader then answers the first one too, and the
+//! next request has them all. A leader that takes one request after the other, as Kafka does, answers both a little later.
+//!
+//! The leader keeps the partitions without news in a fetch session (KIP-227), and requests name only the others. Every second or so a
+//! full request begins a new session: it tells the leader that the follower is still there, and repeats what a lost report did not tell.
+//!
+//! Throttled partitions catch up one at a time, the one that lacks the fewest records first. Once it is in sync, its new records take no
+//! more of the rate, and the replica that it replaces is deleted.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use ottla_base::{Offset, PartitionIndex, TopicId};
+use ottla_net::timer::Instant;
+use ottla_protocol::ErrorCode;
+use ottla_replica::{Allowance, FetchPosition};
+
+use super::lag::Lag;
+use super::wire::Answer;
+
+/// A partition, by its topic's id and its number.
+pub(super) type Key = (TopicId, PartitionIndex);
+
+/// `replica.fetch.wait.max.ms`: the time that the leader may wait for new records.
+pub(super) const WAIT_MAX: Duration = Duration::from_millis(500);
+/// The age of a session from which on the next request is a full one. It grows with the partitions, since full requests are
+/// most of what an idle node does.
+const SESSION_AGE_PER_PARTITION: Duration = Duration::from_millis(2);
+const SESSION_AGE_MIN: Duration = Duration::from_millis(400);
+const SESSION_AGE_MAX: Duration = Duration::from_millis(1400);
+/// The time that the next request waits for partitions that are about to be ready. An append takes less, a sync can take longer.
+const GATHERING_MAX: Duration = Duration::from_millis(10);
+/// While workers hold more bytes of records, there is no further request.
+const HELD_BYTES_MAX: usize = 16 << 20;
+
+/// The pause after a first error. It doubles with each further one.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+/// The longest pause: `replica.fetch.backoff.ms`.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// The pause after the last of `failures` errors in a row.
+pub(super) fn pause(failures: u32) -> Duration {
+    PAUSE_MIN.saturating_mul(1 << (failures.clamp(1, 10) - 1)).min(PAUSE_MAX)
+}
+
+/// The partitions that are fetched from one leader. `P` is the partition itself, which is not looked at.
+#[derive(Debug)]
+pub(super) struct Schedule<P> {
+    turns: BTreeMap<Key, Turn<P>>,
+    /// The partitions that are ready or paused.
+    unrequested: BTreeSet<Key>,
+    /// The session of the next request. Its id is zero until the leader has named one.
+    session: Session,
+    /// The time from which on the next request is a full one.
+    renew_at: Option<Instant>,
+    /// The number of requests so far.
+    requests: u64,
+    /// The number of requests since there was none under way, and of those the ones without a response.
+    flight: (u32, u32),
+    /// The number of jobs on workers, and the records that they hold.
+    jobs: usize,
+    held_bytes: usize,
+    /// The time until which the next request waits for these jobs.
+    gathering_until: Option<Instant>,
+    /// The throttled partition that was requested last.
+    rationed: Option<Key>,
+}
+
+/// The id of a fetch session, and the epoch of a request in it. Both are zero in a full request.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Session {
+    pub(super) id: i32,
+    pub(super) epoch: i32,
+}
+
+#[derive(Debug)]
+struct Turn<P> {
+    partition: P,
+    position: FetchPosition,
+    step: Step,
+    /// The number of errors since the last success.
+    failures: u32,
+    /// The last request that brought records. The leader reads in the order of the request until the response is full, so those that have
+    /// waited longest come first.
+    served_by: u64,
+    /// The leader's high watermark and log start that were taken over last.
+    taken_over: Option<(Offset, Offset)>,
+    lag: Lag,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Ready,
+    /// In the request with this number, and in the session from then on.
+    Requested(u64),
+    /// Being changed, after the request with this number.
+    Applying(u64),
+    Paused {
+        until: Instant,
+    },
+}
+
+/// The next thing to do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Next<P> {
+    /// Send a request.
+    Request(Round<P>),
+    /// Look again when something has happened, or at this time.
+    Wait(Option<Instant>),
+}
+
+/// The contents of one request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Round<P> {
+    /// The request's number.
+    pub(super) number: u64,
+    pub(super) session: Session,
+    pub(super) partitions: Vec<(Key, P, FetchPosition)>,
+    pub(super) throttled_fetch: Option<ThrottledFetch>,
+    /// The time that the leader may wait for records.
+    pub(super) wait: Duration,
+}
+
+/// The throttled partition of a request, and the bytes that it may get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct ThrottledFetch {
+    pub(super) key: Key,
+    pub(super) bytes: usize,
+}
+
+/// An answer to apply to a partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Work<P> {
+    pub(super) key: Key,
+    pub(super) partition: P,
+    pub(super) position: FetchPosition,
+    pub(super) answer: Answer,
+    /// The number of the request.
+    pub(super) number: u64,
+    /// The number of errors since the last success.
+    pub(super) failures: u32,
+}
+
+/// The consequences of a response.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct FetchOutcome<P> {
+    pub(super) work: Vec<Work<P>>,
+    /// The partitions that got no answer, each with the cause and the number of errors since its last success.
+    pub(super) refused: Vec<(P, ErrorCode, u32)>,
+    /// The size of the records that count towards the throttle.
+    pub(super) throttled_bytes: usize,
+}
+
+/// The result of a [`Work`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Applied {
+    pub(super) key: Key,
+    pub(super) number: u64,
+    /// The size of the answer's records.
+    pub(super) bytes: usize,
+    pub(super) is_ok: bool,
+    /// The position from which to go on. `None` if the partition does not follow a leader any more.
+    pub(super) position: Option<FetchPosition>,
+}
+
+impl<P> Default for Schedule<P> {
+    fn default() -> Schedule<P> {
+        Schedule {
+            turns: BTreeMap::new(),
+            unrequested: BTreeSet::new(),
+            session: Session::default(),
+            renew_at: None,
+            requests: 0,
+            flight: (0, 0),
+            jobs: 0,
+            held_bytes: 0,
+            gathering_until: None,
+            rationed: None,
+        }
+    }
+}
+
+impl<P: Clone> Schedule<P> {
+    /// Adds a partition, or replaces one whose leader epoch has changed.
+    pub(super) fn follow(&mut self, key: Key, partition: P, position: FetchPosition) {
+        if self.turns.get(&key).is_some_and(|turn| turn.position.leader_epoch == position.leader_epoch) {
+            return;
+        }
+        let (step, failures, served_by, taken_over) = (Step::Ready, 0, 0, None);
+        self.turns
+            .insert(key, Turn { partition, position, step, failures, served_by, taken_over, lag: Lag::default() });
+        self.unrequested.insert(key);
+    }
+
+    /// Removes a partition. Responses and results that still come for it change nothing.
+    pub(super) fn unfollow(&mut self, key: Key) {
+        self.turns.remove(&key);
+        self.unrequested.remove(&key);
+    }
+
+    pub(super) fn partition_count(&self) -> usize {
+        self.turns.len()
+    }
+
+    /// Decides on the next request. `allowance` is for the partitions that are behind and for which `is_throttled` is true.
+    pub(super) fn next(&mut self, allowance: Allowance, is_throttled: impl Fn(&P) -> bool, now: Instant) -> Next<P> {
+        let wait = match self.flight {
+            (0, _) => WAIT_MAX,
+            (1, _) => Duration::ZERO,
+            _ => return Next::Wait(None),
+        };
+        if self.held_bytes >= HELD_BYTES_MAX {
+            return Next::Wait(None);
+        }
+        if self.jobs > 0
+            && let Some(until) = self.gathering_until.filter(|until| now < *until)
+        {
+            return Next::Wait(Some(until));
+        }
+        let is_first = self.flight.0 == 0;
+        if is_first && (self.session.id == 0 || self.renew_at.is_some_and(|at| now >= at)) {
+            self.end_session();
+            let age = SESSION_AGE_PER_PARTITION * self.turns.len() as u32;
+            self.renew_at = Some(now + age.clamp(SESSION_AGE_MIN, SESSION_AGE_MAX));
+        }
+        let is_free = |turn: &Turn<P>| {
+            allowance == Allowance::Unlimited || !is_throttled(&turn.partition) || turn.lag.has_caught_up(now)
+        };
+        let ready = self.unrequested.iter().copied().filter(|key| self.turns[key].is_ready(now));
+        let (mut ready, held): (Vec<_>, Vec<_>) = ready.partition(|key| is_free(&self.turns[key]));
+        if let Some(throttled_fetch) = self.throttled_fetch(&held, allowance) {
+            ready.push(throttled_fetch.key);
+            // If the partition has no records, the next one should not have to wait.
+            return Next::Request(self.request(ready, Some(throttled_fetch), Duration::ZERO));
+        }
+        // The partitions in the session need a request to be answered by.
+        if ready.is_empty() && !(is_first && self.session.id != 0) {
+            let paused = self.unrequested.iter().filter_map(|key| self.turns[key].paused_until());
+            let throttled = match allowance {
+                Allowance::Pause(pause) if !held.is_empty() => Some(now + pause),
+                _ => None,
+            };
+            return Next::Wait(paused.filter(|until| now < *until).chain(throttled).min());
+        }
+        Next::Request(self.request(ready, None, wait))
+    }
+
+    /// Gives the allowance to one of the `held` partitions, unless the last one still waits for its records.
+    fn throttled_fetch(&mut self, held: &[Key], allowance: Allowance) -> Option<ThrottledFetch> {
+        let is_requested = |key: &Key| self.turns.get(key).is_some_and(|turn| matches!(turn.step, Step::Requested(_)));
+        self.rationed = self.rationed.filter(is_requested);
+        let (None, Allowance::Bytes(bytes)) = (self.rationed, allowance) else { return None };
+        self.rationed = held.iter().copied().min_by_key(|key| self.turns[key].lag.records());
+        self.rationed.map(|key| ThrottledFetch { key, bytes })
+    }
+
+    fn request(&mut self, mut ready: Vec<Key>, throttled_fetch: Option<ThrottledFetch>, wait: Duration) -> Round<P> {
+        ready.sort_by_cached_key(|key| self.turns[key].served_by);
+        self.requests += 1;
+        self.flight = (self.flight.0 + 1, self.flight.1 + 1);
+        let (number, session) = (self.requests, self.session);
+        self.session.epoch += 1;
+        let partitions = ready.into_iter().map(|key| {
+            self.unrequested.remove(&key);
+            let turn = self.turns.get_mut(&key).expect("it is ready");
+            turn.step = Step::Requested(number);
+            (key, turn.partition.clone(), turn.position)
+        });
+        Round { number, session, partitions: partitions.collect(), throttled_fetch, wait }
+    }
+
+    /// Takes the response to the request with this number. `session_id` is zero if the leader keeps no session.
+    pub(super) fn on_response(
+        &mut self,
+        number: u64,
+        session_id: i32,
+        answers: BTreeMap<Key, Answer>,
+        now: Instant,
+    ) -> FetchOutcome<P> {
+        self.session.id = session_id;
+        self.flight.1 -= 1;
+        if self.flight.1 == 0 {
+            self.flight = (0, 0);
+        }
+        let throttled_bytes = self.rationed.and_then(|key| answers.get(&key)).map_or(0, Answer::bytes);
+        let (mut work, mut refused) = (Vec::new(), Vec::new());
+        // If a later request has named a partition, the answer may be for another position.
+        let is_awaited = |turn: &&mut Turn<P>| matches!(turn.step, Step::Requested(named_by) if named_by <= number);
+        for (key, answer) in answers {
+            let Some(turn) = self.turns.get_mut(&key).filter(is_awaited) else {
+                continue;
+            };
+            match answer {
+                Answer::Refused(error) => {
+                    turn.fail(now);
+                    self.unrequested.insert(key);
+                    refused.push((turn.partition.clone(), error, turn.failures));
+                }
+                answer if answer.bytes() == 0 && answer.offsets().is_some_and(|new| turn.taken_over == Some(new)) => {
+                    turn.failures = 0;
+                }
+                answer => {
+                    turn.step = Step::Applying(number);
+                    turn.taken_over = answer.offsets();
+                    if answer.bytes() > 0 {
+                        turn.served_by = number;
+                    }
+                    self.jobs += 1;
+                    self.held_bytes += answer.bytes();
+                    self.gathering_until = Some(now + GATHERING_MAX);
+                    let Turn { partition, position, failures, .. } = turn;
+                    let (partition, position, failures) = (partition.clone(), *position, *failures);
+                    work.push(Work { key, partition, position, answer, number, failures });
+                }
+            }
+        }
+        FetchOutcome { work, refused, throttled_bytes }
+    }
+
+    /// Takes the result of a job.
+    pub(super) fn on_applied(&mut self, applied: Applied, now: Instant) {
+        self.jobs -= 1;
+        self.held_bytes -= applied.bytes;
+        let is_same = |turn: &&mut Turn<P>| turn.step == Step::Applying(applied.number);
+        let Some(turn) = self.turns.get_mut(&applied.key).filter(is_same) else { return };
+        match applied.position {
+            Some(position) if position.leader_epoch == turn.position.leader_epoch => {
+                turn.position = position;
+                if applied.is_ok {
+                    turn.succeed(now)
+                } else {
+                    turn.fail(now)
+                }
+                self.unrequested.insert(applied.key);
+            }
+            // The partition has another role or another leader epoch, in which it is followed anew.
+            _ => self.unfollow(applied.key),
+        }
+    }
+
+    /// Has all partitions requested again that wait for a response, because the connection is lost.
+    pub(super) fn on_connection_lost(&mut self) {
+        self.flight = (0, 0);
+        self.end_session();
+    }
+
+    fn end_session(&mut self) {
+        self.session = Session::default();
+        for (key, turn) in self.turns.iter_mut().filter(|(_, turn)| matches!(turn.step, Step::Requested(_))) {
+            turn.step = Step::Ready;
+            self.unrequested.insert(*key);
+        }
+    }
+}
+
+impl<P> Turn<P> {
+    fn is_ready(&self, now: Instant) -> bool {
+        self.step == Step::Ready || self.paused_until().is_some_and(|until| until <= now)
+    }
+
+    fn paused_until(&self) -> Option<Instant> {
+        match self.step {
+            Step::Paused { until } => Some(until),
+            Step::Ready | Step::Requested(_) | Step::Applying(_) => None,
+        }
+    }
+
+    fn succeed(&mut self, now: Instant) {
+        if let Some((high_watermark, _)) = self.taken_over {
+            self.lag.on_answer(self.position.offset, high_watermark, now);
+        }
+        self.failures = 0;
+        self.step = Step::Ready;
+    }
+
+    fn fail(&mut self, now: Instant) {
+        self.failures += 1;
+        self.taken_over = None;
+        self.step = Step::Paused { until: now + pause(self.failures) };
+    }
+}
+
+#[cfg(test)]
+mod tests;

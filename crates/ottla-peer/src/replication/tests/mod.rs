@@ -1,0 +1,3 @@
+//! Tests, one file for each subject.
+
+mod simulation;

@@ -1,0 +1,8 @@
+//! Tests, one file for each subject.
+
+mod authorization;
+mod feed;
+mod heartbeats;
+mod membership;
+mod quorum;
+mod released;

@@ -1,0 +1,99 @@
+//! A replica that cannot do its part, because its disk is full or its log is damaged.
+//!
+//! ```text
+//!   a read finds damage ──► take_hindrance ──► the controller: out of the ISR, in a new epoch ──► give_up_damaged ──► fetch anew
+//! ```
+
+use std::sync::atomic::Ordering;
+
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
+use ottla_metadata::ReplicaFault;
+use ottla_storage::{Access, ReadRequest};
+
+use crate::{Error, Partition};
+
+impl Partition {
+    /// The reason why this replica should leave the partition to the others, if there is one: damage, or an append since the last call that
+    /// found no room. Takes no lock.
+    pub fn take_fault(&self) -> Option<ReplicaFault> {
+        let lacked_room = self.lacked_room.swap(false, Ordering::Relaxed);
+        let damaged = self.log().damaged_from().map(|_| ReplicaFault::Damaged);
+        damaged.or(lacked_room.then_some(ReplicaFault::Unwritable))
+    }
+
+    /// True if this replica should stay out of the ISR although it may have all records: its disk is still full, and the partition can do
+    /// without it. It would otherwise rejoin at once, get the lead back from the next full replica, and resign again.
+    pub fn waits_for_disk_space(&self) -> bool {
+        if !self.awaits_room.load(Ordering::Relaxed) {
+            return false;
+        }
+        let durability = &self.binding.load().durability;
+        let room = durability.health.room();
+        let is_full = if durability.space_guard.is_some() { room.full.is_some() } else { room.is_exhausted() };
+        self.awaits_room.fetch_and(is_full, Ordering::Relaxed);
+        is_full && self.is_spare.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn on_no_room(&self) {
+        self.lacked_room.store(true, Ordering::Relaxed);
+        self.awaits_room.store(true, Ordering::Relaxed);
+    }
+
+    /// Checks that `log.dir.min.free.bytes` leaves room for `bytes` of records. Errors: that of a full disk.
+    pub(crate) fn check_room(&self, bytes: usize, now: Timestamp) -> Result<(), Error> {
+        self.binding.load().durability.space_guard.as_ref().map_or(Ok(()), |guard| guard.admit(bytes, now)).map_err(
+            |error| {
+                self.on_no_room();
+                Error::Log(error.into())
+            },
+        )
+    }
+
+    /// Gives up damaged records and all later ones, so that they are fetched anew. In `leader_epoch`, another replica must lead, and this
+    /// one must be in neither ISR nor ELR.
+    ///
+    /// Does nothing once the replica has a role in that epoch: the leader may then know of the records, and count on them.
+    pub fn give_up_damaged(&self, leader_epoch: LeaderEpoch) {
+        let mut state = self.lock();
+        if state.leader_epoch() < leader_epoch
+            && let Some(from) = state.log.give_up_damaged()
+        {
+            tracing::warn!(partition = %self.topic_partition(), %from, "a damaged replica is copied anew from another node");
+        }
+    }
+
+    /// Reads about `bytes_max` bytes from `from` on, only to find damage. Returns their number and the offset at which to go on; `None` at
+    /// the end, and if the records cannot be read. Blocks.
+    pub fn scrub(&self, from: Offset, bytes_max: usize) -> Option<(usize, Offset)> {
+        let from = from.max(self.log().log_start_offset());
+        let request =
+            ReadRequest { from, up_to: Offset::MAX, bytes_max, at_least_one_batch: true, access: Access::Copy };
+        let read = self.log().read(request).map_err(|error| self.on_read_error(from, error)).ok()?;
+        (read.end_offset > from).then_some((read.bytes.len(), read.end_offset))
+    }
+
+    /// Converts the error of a read from `from` on, and logs damage for the operator. Only once, as a consumer that cannot get past it
+    /// retries for ever.
+    pub(crate) fn on_read_error(&self, from: Offset, error: ottla_storage::Error) -> Error {
+        // If the partition was deleted meanwhile, its files are gone.
+        if let Err(ended) = self.replica_epoch() {
+            return ended;
+        }
+        if !error.is_damage() {
+            return error.into();
+        }
+        let (partition, has_others) = (self.topic_partition(), self.log().is_checked());
+        if !self.has_reported_damage.swap(true, Ordering::Relaxed) {
+            match has_others {
+                true => {
+                    tracing::error!(%partition, %from, %error, "records are damaged: another in-sync replica has to take over")
+                }
+                false => {
+                    tracing::error!(%partition, %from, %error, "records cannot be read, and consumers do not get past them")
+                }
+            }
+        }
+        // Clients give up on a corrupt batch, and look for another leader after an error of the storage.
+        if has_others { ottla_storage::Error::Rot { at: from }.into() } else { error.into() }
+    }
+}

@@ -1,0 +1,74 @@
+//! [`LogDirBinding`]: a partition's place in one log directory.
+
+use std::sync::{Arc, Weak};
+use std::task::Waker;
+
+use ottla_storage::{
+    DirectoryFailure, DirectoryHealth, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, SpaceGuard,
+};
+
+use crate::Partition;
+
+/// The parts of a log directory that make a partition's log durable, or report that the directory has failed.
+#[derive(Clone, Debug)]
+pub struct Durability {
+    /// The log directory's flusher.
+    pub flusher: Flusher,
+    /// The log directory's health.
+    pub health: DirectoryHealth,
+    /// Wakes the writer of the directory's checkpoint of log starts.
+    pub log_starts: Waker,
+    /// The guard of the disk's last room; `None` if the partition may use it.
+    pub space_guard: Option<Arc<SpaceGuard>>,
+}
+
+impl Durability {
+    /// The parts of a directory that keeps no room free, and need not hear at once of a new log start.
+    pub fn new(flusher: Flusher, health: DirectoryHealth) -> Durability {
+        Durability { flusher, health, log_starts: Waker::noop().clone(), space_guard: None }
+    }
+}
+
+/// A partition as the flusher of one directory knows it. Once the partition has moved, that flusher gets nothing more from it: a sync of
+/// the old file system must not vouch for files on the new one.
+pub(crate) struct LogDirBinding {
+    pub(crate) durability: Durability,
+    flush_key: FlushKey,
+    partition: Weak<Partition>,
+}
+
+impl LogDirBinding {
+    pub(crate) fn new(partition: Weak<Partition>, durability: Durability) -> Arc<LogDirBinding> {
+        Arc::new(LogDirBinding { flush_key: durability.flusher.new_key(), durability, partition })
+    }
+
+    fn is_current(&self, partition: &Partition) -> bool {
+        std::ptr::eq(self, &**partition.binding.load())
+    }
+}
+
+impl Flushable for LogDirBinding {
+    fn key(&self) -> FlushKey {
+        self.flush_key
+    }
+
+    fn begin_flush(&self) -> Option<FlushPlan> {
+        let partition = self.partition.upgrade()?;
+        let mut state = partition.lock();
+        if self.is_current(&partition) { state.log.begin_flush() } else { None }
+    }
+
+    fn finish_flush(&self, ticket: FlushTicket) {
+        let Some(partition) = self.partition.upgrade() else { return };
+        let mut state = partition.lock();
+        if self.is_current(&partition) && state.log.on_flushed(ticket) {
+            partition.publish_progress(state);
+        }
+    }
+
+    fn directory_failed(&self, failure: &DirectoryFailure) {
+        if let Some(partition) = self.partition.upgrade().filter(|partition| self.is_current(partition)) {
+            partition.go_offline(failure);
+        }
+    }
+}

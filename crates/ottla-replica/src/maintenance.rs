@@ -1,0 +1,89 @@
+//! Upkeep of a partition that no request asks for: checkpoints, retention, expiry of producers, and periodic flushes.
+
+use std::sync::Arc;
+
+use ottla_base::{Offset, Timestamp};
+use ottla_storage::{Deletion, Log, RecoveryPoint};
+
+use crate::partition::ReplicaRole;
+use crate::{Error, Partition};
+
+impl Partition {
+    /// The point from which recovery would have to start, for the checkpoint.
+    pub fn recovery_point(&self) -> RecoveryPoint {
+        self.lock().log.recovery_point()
+    }
+
+    /// Tells the log that `point` is in the checkpoint, durably. Errors: `Deleted`, `Log`.
+    pub fn on_checkpointed(&self, point: RecoveryPoint) -> Result<(), Error> {
+        let _folder = self.lock_folder()?;
+        let checkpointed = self.lock().log.on_checkpointed(point);
+        checkpointed.map_err(|error| self.on_log_error(error))
+    }
+
+    /// Removes segments from the log that have outlived their retention, and the state of producers that have been silent for too long.
+    /// A follower removes only what its leader has removed: the leader may go by another clock, and nobody could tell the loss of a record
+    /// from its end.
+    ///
+    /// The segments' files are renamed before this returns; the caller deletes them later. Errors: `Deleted`, `Log`.
+    pub fn retain(&self, now: Timestamp) -> Result<Deletion, Error> {
+        let config = &self.config().log;
+        if let Some(retention_ms) = config.retention_ms.filter(|_| config.delete_old_segments)
+            && self.leader_epoch().is_ok()
+        {
+            self.log().check_time_indexes(retention_ms, now);
+        }
+        self.lock().log.expire_producers(now);
+        self.delete_segments(|log, high_watermark| log.delete_old_segments(high_watermark, now), now)
+    }
+
+    /// Like [`Partition::retain`], but removes nothing by age. For a node whose clock may be wrong.
+    pub fn retain_by_size(&self, now: Timestamp) -> Result<Deletion, Error> {
+        self.delete_segments(|log, high_watermark| Ok(log.delete_beyond_retention_bytes(high_watermark)), now)
+    }
+
+    /// Like [`Partition::retain`], but only for the segments below the log start. Whoever deletes some records expects to find the others,
+    /// however old their timestamps are, until retention has its turn.
+    pub fn trim_to_log_start(&self, now: Timestamp) -> Result<Deletion, Error> {
+        self.delete_segments(|log, high_watermark| Ok(log.delete_below_log_start(high_watermark)), now)
+    }
+
+    fn delete_segments(
+        &self,
+        as_leader: impl FnOnce(&mut Log, Offset) -> ottla_storage::Result<Deletion>,
+        now: Timestamp,
+    ) -> Result<Deletion, Error> {
+        let _folder = self.lock_folder()?;
+        let high_watermark = self.high_watermark();
+        let mut state = self.lock();
+        let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.replica_role {
+            ReplicaRole::Lead(_) => as_leader(&mut state.log, high_watermark),
+            ReplicaRole::Follow(_) | ReplicaRole::None => Ok(state.log.delete_below_log_start(high_watermark)),
+        });
+        self.publish_progress(state);
+        let renamed = deleted.and_then(|deletion| deletion.rename().map(|()| deletion));
+        renamed.map_err(|error| self.on_log_error(error))
+    }
+
+    /// Requests a flush if appended records are not durable yet. It shortens recovery even if no producer waits for it.
+    pub fn flush(self: &Arc<Self>) {
+        let state = self.lock();
+        let is_dirty = state.log.durable_offset() < state.log.log_end_offset();
+        drop(state);
+        if is_dirty {
+            self.request_flush();
+        }
+    }
+}
+
+/// Closes the active segment if it has only deleted records, so that it can be removed. If there is no room for that, older segments go
+/// first.
+fn roll_if_all_deleted(log: &mut Log, now: Timestamp) -> ottla_storage::Result<()> {
+    if log.log_start_offset() < log.log_end_offset() || log.rot().is_some() {
+        return Ok(());
+    }
+    match log.roll(now) {
+        Err(error) if error.is_no_space() && log.segment_count() > 1 => Ok(()),
+        rolled => rolled,
+    }
+}

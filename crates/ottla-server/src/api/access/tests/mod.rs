@@ -1,0 +1,4 @@
+//! Tests, one file for each subject.
+
+mod requests;
+mod table;

@@ -1,0 +1,91 @@
+//! AlterReplicaLogDirs (key 34): moves replicas to other log directories of this broker (KIP-113).
+//!
+//! Versions 1 and 2; 2 is flexible. The response says that the move has begun, and DescribeLogDirs shows how far it is. A replica's own
+//! directory cancels its move. Source: Kafka `ReplicaManager.alterReplicaLogDirs`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use ottla_base::{Lane, PartitionIndex};
+use ottla_metadata::AclOperation;
+use ottla_net::offload;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::alter_replica_log_dirs_response::{
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
+};
+use ottla_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
+use ottla_storage::LogDirectory;
+
+use crate::api::access::Access;
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::error::Failure;
+use crate::{Broker, wire};
+
+pub(crate) struct AlterReplicaLogDirs;
+
+impl Handler for AlterReplicaLogDirs {
+    type Request = AlterReplicaLogDirsRequest;
+
+    const ACCESS: Access<AlterReplicaLogDirsRequest> = Access::Cluster(AclOperation::Alter, refusal);
+    const HANDLE: HandleFn<AlterReplicaLogDirsRequest> = handle;
+}
+
+fn handle(
+    broker: &Arc<Broker>,
+    call: Call<'_>,
+    request: AlterReplicaLogDirsRequest,
+) -> Outcome<AlterReplicaLogDirsResponse> {
+    let (broker, workers, memory) = (broker.clone(), broker.workers().clone(), call.memory);
+    Outcome::LaterAlone(Box::pin(async move {
+        let _memory = memory;
+        offload(&*workers, Lane::Background, move || begin_all(&broker, &request)).await
+    }))
+}
+
+fn begin_all(broker: &Broker, request: &AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
+    // Of a partition that is named twice the last directory counts, as in Kafka.
+    let mut targets: BTreeMap<&str, BTreeMap<i32, _>> = BTreeMap::new();
+    for named in &request.dirs {
+        let path = Path::new(named.path.as_str());
+        let target = broker.log_directories().iter().find(|directory| directory.absolute_path() == path);
+        for topic in &named.topics {
+            targets.entry(&topic.name).or_default().extend(topic.partitions.iter().map(|index| (*index, target)));
+        }
+    }
+    let results = targets.into_iter().map(|(topic, targets)| {
+        let partitions = targets.into_iter().map(|(index, target)| {
+            let code = match begin(broker, topic, index, target).map_err(|failure| failure.code) {
+                // Tools ask again until a reassignment has brought the replica here.
+                Err(ErrorCode::NotLeaderOrFollower) => ErrorCode::ReplicaNotAvailable,
+                begun => begun.err().unwrap_or(ErrorCode::None),
+            };
+            AlterReplicaLogDirPartitionResult::default().with_partition_index(index).with_error_code(code.code())
+        });
+        AlterReplicaLogDirTopicResult::default()
+            .with_topic_name(wire::topic_name(topic))
+            .with_partitions(partitions.collect())
+    });
+    AlterReplicaLogDirsResponse::default().with_results(results.collect())
+}
+
+fn begin(broker: &Broker, topic: &str, index: i32, target: Option<&Arc<LogDirectory>>) -> Result<(), Failure> {
+    let target = target.ok_or(ErrorCode::LogDirNotFound)?;
+    let partition = broker.partition(topic, PartitionIndex(index))?;
+    partition.begin_move(target, broker.clock().wall()).inspect_err(|error| {
+        tracing::warn!(partition = %partition.topic_partition(), %error, "the replica cannot move");
+    })?;
+    broker.moves().push(partition);
+    Ok(())
+}
+
+fn refusal(request: &AlterReplicaLogDirsRequest, failure: Failure, _: i16) -> AlterReplicaLogDirsResponse {
+    let refused = AlterReplicaLogDirPartitionResult::default().with_error_code(failure.code.code());
+    let topics = request.dirs.iter().flat_map(|named| &named.topics).map(|topic| {
+        let partitions = topic.partitions.iter().map(|index| refused.clone().with_partition_index(*index));
+        AlterReplicaLogDirTopicResult::default()
+            .with_topic_name(topic.name.clone())
+            .with_partitions(partitions.collect())
+    });
+    AlterReplicaLogDirsResponse::default().with_results(topics.collect())
+}

@@ -1,0 +1,87 @@
+//! DescribeLogDirs (key 35): the log directories of this broker, with the size of each replica in them (KIP-113).
+//!
+//! Versions 1 to 4. 2 is flexible, 3 adds an error for the whole response, 4 the size and the free space of each disk (KIP-827). Partitions
+//! without a replica here are left out. Source: Kafka `ReplicaManager.describeLogDirs`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use ottla_base::PartitionIndex;
+use ottla_metadata::AclOperation;
+use ottla_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use ottla_protocol::messages::describe_log_dirs_response::{
+    DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
+};
+use ottla_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use ottla_protocol::{ErrorCode, mark_full_disk};
+use ottla_replica::Partition;
+use ottla_storage::{DiskSpace, LogDirectory};
+
+use crate::api::access::Access;
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::log_dirs::disk_space::measure_disk_space;
+use crate::{Broker, wire};
+
+pub(crate) struct DescribeLogDirs;
+
+impl Handler for DescribeLogDirs {
+    type Request = DescribeLogDirsRequest;
+
+    const ACCESS: Access<DescribeLogDirsRequest> = Access::Cluster(AclOperation::Describe, |_, failure, _| {
+        DescribeLogDirsResponse::default().with_error_code(failure.code.code())
+    });
+    const HANDLE: HandleFn<DescribeLogDirsRequest> = handle;
+}
+
+fn handle(broker: &Arc<Broker>, _: Call<'_>, request: DescribeLogDirsRequest) -> Outcome<DescribeLogDirsResponse> {
+    let replicas = request.topics.map_or_else(|| broker.replicas().all(), |topics| named_replicas(broker, &topics));
+    let broker = broker.clone();
+    Outcome::LaterAlone(Box::pin(async move {
+        measure_disk_space(&broker).await;
+        let results = broker.log_directories().iter().map(|directory| describe(directory, &replicas));
+        DescribeLogDirsResponse::default().with_results(results.collect())
+    }))
+}
+
+/// The replicas of this broker that `topics` names, each once, by name and number.
+fn named_replicas(broker: &Broker, topics: &[DescribableLogDirTopic]) -> Vec<Arc<Partition>> {
+    let named = topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic.as_str(), *index)));
+    let named = BTreeSet::from_iter(named).into_iter();
+    named.filter_map(|(topic, index)| broker.replicas().get(topic, PartitionIndex(index))).collect()
+}
+
+/// Describes `directory` with those of `replicas` that are in it. They are ordered by topic.
+fn describe(directory: &LogDirectory, replicas: &[Arc<Partition>]) -> DescribeLogDirsResult {
+    let result = DescribeLogDirsResult::default().with_log_dir(wire::text(directory.absolute_path().display()));
+    if directory.health().failure().is_some() {
+        return result.with_error_code(ErrorCode::KafkaStorageError.code());
+    }
+    let topics = replicas.chunk_by(|one, next| one.topic_id() == next.topic_id()).map(|of_topic| {
+        let partitions = of_topic.iter().filter_map(|replica| describe_replica(directory, replica));
+        let name = wire::topic_name(&of_topic[0].topic_partition().topic);
+        DescribeLogDirsTopic::default().with_name(name).with_partitions(partitions.collect())
+    });
+    let DiskSpace { space, full, .. } = directory.health().room();
+    let result = result
+        .with_topics(topics.filter(|topic| !topic.partitions.is_empty()).collect())
+        .with_total_bytes(space.map_or(-1, |space| size(space.total)))
+        .with_usable_bytes(space.map_or(-1, |space| size(space.free)));
+    if full.is_some() { mark_full_disk(result) } else { result }
+}
+
+/// The log that `replica` has in `directory`, if it has one there: its own, or the copy of a move.
+fn describe_replica(directory: &LogDirectory, replica: &Partition) -> Option<DescribeLogDirsPartition> {
+    let described = DescribeLogDirsPartition::default().with_partition_index(replica.topic_partition().partition.0);
+    // This comes first, so that a move that ends meanwhile is not missed in both.
+    let future = replica.future().filter(|future| future.directory.id() == directory.id());
+    if replica.is_in(directory) {
+        return Some(described.with_partition_size(size(replica.log().size_in_bytes())));
+    }
+    let copy = &future?.log;
+    let lag = (replica.log().log_end_offset() - copy.log_end_offset()).max(0);
+    Some(described.with_partition_size(size(copy.size_in_bytes())).with_offset_lag(lag).with_is_future_key(true))
+}
+
+fn size(bytes: u64) -> i64 {
+    i64::try_from(bytes).unwrap_or(i64::MAX)
+}

@@ -1,0 +1,53 @@
+//! AlterConfigs (key 33): replaces all dynamic settings of each resource (KIP-133), or only validates that.
+//!
+//! Versions 0 to 2; 2 is flexible. A setting that the request does not name is deleted. `configs/alter.rs` does the work.
+
+use std::sync::Arc;
+
+use ottla_protocol::messages::alter_configs_request::AlterConfigsResource;
+use ottla_protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
+use ottla_protocol::messages::{AlterConfigsRequest, AlterConfigsResponse};
+use ottla_security::audit::Actor;
+
+use crate::api::access::Access;
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::configs::{Mode, ResourceRequest, SET, alter, code_and_message};
+use crate::{Broker, wire};
+
+pub(crate) struct AlterConfigs;
+
+impl Handler for AlterConfigs {
+    type Request = AlterConfigsRequest;
+
+    const ACCESS: Access<AlterConfigsRequest> = Access::ByHandler;
+    const HANDLE: HandleFn<AlterConfigsRequest> = handle;
+}
+
+fn handle(broker: &Arc<Broker>, call: Call<'_>, request: AlterConfigsRequest) -> Outcome<AlterConfigsResponse> {
+    let (broker, memory, validate_only) = (broker.clone(), call.memory, request.validate_only);
+    let (rights, actor) = (call.rights, Actor::of(call.connection));
+    let resources: Vec<_> = request.resources.into_iter().map(read).collect();
+    Outcome::later(async move {
+        // The changes were read from the request and live until the response, so its memory stays charged as long.
+        let _memory = memory;
+        let outcomes = alter(&broker, &rights, &actor, &resources, Mode::Replace, validate_only).await;
+        let responses = resources.into_iter().zip(outcomes).map(|(resource, outcome)| {
+            let (code, message) = code_and_message(outcome);
+            AlterConfigsResourceResponse::default()
+                .with_resource_type(resource.type_code)
+                .with_resource_name(wire::text(resource.name))
+                .with_error_code(code)
+                .with_error_message(message)
+        });
+        AlterConfigsResponse::default().with_responses(responses.collect())
+    })
+}
+
+fn read(resource: AlterConfigsResource) -> ResourceRequest {
+    let configs = resource.configs.into_iter().map(|config| (config.name, SET, config.value));
+    ResourceRequest {
+        type_code: resource.resource_type,
+        name: resource.resource_name.to_string(),
+        configs: configs.collect(),
+    }
+}

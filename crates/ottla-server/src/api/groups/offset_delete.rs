@@ -1,0 +1,59 @@
+//! OffsetDelete (key 47): deletes a group's offsets of topics that it does not subscribe to any more (KIP-496).
+//!
+//! Version 0.
+
+use std::sync::Arc;
+
+use ottla_base::PartitionIndex;
+use ottla_coordinator::DeleteOffsets;
+use ottla_metadata::AclOperation;
+use ottla_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
+use ottla_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
+use ottla_security::acl::Resource;
+
+use crate::api::access::Access;
+use crate::api::common::by_partition::RequestedPartitions;
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::coordinators::{Query, respond};
+use crate::{Broker, wire};
+
+pub(crate) struct OffsetDelete;
+
+impl Handler for OffsetDelete {
+    type Request = OffsetDeleteRequest;
+
+    const ACCESS: Access<OffsetDeleteRequest> = Access::Group(
+        AclOperation::Delete,
+        |request| &request.group_id,
+        |_, failure, _| OffsetDeleteResponse::default().with_error_code(failure.code.code()),
+    );
+    const HANDLE: HandleFn<OffsetDeleteRequest> = handle;
+}
+
+fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetDeleteRequest) -> Outcome<OffsetDeleteResponse> {
+    let image = broker.image();
+    let topics = request.topics.iter().map(|topic| {
+        let allowed = call.rights.check(AclOperation::Read, Resource::topic(&topic.name));
+        let indexes = topic.partitions.iter().map(|partition| PartitionIndex(partition.partition_index));
+        let partitions =
+            indexes.map(|index| (index, allowed.and_then(|()| wire::existing_partition(&image, &topic.name, index))));
+        (topic.name.to_string(), partitions.collect())
+    });
+    let (requested, partitions) = RequestedPartitions::read(topics);
+    let delete = DeleteOffsets { group_id: request.group_id.to_string(), partitions };
+    let query = Query::on_group(broker, &delete.group_id, |shard, now| shard.delete_offsets(&delete, now));
+    respond(query, move |reply| match reply {
+        Ok(results) => {
+            let topics = requested.codes(Ok(results)).map(|(name, partitions)| {
+                let partition = |(index, code): (PartitionIndex, ottla_protocol::ErrorCode)| {
+                    OffsetDeleteResponsePartition::default().with_partition_index(index.0).with_error_code(code.code())
+                };
+                OffsetDeleteResponseTopic::default()
+                    .with_name(wire::topic_name(name))
+                    .with_partitions(partitions.into_iter().map(partition).collect())
+            });
+            OffsetDeleteResponse::default().with_topics(topics.collect())
+        }
+        Err(failure) => OffsetDeleteResponse::default().with_error_code(failure.code.code()),
+    })
+}

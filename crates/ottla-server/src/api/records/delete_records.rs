@@ -1,0 +1,120 @@
+//! DeleteRecords (key 21): deletes the records before an offset (KIP-107).
+//!
+//! Versions 0 to 2; 2 is flexible. The response waits until the new log start is on the disks of all replicas that could lead next. After
+//! REQUEST_TIMED_OUT the deletion goes on, but a change of leaders may still undo it. Source: Kafka `ReplicaManager.deleteRecords`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::{Lane, Offset, PartitionIndex, Wait, Wake};
+use ottla_metadata::AclOperation;
+use ottla_net::{offload, timer};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
+use ottla_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, TopicName};
+use ottla_security::acl::Resource;
+
+use crate::api::access::Access;
+use crate::api::common::sync_wait::{SyncWait, synced};
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::error::Failure;
+use crate::topics::internal::is_internal;
+use crate::{Broker, wire};
+
+/// The offset that stands for the high watermark.
+const HIGH_WATERMARK: i64 = -1;
+
+/// The shortest timeout. Kafka waits for no disk, so its clients get by with timeouts that leave no time for one.
+const TIMEOUT_MIN: Duration = Duration::from_secs(5);
+
+pub(crate) struct DeleteRecords;
+
+impl Handler for DeleteRecords {
+    type Request = DeleteRecordsRequest;
+
+    const ACCESS: Access<DeleteRecordsRequest> = Access::ByHandler;
+    const HANDLE: HandleFn<DeleteRecordsRequest> = handle;
+
+    fn error_codes(response: &mut DeleteRecordsResponse) -> impl Iterator<Item = &mut i16> {
+        let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+        partitions.map(|partition| &mut partition.error_code)
+    }
+}
+
+/// A value for each partition, by topic and number.
+type ByPartition<T> = BTreeMap<TopicName, BTreeMap<i32, T>>;
+
+fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteRecordsRequest) -> Outcome<DeleteRecordsResponse> {
+    let deadline = timer::now() + wire::millis(request.timeout_ms).max(TIMEOUT_MIN);
+    // Of a partition that is named twice the last offset counts, as in Kafka.
+    let mut offsets = ByPartition::new();
+    for topic in &request.topics {
+        let named = topic.partitions.iter().map(|partition| (partition.partition_index, partition.offset));
+        offsets.entry(wire::topic_name(topic.name.as_str())).or_default().extend(named);
+    }
+    let is_refused =
+        |topic: &TopicName, _: &mut _| call.rights.check(AclOperation::Delete, Resource::topic(topic)).is_err();
+    let refused: ByPartition<i64> = offsets.extract_if(.., is_refused).collect();
+    let (broker, memory) = (broker.clone(), call.memory);
+    Outcome::LaterAlone(Box::pin(async move {
+        let (_memory, workers) = (memory, broker.workers().clone());
+        synced(sync_waits(&broker, &offsets)).await;
+        let mut deletions = offload(&*workers, Lane::Append, move || delete_all(&broker, offsets)).await;
+        for (topic, offsets) in refused {
+            let errors = offsets.into_keys().map(|index| (index, Err(ErrorCode::TopicAuthorizationFailed)));
+            deletions.insert(topic, errors.collect());
+        }
+        response(deletions, deadline).await
+    }))
+}
+
+/// The waits for records that were acknowledged with `acks=1` and are not below the high watermark yet. They can be deleted too.
+fn sync_waits(broker: &Broker, offsets: &ByPartition<i64>) -> Vec<SyncWait> {
+    let named = offsets.iter().flat_map(|(topic, offsets)| offsets.keys().map(move |index| (topic, *index)));
+    let partitions = named.filter_map(|(topic, index)| broker.replicas().get(topic, PartitionIndex(index)));
+    partitions.filter_map(|partition| SyncWait::new(&partition, partition.end_acknowledged_by_leader())).collect()
+}
+
+fn delete_all(broker: &Broker, offsets: ByPartition<i64>) -> ByPartition<Result<Wait, ErrorCode>> {
+    let of_topic = |(topic, offsets): (TopicName, BTreeMap<i32, i64>)| {
+        let delete = |(index, offset)| (index, delete(broker, &topic, index, offset).map_err(|failure| failure.code));
+        let deletions = offsets.into_iter().map(delete).collect();
+        (topic, deletions)
+    };
+    offsets.into_iter().map(of_topic).collect()
+}
+
+fn delete(broker: &Broker, topic: &str, index: i32, offset: i64) -> Result<Wait, Failure> {
+    let partition = broker.partition(topic, PartitionIndex(index))?;
+    match offset {
+        _ if is_internal(topic) => Err(ErrorCode::InvalidTopic.into()),
+        HIGH_WATERMARK => Ok(partition.delete_records(None)?),
+        0.. => Ok(partition.delete_records(Some(Offset(offset)))?),
+        _ => Err(ErrorCode::OffsetOutOfRange.into()),
+    }
+}
+
+async fn response(deletions: ByPartition<Result<Wait, ErrorCode>>, deadline: timer::Instant) -> DeleteRecordsResponse {
+    let mut topics = Vec::new();
+    for (name, deletions) in deletions {
+        let mut partitions = Vec::new();
+        for (index, deletion) in deletions {
+            let result = DeleteRecordsPartitionResult::default().with_partition_index(index);
+            partitions.push(match low_watermark(deletion, deadline).await {
+                Ok(offset) => result.with_low_watermark(offset.0),
+                Err(code) => result.with_low_watermark(-1).with_error_code(code.code()),
+            });
+        }
+        topics.push(DeleteRecordsTopicResult::default().with_name(name).with_partitions(partitions));
+    }
+    DeleteRecordsResponse::default().with_topics(topics)
+}
+
+async fn low_watermark(deletion: Result<Wait, ErrorCode>, deadline: timer::Instant) -> Result<Offset, ErrorCode> {
+    match timer::timeout(deadline.duration_since(timer::now()), deletion?).await {
+        Ok(Wake::Reached(offset)) => Ok(offset),
+        Ok(Wake::Interrupted) => Err(ErrorCode::NotLeaderOrFollower),
+        Err(_) => Err(ErrorCode::RequestTimedOut),
+    }
+}

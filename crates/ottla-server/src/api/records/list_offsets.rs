@@ -1,0 +1,252 @@
+//! ListOffsets (key 2): finds offsets by timestamp, and the first and last offsets of partitions.
+//!
+//! Versions 1 to 11. 2 adds the isolation level, 4 the leader epoch in request and response (KIP-320), 5 OFFSET_NOT_AVAILABLE, which a new
+//! leader returns while it does not know the high watermark (older versions get LEADER_NOT_AVAILABLE); 6 is flexible, 7 adds the largest
+//! timestamp (KIP-734), 8 the earliest local offset (KIP-405), which without tiered storage is the earliest offset. 9 adds the last
+//! offset in tiered storage (KIP-1005), 10 a timeout for it, and 11 the first offset that waits for it (KIP-1023): neither offset exists.
+//!
+//! All clients get the offsets that consumers see: those below the high watermark, or below the last stable offset. If records behind the
+//! high watermark could change a response and wait only for the disk, the response waits too ([`SyncWait`]). Lookups by timestamp read
+//! records and run on workers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ottla_base::{Lane, LeaderEpoch, Offset, PartitionIndex, Timestamp, Workers};
+use ottla_metadata::AclOperation;
+use ottla_net::offload;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use ottla_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use ottla_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse, TopicName};
+use ottla_replica::{FoundOffset, Isolation, OffsetLookup, Partition};
+use ottla_security::acl::Resource;
+
+use crate::api::access::Access;
+use crate::api::common::sync_wait::{SyncWait, synced};
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::error::Failure;
+use crate::{Broker, wire};
+
+const LATEST: i64 = -1;
+const EARLIEST: i64 = -2;
+const MAX_TIMESTAMP: i64 = -3;
+const EARLIEST_LOCAL: i64 = -4;
+const LATEST_TIERED: i64 = -5;
+const EARLIEST_PENDING_UPLOAD: i64 = -6;
+
+pub(crate) struct ListOffsets;
+
+impl Handler for ListOffsets {
+    type Request = ListOffsetsRequest;
+
+    const ACCESS: Access<ListOffsetsRequest> = Access::ByHandler;
+    const HANDLE: HandleFn<ListOffsetsRequest> = handle;
+
+    fn error_codes(response: &mut ListOffsetsResponse) -> impl Iterator<Item = &mut i16> {
+        let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+        partitions.map(|partition| &mut partition.error_code)
+    }
+}
+
+/// The lookup that is requested for one partition.
+struct PartitionQuery {
+    partition: Arc<Partition>,
+    lookup: OffsetLookup,
+    isolation: Isolation,
+    leader_epoch: Option<LeaderEpoch>,
+    /// The log end offset at the time of the request. The response counts the records below it, unless they wait for more than the disk.
+    end: Offset,
+}
+
+struct TopicQuery {
+    name: TopicName,
+    partitions: Vec<(i32, Result<PartitionQuery, Failure>)>,
+}
+
+/// The lookups of one request.
+struct Query {
+    version: i16,
+    topics: Vec<TopicQuery>,
+}
+
+fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListOffsetsRequest) -> Outcome<ListOffsetsResponse> {
+    let version = call.version;
+    let isolation = if request.isolation_level == 0 { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
+    let occurrences = partition_occurrences(&request.topics);
+    let topic_query = |topic: &ListOffsetsTopic| {
+        let allowed = call.rights.check(AclOperation::Describe, Resource::topic(&topic.name));
+        let query = |partition: &ListOffsetsPartition| {
+            let index = partition.partition_index;
+            if let Err(code) = allowed {
+                return (index, Err(code.into()));
+            }
+            if occurrences[&(topic.name.as_str(), index)] > 1 {
+                return (index, Err(ErrorCode::InvalidRequest.into()));
+            }
+            (index, partition_query(broker, version, isolation, topic.name.as_str(), partition))
+        };
+        TopicQuery {
+            name: wire::topic_name(topic.name.as_str()),
+            partitions: topic.partitions.iter().map(query).collect(),
+        }
+    };
+    let query = Arc::new(Query { version, topics: request.topics.iter().map(topic_query).collect() });
+    // What the query has read from the request lives until the response, so its memory stays charged as long.
+    let memory = call.memory;
+    if query.may_block() {
+        let workers = broker.workers().clone();
+        return Outcome::later(async move {
+            let _memory = memory;
+            let (response, waits) = query.clone().look_up_on(&*workers).await;
+            if waits.is_empty() {
+                return response;
+            }
+            synced(waits).await;
+            query.look_up_on(&*workers).await.0
+        });
+    }
+    let (response, waits) = query.look_up();
+    if waits.is_empty() {
+        return Outcome::Done(response);
+    }
+    Outcome::later(async move {
+        let _memory = memory;
+        synced(waits).await;
+        query.look_up().0
+    })
+}
+
+fn partition_occurrences(topics: &[ListOffsetsTopic]) -> BTreeMap<(&str, i32), usize> {
+    let mut occurrences = BTreeMap::new();
+    for topic in topics {
+        for partition in &topic.partitions {
+            *occurrences.entry((topic.name.as_str(), partition.partition_index)).or_default() += 1;
+        }
+    }
+    occurrences
+}
+
+fn partition_query(
+    broker: &Broker,
+    version: i16,
+    isolation: Isolation,
+    topic: &str,
+    partition: &ListOffsetsPartition,
+) -> Result<PartitionQuery, Failure> {
+    let replica = broker.partition(topic, PartitionIndex(partition.partition_index))?;
+    Ok(PartitionQuery {
+        lookup: lookup(version, partition.timestamp)?,
+        isolation,
+        leader_epoch: wire::named_epoch(partition.current_leader_epoch),
+        end: replica.log().log_end_offset(),
+        partition: replica,
+    })
+}
+
+/// The lookup that a timestamp means in `version`; negative ones have special meanings. Source: Kafka
+/// `ReplicaManager.isListOffsetsTimestampUnsupported`.
+fn lookup(version: i16, timestamp: i64) -> Result<OffsetLookup, ErrorCode> {
+    match timestamp {
+        LATEST => Ok(OffsetLookup::Latest),
+        EARLIEST => Ok(OffsetLookup::Earliest),
+        MAX_TIMESTAMP if version >= 7 => Ok(OffsetLookup::MaxTimestamp),
+        EARLIEST_LOCAL if version >= 8 => Ok(OffsetLookup::Earliest),
+        LATEST_TIERED if version >= 9 => Ok(OffsetLookup::Tiered),
+        EARLIEST_PENDING_UPLOAD if version >= 11 => Ok(OffsetLookup::Tiered),
+        0.. => Ok(OffsetLookup::AtOrAfter(Timestamp(timestamp))),
+        _ => Err(ErrorCode::UnsupportedVersion),
+    }
+}
+
+impl Query {
+    fn may_block(&self) -> bool {
+        let mut queries = self.topics.iter().flat_map(|topic| &topic.partitions);
+        queries.any(|(_, query)| query.as_ref().is_ok_and(|query| query.lookup.may_block()))
+    }
+
+    async fn look_up_on(self: Arc<Self>, workers: &dyn Workers) -> (ListOffsetsResponse, Vec<SyncWait>) {
+        offload(workers, Lane::ColdRead, move || self.look_up()).await
+    }
+
+    /// Looks up all offsets. Also returns the waits after which another lookup would find more.
+    fn look_up(&self) -> (ListOffsetsResponse, Vec<SyncWait>) {
+        let mut waits = Vec::new();
+        let mut find = |query: &PartitionQuery| {
+            let wait = SyncWait::new(&query.partition, query.end);
+            let found = query.partition.find_offset(query.lookup, query.isolation, query.leader_epoch);
+            if depends_on_end(query.lookup, &found) {
+                waits.extend(wait);
+            }
+            Ok(found?)
+        };
+        let topic = |topic: &TopicQuery| {
+            let partitions = topic.partitions.iter().map(|(index, query)| {
+                let found = query.as_ref().map_err(Failure::clone).and_then(&mut find);
+                partition_response(self.version, *index, found)
+            });
+            ListOffsetsTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions.collect())
+        };
+        let response = ListOffsetsResponse::default().with_topics(self.topics.iter().map(topic).collect());
+        (response, waits)
+    }
+}
+
+/// True if records behind the high watermark could change the result of a lookup.
+fn depends_on_end(lookup: OffsetLookup, found: &Result<Option<FoundOffset>, ottla_replica::Error>) -> bool {
+    match (lookup, found) {
+        (OffsetLookup::Earliest | OffsetLookup::Tiered, _) | (OffsetLookup::AtOrAfter(_), Ok(Some(_))) => false,
+        (OffsetLookup::Latest | OffsetLookup::MaxTimestamp, Ok(_)) | (OffsetLookup::AtOrAfter(_), Ok(None)) => true,
+        (_, Err(error)) => matches!(error, ottla_replica::Error::OffsetNotAvailable { .. }),
+    }
+}
+
+fn partition_response(
+    version: i16,
+    index: i32,
+    found: Result<Option<FoundOffset>, Failure>,
+) -> ListOffsetsPartitionResponse {
+    let response = ListOffsetsPartitionResponse::default().with_partition_index(index);
+    match found {
+        Ok(Some(found)) => {
+            let epoch = found.leader_epoch.filter(|_| version >= 4).unwrap_or(LeaderEpoch::NONE);
+            response.with_timestamp(found.timestamp.0).with_offset(found.offset.0).with_leader_epoch(epoch.0)
+        }
+        Ok(None) => response,
+        Err(failure) => response.with_error_code(failure.code.code()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_base::Offset;
+    use ottla_protocol::{ApiKey, Response};
+
+    use super::*;
+    use crate::api::table::served_versions;
+
+    #[test]
+    fn special_timestamps_are_accepted_from_their_version_on() {
+        let unsupported = Err(ErrorCode::UnsupportedVersion);
+        assert_eq!(lookup(1, -1), Ok(OffsetLookup::Latest));
+        assert_eq!(lookup(1, -2), Ok(OffsetLookup::Earliest));
+        assert_eq!((lookup(6, -3), lookup(7, -3)), (unsupported, Ok(OffsetLookup::MaxTimestamp)));
+        assert_eq!((lookup(7, -4), lookup(8, -4)), (unsupported, Ok(OffsetLookup::Earliest)));
+        assert_eq!((lookup(8, -5), lookup(9, -5)), (unsupported, Ok(OffsetLookup::Tiered)));
+        assert_eq!((lookup(10, -6), lookup(11, -6)), (unsupported, Ok(OffsetLookup::Tiered)));
+        assert_eq!((lookup(11, -7), lookup(11, i64::MIN)), (unsupported, unsupported));
+        assert_eq!(lookup(1, 0), Ok(OffsetLookup::AtOrAfter(Timestamp(0))));
+    }
+
+    #[test]
+    fn every_version_can_encode_a_found_offset() {
+        let found = FoundOffset { offset: Offset(7), timestamp: Timestamp(9), leader_epoch: Some(LeaderEpoch(3)) };
+        for version in served_versions(ApiKey::ListOffsets) {
+            let partition = partition_response(version, 0, Ok(Some(found)));
+            assert_eq!((partition.offset, partition.timestamp), (7, 9));
+            let topic = ListOffsetsTopicResponse::default().with_partitions(vec![partition]);
+            let encoded = ListOffsetsResponse::default().with_topics(vec![topic]).encode(version, 1);
+            assert!(encoded.is_ok(), "version {version}");
+        }
+    }
+}

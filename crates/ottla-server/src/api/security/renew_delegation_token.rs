@@ -1,0 +1,32 @@
+//! RenewDelegationToken (key 39): puts off the expiry of a token (KIP-48).
+//!
+//! Versions 1 and 2, which is flexible. Only the token's owner and its renewers may ask, whatever the ACLs say.
+
+use std::sync::Arc;
+
+use ottla_protocol::messages::{RenewDelegationTokenRequest as Request, RenewDelegationTokenResponse as Response};
+use ottla_security::audit::Change;
+
+use super::delegation_tokens::{granted_ms, set_expiry};
+use crate::Broker;
+use crate::api::access::Access;
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+
+pub(crate) struct RenewDelegationToken;
+
+impl Handler for RenewDelegationToken {
+    type Request = Request;
+
+    const ACCESS: Access<Request> = Access::Open;
+    const HANDLE: HandleFn<Request> = handle;
+}
+
+fn handle(broker: &Arc<Broker>, call: Call<'_>, request: Request) -> Outcome<Response> {
+    let period_ms = granted_ms(request.renew_period_ms, broker.settings().credentials.token_expiry_time_ms);
+    let audited = |token_id, owner| Change::TokenRenewed { token_id, owner };
+    let outcome = set_expiry(broker, &call, &request.hmac, period_ms, audited);
+    Outcome::later(async move {
+        let (code, expires_at) = outcome.await;
+        Response::default().with_error_code(code.code()).with_expiry_timestamp_ms(expires_at.0)
+    })
+}

@@ -1,0 +1,4 @@
+//! The APIs by which clients push their metrics (KIP-714).
+
+pub(crate) mod get_telemetry_subscriptions;
+pub(crate) mod push_telemetry;

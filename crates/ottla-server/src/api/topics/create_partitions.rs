@@ -1,0 +1,137 @@
+//! CreatePartitions (key 37): adds partitions to topics (KIP-195), or only validates that.
+//!
+//! Versions 0 to 3; 2 is flexible, 3 has its own quota error (KIP-599). The response comes when this broker
+//! has applied the new partitions. Results are in the order of the request, one for each name.
+//!
+//! Unlike in Kafka, `__consumer_offsets` cannot get more partitions. The number of partitions decides which of them a group belongs to, so
+//! groups and their offsets would be looked up in the wrong partition.
+
+use std::sync::Arc;
+
+use ottla_base::{BrokerId, TopicName};
+use ottla_metadata::{AclOperation, CreatePartitions as CreatePartitionsDecision, Error, Image, NewPartitions};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use ottla_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
+use ottla_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
+use ottla_security::acl::{Resource, Rights};
+
+use crate::api::access::Access;
+use crate::api::common::by_topic::{TopicChange, outcomes, read_by_name, valid_changes};
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::decide::decide;
+use crate::error::Failure;
+use crate::log_dirs::disk_space::check_room;
+use crate::quotas::mutations::Mutations;
+use crate::topics::internal::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use crate::{Broker, wire};
+
+/// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
+const QUOTA_ERROR_FROM: i16 = 3;
+
+pub(crate) struct CreatePartitions;
+
+impl Handler for CreatePartitions {
+    type Request = CreatePartitionsRequest;
+
+    const ACCESS: Access<CreatePartitionsRequest> = Access::ByHandler;
+    const HANDLE: HandleFn<CreatePartitionsRequest> = handle;
+}
+
+fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest) -> Outcome<CreatePartitionsResponse> {
+    let mut changes =
+        read_by_name(&request.topics, |topic| topic.name.as_str(), |topic| new_partitions(&call.rights, topic));
+    let mut mutations = Mutations::new(broker, &call, QUOTA_ERROR_FROM);
+    if !request.validate_only {
+        mutations.charge(&mut changes, |new| added_partitions(&broker.image(), new));
+    }
+    let topics = valid_changes(&changes);
+    if topics.is_empty() {
+        mutations.settle::<()>(&[]);
+        return Outcome::Done(response(changes, Ok(Vec::new())));
+    }
+    let broker = broker.clone();
+    let (timeout, validate_only, memory) = (wire::millis(request.timeout_ms), request.validate_only, call.memory);
+    Outcome::later(async move {
+        // The changes were read from the request and live until the response, so its memory stays charged as long.
+        let _memory = memory;
+        let decided = match check_room(&broker, false).await {
+            Ok(()) => decide(&broker, CreatePartitionsDecision { topics, validate_only }, timeout).await,
+            Err(failure) => Err(failure),
+        };
+        mutations.settle(decided.as_deref().unwrap_or_default());
+        response(changes, decided)
+    })
+}
+
+fn added_partitions(image: &Image, new: &NewPartitions) -> usize {
+    let count = usize::try_from(new.count).unwrap_or(0);
+    image.topics.by_name(new.name.as_str()).map_or(0, |topic| count.saturating_sub(topic.partitions.len()))
+}
+
+fn new_partitions(rights: &Rights, topic: &CreatePartitionsTopic) -> Result<NewPartitions, Failure> {
+    rights.check(AclOperation::Alter, Resource::topic(&topic.name))?;
+    // A topic with an invalid name cannot exist.
+    let name = TopicName::new(topic.name.as_str()).map_err(|_| Failure::unknown_topic())?;
+    if name.as_str() == CONSUMER_OFFSETS {
+        return Err(Failure::new(ErrorCode::InvalidRequest, "Groups would lose their offsets with more partitions"));
+    }
+    if name.as_str() == TRANSACTION_STATE {
+        return Err(Failure::new(ErrorCode::InvalidRequest, "Transactions would be lost with more partitions"));
+    }
+    let assignments = topic.assignments.as_ref().map(|assignments| {
+        let replicas = assignments.iter().map(|assignment| assignment.broker_ids.iter().map(|id| BrokerId(id.0)));
+        replicas.map(Iterator::collect).collect()
+    });
+    Ok(NewPartitions { name, count: topic.count, assignments })
+}
+
+fn response(
+    changes: Vec<TopicChange<String, NewPartitions>>,
+    decided: Result<Vec<Result<(), Error>>, Failure>,
+) -> CreatePartitionsResponse {
+    let result = |(name, outcome): (String, Result<_, Failure>)| {
+        let result = CreatePartitionsTopicResult::default().with_name(wire::topic_name(name));
+        match outcome {
+            Ok(_) => result.with_error_message(None),
+            Err(failure) => {
+                result.with_error_code(failure.code.code()).with_error_message(failure.message.map(wire::text))
+            }
+        }
+    };
+    CreatePartitionsResponse::default().with_results(outcomes(changes, decided).map(result).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_protocol::messages::create_partitions_request::CreatePartitionsAssignment;
+
+    use super::*;
+
+    fn topic(name: &'static str) -> CreatePartitionsTopic {
+        CreatePartitionsTopic::default().with_name(wire::topic_name(name)).with_count(3).with_assignments(None)
+    }
+
+    #[test]
+    fn consumer_offsets_gets_no_more_partitions() {
+        let refused = new_partitions(&Rights::UNLIMITED, &topic(CONSUMER_OFFSETS)).unwrap_err();
+        assert_eq!(refused.code, ErrorCode::InvalidRequest);
+    }
+
+    #[test]
+    fn a_null_assignment_differs_from_an_empty_one() {
+        let assigned = |assignments: Option<Vec<Vec<i32>>>| {
+            let wire = assignments.map(|assignments| {
+                let assignment = |ids: Vec<i32>| {
+                    let ids = ids.into_iter().map(ottla_protocol::messages::BrokerId).collect();
+                    CreatePartitionsAssignment::default().with_broker_ids(ids)
+                };
+                assignments.into_iter().map(assignment).collect()
+            });
+            new_partitions(&Rights::UNLIMITED, &topic("a").with_assignments(wire)).unwrap().assignments
+        };
+        assert_eq!(assigned(None), None);
+        assert_eq!(assigned(Some(vec![])), Some(vec![]));
+        assert_eq!(assigned(Some(vec![vec![1, 2]])), Some(vec![vec![BrokerId(1), BrokerId(2)]]));
+    }
+}

@@ -1,0 +1,74 @@
+//! DescribeProducers (key 61): the idempotent producers that a replica knows, leader or follower (KIP-664).
+//!
+//! Version 0. A partition that is named twice is answered once. Source: Kafka `KafkaApis.handleDescribeProducersRequest`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use ottla_base::{PartitionIndex, TopicName};
+use ottla_metadata::AclOperation;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
+use ottla_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse};
+use ottla_security::acl::Resource;
+use ottla_storage::ActiveProducer;
+
+use crate::api::access::Access;
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::error::Failure;
+use crate::{Broker, wire};
+
+pub(crate) struct DescribeProducers;
+
+impl Handler for DescribeProducers {
+    type Request = DescribeProducersRequest;
+
+    const ACCESS: Access<DescribeProducersRequest> = Access::ByHandler;
+    const HANDLE: HandleFn<DescribeProducersRequest> = handle;
+}
+
+fn handle(
+    broker: &Arc<Broker>,
+    call: Call<'_>,
+    request: DescribeProducersRequest,
+) -> Outcome<DescribeProducersResponse> {
+    let mut seen = BTreeSet::new();
+    let topics = request.topics.iter().map(|topic| {
+        let name = topic.name.as_str();
+        let allowed = call.rights.check(AclOperation::Read, Resource::topic(name));
+        let indexes = topic.partition_indexes.iter().copied().filter(|index| seen.insert((name, *index)));
+        let partitions = indexes.map(|index| partition_response(index, producers(broker, name, index, allowed)));
+        TopicResponse::default().with_name(wire::topic_name(name)).with_partitions(partitions.collect())
+    });
+    Outcome::Done(DescribeProducersResponse::default().with_topics(topics.collect()))
+}
+
+fn producers(
+    broker: &Broker,
+    topic: &str,
+    index: i32,
+    allowed: Result<(), ErrorCode>,
+) -> Result<Vec<ActiveProducer>, Failure> {
+    // Kafka's message quotes the name. With one for each partition, a short request could cause a huge response.
+    TopicName::new(topic).map_err(|_| ErrorCode::InvalidTopic)?;
+    allowed?;
+    Ok(broker.partition(topic, PartitionIndex(index))?.active_producers()?)
+}
+
+fn partition_response(index: i32, producers: Result<Vec<ActiveProducer>, Failure>) -> PartitionResponse {
+    let response = PartitionResponse::default().with_partition_index(index);
+    match producers {
+        Ok(producers) => response.with_active_producers(producers.iter().map(producer_state).collect()),
+        Err(failure) => response.with_error_code(failure.code.code()),
+    }
+}
+
+fn producer_state(producer: &ActiveProducer) -> ProducerState {
+    ProducerState::default()
+        .with_producer_id(producer.producer_id.0.into())
+        .with_producer_epoch(producer.producer_epoch.0.into())
+        .with_last_sequence(producer.last_sequence)
+        .with_last_timestamp(producer.last_timestamp.0)
+        .with_coordinator_epoch(producer.coordinator_epoch)
+        .with_current_txn_start_offset(producer.transaction.map_or(-1, |offset| offset.0))
+}

@@ -1,0 +1,84 @@
+//! The steps on disk by which a copy in another log directory takes the place of a partition's folder, and their outcome after a crash.
+//!
+//! No rename spans two disks, so for a moment both directories have the partition. The copy has the file `copy-of`, and does not count
+//! while the original exists. Each step is durable before the next, and nothing is appended from the first to the last.
+//!
+//! | step | old directory | new directory | the next start |
+//! |---|---|---|---|
+//! | the copy is complete | `t-0` | `t-0.….-future`, marked | copies anew |
+//! | it gets the name | `t-0` | `t-0`, marked | moves the copy aside |
+//! | the original is deleted | `t-0.….-delete` | `t-0`, marked | confirms the copy |
+//! | the copy is confirmed | `t-0.….-delete` | `t-0` | |
+//!
+//! Format of `copy-of`, text: the id of the old directory.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use ottla_base::{DirectoryId, Entropy, TopicPartition};
+
+use crate::directory::SMALL_FILE_LEN_MAX;
+use crate::disk::{self, Disk, atomic_write, read_file};
+use crate::error::Result;
+use crate::formats::partition_metadata;
+use crate::formats::partition_metadata::PartitionMetadata;
+use crate::{LogDirectory, read_topic_id};
+
+const MARK: &str = "copy-of";
+
+/// Marks `folder` as the copy of a partition in the directory `source`, durably.
+pub(crate) fn mark(disk: &dyn Disk, folder: &Path, source: DirectoryId) -> disk::Result<()> {
+    atomic_write(disk, &folder.join(MARK), source.to_string().as_bytes())
+}
+
+/// True if the partition's `folder` is a copy that has not taken the place of its original for good.
+fn is_unconfirmed_copy(disk: &dyn Disk, folder: &Path) -> bool {
+    disk.entry(&folder.join(MARK)).is_ok_and(|entry| entry.is_some())
+}
+
+impl LogDirectory {
+    /// Makes the copy of `partition` an ordinary folder, durably. The original's deletion must be durable.
+    pub fn confirm_copy(&self, partition: &TopicPartition) -> disk::Result<()> {
+        let folder = self.partition_path(partition);
+        self.disk().remove_file(&folder.join(MARK))?;
+        self.disk().sync_dir(&folder)
+    }
+}
+
+/// Decides on the copies that a crash has left unconfirmed. A start calls this with all directories, before it opens any log.
+pub fn settle_moves(directories: &[Arc<LogDirectory>], entropy: &dyn Entropy) -> Result<()> {
+    for directory in directories {
+        for partition in directory.folders()?.live {
+            if is_unconfirmed_copy(&**directory.disk(), &directory.partition_path(&partition)) {
+                settle(directories, directory, &partition, entropy)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn settle(
+    directories: &[Arc<LogDirectory>],
+    directory: &LogDirectory,
+    partition: &TopicPartition,
+    entropy: &dyn Entropy,
+) -> Result<()> {
+    let (disk, folder) = (&**directory.disk(), directory.partition_path(partition));
+    let topic_id = read_topic_id(disk, &folder)?;
+    for other in directories.iter().filter(|other| other.id() != directory.id()) {
+        let original = other.partition_path(partition);
+        if disk.entry(&original)?.is_some() && read_topic_id(disk, &original)?.is_none_or(|id| Some(id) == topic_id) {
+            // It is kept, because the other folder may have been created anew, empty, in a run without this directory.
+            let aside = directory.move_to_stray(partition, entropy)?;
+            tracing::warn!(%partition, copy = %aside.display(), "a move was cut short: the partition stays where it was");
+            return Ok(());
+        }
+    }
+    let source = read_file(disk, &folder.join(MARK), SMALL_FILE_LEN_MAX)?.unwrap_or_default();
+    let is_source_gone = !directories.iter().any(|other| other.id().to_string().as_bytes() == source);
+    if let Some(topic_id) = topic_id.filter(|_| is_source_gone) {
+        // The original may have taken more records.
+        partition_metadata::write(disk, &folder, PartitionMetadata { topic_id, is_lacking: true })?;
+    }
+    Ok(directory.confirm_copy(partition)?)
+}

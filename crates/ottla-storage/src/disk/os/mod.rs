@@ -1,0 +1,310 @@
+//! [`OsDisk`]: the operating system's file system. This is the only module in the project that calls `std::fs`, and only it and its
+//! submodule [`map`] map memory.
+#![expect(clippy::disallowed_methods, reason = "this is the seam")]
+
+mod map;
+mod process;
+
+use std::fs;
+use std::io::{self, IoSlice};
+use std::ops::Range;
+use std::os::fd::{AsFd, AsRawFd};
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use rustix::fs::{FallocateFlags, FlockOperation, Timespec, Timestamps, UTIME_NOW};
+use rustix::io::Errno;
+
+pub(super) use map::Mirror;
+pub use map::{Map, file_of, is_in_memory, load};
+pub use process::{raise_open_files_limit, survive_file_length_limit};
+
+use super::{Cause, Disk, Entry, EntryKind, Error, File, FileSystem, Lock, LockError, Open, Result, Space};
+
+/// The operating system's file system.
+#[derive(Debug)]
+pub struct OsDisk;
+
+/// Makes a system call, and makes it again if a signal has interrupted it (EINTR). An error gets the operation's name and the path.
+fn call<T, E: Into<io::Error>>(
+    operation: &'static str,
+    path: &Path,
+    mut call: impl FnMut() -> std::result::Result<T, E>,
+) -> Result<T> {
+    loop {
+        match call().map_err(Into::into) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            result => return result.map_err(|error| Error::os(operation, path, &error)),
+        }
+    }
+}
+
+impl Disk for OsDisk {
+    fn open(&self, path: &Path, how: Open) -> Result<Arc<dyn File>> {
+        let mut options = fs::OpenOptions::new();
+        options.read(true);
+        match how {
+            Open::Read => &mut options,
+            Open::Write => options.write(true),
+            Open::CreateNew => options.write(true).create_new(true),
+            Open::CreateIfMissing => options.write(true).create(true),
+        };
+        let file = call("open", path, || options.open(path))?;
+        Ok(Arc::new(OsFile { file: Arc::new(file), path: path.into() }))
+    }
+
+    fn create_dir(&self, path: &Path) -> Result<()> {
+        call("create folder", path, || fs::create_dir(path))
+    }
+
+    fn list(&self, directory: &Path) -> Result<Vec<Entry>> {
+        call("list", directory, || list(directory))
+    }
+
+    fn entry(&self, path: &Path) -> Result<Option<EntryKind>> {
+        match call("look at", path, || fs::metadata(path)) {
+            Ok(metadata) if metadata.is_dir() => Ok(Some(EntryKind::Directory)),
+            Ok(metadata) => Ok(Some(EntryKind::File { len: metadata.len() })),
+            Err(error) if error.is_not_found() => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn is_link(&self, path: &Path) -> Result<bool> {
+        match call("look at", path, || fs::symlink_metadata(path)) {
+            Err(error) if error.is_not_found() => Ok(false),
+            metadata => Ok(metadata?.is_symlink()),
+        }
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> Result<()> {
+        if from.parent() != to.parent() {
+            return Err(Error::new("rename", from, Cause::OtherFolder));
+        }
+        call("rename", from, || fs::rename(from, to))
+    }
+
+    fn remove_file(&self, path: &Path) -> Result<()> {
+        call("remove", path, || fs::remove_file(path))
+    }
+
+    fn remove_dir(&self, path: &Path) -> Result<()> {
+        call("remove folder", path, || fs::remove_dir(path))
+    }
+
+    fn sync_dir(&self, directory: &Path) -> Result<()> {
+        let folder = call("open folder", directory, || fs::File::open(directory))?;
+        match call("sync folder", directory, || rustix::fs::fsync(&folder)) {
+            // Some file systems, such as CIFS, sync only files. The names are then as durable as a sync of everything makes them.
+            Err(error) if error.cause() == Cause::Os(Errno::INVAL.raw_os_error()) => {
+                call("sync the file system of", directory, || rustix::fs::syncfs(&folder))
+            }
+            synced => synced,
+        }
+    }
+
+    fn lock(&self, path: &Path) -> std::result::Result<Box<dyn Lock>, LockError> {
+        let mut options = fs::OpenOptions::new();
+        options.read(true).write(true).create(true).truncate(false);
+        let file = call("open lock", path, || options.open(path))?;
+        let try_lock = || match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
+            Err(Errno::WOULDBLOCK) => Ok(false),
+            locked => locked.map(|()| true),
+        };
+        if !call("lock", path, try_lock)? {
+            return Err(LockError::Held { process_id: holder(&file) });
+        }
+        let id = std::process::id().to_string();
+        let written = call("write lock", path, || file.set_len(0).and_then(|()| file.write_all_at(id.as_bytes(), 0)));
+        match written {
+            // A full disk must not keep the broker from starting. The process id only helps the user of a process that finds the lock
+            // taken.
+            Err(error) if !error.is_no_space() => Err(error.into()),
+            _ => Ok(Box::new(OsLock { _file: file })),
+        }
+    }
+
+    fn file_system(&self, directory: &Path) -> Result<Arc<dyn FileSystem>> {
+        let folder = call("open folder", directory, || fs::File::open(directory))?;
+        let kind = call("look at the file system of", directory, || rustix::fs::fstatfs(&folder))?.f_type;
+        let release = rustix::system::uname().release().to_string_lossy().into_owned();
+        let can_sync = [EXT4, XFS, BTRFS].contains(&(kind as u64))
+            && reports_sync_errors(&release)
+            && !call("list", directory, || links_to_other_file_system(directory))?;
+        Ok(Arc::new(OsFileSystem { folder, path: directory.into(), can_sync: can_sync.into() }))
+    }
+}
+
+fn list(directory: &Path) -> io::Result<Vec<Entry>> {
+    let mut entries = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        let is_dir = kind.is_dir() || (kind.is_symlink() && !entry.path().is_file());
+        if let Ok(name) = entry.file_name().into_string() {
+            entries.push(Entry { name, is_dir });
+        }
+    }
+    entries.sort();
+    Ok(entries)
+}
+
+/// True if a link in `directory` leads to another file system, or may do so once that is mounted. A sync of this one does not cover it.
+fn links_to_other_file_system(directory: &Path) -> io::Result<bool> {
+    let device = fs::metadata(directory)?.dev();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let is_link = entry.file_type().is_ok_and(|kind| kind.is_symlink());
+        if is_link && !fs::metadata(entry.path()).is_ok_and(|target| target.dev() == device) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// File systems whose syncfs is known to wait for all writes and to report errors (statfs(2), `f_type`).
+const EXT4: u64 = 0xef53;
+const XFS: u64 = 0x5846_5342;
+const BTRFS: u64 = 0x9123_683e;
+
+/// True if the kernel's syncfs reports write-back errors, as Linux does since 5.8.
+fn reports_sync_errors(kernel_release: &str) -> bool {
+    let mut numbers =
+        kernel_release.split(|c: char| !c.is_ascii_digit()).map_while(|number| number.parse::<u32>().ok());
+    (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0)) >= (5, 8)
+}
+
+fn holder(file: &fs::File) -> Option<u32> {
+    let mut content = [0; 16];
+    let len = file.read_at(&mut content, 0).ok()?;
+    std::str::from_utf8(&content[..len]).ok()?.trim().parse().ok()
+}
+
+#[derive(Debug)]
+struct OsLock {
+    /// Closing the file releases the lock.
+    _file: fs::File,
+}
+
+impl Lock for OsLock {}
+
+#[derive(Debug)]
+struct OsFile {
+    file: Arc<fs::File>,
+    path: Box<Path>,
+}
+
+impl File for OsFile {
+    fn len(&self) -> Result<u64> {
+        Ok(call("look at", &self.path, || self.file.metadata())?.len())
+    }
+
+    fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<usize> {
+        let mut read = 0;
+        while read < buffer.len() {
+            match call("read", &self.path, || self.file.read_at(&mut buffer[read..], position + read as u64))? {
+                0 => break,
+                n => read += n,
+            }
+        }
+        Ok(read)
+    }
+
+    fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> Result<()> {
+        match self.read_at(buffer, position)? {
+            read if read == buffer.len() => Ok(()),
+            _ => Err(Error::new("read", &self.path, Cause::UnexpectedEnd)),
+        }
+    }
+
+    fn write_all_at(&self, slices: &[IoSlice<'_>], mut position: u64) -> Result<()> {
+        let mut left = slices.to_vec();
+        let mut left = left.as_mut_slice();
+        // Without this, a write of empty slices would return 0 and look like a full disk.
+        IoSlice::advance_slices(&mut left, 0);
+        while !left.is_empty() {
+            let slices = &left[..left.len().min(SLICES_MAX)];
+            let written = call("write", &self.path, || match rustix::io::pwritev(&self.file, slices, position) {
+                Ok(0) => Err(Errno::NOSPC),
+                written => written,
+            })?;
+            position += written as u64;
+            IoSlice::advance_slices(&mut left, written);
+        }
+        Ok(())
+    }
+
+    fn set_len(&self, len: u64) -> Result<()> {
+        call("set length of", &self.path, || self.file.set_len(len))
+    }
+
+    fn allocate(&self, len: u64) -> Result<()> {
+        if len == 0 {
+            return Ok(());
+        }
+        call("allocate", &self.path, || rustix::fs::fallocate(&self.file, FallocateFlags::KEEP_SIZE, 0, len))
+    }
+
+    fn sync_data(&self) -> Result<()> {
+        call("sync", &self.path, || rustix::fs::fdatasync(&self.file))
+    }
+
+    #[expect(unsafe_code, reason = "rustix has no sync_file_range")]
+    fn start_write_back(&self, bytes: Range<u64>) -> Result<()> {
+        let (start, len) = (bytes.start as i64, bytes.end.saturating_sub(bytes.start) as i64);
+        let file = self.file.as_fd().as_raw_fd();
+        call("start write-back of", &self.path, || {
+            // SAFETY: the call takes numbers only, and the descriptor is open while `self` is borrowed.
+            let result = unsafe { libc::sync_file_range(file, start, len, libc::SYNC_FILE_RANGE_WRITE) };
+            if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+        })
+    }
+
+    fn map(&self, len: u64) -> Result<Option<Map>> {
+        if len == 0 {
+            return Ok(None);
+        }
+        // Every error means that the caller reads without a map: the process is out of maps (vm.max_map_count) or address space, or the
+        // file system has no shared maps (ENODEV, EACCES or EINVAL), such as FUSE with direct I/O.
+        Ok(Map::of_file(&self.file, len).ok())
+    }
+}
+
+/// The largest number of slices that one pwritev accepts (IOV_MAX).
+const SLICES_MAX: usize = 1024;
+
+#[derive(Debug)]
+struct OsFileSystem {
+    /// Opened before any write, because a sync reports only the errors of writes after that.
+    folder: fs::File,
+    path: Box<Path>,
+    can_sync: AtomicBool,
+}
+
+impl FileSystem for OsFileSystem {
+    fn can_sync(&self) -> bool {
+        self.can_sync.load(Ordering::Relaxed)
+    }
+
+    fn sync(&self) -> Result<()> {
+        let synced = call("sync the file system of", &self.path, || rustix::fs::syncfs(&self.folder));
+        if matches!(&synced, Err(error) if error.is_refused_call()) {
+            self.can_sync.store(false, Ordering::Relaxed);
+        }
+        synced?;
+        // If the journal could not be written, ext4 finds out at the next change, and the syncs of files succeed until then.
+        let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
+        let _ = rustix::fs::futimens(&self.folder, &Timestamps { last_access: now, last_modification: now });
+        Ok(())
+    }
+
+    fn space(&self) -> Result<Space> {
+        let stat = call("look at the file system of", &self.path, || rustix::fs::fstatvfs(&self.folder))?;
+        Ok(Space { free: stat.f_bavail * stat.f_frsize, total: stat.f_blocks * stat.f_frsize })
+    }
+}
+
+#[cfg(test)]
+mod tests;

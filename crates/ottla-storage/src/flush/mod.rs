@@ -1,0 +1,312 @@
+//! [`Flusher`]: makes written data durable, for all logs of one log directory.
+//!
+//! A log with unsynced data requests a flush. At most one sync runs at a time; requests that arrive meanwhile share the next one, so a
+//! busy directory syncs back to back and an idle one not at all. A single file is synced by fdatasync, several by
+//! [`sync_together`](disk::sync_together). A sync that fails, or that takes longer than `log.dir.failure.timeout.ms`, takes the directory
+//! offline until the next start. The flusher does not interpret offsets: it returns each log's ticket to that log.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::{Clock, Completion, DurationCounts, DurationHistogram, Instant, Job, Lane, Offset, Workers};
+use parking_lot::Mutex;
+
+use crate::directory::health::{DirectoryFailure, DirectoryHealth};
+use crate::disk::{self, Disk, File, FileSystem};
+
+/// The data of a log that one sync makes durable: the records below `up_to`, as of `generation` of the log.
+///
+/// A truncation, a change of role and a failure of the directory each begin a new generation. The log ignores the completion of a sync
+/// from an older generation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FlushTicket {
+    /// The log's generation when the sync was planned.
+    pub generation: u64,
+    /// The log end offset at that time. The sync makes all records below it durable.
+    pub up_to: Offset,
+}
+
+/// The files and folders that must be synced before the records of a ticket are durable.
+#[derive(Debug)]
+pub struct FlushPlan {
+    /// Returned to the log when the sync has succeeded.
+    pub ticket: FlushTicket,
+    /// The files whose content or length is not durable yet, including those of rolled segments.
+    pub files: Vec<Arc<dyn File>>,
+    /// The folders with file names that are not durable yet, such as the name of a new segment.
+    pub directories: Vec<PathBuf>,
+}
+
+impl FlushPlan {
+    /// Syncs the files and folders one after the other on the caller's thread. A file or folder that no longer exists is an error; a
+    /// caller whose partitions may be deleted during the sync uses a [`Flusher`] instead.
+    pub fn sync(&self, disk: &dyn Disk) -> disk::Result<()> {
+        self.files.iter().try_for_each(|file| file.sync_data())?;
+        self.directories.iter().try_for_each(|directory| disk.sync_dir(directory))
+    }
+}
+
+/// Identifies a [`Flushable`] within its flusher. [`Flusher::new_key`] never returns the same key twice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FlushKey(u64);
+
+/// A log, or another owner of files, whose data a [`Flusher`] makes durable. The flusher holds no lock while it calls these methods, so an
+/// implementation may take its own.
+pub trait Flushable: Send + Sync {
+    /// The key of this flushable. Takes no lock.
+    fn key(&self) -> FlushKey;
+
+    /// Returns the files to sync now; `None` if everything is durable already. Called on a worker just before the sync. If it is called
+    /// again before the previous plan was finished, the new plan replaces the previous one and covers its files too.
+    fn begin_flush(&self) -> Option<FlushPlan>;
+
+    /// Called when the plan with `ticket` is durable.
+    fn finish_flush(&self, ticket: FlushTicket);
+
+    /// Called when the directory is offline, once for each open request: its data will never be durable.
+    fn directory_failed(&self, failure: &DirectoryFailure);
+}
+
+/// The flusher of one log directory. Clones are handles to the same flusher.
+#[derive(Clone)]
+pub struct Flusher {
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    lane: Lane,
+    sync_age_max: Duration,
+    disk: Arc<dyn Disk>,
+    file_system: Arc<dyn FileSystem>,
+    health: DirectoryHealth,
+    workers: Arc<dyn Workers>,
+    clock: Arc<dyn Clock>,
+    sync_times: DurationHistogram,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    next_key: u64,
+    /// The flushables that wait for the next sync.
+    dirty: BTreeMap<FlushKey, Arc<dyn Flushable>>,
+    /// The sync under way, if any.
+    sync: Option<PendingSync>,
+}
+
+/// One sync, from the submission of its job until its completion.
+struct PendingSync {
+    since: Instant,
+    /// The flushables that this sync covers. Empty until the job starts.
+    participants: Participants,
+}
+
+type Participants = Vec<(Arc<dyn Flushable>, FlushTicket)>;
+
+/// The disk, workers and clock that a flusher uses.
+#[derive(Debug)]
+pub struct FlusherSeams {
+    /// The disk that holds the files.
+    pub disk: Arc<dyn Disk>,
+    /// The file system that holds the files, opened before anything was written.
+    pub file_system: Arc<dyn FileSystem>,
+    /// Runs the syncs.
+    pub workers: Arc<dyn Workers>,
+    /// Measures the duration of syncs.
+    pub clock: Arc<dyn Clock>,
+}
+
+impl Flusher {
+    /// Creates a flusher that syncs on `lane`. It takes the directory offline, through `health`, when a sync fails or has run for
+    /// `sync_age_max` (`log.dir.failure.timeout.ms`).
+    pub fn new(lane: Lane, sync_age_max: Duration, health: DirectoryHealth, seams: FlusherSeams) -> Flusher {
+        let FlusherSeams { disk, file_system, workers, clock } = seams;
+        let (sync_times, state) = Default::default();
+        let shared =
+            Arc::new(Shared { lane, sync_age_max, disk, file_system, health, workers, clock, sync_times, state });
+        let weak = Arc::downgrade(&shared);
+        shared.health.on_failure(Box::new(move |_| {
+            if let Some(shared) = weak.upgrade() {
+                shared.notify_waiting();
+            }
+        }));
+        Flusher { shared }
+    }
+
+    /// Returns a key for a new [`Flushable`].
+    pub fn new_key(&self) -> FlushKey {
+        let mut state = self.shared.state.lock();
+        state.next_key += 1;
+        FlushKey(state.next_key)
+    }
+
+    /// Requests that everything `flushable` has written so far be made durable, by a sync that starts after this call. Another request
+    /// before that sync starts has no effect. May be called while holding the flushable's own lock.
+    ///
+    /// Errors: the directory is offline, and stays so until the next start.
+    pub fn request(&self, flushable: Arc<dyn Flushable>) -> Result<(), DirectoryFailure> {
+        let key = flushable.key();
+        let mut state = self.shared.state.lock();
+        if let Some(failure) = self.shared.health.failure() {
+            return Err(failure);
+        }
+        state.dirty.insert(key, flushable);
+        Shared::start_sync(&self.shared, state);
+        Ok(())
+    }
+
+    /// The durations of all syncs so far, including failed ones. One sync covers all files that were dirty when it started.
+    pub fn sync_times(&self) -> DurationCounts {
+        self.shared.sync_times.counts()
+    }
+
+    /// Returns true if no request waits and no sync is under way.
+    pub fn is_idle(&self) -> bool {
+        let state = self.shared.state.lock();
+        state.dirty.is_empty() && state.sync.is_none()
+    }
+
+    /// The time at which the sync under way, if any, becomes overdue; the caller then calls [`Flusher::check_overdue`].
+    pub fn overdue_at(&self) -> Option<Instant> {
+        self.shared.state.lock().sync.as_ref().map(|sync| sync.since + self.shared.sync_age_max)
+    }
+
+    /// Takes the directory offline if the sync under way is overdue; a later completion of that sync is ignored. If the directory is
+    /// offline, for whatever reason, notifies the listeners and flushables that do not know it yet. Also starts a sync that had to wait for
+    /// a file descriptor. Call it about once a second, and never while holding a flushable's lock.
+    pub fn check_overdue(&self, now: Instant) {
+        let is_overdue = self.overdue_at().is_some_and(|deadline| now >= deadline);
+        if is_overdue {
+            self.shared.health.mark_failed(DirectoryFailure::SyncOverdue(self.shared.sync_age_max));
+        }
+        self.shared.notify_all();
+        Shared::start_sync(&self.shared, self.shared.state.lock());
+    }
+}
+
+impl Shared {
+    /// Submits a sync job if a request waits and no sync is under way. The job itself takes the dirty set, so that it covers requests that
+    /// arrive before a worker is free.
+    fn start_sync(shared: &Arc<Shared>, mut state: parking_lot::MutexGuard<'_, State>) {
+        if state.dirty.is_empty() || state.sync.is_some() {
+            return;
+        }
+        state.sync = Some(PendingSync { since: shared.clock.now(), participants: Vec::new() });
+        drop(state);
+        let job: Job = Box::new({
+            let shared = shared.clone();
+            move || shared.run_sync()
+        });
+        shared.workers.submit(shared.lane, job).expect("a log directory has one sync under way at most");
+    }
+
+    /// The sync job: collects the plans and syncs their files. The completion that it returns notifies the flushables.
+    fn run_sync(self: Arc<Shared>) -> Completion {
+        let dirty = std::mem::take(&mut self.state.lock().dirty);
+        let mut participants = Vec::with_capacity(dirty.len());
+        let mut files = Vec::new();
+        let mut directories = Vec::new();
+        for flushable in dirty.into_values() {
+            if let Some(plan) = flushable.begin_flush() {
+                files.extend(plan.files);
+                directories.extend(plan.directories);
+                participants.push((flushable, plan.ticket));
+            }
+        }
+        directories.sort();
+        directories.dedup();
+        if let Err(participants) = self.register(participants) {
+            return Box::new(move || self.notify_failed(participants));
+        }
+        let began_at = self.clock.now();
+        let synced = self.sync(&files, &directories);
+        self.sync_times.record(self.clock.now().since(began_at));
+        Box::new(move || Shared::finish_sync(&self, synced))
+    }
+
+    /// Records the flushables that the sync under way covers. Returns them as the error if the directory has failed since the job was
+    /// submitted.
+    fn register(&self, participants: Participants) -> Result<(), Participants> {
+        match &mut self.state.lock().sync {
+            Some(sync) => sync.participants = participants,
+            None => return Err(participants),
+        }
+        Ok(())
+    }
+
+    fn sync(&self, files: &[Arc<dyn File>], directories: &[PathBuf]) -> disk::Result<()> {
+        match files.len() + directories.len() {
+            0 | 1 => disk::sync_each(&*self.disk, files, directories),
+            _ => disk::sync_together(&*self.disk, &*self.file_system, files, directories),
+        }
+    }
+
+    /// The completion of the sync job. A successful sync is ignored if the directory has failed in the meantime.
+    fn finish_sync(shared: &Arc<Shared>, synced: disk::Result<()>) {
+        match synced {
+            Err(error) if error.is_out_of_descriptors() => return shared.put_back(&error),
+            Err(error) => shared.health.mark_failed(DirectoryFailure::SyncFailed(error)),
+            Ok(()) => {}
+        }
+        if shared.health.failure().is_some() {
+            return shared.notify_all();
+        }
+        let Some(sync) = shared.state.lock().sync.take() else {
+            return; // The directory has failed since the check above, and the flushables were notified then.
+        };
+        for (flushable, ticket) in sync.participants {
+            flushable.finish_flush(ticket);
+        }
+        Shared::start_sync(shared, shared.state.lock());
+    }
+
+    /// Returns the flushables to the dirty set after a sync that could not open its files. They are synced after the next request or the
+    /// next [`Flusher::check_overdue`].
+    fn put_back(&self, error: &disk::Error) {
+        tracing::warn!(%error, "a sync waits for a file descriptor");
+        let mut state = self.state.lock();
+        let participants = state.sync.take().map(|sync| sync.participants).unwrap_or_default();
+        for (flushable, _) in participants {
+            state.dirty.entry(flushable.key()).or_insert(flushable);
+        }
+    }
+
+    /// If the directory is offline, notifies the listeners of its health and the flushables that wait here, each of them once.
+    fn notify_all(&self) {
+        self.health.notify_listeners();
+        self.notify_waiting();
+    }
+
+    /// If the directory is offline, notifies the flushables that wait for a sync, each of them once. Later requests get an error.
+    fn notify_waiting(&self) {
+        let Some(failure) = self.health.failure() else {
+            return;
+        };
+        let mut state = self.state.lock();
+        let dirty = std::mem::take(&mut state.dirty);
+        let participants = state.sync.take().map(|sync| sync.participants).unwrap_or_default();
+        drop(state);
+        for flushable in dirty.into_values().chain(participants.into_iter().map(|(flushable, _)| flushable)) {
+            flushable.directory_failed(&failure);
+        }
+    }
+
+    fn notify_failed(&self, participants: Participants) {
+        let failure = self.health.failure().expect("only a failure ends a sync before its completion");
+        for (flushable, _) in participants {
+            flushable.directory_failed(&failure);
+        }
+    }
+}
+
+impl fmt::Debug for Flusher {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Flusher({:?})", self.shared.lane)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,7 @@
+//! The small files of Kafka's on-disk format, and the names of a partition's files.
+
+pub mod checkpoint_file;
+pub(crate) mod clean_shutdown;
+pub(crate) mod file_names;
+pub(crate) mod meta_properties;
+pub(crate) mod partition_metadata;

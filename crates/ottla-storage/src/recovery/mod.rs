@@ -1,0 +1,495 @@
+//! Opening a log and recovering it after an unclean stop.
+//!
+//! ```text
+//!    log start          snapshot          recovery point                     end of file
+//!        |                 |                    |                                 |
+//!  ------|=================|====================|==========|xxxxxx|---------------|
+//!        |  not read       |  headers only      |  headers and CRC       cut off  |
+//! ```
+//!
+//! - After a clean stop all files are complete. The log's end is found from the last index entry on, and a snapshot at that offset holds
+//!   the producers' state.
+//! - After an unclean stop, the records below the recovery point are durable. Those above it may have reached the disk in any order, so the
+//!   log ends at the first batch that is damaged, whatever follows it. The bytes behind that are cut off and saved in files. If a whole
+//!   batch is among them, acknowledged records may be missing, and the report calls the replica *suspect*.
+//! - Nothing below the recovery point is ever cut off. Damage there is *rot*: the log ends before it and refuses appends.
+//! - The remaining bytes above the recovery point are written again, so that the next sync covers them: pages that an earlier, failed sync
+//!   dropped look clean to the kernel. The durable offset starts at the recovery point.
+//! - The producers' state is replayed from the batch headers behind the newest snapshot that is not above the recovery point. Index entries
+//!   are trusted only below that snapshot, because they are synced before the recovery point passes it; the others are rebuilt.
+//!
+//! This module knows the files of a folder and the order of the steps. `indexes.rs` opens the segments and rebuilds damaged indexes,
+//! `replay.rs` walks the batches, `salvage.rs` examines the bytes that are cut off.
+
+mod folder;
+mod indexes;
+mod replay;
+mod salvage;
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ottla_base::Offset;
+
+use crate::LogConfig;
+use crate::clean::compaction;
+use crate::disk::file_copy::rewrite;
+use crate::disk::{self, Disk, atomic_write, remove_if_there};
+use crate::environment::LogEnvironment;
+use crate::error::{Error, Result};
+use crate::formats::file_names;
+use crate::formats::file_names::{CUT, EPOCHS, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TRUNCATION, TXN_INDEX};
+use crate::log::epochs::LeaderEpochs;
+use crate::log::{DirtyFiles, LogOpenOptions};
+use crate::producers::Producers;
+use crate::producers::snapshot_file;
+use crate::segment::{Published, Segment, segments_from};
+
+use folder::Folder;
+use replay::{Fault, Replay};
+
+/// Findings from opening a log. The caller reports them, and handles a suspect replica and rot.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RecoveryReport {
+    /// True if the folder had no segments, so that a new log was created.
+    pub created: bool,
+    /// Offset ranges of durable records whose files are missing, ascending. The log continues without them. A crash during
+    /// [`Log::truncate_fully_and_start_at`](crate::Log::truncate_fully_and_start_at) also leaves such ranges; those records were removed on
+    /// purpose.
+    pub missing: Vec<Range<Offset>>,
+    /// The bytes above the recovery point that were cut off, because they do not form whole batches.
+    pub cut: Option<Cut>,
+    /// The first unreadable offset below the recovery point. Nothing was cut off; the log ends there and refuses appends.
+    pub rot: Option<Offset>,
+}
+
+/// Damaged bytes at a log's end that recovery cut off.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Cut {
+    /// The log end offset after the cut.
+    pub at: Offset,
+    /// The number of bytes that were cut off, those of later segments included.
+    pub bytes: u64,
+    /// True if a whole batch was behind the damaged one, so that acknowledged records may be missing: the replica is *suspect*.
+    pub suspect: bool,
+    /// The first of the files in which the bytes were saved. `None` if the disk had no room, or all bytes were zeros.
+    pub kept_in: Option<PathBuf>,
+}
+
+/// The state of a log that has been opened.
+pub(crate) struct Restored {
+    pub(crate) segments: Vec<Arc<Segment>>,
+    pub(crate) log_start_offset: Offset,
+    pub(crate) end_offset: Offset,
+    pub(crate) durable_offset: Offset,
+    pub(crate) producers: Producers,
+    pub(crate) snapshot_offset: Offset,
+    pub(crate) bytes_since_snapshot: u64,
+    pub(crate) epochs: LeaderEpochs,
+    pub(crate) epochs_on_file: LeaderEpochs,
+    pub(crate) dirty_files: DirtyFiles,
+    pub(crate) truncated_to: Option<Offset>,
+}
+
+/// The producers' state after a replay of published segments.
+pub(crate) struct Replayed {
+    pub(crate) producers: Producers,
+    pub(crate) snapshot_offset: Offset,
+    pub(crate) bytes_since_snapshot: u64,
+}
+
+/// Opens the log in `directory`, or creates it there.
+pub(crate) fn restore(
+    environment: &Arc<LogEnvironment>,
+    directory: &Arc<Path>,
+    options: &LogOpenOptions,
+) -> Result<(Restored, RecoveryReport)> {
+    let recovery = Recovery { environment, directory, config: &options.config };
+    compaction::recover(recovery.disk(), directory)?;
+    let folder = Folder::read(recovery.disk(), directory)?;
+    let truncated_to = read_truncation(recovery.disk(), directory)?;
+    let recovery_point = truncated_to.map_or(options.recovery_point, |offset| offset.min(options.recovery_point));
+    if folder.segments.is_empty() {
+        let (restored, mut recovered) = recovery.create(options)?;
+        // If the truncation file exists, a crash has interrupted a truncation that removed the segments on purpose.
+        if truncated_to.is_none() && restored.log_start_offset < recovery_point {
+            recovered.missing.push(restored.log_start_offset..recovery_point);
+        }
+        return Ok((restored, recovered));
+    }
+    if options.was_clean
+        && let Some(mut restored) = recovery.after_clean_stop(&folder, options, recovery_point)?
+    {
+        restored.truncated_to = truncated_to;
+        let missing = recovery.find_missing(&restored.segments);
+        return Ok((restored, RecoveryReport { missing, ..RecoveryReport::default() }));
+    }
+    let (mut restored, mut recovered) = recovery.after_unclean_stop(&folder, options, recovery_point)?;
+    restored.truncated_to = truncated_to;
+    recovered.missing = recovery.find_missing(&restored.segments);
+    Ok((restored, recovered))
+}
+
+/// Rebuilds the producers' state at the end of `segments`, which are published and undamaged, and the missing last entries of the last
+/// segment's indexes.
+pub(crate) fn replay_published(
+    environment: &Arc<LogEnvironment>,
+    directory: &Arc<Path>,
+    config: &LogConfig,
+    segments: &[Arc<Segment>],
+) -> Result<Replayed> {
+    let recovery = Recovery { environment, directory, config };
+    let folder = Folder::read(recovery.disk(), directory)?;
+    let end_offset = segments.last().expect("a log has a segment").published().end_offset;
+    let mut replay =
+        recovery.start_replay(&folder, end_offset, segments[0].base_offset(), Some(LeaderEpochs::default()))?;
+    for segment in segments_from(segments, replay.snapshot_offset()) {
+        let is_last = segment.published().end_offset == end_offset;
+        if let Some(fault) = replay.replay_segment(segment, is_last, Offset::MAX)? {
+            return Err(Error::CorruptBatch { offset: fault.offset });
+        }
+    }
+    Ok(replay.into_replayed())
+}
+
+/// The content of the file [`TRUNCATION`]. Format, version 0, text: a line with the version, a line with the offset.
+pub(crate) fn truncation_text(offset: Offset) -> String {
+    format!("0\n{offset}\n")
+}
+
+fn read_truncation(disk: &dyn Disk, directory: &Path) -> Result<Option<Offset>> {
+    let path = directory.join(TRUNCATION);
+    let Some(bytes) = disk::read_file(disk, &path, 64)? else {
+        return Ok(None);
+    };
+    let text = String::from_utf8_lossy(&bytes);
+    let offset = text.strip_prefix("0\n").and_then(|rest| rest.trim_end().parse().ok());
+    // The file is written atomically. If it is damaged nevertheless, no record is assumed to be durable.
+    Ok(Some(offset.map_or(Offset::ZERO, Offset)))
+}
+
+struct Recovery<'a> {
+    environment: &'a Arc<LogEnvironment>,
+    directory: &'a Arc<Path>,
+    config: &'a LogConfig,
+}
+
+impl Recovery<'_> {
+    fn disk(&self) -> &dyn Disk {
+        &*self.environment.disk
+    }
+
+    fn create(&self, options: &LogOpenOptions) -> Result<(Restored, RecoveryReport)> {
+        let start = options.log_start_offset;
+        let truncation = self.directory.join(TRUNCATION);
+        // The checkpointed recovery point belongs to an older log whose files are missing. It says nothing about records that are appended
+        // to this one.
+        let truncated_to = (options.recovery_point > start).then_some(start);
+        match truncated_to {
+            Some(start) => atomic_write(self.disk(), &truncation, truncation_text(start).as_bytes())?,
+            None => remove_if_there(self.disk(), &truncation)?,
+        }
+        let segment = Segment::create(self.disk(), self.directory.clone(), start)?;
+        let restored = Restored {
+            segments: vec![Arc::new(segment)],
+            log_start_offset: start,
+            end_offset: start,
+            durable_offset: start,
+            producers: Producers::default(),
+            snapshot_offset: start,
+            bytes_since_snapshot: 0,
+            epochs: LeaderEpochs::default(),
+            epochs_on_file: self.read_epochs()?.unwrap_or_default(),
+            dirty_files: DirtyFiles::default(),
+            truncated_to,
+        };
+        Ok((restored, RecoveryReport { created: true, ..RecoveryReport::default() }))
+    }
+
+    /// Opens the log after a clean stop. Returns `None` if the files are not as a clean stop leaves them, in spite of the marker.
+    fn after_clean_stop(
+        &self,
+        folder: &Folder,
+        options: &LogOpenOptions,
+        recovery_point: Offset,
+    ) -> Result<Option<Restored>> {
+        let mut segments = self.open_all(folder)?;
+        let Some(end_offset) = self.find_end(segments.last().expect("a folder with segments"))? else {
+            return Ok(None);
+        };
+        if recovery_point > Offset::ZERO && end_offset != recovery_point {
+            // Files are missing or were shortened, or the last header is damaged.
+            return Ok(None);
+        }
+        if segments.last().is_some_and(|last| last.lists_foreign_marker()) {
+            return Ok(None);
+        }
+        let epochs = self.read_epochs()?;
+        let log_start_offset = self.drop_below_log_start(&mut segments, options.log_start_offset, end_offset)?;
+        let from = segments[0].base_offset();
+        let mut replay = self.start_replay(folder, end_offset, from, epochs)?;
+        for segment in segments_from(&segments, replay.snapshot_offset()) {
+            let is_last = segment.published().end_offset == end_offset && segment.base_offset() < end_offset;
+            let is_replayed = replay.snapshot_offset() < segment.published().end_offset;
+            if is_replayed && replay.replay_segment(segment, is_last, Offset::MAX)?.is_some() {
+                return Ok(None);
+            }
+        }
+        Ok(Some(self.finish(segments, replay, log_start_offset, end_offset, end_offset, DirtyFiles::default())))
+    }
+
+    fn after_unclean_stop(
+        &self,
+        folder: &Folder,
+        options: &LogOpenOptions,
+        recovery_point: Offset,
+    ) -> Result<(Restored, RecoveryReport)> {
+        // File names must not change again in another crash: a removed snapshot that came back would vouch for index entries that are
+        // rebuilt here from an older snapshot and are not synced yet.
+        self.disk().sync_dir(self.directory)?;
+        let mut segments = self.open_all(folder)?;
+        let epochs = self.read_epochs()?;
+        let first = segments[0].base_offset();
+        let mut replay = self.start_replay(folder, recovery_point, first, epochs)?;
+        let mut dirty_files = DirtyFiles::default();
+        dirty_files.mark_folder();
+        let mut fault = None;
+        let mut replayed = segments.len() - segments_from(&segments, replay.snapshot_offset()).len();
+        while fault.is_none() && replayed < segments.len() {
+            let segment = &segments[replayed];
+            let is_durable = segments.get(replayed + 1).is_some_and(|next| next.base_offset() <= recovery_point);
+            if !is_durable {
+                segment.truncate_indexes(self.disk(), replay.snapshot_offset())?;
+                dirty_files.add_indexes(segment);
+            }
+            fault = replay.replay_segment(segment, !is_durable, recovery_point)?;
+            let next = segments.get(replayed + 1).map(|next| next.base_offset());
+            fault = fault.or_else(|| next.filter(|next| *next != replay.end_offset()).map(|_| replay.fault_at_end()));
+            if fault.is_none() && next.is_some() {
+                segment.write_indexes(self.disk(), true)?;
+                self.save_snapshot(&mut replay, &mut dirty_files)?;
+            }
+            replayed += 1;
+        }
+        let end_offset = replay.end_offset();
+        let mut recovered = RecoveryReport::default();
+        let cut_segments = segments.split_off(replayed);
+        let last = segments.last().expect("at least one segment is replayed");
+        match fault {
+            _ if end_offset < recovery_point => recovered.rot = Some(end_offset),
+            Some(fault) => recovered.cut = self.cut_off(last, &cut_segments, &fault)?,
+            None => {}
+        }
+        let size = replay.end_position();
+        last.publish(Published { end_offset, size });
+        if recovered.rot.is_none() {
+            self.remove_snapshots_above(folder, end_offset)?;
+            self.rewrite_past_recovery_point(&segments, recovery_point, &mut dirty_files)?;
+        }
+        let log_start_offset = self.drop_below_log_start(&mut segments, options.log_start_offset, end_offset)?;
+        let durable_offset = recovery_point.min(end_offset).max(first);
+        Ok((self.finish(segments, replay, log_start_offset, end_offset, durable_offset, dirty_files), recovered))
+    }
+
+    /// Finds and publishes the end offset of the last segment after a clean stop; `None` if its file is damaged.
+    fn find_end(&self, last: &Arc<Segment>) -> Result<Option<Offset>> {
+        let file = last.file(self.disk(), &self.environment.segment_cache)?;
+        let mut walk = last.walk_before(self.disk(), &file, Offset::MAX, crate::segment::batch_walk::LOOKUP_CHUNK)?;
+        let mut end_offset = last.base_offset();
+        while let Some(found) = walk.next()? {
+            match found {
+                Ok(found) if found.header.base_offset >= end_offset && found.header.last_offset_delta >= 0 => {
+                    end_offset = found.header.next_offset();
+                }
+                _ => return Ok(None),
+            }
+        }
+        if last.relative(end_offset).is_none() {
+            return Ok(None);
+        }
+        last.publish(Published { end_offset, ..last.published() });
+        Ok(Some(end_offset))
+    }
+
+    /// Returns the offsets that are missing between one segment and the next, because a file is missing or was shortened. Nothing else
+    /// examines closed segments before a consumer reads them, and the consumer would silently skip the gap. A segment that cannot be read
+    /// is logged and does not stop the others.
+    fn find_missing(&self, segments: &[Arc<Segment>]) -> Vec<Range<Offset>> {
+        let mut missing = Vec::new();
+        for pair in segments.windows(2) {
+            let (segment, next) = (&pair[0], pair[1].base_offset());
+            match self.find_end_offset(segment) {
+                Ok(end) if end < next => missing.push(end..next),
+                Ok(_) => {}
+                Err(error) => tracing::error!(%error, "the end of a segment cannot be read"),
+            }
+        }
+        missing
+    }
+
+    fn find_end_offset(&self, segment: &Arc<Segment>) -> Result<Offset> {
+        let file = segment.file(self.disk(), &self.environment.segment_cache)?;
+        let mut walk =
+            segment.walk_before(self.disk(), &file, Offset::MAX, crate::segment::batch_walk::LOOKUP_CHUNK)?;
+        let mut end = segment.base_offset();
+        while let Some(Ok(found)) = walk.next()?
+            && replay::is_in_order(segment, &found.header, end)
+        {
+            end = found.header.next_offset();
+        }
+        Ok(end)
+    }
+
+    /// Reads the leader epochs from their file; `None` if the file is missing or damaged and they must be rebuilt from the batches.
+    fn read_epochs(&self) -> Result<Option<LeaderEpochs>> {
+        let path = self.directory.join(EPOCHS);
+        let Some(bytes) = disk::read_file(self.disk(), &path, u64::from(u32::MAX))? else {
+            return Ok(None);
+        };
+        let epochs = LeaderEpochs::decode(&bytes);
+        Ok(epochs
+            .inspect_err(|problem| tracing::warn!(file = %path.display(), %problem, "the leader epochs are rebuilt"))
+            .ok())
+    }
+
+    /// Returns a replay that starts at the newest readable snapshot in `from..=offset`, or without a snapshot at `from`, the base offset of
+    /// the first segment. Without `epochs` it always starts at `from`, to rebuild them; a snapshot at that offset is still used, because it
+    /// is the only source for the batches before it.
+    fn start_replay(
+        &self,
+        folder: &Folder,
+        offset: Offset,
+        from: Offset,
+        epochs: Option<LeaderEpochs>,
+    ) -> Result<Replay<'_>> {
+        let up_to = if epochs.is_some() { offset.max(from) } else { from };
+        let epochs = epochs.unwrap_or_default();
+        for snapshot in folder.snapshots.iter().rev().filter(|snapshot| (from..=up_to).contains(snapshot)) {
+            if let Some(producers) = snapshot_file::read(self.disk(), self.directory, *snapshot)? {
+                return Ok(Replay::new(self.environment, self.config, producers, *snapshot).with_epochs(epochs));
+            }
+        }
+        Ok(Replay::new(self.environment, self.config, Producers::default(), from).with_epochs(epochs))
+    }
+
+    /// Removes the segments that lie completely below the log start offset, and returns that offset, limited to the offsets that the log
+    /// has: the checkpoint may be older than the last deletion, or above the last record that survived.
+    fn drop_below_log_start(
+        &self,
+        segments: &mut Vec<Arc<Segment>>,
+        log_start_offset: Offset,
+        end_offset: Offset,
+    ) -> Result<Offset> {
+        let log_start_offset = log_start_offset.min(end_offset);
+        let dropped = segments.partition_point(|segment| segment.published().end_offset <= log_start_offset);
+        // The active segment is never removed.
+        let dropped = dropped.min(segments.len() - 1);
+        if dropped > 0 {
+            snapshot_file::sync(self.disk(), self.directory, segments[dropped].base_offset())?;
+            self.disk().sync_dir(self.directory)?;
+        }
+        for segment in segments.drain(..dropped) {
+            remove_if_there(self.disk(), &segment.path(LOG))?;
+            // The removals are synced one by one, so that a crash leaves no gap. Each `.log` file goes before its indexes, as in a
+            // deletion.
+            self.disk().sync_dir(self.directory)?;
+            for suffix in [TXN_INDEX, TIME_INDEX, OFFSET_INDEX] {
+                remove_if_there(self.disk(), &segment.path(suffix))?;
+            }
+        }
+        Ok(log_start_offset.max(segments[0].base_offset()))
+    }
+
+    /// Saves and cuts off the bytes behind the log's end; `None` if there are none.
+    fn cut_off(&self, last: &Arc<Segment>, cut_segments: &[Arc<Segment>], fault: &Fault) -> Result<Option<Cut>> {
+        let file = last.file(self.disk(), &self.environment.segment_cache)?;
+        let tail = fault.position..file.len()?;
+        let later: u64 = cut_segments.iter().map(|segment| segment.published().size).sum();
+        let bytes = tail.end - tail.start + later;
+        if bytes == 0 && cut_segments.is_empty() {
+            return Ok(None);
+        }
+        let mut suspect = salvage::has_whole_batch(&*file, tail.clone(), fault.offset)?;
+        for segment in cut_segments {
+            let file = segment.file(self.disk(), &self.environment.segment_cache)?;
+            suspect |= salvage::has_whole_batch(&*file, 0..segment.published().size, fault.offset)?;
+            segment.close_handles();
+        }
+        let kept_in =
+            salvage::put_aside(self.disk(), self.directory, &*file, tail.clone(), fault.offset, cut_segments)?;
+        // The cut must be durable before the next append, so that the old bytes cannot come back behind new ones.
+        file.set_len(tail.start)?;
+        file.sync_data()?;
+        self.disk().sync_dir(self.directory)?;
+        Ok(Some(Cut { at: fault.offset, bytes, suspect, kept_in }))
+    }
+
+    /// Writes a producer snapshot between two segments, as a roll does. Once the older segment is deleted, the snapshot is the only source
+    /// for its producers.
+    ///
+    /// The leader epochs are written first, because recovery rebuilds them only from the batches behind a snapshot.
+    fn save_snapshot(&self, replay: &mut Replay<'_>, dirty_files: &mut DirtyFiles) -> Result<()> {
+        if let Some(epochs) = replay.take_changed_epochs() {
+            atomic_write(self.disk(), &self.directory.join(EPOCHS), &epochs.encode())?;
+        }
+        match snapshot_file::write(self.disk(), self.directory, replay.end_offset(), replay.producers()) {
+            Ok(path) => dirty_files.add_file(path),
+            Err(error) => tracing::warn!(directory = %self.directory.display(), %error, "no producer snapshot"),
+        }
+        Ok(())
+    }
+
+    fn remove_snapshots_above(&self, folder: &Folder, end_offset: Offset) -> Result<()> {
+        for snapshot in folder.snapshots.iter().filter(|snapshot| **snapshot > end_offset) {
+            remove_if_there(self.disk(), &file_names::path(self.directory, *snapshot, SNAPSHOT))?;
+        }
+        Ok(())
+    }
+
+    /// Writes the records above the recovery point again, so that the next flush syncs them.
+    fn rewrite_past_recovery_point(
+        &self,
+        segments: &[Arc<Segment>],
+        recovery_point: Offset,
+        dirty_files: &mut DirtyFiles,
+    ) -> Result<()> {
+        for segment in segments_from(segments, recovery_point) {
+            let file = segment.file(self.disk(), &self.environment.segment_cache)?;
+            let from = segment.find(self.disk(), &file, recovery_point)?;
+            let Published { size, .. } = segment.published();
+            segment.set_dirty(true);
+            rewrite(&*file, from.map_or(size, |found| found.position)..size)?;
+            dirty_files.add_segment(segment);
+        }
+        Ok(())
+    }
+
+    fn finish(
+        &self,
+        segments: Vec<Arc<Segment>>,
+        replay: Replay<'_>,
+        log_start_offset: Offset,
+        end_offset: Offset,
+        durable_offset: Offset,
+        dirty_files: DirtyFiles,
+    ) -> Restored {
+        let (replayed, mut epochs, epochs_on_file) = replay.into_parts();
+        epochs.truncate_from_end(end_offset);
+        epochs.truncate_from_start(log_start_offset);
+        segments.last().expect("a log has a segment").trust_aborted_from(end_offset);
+        Restored {
+            segments,
+            log_start_offset,
+            end_offset,
+            durable_offset,
+            producers: replayed.producers,
+            snapshot_offset: replayed.snapshot_offset.min(end_offset),
+            bytes_since_snapshot: replayed.bytes_since_snapshot,
+            epochs,
+            epochs_on_file,
+            dirty_files,
+            truncated_to: None,
+        }
+    }
+}

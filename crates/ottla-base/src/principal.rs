@@ -15,7 +15,7 @@ pub struct Principal {
 
 /// A text that has no colon between a type and a name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no principal: write it as User:NAME")]
+#[error("{0:?} is not a valid principal: expected User:NAME")]
 pub struct InvalidPrincipal(String);
 
 impl Principal {

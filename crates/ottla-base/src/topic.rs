@@ -16,10 +16,10 @@ pub struct TopicName(Arc<str>);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTopicName {
     /// The empty string.
-    #[error("a topic name may not be empty")]
+    #[error("a topic name must not be empty")]
     Empty,
     /// `.` or `..`.
-    #[error("a topic name may not be \".\" or \"..\"")]
+    #[error("a topic name must not be \".\" or \"..\"")]
     Dots,
     /// Longer than [`TopicName::LENGTH_MAX`].
     #[error("a topic name has at most {} characters, this one has {length}", TopicName::LENGTH_MAX)]
@@ -28,7 +28,7 @@ pub enum InvalidTopicName {
         length: usize,
     },
     /// A character outside `[a-zA-Z0-9._-]`.
-    #[error("a topic name holds only ASCII letters, digits, \".\", \"_\" and \"-\", not {found:?}")]
+    #[error("a topic name may contain only ASCII letters, digits, \".\", \"_\" and \"-\", not {found:?}")]
     Character {
         /// The first such character.
         found: char,

@@ -205,7 +205,12 @@ impl Queue {
         if let Err(error) = &started
             && !state.was_refused
         {
-            tracing::warn!(lane = self.name, %error, "the system grants no further thread: jobs wait longer");
+            tracing::warn!(
+                code = "thread-limit",
+                lane = self.name,
+                %error,
+                "failed to start a worker thread; jobs may queue for longer"
+            );
         }
         state.was_refused = started.is_err();
         started.is_ok()

@@ -15,13 +15,13 @@ pub enum Error {
         active: Option<BrokerId>,
     },
     /// No response within [`Options::request_timeout`](crate::Options::request_timeout). The request may still be carried out.
-    #[error("the metadata quorum did not answer within {} ms", .after.as_millis())]
+    #[error("the metadata quorum did not respond within {} ms", .after.as_millis())]
     TimedOut {
         /// The time that the caller has waited.
         after: Duration,
     },
     /// The disk is full, and so is the reserve that is kept for the metadata log. Nothing was recorded; the caller may try again.
-    #[error("the disk is full and no reserve is left: free some room on it")]
+    #[error("the disk is full and its reserve is used up: free disk space")]
     DiskFull,
     /// The active controller has an older version, which does not know the request. Nothing was recorded.
     #[error("the active controller does not support this request: upgrade all nodes first")]
@@ -51,7 +51,7 @@ pub enum StartError {
         reason: String,
     },
     /// Entries that were durable cannot be read: the quorum's other voters, or a backup, still have them.
-    #[error("the metadata log in {} is damaged, entries that were durable cannot be read back: {reason}", directory.display())]
+    #[error("the metadata log in {} is corrupt, and flushed entries cannot be read: {reason}", directory.display())]
     Damaged {
         /// The quorum's folder.
         directory: PathBuf,

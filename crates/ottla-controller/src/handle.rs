@@ -125,10 +125,10 @@ impl Handle {
     /// [`Error::Stopped`].
     pub async fn stop(&self) {
         if let Err(error) = self.inner.raft.shutdown().await {
-            tracing::warn!(%error, "the metadata quorum did not stop in order");
+            tracing::warn!(code = "unclean-shutdown", %error, "failed to shut down the metadata quorum cleanly");
         }
         if let Err(error) = self.inner.files.close().await {
-            tracing::warn!(%error, "the metadata log was not closed in order");
+            tracing::warn!(code = "unclean-shutdown", %error, "failed to close the metadata log cleanly");
         }
         self.inner.scope.abort();
     }

@@ -141,7 +141,7 @@ impl Proposer {
                 batch.requests.into_iter().for_each(PendingRequest::answer)
             }
             Ok(ApplyOutcome::Stale) => {
-                tracing::debug!(requests = batch.requests.len(), "decided on a stale image, deciding again");
+                tracing::debug!(requests = batch.requests.len(), "decided on a stale metadata image; retrying");
                 batch.requests.into_iter().rev().for_each(|request| waiting.push_front(request));
             }
             Err(error) => batch.refuse(&error),

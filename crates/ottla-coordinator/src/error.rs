@@ -30,7 +30,7 @@ pub enum Error {
     #[error("the group has no such member")]
     UnknownMember,
     /// `MEMBER_ID_REQUIRED`: the client joins again, under this id (KIP-394).
-    #[error("join again as {member_id}")]
+    #[error("rejoin with member id {member_id}")]
     MemberIdRequired {
         /// The id that the coordinator has allotted. It expires unless the client joins with it within the session timeout.
         member_id: String,
@@ -48,7 +48,7 @@ pub enum Error {
     #[error("a running member has the group instance id")]
     UnreleasedInstance,
     /// `FENCED_MEMBER_EPOCH`: a heartbeat has another epoch than its member.
-    #[error("the member's epoch is {current}: it must give up its partitions and join again")]
+    #[error("the member's epoch is {current}: it must abandon its partitions and rejoin")]
     FencedMemberEpoch {
         /// The member's epoch.
         current: i32,
@@ -74,7 +74,7 @@ pub enum Error {
         supported: String,
     },
     /// `INCONSISTENT_GROUP_PROTOCOL`: another protocol type than the group's, or no protocol that all members share.
-    #[error("the member's protocols are not the group's")]
+    #[error("the member's protocols are incompatible with the group's")]
     InconsistentProtocol,
     /// `INVALID_SESSION_TIMEOUT`: outside `group.min.session.timeout.ms` to `group.max.session.timeout.ms`.
     #[error("a session timeout of {session_timeout_ms} ms is out of range")]
@@ -87,13 +87,13 @@ pub enum Error {
     GroupFull,
     /// `COORDINATOR_NOT_AVAILABLE`: the members of all groups say so much of themselves that there is no room for more. The client tries
     /// again.
-    #[error("what members say of themselves takes all the memory for it")]
+    #[error("the memory limit for group member metadata is reached")]
     MemberMemoryFull,
     /// `REBALANCE_IN_PROGRESS`: the member joins again.
     #[error("the group is rebalancing")]
     RebalanceInProgress,
     /// `REBALANCE_IN_PROGRESS`: the member has sent the same request again, and the coordinator answers the later one.
-    #[error("the member has asked again since")]
+    #[error("a newer request from the member has superseded this one")]
     Superseded,
     /// `GROUP_SUBSCRIBED_TO_TOPIC`: offsets of a topic that a group reads are not deleted.
     #[error("the group is subscribed to {topic}")]
@@ -106,7 +106,7 @@ pub enum Error {
     OffsetMetadataTooLarge,
     /// `COORDINATOR_NOT_AVAILABLE`: open transactions have so many offsets in the shard that there is no room for more. The client tries
     /// again.
-    #[error("the offsets of open transactions take all the memory for them")]
+    #[error("the memory limit for pending transactional offsets is reached")]
     PendingOffsetsFull,
     /// `INVALID_REQUEST`: Kafka's record schemas have no room for the field, which is 32,767 bytes.
     #[error("{field} is longer than 32767 bytes")]
@@ -126,7 +126,7 @@ pub enum Error {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
     /// `NOT_COORDINATOR`: this node does not lead the partition, or not in this epoch.
-    #[error("this node does not lead the partition")]
+    #[error("this broker is not the leader of the partition")]
     NotLeader,
     /// `NOT_COORDINATOR`: the partition's directory is offline.
     #[error("the partition cannot be written to")]

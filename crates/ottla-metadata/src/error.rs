@@ -79,8 +79,8 @@ pub enum Error {
     },
     /// More replicas than brokers that are not cordoned.
     #[error(
-        "Unable to replicate the partition: Too few brokers take new replicas, because broker {broker_id} is cordoned. Deleting its \
-         setting cordoned.log.dirs undoes that."
+        "Unable to replicate the partition: Too few brokers accept new replicas, because broker {broker_id} is cordoned. Delete its \
+         config cordoned.log.dirs to uncordon it."
     )]
     TooFewUncordoned {
         /// The first of the cordoned brokers.
@@ -105,9 +105,7 @@ pub enum Error {
     #[error("too many ACLs for one request, which changes at most 10,000: send fewer, or narrower filters")]
     TooManyAcls,
     /// The groups have as many settings as they may have.
-    #[error(
-        "there are too many settings of groups (10,000 groups or 4 MiB at most): delete those that are no longer used"
-    )]
+    #[error("too many group configs (at most 10,000 groups or 4 MiB): delete those that are no longer used")]
     TooManyGroupConfigs,
     /// The broker is not registered.
     #[error("Broker ID {broker_id} is not currently registered")]
@@ -125,7 +123,8 @@ pub enum Error {
     },
     /// Another incarnation with this id is alive, and has none of these directories.
     #[error(
-        "another process runs as node {broker_id}, and may have newer records: give this node another node.id and log directories of its own"
+        "another process is running as node {broker_id} and may have newer records: give this node a different node.id and its own log \
+         directories"
     )]
     DuplicateBroker {
         /// The broker.
@@ -133,8 +132,8 @@ pub enum Error {
     },
     /// This start, or a later one on the same directories, has registered before.
     #[error(
-        "start {start_counter} of the node on its log directories is not above start {newest}, which the cluster knows: they are an older \
-         copy. Start the node on the newest ones; if those are lost, move these aside and keep them until all partitions have leaders"
+        "the log directories are an older copy: their start counter is {start_counter}, and the cluster has seen {newest}. Start the \
+         node on the newest ones; if those are lost, move these aside and keep them until all partitions have leaders"
     )]
     SupersededStart {
         /// The counter that was sent.
@@ -165,7 +164,7 @@ pub enum Error {
     #[error("the request was decided on newer metadata than this controller has")]
     NewerThanController,
     /// AlterPartition from a broker that does not lead the partition.
-    #[error("broker {broker_id} does not lead the partition")]
+    #[error("broker {broker_id} is not the leader of the partition")]
     NotLeader {
         /// The sender.
         broker_id: BrokerId,
@@ -182,17 +181,17 @@ pub enum Error {
     #[error("the proposed ISR is invalid")]
     InvalidIsr,
     /// A broker in the proposed ISR is fenced, has its replica on an offline directory, or is another incarnation.
-    #[error("broker {broker_id} may not join the ISR")]
+    #[error("broker {broker_id} is not eligible to join the ISR")]
     IneligibleReplica {
         /// The broker.
         broker_id: BrokerId,
     },
     /// Durable acks were proposed although the topic's settings cache acks (`write.caching`), or an eligible leader replica may have
     /// acknowledged records only in its page cache.
-    #[error("acks of the partition are cached, by its topic's settings or until enough replicas are in sync")]
+    #[error("the partition uses write caching, by its topic config or until enough replicas are in sync")]
     AcksAreCached,
     /// AlterConfigs was made for other settings than the resource has by now.
-    #[error("the settings were altered by another request in the meantime")]
+    #[error("the configs were altered concurrently by another request")]
     StaleConfigs,
     /// A broker that is not fenced cannot be unregistered.
     #[error("broker {broker_id} is running: stop it first")]
@@ -230,16 +229,14 @@ pub enum Error {
     #[error("the request names the partition more than once")]
     DuplicatePartition,
     /// What several nodes need, in a cluster whose metadata has the level of one node.
-    #[error(
-        "the cluster's metadata has level {level}, which is that of a single node: run `ottla cluster upgrade` first"
-    )]
+    #[error("the cluster's metadata is at single-node level {level}: run `ottla cluster upgrade` first")]
     LevelTooLow {
         /// The metadata's level.
         level: i16,
     },
     /// The request needs records that versions which know only the metadata's level could not read.
     #[error(
-        "this needs level {required} of the cluster's metadata, which has level {level}: run `ottla cluster upgrade` first"
+        "this requires metadata level {required}, and the cluster is at level {level}: run `ottla cluster upgrade` first"
     )]
     UpgradeRequired {
         /// The metadata's level.
@@ -268,7 +265,7 @@ pub enum Error {
         level: i16,
     },
     /// A level never goes back, because the nodes have used what it brought.
-    #[error("the feature {feature} has level {current}, and there is no way back to level {level}")]
+    #[error("the feature {feature} is at level {current} and cannot be downgraded to level {level}")]
     LevelGoesBack {
         /// The feature.
         feature: String,
@@ -293,7 +290,7 @@ pub enum Error {
     #[error("there are too many delegation tokens: expire those that are no longer used")]
     TooManyTokens,
     /// There are no producer ids left below 2^63.
-    #[error("all producer ids are given away")]
+    #[error("the producer ids are exhausted")]
     ProducerIdsExhausted,
     /// An error that this version does not know: the active controller is of a newer one.
     #[error("{message}")]

@@ -101,7 +101,7 @@ requests! {
 
 /// The cause for which bytes from another node are no [`Request`] or [`Response`]: damage, or a type that this version does not know.
 #[derive(Debug, thiserror::Error)]
-#[error("message of another node: {0}")]
+#[error("message from another node: {0}")]
 pub struct MalformedMessage(#[from] serde_json::Error);
 
 macro_rules! json {

@@ -210,7 +210,12 @@ async fn accept_all(
             Err(error) => {
                 shared.pauses.fetch_add(1, Ordering::Relaxed);
                 if shared.pause_warning.is_due(timer::now()) {
-                    tracing::warn!(listener = %name, %error, "accepting pauses");
+                    tracing::warn!(
+                        code = "accept-failed",
+                        listener = %name,
+                        %error,
+                        "failed to accept a connection; pausing the listener"
+                    );
                 }
                 tokio::select! {
                     biased;
@@ -276,14 +281,14 @@ impl Shared {
             slot.shared.end_counts.count(&end);
             match &end {
                 End::Frame(error) => client.reject_frame(peer_address, error),
-                End::Slow => client.refuse(peer_address, ("slow", ""), "a large request comes too slowly", None),
+                End::Slow => client.refuse(peer_address, ("slow", ""), "timed out receiving a large request", None),
                 End::Unread => {
-                    let reason = "it does not take its responses, and others need their memory";
+                    let reason = "it is not reading its responses, and response memory is exhausted";
                     client.refuse(peer_address, ("unread", ""), reason, None);
                 }
                 End::ByClient | End::ByService | End::Stopping | End::Idle | End::Io(_) => (),
             }
-            tracing::debug!(connection = %id, %peer_address, %end, "connection over");
+            tracing::debug!(connection = %id, %peer_address, reason = %end, "closed connection");
             drop(slot);
         });
     }
@@ -339,10 +344,16 @@ impl fmt::Display for ConnectionLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ConnectionLimit::Total(open) => {
-                write!(f, "{open} connections are open, all that max.connections and the limit on open files allow")
+                write!(
+                    f,
+                    "{open} connections are open, the maximum that max.connections and the open files limit allow"
+                )
             }
             ConnectionLimit::OfAddress(open) => {
-                write!(f, "{open} connections are open from its address, all that max.connections.per.ip allows")
+                write!(
+                    f,
+                    "{open} connections are open from its address, the maximum that max.connections.per.ip allows"
+                )
             }
         }
     }

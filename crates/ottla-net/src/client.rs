@@ -111,7 +111,7 @@ impl Client {
         };
         scope.spawn(async move {
             let end = driver.run().await;
-            tracing::debug!(peer = %driver.stream.peer_address(), reason = ?end.err(), "client connection over");
+            tracing::debug!(peer = %driver.stream.peer_address(), reason = ?end.err(), "closed outgoing connection");
         });
         Client { requests, next_correlation_id: Arc::default(), client_id: options.client_id }
     }

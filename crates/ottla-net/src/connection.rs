@@ -51,19 +51,19 @@ pub(crate) enum End {
     #[error("closed by the client")]
     ByClient,
     /// The service closed it.
-    #[error("closed for what the client sent")]
+    #[error("closed because of the client's request")]
     ByService,
     /// The node stops.
-    #[error("the node stops")]
+    #[error("the node is shutting down")]
     Stopping,
     /// No bytes came in or went out for too long, or none that made the client known.
-    #[error("idle for too long")]
+    #[error("idle timeout")]
     Idle,
     /// A large frame came too slowly.
-    #[error("a frame took too long")]
+    #[error("timed out receiving a request")]
     Slow,
     /// The client did not take its replies, and others needed their memory.
-    #[error("replies were not taken for too long")]
+    #[error("the client did not read its responses")]
     Unread,
     /// The received bytes are not a valid frame.
     #[error(transparent)]
@@ -386,7 +386,7 @@ impl Connection {
         if self.pre_auth_until.is_some() {
             self.pre_auth_requests += 1;
             if self.pre_auth_requests > PreAuthLimits::REQUESTS_MAX {
-                self.info.refuse(("stranger", ""), "it goes on sending requests without saying who it is", None);
+                self.info.refuse(("stranger", ""), "too many requests before authentication", None);
                 self.ending = Some(End::ByService);
                 return;
             }

@@ -54,13 +54,13 @@ impl FrameHead {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// Shorter than [`FrameSizes::min`], or negative.
-    #[error("a frame of {length} bytes is too short to be one")]
+    #[error("invalid frame size of {length} bytes")]
     TooShort {
         /// The length on the wire.
         length: i32,
     },
     /// Longer than [`FrameSizes`] allows.
-    #[error("a frame of {length} bytes, where at most {max} are allowed")]
+    #[error("frame size of {length} bytes exceeds the maximum of {max}")]
     TooLong {
         /// The length on the wire.
         length: i32,

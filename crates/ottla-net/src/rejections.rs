@@ -146,9 +146,16 @@ impl Rejection {
     /// Logs the refusal, and that there were as many `others` of its kind since the last line.
     fn log(&self, others: u64) {
         let Rejection { reason, address, client: ClientIdentity { client_id, software } } = self;
-        let others = (others > 0).then_some(others);
+        let suppressed = (others > 0).then_some(others);
         let (client_id, software) = (client_id.as_deref(), software.as_deref());
-        tracing::warn!(client = %address, client_id, software, others, "a client is turned away: {reason}");
+        tracing::warn!(
+            code = "client-rejected",
+            client = %address,
+            client_id,
+            software,
+            suppressed,
+            "rejected client: {reason}"
+        );
     }
 }
 
@@ -157,13 +164,13 @@ fn frame_rejection(error: &FrameError) -> (&'static str, String) {
     let (FrameError::TooShort { length } | FrameError::TooLong { length, .. }) = error;
     match &length.to_be_bytes() {
         [0x16, 3, ..] => {
-            ("tls", "it speaks TLS, and this listener does not: check its port and its security.protocol".to_owned())
+            ("tls", "TLS handshake on a listener without TLS: check the client's port and security.protocol".to_owned())
         }
         b"GET " | b"HEAD" | b"POST" | b"PUT " | b"DELE" | b"OPTI" | b"PATC" | b"CONN" | b"PRI " => {
-            ("http", "it speaks HTTP, which admin.listeners serves and this port does not".to_owned())
+            ("http", "HTTP request on a Kafka listener: HTTP is served on admin.listeners".to_owned())
         }
         b"PROX" | [0x0d, 0x0a, 0x0d, 0x0a] => {
-            ("proxy", "a proxy sends the PROXY protocol, which is not served: turn it off there".to_owned())
+            ("proxy", "the PROXY protocol is not supported: disable it on the proxy".to_owned())
         }
         _ => ("frame", error.to_string()),
     }

@@ -142,10 +142,15 @@ impl Cleaner {
         self.figures.freed_bytes.fetch_add(bytes_before.saturating_sub(bytes_after), Ordering::Relaxed);
         let (name, took_ms) = (partition.topic_partition(), (timer::now() - began).as_millis());
         if is_partial {
-            let rest = "log.cleaner.dedupe.buffer.size has no room for all its keys, so the rest follows";
-            tracing::info!(partition = %name, bytes_before, bytes_after, took_ms, "a part of a log is compacted: {rest}");
+            tracing::info!(
+                partition = %name,
+                bytes_before,
+                bytes_after,
+                took_ms,
+                "compacted part of log; its keys exceed log.cleaner.dedupe.buffer.size, so another pass follows"
+            );
         } else if !stays_small(partition) {
-            tracing::info!(partition = %name, bytes_before, bytes_after, took_ms, "a log is compacted");
+            tracing::info!(partition = %name, bytes_before, bytes_after, took_ms, "compacted log");
         }
         Ok(())
     }
@@ -203,7 +208,12 @@ impl Cleaner {
         uncleanable.insert(key_of(partition), timer::now() + RETRY_AFTER);
         if !has_failed_before {
             let partition = partition.topic_partition();
-            tracing::error!(%partition, %error, "a log cannot be compacted and keeps growing; it is tried every five minutes");
+            tracing::error!(
+                code = "compaction-failed",
+                %partition,
+                %error,
+                "failed to compact log; retrying every five minutes"
+            );
         }
     }
 }

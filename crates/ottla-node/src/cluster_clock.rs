@@ -148,9 +148,7 @@ impl ClockWatch {
             self.clock.update(readings);
             let is_trusted = self.clock.is_own_trusted();
             if is_trusted && warned_at.take().is_some() {
-                tracing::info!(
-                    "the clock agrees with those of the other brokers again: retention and compaction go on"
-                );
+                tracing::info!("clock skew resolved; resumed time-based retention and compaction");
             } else if !is_trusted && warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
                 warned_at = Some(timer::now());
                 self.warn();
@@ -168,9 +166,10 @@ impl ClockWatch {
         let seconds_ahead_of_others: Vec<_> =
             times.iter().skip(1).map(|other| times[0].0.saturating_sub(other.0) / 1000).collect();
         tracing::warn!(
+            code = "clock-skew",
             ?seconds_ahead_of_others,
-            "this node's clock is far from those of other brokers, so it deletes nothing by age and compacts nothing: synchronise the \
-             clocks (`ottla cluster describe` compares them)"
+            "clock skew detected; suspended time-based retention and compaction: synchronize the clocks (`ottla cluster describe` \
+             compares them)"
         );
     }
 

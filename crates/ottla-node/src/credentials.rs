@@ -22,11 +22,14 @@ pub(crate) async fn add_initial_users(
         return Ok(());
     }
     if quorum.image().record_level() < 3 {
-        tracing::warn!("{SETTING} has no effect yet: run `ottla cluster upgrade`, and start this node again");
+        tracing::warn!(
+            code = "initial-users-ignored",
+            "ignored {SETTING}: run `ottla cluster upgrade`, then restart this node"
+        );
         return Ok(());
     }
     let answer = quorum.submit(request).await?;
-    answer.response?.iter().for_each(|user| tracing::info!(user, "added a user of {SETTING}"));
+    answer.response?.iter().for_each(|user| tracing::info!(user, "created user from {SETTING}"));
     published.reaches(answer.metadata_offset).await;
     Ok(())
 }
@@ -37,7 +40,7 @@ pub(crate) async fn remove_expired_tokens(quorum: Quorum, clock: Arc<dyn Clock>,
         let now = clock.wall();
         let is_due = quorum.image().credentials.tokens().any(|token| token.is_expired(now));
         if is_due && let Err(error) = quorum.submissions.submit(RemoveExpiredTokens { now }).await {
-            tracing::debug!(%error, "expired delegation tokens stay until the next check");
+            tracing::debug!(%error, "failed to remove expired delegation tokens; retrying at the next check");
         }
         timer::sleep(interval).await;
     }

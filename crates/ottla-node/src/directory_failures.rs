@@ -36,11 +36,16 @@ pub(crate) fn watch(directories: &LogDirectories) -> watch::Receiver<Outage> {
     for directory in directories.all() {
         let (id, path, outage, data) = (directory.id(), directory.path().to_owned(), outage.clone(), data.clone());
         directory.health().on_failure(Box::new(move |failure| {
-            tracing::error!(directory = %path.display(), %failure, "the log directory is offline");
+            tracing::error!(
+                code = "log-dir-offline",
+                directory = %path.display(),
+                %failure,
+                "log directory went offline"
+            );
             outage.send_modify(|outage| {
                 outage.offline.insert(id);
                 let cause = match data.is_subset(&outage.offline) {
-                    true => Some("it was the last in service"),
+                    true => Some("it was the last one online"),
                     false => (id == metadata).then_some("it holds the metadata log"),
                 };
                 let fatal = cause.map(|cause| {
@@ -73,11 +78,19 @@ pub(crate) fn report(
                 match submissions.submit(OfflineDirectories { broker_id, broker_epoch, offline }).await {
                     Ok(Answer { response: Ok(()), .. }) => {}
                     Ok(Answer { response: Err(error), .. }) => {
-                        return tracing::error!(%error, "the controller refuses the report that a log directory has failed");
+                        return tracing::error!(
+                            code = "log-dir-failure-not-reported",
+                            %error,
+                            "controller rejected the report of an offline log directory"
+                        );
                     }
                     Err(Error::Stopped) => return,
                     Err(error) => {
-                        tracing::warn!(%error, "the failure of a log directory is not recorded yet");
+                        tracing::warn!(
+                            code = "log-dir-failure-not-reported",
+                            %error,
+                            "failed to report an offline log directory to the controller; retrying"
+                        );
                         timer::sleep(RETRY_INTERVAL).await;
                         continue;
                     }

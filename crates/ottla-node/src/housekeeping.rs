@@ -225,14 +225,23 @@ impl Housekeeping {
                 Ok(deletion) if deletion.is_empty() => {}
                 Ok(deletion) => {
                     tracing::info!(
-                        partition = %partition.topic_partition(), segments = deletion.segment_count(), bytes = deletion.bytes(),
-                        log_start_offset = %partition.log().log_start_offset(), why = %deletion.reason(), "retention deletes"
+                        partition = %partition.topic_partition(),
+                        segments = deletion.segment_count(),
+                        bytes = deletion.bytes(),
+                        log_start_offset = partition.log().log_start_offset().0,
+                        reason = %deletion.reason(),
+                        "deleted log segments"
                     );
                     let due = now + deletion.delay;
                     self.logs.remove(Removal::Segments(deletion), due);
                 }
                 Err(error) => {
-                    tracing::error!(partition = %partition.topic_partition(), %error, "retention cannot delete segments");
+                    tracing::error!(
+                        code = "retention-failed",
+                        partition = %partition.topic_partition(),
+                        %error,
+                        "failed to delete log segments"
+                    );
                 }
             }
         }
@@ -251,7 +260,12 @@ impl Housekeeping {
                 Ok(()) | Err(ottla_replica::Error::Deleted) => {}
                 Err(error) => {
                     let partition = partition.topic_partition();
-                    tracing::error!(%partition, %error, "a recovery point is not written: the next start takes longer");
+                    tracing::error!(
+                        code = "checkpoint-write-failed",
+                        %partition,
+                        %error,
+                        "failed to advance the recovery point; the next startup may take longer"
+                    );
                 }
             }
         }
@@ -332,7 +346,11 @@ impl Round {
                 let Housekeeping { logs, clock, .. } = &*self.housekeeping;
                 logs.directory().health().report_full_disk(error, clock.wall());
             }
-            Err(error) => tracing::error!(%error, "a checkpoint is not written: the next start recovers more"),
+            Err(error) => tracing::error!(
+                code = "checkpoint-write-failed",
+                %error,
+                "failed to write checkpoint; the next startup may take longer"
+            ),
         }
         written.is_ok()
     }

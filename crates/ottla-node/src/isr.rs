@@ -66,7 +66,7 @@ impl Proposer {
         let results = match self.quorum.submissions.submit(request).await {
             Ok(answer) => answer.response,
             Err(error) => {
-                tracing::debug!(%error, "changes of in-sync replicas have to wait for the controller");
+                tracing::debug!(%error, "failed to submit ISR changes to the controller; retrying");
                 Ok(Vec::new())
             }
         };
@@ -76,10 +76,10 @@ impl Proposer {
             let name = partition.topic_partition();
             if let Some(Ok(())) = result {
                 let isr: Vec<_> = change.isr.iter().map(|(broker_id, _)| broker_id.0).collect();
-                tracing::info!(partition = %name, ?isr, "the in-sync replicas have changed");
+                tracing::info!(partition = %name, ?isr, "updated ISR");
             } else {
                 // The metadata has changed meanwhile, and the next proposal is based on that.
-                tracing::debug!(partition = %name, ?result, "a change of in-sync replicas was not accepted");
+                tracing::debug!(partition = %name, ?result, "controller rejected ISR change");
                 partition.on_isr_change_failed(change);
             }
         }

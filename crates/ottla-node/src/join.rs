@@ -43,11 +43,11 @@ pub(crate) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow
             Err(error @ Error::DuplicateBroker { .. })
                 if refused_at.get_or_insert_with(timer::now).elapsed() < PREDECESSOR_MAX =>
             {
-                tracing::info!(%error, "this node waits for the previous registration of its id to expire");
+                tracing::info!(%error, "waiting for the previous broker registration to expire");
                 timer::sleep(RETRY_INTERVAL).await;
             }
             Err(error @ Error::LevelTooLow { .. }) => {
-                tracing::info!(%error, "this broker waits for the upgrade of the cluster");
+                tracing::info!(%error, "waiting for the cluster to be upgraded");
                 let mut images = quorum.images();
                 images.wait_for(|image| image.metadata_level() >= LEVEL_OF_SEVERAL).await?;
             }
@@ -64,8 +64,8 @@ async fn with_reminders<T>(step: impl Future<Output = T>, purpose: &str) -> T {
         match timer::timeout(patience, step.as_mut()).await {
             Ok(outcome) => return outcome,
             Err(_) => tracing::info!(
-                "this node waits for the active controller {purpose}: a majority of the voters must run, and `ottla quorum describe` \
-                 at another node shows them"
+                "waiting for the active controller {purpose}: a majority of the voters must be running (see `ottla quorum describe` on \
+                 another node)"
             ),
         }
         patience = REMINDER_INTERVAL;
@@ -140,7 +140,8 @@ pub(crate) async fn settle(replicas: &Replicas, image: &Image) {
     let settled = join_all(led.map(|partition| partition.wait_for_high_watermark(partition.log().log_end_offset())));
     if timer::timeout(SETTLE_MAX, settled).await.is_err() {
         tracing::warn!(
-            "the disk is slow: consumers see the last records from before the stop only once they are on disk"
+            code = "slow-disk",
+            "timed out flushing recovered logs; consumers see the last records from before the restart once they are on disk"
         );
     }
 }

@@ -101,7 +101,7 @@ pub(crate) async fn bind_host(
     match failure {
         Some(error) if listening.is_empty() => return Err(error.into()),
         Some(ListenError { address, source, .. }) => {
-            tracing::debug!(%address, error = %source, "this address is left out");
+            tracing::debug!(%address, error = %source, "skipped an address that cannot be bound");
         }
         None => {}
     }

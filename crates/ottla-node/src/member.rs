@@ -31,8 +31,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const SUPERSEDED: &str =
     "another process with this node.id has joined the cluster, and this one must stop: give one of them another id";
 
-const UNREGISTERED: &str = "the cluster has no registration of this process, after `ottla quorum recover` or `ottla broker \
-                            unregister`: start the node again, and it joins with its records";
+const UNREGISTERED: &str = "this broker is no longer registered, after `ottla quorum recover` or `ottla broker unregister`: restart it, \
+     and it rejoins with its data";
 
 /// The membership of this run of the broker.
 #[derive(Debug)]
@@ -77,12 +77,17 @@ impl Member {
                     }
                     Some(RegistrationState::Fenced) => {
                         tracing::warn!(
-                            "the controllers have not heard from this node for a while, and others lead its partitions: it rejoins the cluster"
+                            code = "broker-fenced",
+                            "this broker was fenced after missing heartbeats; rejoining the cluster"
                         );
                         match join::unfence(&quorum, &published, &publisher, registered).await {
                             Ok(()) => unfenced_at = timer::now(),
                             Err(error) => {
-                                tracing::warn!(%error, "rejoining the cluster has failed, and is tried again");
+                                tracing::warn!(
+                                    code = "rejoin-failed",
+                                    %error,
+                                    "failed to rejoin the cluster; retrying"
+                                );
                                 timer::sleep(RETRY_INTERVAL).await;
                             }
                         }
@@ -146,9 +151,7 @@ impl Member {
             () = self.answers_end() => false,
         };
         if !is_left {
-            tracing::info!(
-                "no other broker has taken over everything: some partitions may have no leader for a moment"
-            );
+            tracing::info!("controlled shutdown did not complete; some partitions may briefly have no leader");
         }
     }
 

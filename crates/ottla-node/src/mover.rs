@@ -98,7 +98,12 @@ impl Mover {
         let request = AssignDirectories { broker_id: self.broker_id, broker_epoch: self.broker_epoch, replicas };
         let assigned = self.quorum.submit(request).await;
         if !matches!(assigned, Ok(Answer { response: Ok(()), .. })) {
-            tracing::warn!(partition = %name, ?assigned, "the metadata names the old log directory until the next start");
+            tracing::warn!(
+                code = "log-dir-assignment-failed",
+                partition = %name,
+                outcome = ?assigned,
+                "failed to report the new log directory of a replica to the controller"
+            );
         }
     }
 }
@@ -107,7 +112,12 @@ impl Mover {
 fn give_up(partition: &Partition, error: &anyhow::Error) {
     if !matches!(error.downcast_ref(), Some(Error::Deleted)) {
         let (partition, error) = (partition.topic_partition(), format!("{error:#}"));
-        tracing::error!(%partition, error, "the move to another log directory is given up");
+        tracing::error!(
+            code = "replica-move-failed",
+            %partition,
+            error,
+            "aborted moving replica to another log directory"
+        );
     }
     partition.cancel_move();
 }

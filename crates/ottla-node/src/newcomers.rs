@@ -46,9 +46,13 @@ pub(crate) async fn upgrade_for_first_broker(quorum: Quorum, node: LocalNode) {
     let levels = [(METADATA_FEATURE.to_owned(), METADATA_LEVELS.max)].into();
     match quorum.submit(UpdateFeatures { levels, validate_only: false }).await.map(|answer| answer.response) {
         Ok(Ok(())) => {
-            tracing::info!("a broker is joining: upgraded the metadata to that of a cluster of several nodes")
+            tracing::info!("upgraded the single-node metadata so that another broker can join")
         }
-        outcome => tracing::warn!(?outcome, "a broker cannot join this single node: run `ottla cluster upgrade`"),
+        outcome => tracing::warn!(
+            code = "upgrade-required",
+            ?outcome,
+            "another broker cannot join this single node: run `ottla cluster upgrade`"
+        ),
     }
 }
 

@@ -143,7 +143,7 @@ impl Node {
     /// Stops the node in order. Afterwards every acknowledged record is on disk and the next start has nothing to recover. If the future
     /// is dropped before that, the node ends as in a crash.
     pub async fn stop(self) {
-        tracing::info!("stopping");
+        tracing::info!("shutting down");
         let _guard = AbortGuard(Some(self.scope.clone()));
         if let Some(member) = &self.member {
             member.leave().await;
@@ -154,7 +154,10 @@ impl Node {
         let (workers, coordinators) = (&*self.workers, self.coordinators);
         let resigning = offload(workers, Lane::Groups, move || coordinators.resign());
         if timer::timeout(DRAIN_MAX, resigning).await.is_err() {
-            tracing::warn!("consumer groups wait for a disk that hangs: their members are disconnected");
+            tracing::warn!(
+                code = "slow-disk",
+                "timed out unloading the coordinators because the disk is unresponsive; disconnecting group members"
+            );
         }
         self.connections.stop(DRAIN_MAX).await;
         if let Some(audit_log) = &self.audit_log {
@@ -168,7 +171,10 @@ impl Node {
         let closed = join_all(self.housekeeping.into_iter().map(close)).await;
         let mut is_clean = timer::timeout(FINISH_MAX, self.quorum.stop()).await.is_ok();
         if !is_clean {
-            tracing::error!("stopped, but the metadata log was not closed: its disk hangs");
+            tracing::error!(
+                code = "unclean-shutdown",
+                "timed out closing the metadata log because its disk is unresponsive"
+            );
         }
         let mark = CleanShutdown { broker_epoch: self.broker_epoch };
         for (directory, closed) in closed {
@@ -182,11 +188,16 @@ impl Node {
             if let Err(error) = marked {
                 is_clean = false;
                 let (directory, error) = (directory.path().display(), format!("{error:#}"));
-                tracing::error!(%directory, error, "stopped, but the next start has to recover");
+                tracing::error!(
+                    code = "unclean-shutdown",
+                    %directory,
+                    error,
+                    "failed to close log directory; the next startup will recover its logs"
+                );
             }
         }
         if is_clean {
-            tracing::info!("stopped, with everything on disk");
+            tracing::info!("shut down cleanly");
         }
     }
 
@@ -205,7 +216,7 @@ async fn run_within(
     work: impl FnOnce() -> anyhow::Result<()> + Send + 'static,
 ) -> anyhow::Result<()> {
     let done = timer::timeout(time_max, offload(workers, Lane::Background, work)).await;
-    done.unwrap_or_else(|_| Err(anyhow!("the disk hangs")))
+    done.unwrap_or_else(|_| Err(anyhow!("the disk is unresponsive")))
 }
 
 /// Aborts a node's tasks when it is dropped, so that a start or a stop that does not finish leaves none behind.

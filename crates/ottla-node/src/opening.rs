@@ -48,7 +48,11 @@ impl Opening {
         self.logs.resolve_duplicates(name, topic_id, assigned)?;
         let logs = match self.logs.place(name, topic_id, assigned) {
             Err(error @ PlaceError::NotInLogDirs(_)) if others_have_it => {
-                tracing::warn!(partition = %name, "the log directory of this replica is gone: it is copied anew from another node");
+                tracing::warn!(
+                    code = "log-dir-missing",
+                    partition = %name,
+                    "log directory of replica is missing; re-replicating from another broker"
+                );
                 self.logs.place_anew().ok_or(error)?
             }
             placed => placed?,
@@ -65,8 +69,9 @@ impl Opening {
             self.misplaced.lock().push((topic_id, name.partition, directory.id()));
         } else if directory.id() != assigned {
             tracing::info!(
-                partition = %name, directory = %directory.path().display(),
-                "the log was moved from another log directory, and is taken over"
+                partition = %name,
+                directory = %directory.path().display(),
+                "found log in a different log directory than assigned; using it"
             );
         }
         let high_watermark = logs.checkpoints().get(Checkpoint::HighWatermark, name);
@@ -84,7 +89,12 @@ impl Opening {
             match self.logs.move_to_delete(name, *topic_id) {
                 Ok(Some((logs, folder))) => moved_folders.push((logs, folder, *delay)),
                 Ok(None) => {}
-                Err(error) => tracing::error!(partition = %name, %error, "a deleted partition keeps its folder"),
+                Err(error) => tracing::error!(
+                    code = "delete-failed",
+                    partition = %name,
+                    %error,
+                    "failed to rename the directory of a deleted partition"
+                ),
             }
         }
         for logs in self.logs.all() {
@@ -92,7 +102,11 @@ impl Opening {
             if moved_folders.iter().any(|(of, ..)| is_here(of))
                 && let Err(error) = logs.directory().sync_names()
             {
-                tracing::error!(%error, "deleted partitions stay on disk until the next start");
+                tracing::error!(
+                    code = "delete-failed",
+                    %error,
+                    "failed to sync log directory; deleted partitions stay on disk until the next startup"
+                );
                 moved_folders.retain(|(of, ..)| !is_here(of));
             }
         }
@@ -106,7 +120,12 @@ impl Opening {
         // The settings were checked when they were set. An error means that a newer version has set one that this version does not know.
         let (resolved, errors) = TopicSettings::of_existing(&self.settings.layers(), &topic.configs);
         for error in errors {
-            tracing::error!(topic = %topic.name, %error, "a setting of the topic is not understood: the broker's is used");
+            tracing::error!(
+                code = "topic-config-invalid",
+                topic = %topic.name,
+                %error,
+                "ignored invalid topic config; using the broker default"
+            );
         }
         partition_config(&resolved, &self.settings.get())
     }
@@ -130,18 +149,43 @@ fn report(name: &TopicPartition, recovered: &RecoveryReport, others_have_it: boo
         let kept_in = cut.kept_in.as_ref().map(|path| tracing::field::display(path.display()));
         // The recovery point is written only now and then, so it cannot be known if the end was durable.
         match cut.suspect {
-            false => tracing::warn!(partition = %name, at = %cut.at, bytes = cut.bytes, kept_in,
-                "the log's damaged or half-written end was cut off after an unclean stop"),
-            true => tracing::warn!(partition = %name, at = %cut.at, bytes = cut.bytes, kept_in,
-                "a damaged batch and whole ones behind it were cut off after an unclean stop: acknowledged records can be among them"),
+            false => tracing::warn!(
+                code = "log-truncated",
+                partition = %name,
+                offset = cut.at.0,
+                bytes = cut.bytes,
+                kept_in,
+                "truncated a corrupt or incomplete batch at the end of the log after an unclean shutdown"
+            ),
+            true => tracing::warn!(
+                code = "log-truncated-mid-segment",
+                partition = %name,
+                offset = cut.at.0,
+                bytes = cut.bytes,
+                kept_in,
+                "truncated a corrupt batch and valid batches after it following an unclean shutdown; acknowledged records may be among \
+                 them"
+            ),
         }
     }
-    let outcome = |alone| if others_have_it { "they are copied anew from another node" } else { alone };
+    let outcome = |alone| if others_have_it { "re-replicating them from another broker" } else { alone };
     for gone in &recovered.missing {
-        tracing::error!(partition = %name, from = %gone.start, to = %gone.end,
-            "the files of durable records are gone: {}", outcome("the partition goes on without them"));
+        tracing::error!(
+            code = "segments-missing",
+            partition = %name,
+            from = gone.start.0,
+            to = gone.end.0,
+            "segments with flushed records are missing; {}",
+            outcome("continuing without them")
+        );
     }
     if let Some(at) = recovered.rot {
-        tracing::error!(partition = %name, %at, "durable records cannot be read any more: {}", outcome("the partition takes no more"));
+        tracing::error!(
+            code = "log-corrupt",
+            partition = %name,
+            offset = at.0,
+            "flushed records are corrupt; {}",
+            outcome("rejecting writes to the partition")
+        );
     }
 }

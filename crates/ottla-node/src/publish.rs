@@ -232,7 +232,11 @@ impl Publisher {
             self.opening.remove(&removed);
         } else if !removed.is_empty() {
             let partitions = removed.len();
-            tracing::warn!(partitions, "the recovered metadata does not have these partitions: their files are kept");
+            tracing::warn!(
+                code = "stray-partition",
+                partitions,
+                "recovered metadata does not contain some local partitions; kept their files"
+            );
         }
     }
 
@@ -304,13 +308,23 @@ impl Publisher {
                     opened.push((assigned, replica, is_new));
                 }
                 Err(error) if error.is::<PlaceError>() => {
-                    tracing::error!(partition = %name, %error, "the partition is offline in this run");
+                    tracing::error!(
+                        code = "partition-offline",
+                        partition = %name,
+                        %error,
+                        "replica is offline until this broker is restarted"
+                    );
                 }
                 Err(error) => {
                     let is_new = self.unopened.lock().insert(name.clone(), topic.topic_id) != Some(topic.topic_id);
                     // A full disk has a warning of its own, which counts for all partitions.
                     if is_new && no_space(&error).is_none() {
-                        tracing::error!(partition = %name, error = format!("{error:#}"), "the partition is not served");
+                        tracing::error!(
+                            code = "partition-open-failed",
+                            partition = %name,
+                            error = format!("{error:#}"),
+                            "failed to open partition"
+                        );
                     }
                 }
             }
@@ -364,18 +378,19 @@ fn needed_report(replica: &Partition, partition: &PartitionImage) -> Option<Repl
 async fn report_replicas(quorum: Quorum, request: ReportReplicas) {
     // A refusal means that the broker has been fenced: it reports everything when it comes back.
     let reported = quorum.submit(request).await;
-    tracing::debug!(?reported, "told the state of replicas without a leader");
+    tracing::debug!(outcome = ?reported, "reported replicas of leaderless partitions to the controller");
 }
 
 /// Tells the controller in which log directories replicas are.
 async fn assign_directories(quorum: Quorum, request: AssignDirectories) {
     let partitions = request.replicas.len();
-    tracing::info!(
-        partitions,
-        "new logs are in another directory than planned, as the disk of that one is full or gone"
-    );
+    tracing::info!(partitions, "created logs in a different log directory because the assigned one is full or missing");
     let assigned = quorum.submit(request).await;
     if !matches!(assigned, Ok(Answer { response: Ok(()), .. })) {
-        tracing::warn!(?assigned, "the metadata names the wrong log directory for new partitions until the next start");
+        tracing::warn!(
+            code = "log-dir-assignment-failed",
+            outcome = ?assigned,
+            "failed to report the log directories of new replicas to the controller"
+        );
     }
 }

@@ -153,8 +153,9 @@ impl Quorum {
             && controller.voters() == [own].into()
         {
             tracing::warn!(
-                "the settings name other controllers, but this node has been a cluster of its own: to let them in, run `ottla cluster \
-                 upgrade`, and then `ottla quorum add` for each"
+                code = "upgrade-required",
+                "other controllers are configured, but this node was bootstrapped as a single-node cluster: run `ottla cluster \
+                 upgrade`, then `ottla quorum add` for each of them"
             );
         }
         Ok(quorum)
@@ -239,7 +240,7 @@ impl Quorum {
         while start_counter.changed().await.is_ok() {
             let start_counter = *start_counter.borrow_and_update();
             let told = self.submit(RaiseStartCounter { node_id, incarnation, start_counter }).await;
-            tracing::debug!(?told, start_counter, "the start counter has risen");
+            tracing::debug!(outcome = ?told, start_counter, "reported the start counter to the controller");
         }
     }
 
@@ -342,12 +343,16 @@ impl Quorum {
         loop {
             match self.submissions.submit(request.clone()).await {
                 Err(Error::NotActive { .. } | Error::TimedOut { .. }) if !self.is_sole_voter() => {
-                    tracing::info!("this node waits until a majority of the controllers has elected an active one");
+                    tracing::info!("waiting for the quorum to elect an active controller");
                     timer::sleep(REPEAT_PAUSE).await;
                 }
                 // If it is this node that stops, nobody waits for the outcome.
                 Err(error @ (Error::DiskFull | Error::Stopped)) if !self.is_sole_voter() => {
-                    tracing::warn!(%error, "this node waits for another active controller");
+                    tracing::warn!(
+                        code = "controller-unavailable",
+                        %error,
+                        "active controller cannot accept the request; waiting for another one to be elected"
+                    );
                     timer::sleep(RETRY_INTERVAL).await;
                 }
                 outcome => return outcome,

@@ -64,9 +64,13 @@ impl ReplicaWatch {
             let request = ResignReplicas { broker_id: self.broker_id, broker_epoch: self.broker_epoch, replicas };
             match self.quorum.submissions.submit(request).await {
                 Ok(Answer { response: Ok(partitions @ 1..), .. }) => {
-                    tracing::warn!(partitions, "other nodes go on without replicas that this one cannot write or read");
+                    tracing::warn!(
+                        code = "replica-left-isr",
+                        partitions,
+                        "removed failed replicas of this broker from the ISR"
+                    );
                 }
-                outcome => tracing::debug!(?outcome, "no replica has resigned"),
+                outcome => tracing::debug!(?outcome, "removed no failed replica from the ISR"),
             }
         }
     }

@@ -99,7 +99,11 @@ impl RoomWatch {
             self.regained.send_modify(|count| *count += 1);
             if is_told {
                 let free = logs.directory().health().room().space.map(|space| mebibytes(space.free));
-                tracing::info!(directory = %logs.directory().path().display(), free, "the disk has room again");
+                tracing::info!(
+                    directory = %logs.directory().path().display(),
+                    free,
+                    "disk space is available again; accepting writes"
+                );
             }
         }
     }
@@ -111,9 +115,14 @@ impl RoomWatch {
         let topics = mebibytes(sizes.iter().map(|(bytes, _)| bytes).sum());
         let cause = full.cause.as_ref().map(tracing::field::display);
         tracing::warn!(
-            directory = %logs.directory().path().display(), free = mebibytes(free),
-            min_free = mebibytes(logs.directory().health().room().kept_free()), topics, largest = (!largest.is_empty()).then(|| largest.join(", ")), error = cause,
-            "the disk is full: writes are refused until there is room"
+            code = "disk-full",
+            directory = %logs.directory().path().display(),
+            free = mebibytes(free),
+            min_free = mebibytes(logs.directory().health().room().kept_free()),
+            topics,
+            largest = (!largest.is_empty()).then(|| largest.join(", ")),
+            error = cause,
+            "disk is full; rejecting writes until space is freed"
         );
     }
 }

@@ -114,7 +114,9 @@ impl Security {
             images: OnceLock::new(),
         };
         security.settings.client_listeners().try_for_each(|own| security.policy(&own.listener).map(drop))?;
-        security_warnings(&security.settings, &layers).iter().for_each(|line| tracing::warn!("{line}"));
+        for line in security_warnings(&security.settings, &layers) {
+            tracing::warn!(code = "insecure-config", "{line}");
+        }
         Ok(Arc::new(security))
     }
 
@@ -145,7 +147,7 @@ impl Security {
     pub(crate) fn to_brokers(&self) -> anyhow::Result<Arc<dyn Transport>> {
         match self.settings.inter_broker_listener() {
             Some(own) => self.transport(&own.listener),
-            None => Ok(Arc::new(NoWay("this node is no broker".to_owned()))),
+            None => Ok(Arc::new(NoWay("this node is not a broker".to_owned()))),
         }
     }
 
@@ -208,8 +210,9 @@ impl Security {
                 None => "sasl.jaas.config".to_owned(),
             };
             tracing::warn!(
-                "nobody can log in at listener {listener}, because its mechanisms have no users: list them in {in_jaas}, or set \
-                 sasl.scram.initial.users"
+                code = "sasl-no-users",
+                "no client can authenticate on listener {listener} because its SASL mechanisms have no users: list them in {in_jaas}, \
+                 or set sasl.scram.initial.users"
             );
         }
     }
@@ -242,9 +245,10 @@ impl Security {
                         _ => format!("expires within {days} days"),
                     };
                     tracing::warn!(
+                        code = "certificate-expiring",
                         listener,
                         subject,
-                        "a certificate in the {store} {state}: replace it, which needs no restart"
+                        "a certificate in the {store} {state}: replace it (no restart is needed)"
                     );
                 }
                 near.push(found);

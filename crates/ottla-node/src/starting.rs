@@ -117,7 +117,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
         failure = quorum.failed() => return Err(failure),
         joined = join => joined?,
     };
-    starting.live_settings.overridden().iter().for_each(|line| tracing::warn!("{line}"));
+    starting.live_settings.overridden().iter().for_each(|line| tracing::warn!(code = "config-overridden", "{line}"));
     warn_about_acls(&starting.settings, &quorum.image());
     // The metadata may have other settings for the listeners than the start had.
     starting.security.on_joined(quorum.images()).await;
@@ -229,8 +229,9 @@ impl Starting<'_> {
         let listening = match listening {
             Err(error) if settings.is_sole_voter() => {
                 tracing::warn!(
+                    code = "controller-listener-unavailable",
                     error = format!("{error:#}"),
-                    "the listener for controllers is not open, so no other node can join this one"
+                    "failed to open the controller listener; no other node can join this one"
                 );
                 return Quorum::alone(options, seams).await;
             }
@@ -263,7 +264,7 @@ impl Starting<'_> {
         room: &RoomWatch,
         listening: &[Bound],
     ) -> anyhow::Result<Joined> {
-        let cluster_id = quorum.image().cluster_id.context("the quorum has founded its cluster")?.to_string();
+        let cluster_id = quorum.image().cluster_id.context("the quorum has bootstrapped its cluster")?.to_string();
         self.directories.adopt_cluster(&cluster_id)?;
         let (regained, workers) = (room.regained(), self.environment.workers.clone());
         if !self.settings.node.process_roles.broker {
@@ -554,10 +555,14 @@ fn warn_about_acls(BrokerSettings { authorization, .. }: &BrokerSettings, image:
     let is_closed = authorization.super_users().next().is_none() && !authorization.allow_everyone_if_no_acl_found;
     match (authorization.has_authorizer(), image.acls.is_empty()) {
         (false, false) => tracing::warn!(
-            "the cluster has ACLs, but this node lets every client do everything: set authorizer.class.name"
+            code = "acls-not-enforced",
+            "the cluster has ACLs, but this node has no authorizer and allows all requests: set authorizer.class.name"
         ),
         (true, true) if is_closed => {
-            tracing::warn!("no client may do anything, not even create an ACL: set super.users")
+            tracing::warn!(
+                code = "no-super-users",
+                "the authorizer denies all requests because there are no ACLs and no super users: set super.users"
+            )
         }
         _ => {}
     }
@@ -565,7 +570,7 @@ fn warn_about_acls(BrokerSettings { authorization, .. }: &BrokerSettings, image:
 
 fn greeting(addresses: &[SocketAddr]) -> String {
     if addresses.is_empty() {
-        return "the controller is up; it serves no clients".to_owned();
+        return "started controller; this node has no broker role".to_owned();
     }
     let addresses: Vec<_> = addresses.iter().map(ToString::to_string).collect();
     format!("listening on {}", addresses.join(" and "))

@@ -100,7 +100,7 @@ pub(crate) struct PartitionProgress {
 
 /// The cause for which a message cannot be read.
 #[derive(Debug, thiserror::Error)]
-#[error("a message of another node cannot be read: {0}")]
+#[error("malformed message from another node: {0}")]
 pub(crate) struct Malformed(pub(crate) String);
 
 impl Malformed {
@@ -229,7 +229,7 @@ pub(crate) fn encode_piece(piece: Option<&UpdatePiece>) -> Vec<u8> {
 pub(crate) fn decode_piece(mut body: Bytes) -> Result<Option<UpdatePiece>, Malformed> {
     let length = body.try_get_u32().map_err(Malformed::new)? as usize;
     if length > body.len() {
-        return Err(Malformed("it ends early".to_owned()));
+        return Err(Malformed("unexpected end of data".to_owned()));
     }
     let head: Option<(Update, u64)> = from_json(&body.split_to(length))?;
     Ok(head.map(|(update, begin)| UpdatePiece { update, begin, bytes: body }))

@@ -105,10 +105,10 @@ impl PeerService {
     /// Decides if the caller may talk to this node. The connection is usable once the caller has the reply.
     fn greet(&self, connection: &ConnectionInfo, header: Header, body: &Bytes) -> ServiceOutcome {
         if !connection.session.begin(HandshakeReceived) {
-            return refuse(connection, "it greets a second time");
+            return refuse(connection, "repeated handshake");
         }
         if body.len() > GREETING_BYTES_MAX {
-            return refuse(connection, format!("its greeting has {} bytes", body.len()));
+            return refuse(connection, format!("oversized handshake of {} bytes", body.len()));
         }
         let handshake_request: HandshakeRequest = match from_json(body) {
             Ok(handshake_request) => handshake_request,
@@ -151,7 +151,7 @@ impl PeerService {
     ) -> ServiceOutcome {
         let is_voter = connection.session.get().is_some_and(|session: &Session| session.purpose.is_between_voters());
         let Some(controller) = self.node.controller().filter(|_| is_voter).cloned() else {
-            return refuse(connection, "it calls a voter without a handshake for that");
+            return refuse(connection, "quorum request without a matching handshake");
         };
         let (target, call) = match decode_call(body) {
             Ok(decoded) => decoded,
@@ -178,7 +178,7 @@ impl PeerService {
     ) -> ServiceOutcome {
         let has_handshake = connection.session.get::<Session>().is_some();
         let Some(controller) = self.node.controller().filter(|_| has_handshake).cloned() else {
-            return refuse(connection, "it submits a request without a handshake, or to a node that is no controller");
+            return refuse(connection, "controller request without a handshake, or to a node that is not a controller");
         };
         let request: Q = match from_json(body) {
             Ok(request) => request,
@@ -194,16 +194,13 @@ impl PeerService {
     /// Notes the progress of a follower of this node's partitions.
     fn answer_follower(&self, connection: &ConnectionInfo, header: Header, body: Bytes) -> ServiceOutcome {
         let Some(follower) = session(connection, Purpose::ReplicaProgress) else {
-            return refuse(connection, "it reports the progress of a replica without a handshake for that");
+            return refuse(connection, "replica progress report without a matching handshake");
         };
         match decode_progress(body) {
             Ok((broker_epoch, proof, progress)) => {
                 let (node, caller) = (&self.node, follower.caller);
                 if !is_follower(&node.image(), caller, broker_epoch, &proof) {
-                    return refuse(
-                        connection,
-                        "it reports the progress of a replica, and cannot prove to be a follower",
-                    );
+                    return refuse(connection, "replica progress report without a follower's credentials");
                 }
                 connection.session.mark_as_broker();
                 let high_watermarks = encode_high_watermarks(&node.on_progress((caller, broker_epoch), &progress));
@@ -219,7 +216,7 @@ impl PeerService {
         let Some(controller) = self.node.controller().filter(|_| has_handshake).cloned() else {
             return refuse(
                 connection,
-                "it asks for metadata without a handshake for that, or a node without a controller",
+                "metadata fetch without a matching handshake, or from a node that is not a controller",
             );
         };
         let request: FeedRequest = match from_json(body) {
@@ -241,7 +238,7 @@ impl PeerService {
         let Some(controller) = self.node.controller().filter(|_| has_handshake).cloned() else {
             return refuse(
                 connection,
-                "it sends a heartbeat without a handshake for that, or to a node without a controller",
+                "broker heartbeat without a matching handshake, or to a node that is not a controller",
             );
         };
         let heartbeat: Heartbeat = match from_json(body) {
@@ -263,7 +260,7 @@ fn session(connection: &ConnectionInfo, purpose: Purpose) -> Option<&Session> {
 /// The refusal of a node that has reached a listener for clients with messages for a controller.
 fn misplaced(called: &HandshakeParty) -> HandshakeRejection {
     let sentence = format!(
-        "the address of node {} is that of a listener for clients: name its listener for controllers in controller.quorum.voters or \
+        "the address of node {} is a client listener: use its controller listener in controller.quorum.voters or \
          controller.quorum.bootstrap.servers",
         called.identity.node_id
     );
@@ -276,7 +273,7 @@ fn unauthorized(connection: &ConnectionInfo, frame: Bytes) -> ServiceOutcome {
         Some((Header { key: GREETING, correlation_id, .. }, _)) if connection.session.begin(HandshakeReceived) => {
             let principal = connection.session.principal();
             let reason = format!(
-                "this node is {principal} there, and lacks the right CLUSTER_ACTION: add it to super.users on all nodes"
+                "this node authenticates as {principal}, which is not authorized for CLUSTER_ACTION: add it to super.users on all nodes"
             );
             ServiceOutcome::Done(reply_frame(correlation_id, &to_json(&HandshakeResponse::Refused { reason })).into())
         }
@@ -288,7 +285,7 @@ fn unauthorized(connection: &ConnectionInfo, frame: Bytes) -> ServiceOutcome {
 /// there are no such messages.
 fn unsupported(connection: &ConnectionInfo, header: Header, reason: impl Display) -> ServiceOutcome {
     let Some(Session { caller, .. }) = connection.session.get::<Session>() else { return refuse(connection, reason) };
-    tracing::debug!(node = %caller, %reason, "unsupported message from another node");
+    tracing::debug!(node = %caller, %reason, "received an unsupported request from another node");
     ServiceOutcome::Done(reply_frame(header.correlation_id, &to_json(&Decided::<()>::Unsupported)).into())
 }
 
@@ -307,12 +304,12 @@ impl Service for PeerService {
         match split_frame(bytes) {
             Some((header @ Header { key: GREETING, .. }, body)) => self.greet(connection, header, &body),
             Some((header @ Header { version, .. }, _)) if !VERSIONS.contains(&version) => {
-                unsupported(connection, header, format!("its message has the unknown version {version}"))
+                unsupported(connection, header, format!("inter-node request with unknown version {version}"))
             }
             Some((header, _)) if self.is_beside_clients && header.key != REPLICA_PROGRESS => unsupported(
                 connection,
                 header,
-                format!("its message has the key {}, which is not for brokers", header.key),
+                format!("inter-node request with key {}, which brokers do not handle", header.key),
             ),
             Some((header @ Header { key: QUORUM_CALL, .. }, body)) => {
                 self.answer_voter(connection, header, body, memory)
@@ -330,9 +327,9 @@ impl Service for PeerService {
                 self.answer_follower(connection, header, body)
             }
             Some((header, _)) => {
-                unsupported(connection, header, format!("its message has the unknown key {}", header.key))
+                unsupported(connection, header, format!("inter-node request with unknown key {}", header.key))
             }
-            None => refuse(connection, "its message is too short"),
+            None => refuse(connection, "truncated inter-node request"),
         }
     }
 }

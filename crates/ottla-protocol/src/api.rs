@@ -368,14 +368,14 @@ fn decode_request<M: Message + Decodable>(api: ApiKey, version: i16, mut body: B
         body = intended_node::from_wire(body).ok_or_else(|| Malformed::Body {
             api,
             version,
-            reason: "it ends early".to_owned(),
+            reason: "unexpected end of data".to_owned(),
         })?;
     }
     let allowance = if api.carries_records() { PRODUCE_OVERHEAD_MAX } else { usize::MAX };
     let mut body = Metered::new(body, allowance);
     let decoded = decode_message(api, version, &mut body);
     if body.is_spent() {
-        let reason = format!("more than {PRODUCE_OVERHEAD_MAX} bytes that are no record data");
+        let reason = format!("more than {PRODUCE_OVERHEAD_MAX} bytes besides record data");
         return Err(Malformed::Body { api, version, reason });
     }
     decoded

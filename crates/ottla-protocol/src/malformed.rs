@@ -17,7 +17,7 @@ pub enum Malformed {
         version: i16,
     },
     /// The header ends too early, or its client id is not valid UTF-8.
-    #[error("the header is cut off or holds no legal client id")]
+    #[error("the header is truncated or has an invalid client id")]
     Header,
     /// The body does not follow its schema: too short, a negative length, a string that is not UTF-8.
     #[error("{api:?} version {version}: {reason}")]

@@ -40,13 +40,13 @@ pub enum TransactionResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum InvalidControlRecord {
     /// Key or value is missing, or shorter than its version demands.
-    #[error("control record is cut")]
+    #[error("control record is truncated")]
     Truncated,
     /// The version is negative.
     #[error("control record has version {0}")]
     Version(i16),
     /// The record is not an end-transaction marker.
-    #[error("control record is no end-transaction marker: {0:?}")]
+    #[error("control record is not an end-transaction marker: {0:?}")]
     NoMarker(ControlRecordType),
 }
 

@@ -19,7 +19,7 @@ const MAGIC: i8 = 2;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Malformed {
     /// The bytes end before the batch does.
-    #[error("batch is cut: {have} bytes of at least {needed}")]
+    #[error("batch is truncated: {have} bytes of at least {needed}")]
     Truncated {
         /// The number of bytes from the batch's start.
         have: usize,

@@ -10,7 +10,7 @@ use crate::leader::NotEnoughReplicas;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// This node does not lead the partition, or no longer in the leader epoch of the request.
-    #[error("this node does not lead the partition")]
+    #[error("this broker is not the leader of the partition")]
     NotLeader,
     /// The partition is deleted, or about to be.
     #[error("the partition is deleted")]
@@ -46,7 +46,7 @@ pub enum Error {
     WouldBlock,
     /// The batch belongs to a transaction that no coordinator has begun in this partition. Nothing was appended: no coordinator would ever
     /// end the transaction, and the last stable offset could not move past it.
-    #[error("producer {producer_id} has no transaction that the batch could belong to")]
+    #[error("producer {producer_id} has no ongoing transaction for this batch")]
     NoTransaction {
         /// The producer of the batch.
         producer_id: ProducerId,
@@ -65,7 +65,7 @@ pub enum Error {
         end: Offset,
     },
     /// This leader is new, and consumers may have seen offsets above its high watermark from its predecessor.
-    #[error("the high watermark {high_watermark} has not come to the start of the leader's epoch, {epoch_start}")]
+    #[error("the high watermark {high_watermark} has not reached the start offset of the leader epoch, {epoch_start}")]
     OffsetNotAvailable {
         /// The high watermark that this leader knows.
         high_watermark: Offset,

@@ -58,7 +58,12 @@ impl Partition {
         if state.leader_epoch() < leader_epoch
             && let Some(from) = state.log.give_up_damaged()
         {
-            tracing::warn!(partition = %self.topic_partition(), %from, "a damaged replica is copied anew from another node");
+            tracing::warn!(
+                code = "replica-repair",
+                partition = %self.topic_partition(),
+                offset = from.0,
+                "discarded corrupt records; re-replicating them from the leader"
+            );
         }
     }
 
@@ -86,10 +91,22 @@ impl Partition {
         if !self.has_reported_damage.swap(true, Ordering::Relaxed) {
             match has_others {
                 true => {
-                    tracing::error!(%partition, %from, %error, "records are damaged: another in-sync replica has to take over")
+                    tracing::error!(
+                        code = "log-corrupt",
+                        %partition,
+                        offset = from.0,
+                        %error,
+                        "found corrupt records; another in-sync replica has to take over"
+                    )
                 }
                 false => {
-                    tracing::error!(%partition, %from, %error, "records cannot be read, and consumers do not get past them")
+                    tracing::error!(
+                        code = "log-corrupt",
+                        %partition,
+                        offset = from.0,
+                        %error,
+                        "found corrupt records; consumers cannot read past them"
+                    )
                 }
             }
         }

@@ -177,7 +177,12 @@ impl Partition {
         // The next start finds the copy in a directory that is offline.
         let copy = copy.take().filter(|copy| copy.future.directory().health().failure().is_none());
         if let Some(Err(error)) = copy.map(|copy| copy.future.discard()) {
-            tracing::error!(partition = %self.topic_partition(), %error, "the copy of a cancelled move is not removed");
+            tracing::error!(
+                code = "delete-failed",
+                partition = %self.topic_partition(),
+                %error,
+                "failed to remove the future replica of a cancelled move"
+            );
         }
     }
 }

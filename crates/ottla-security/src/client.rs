@@ -23,7 +23,7 @@ const NAMES_MAX: usize = 1024;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// `security.protocol` is unknown.
-    #[error("security.protocol={0} is none of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")]
+    #[error("security.protocol={0} is not one of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")]
     Protocol(String),
     /// The settings or files of TLS cannot be used.
     #[error(transparent)]
@@ -122,7 +122,7 @@ impl Transport for Secured {
                 io::ErrorKind::PermissionDenied => error,
                 io::ErrorKind::UnexpectedEof => io::Error::new(
                     io::ErrorKind::ConnectionAborted,
-                    "it closes the connection, and its log may say why",
+                    "it closed the connection, and its log may say why",
                 ),
                 _ => io::Error::new(io::ErrorKind::ConnectionAborted, error),
             })

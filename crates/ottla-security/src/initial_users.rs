@@ -91,13 +91,13 @@ fn salted_password(
     match (decoded("salt")?, decoded("saltedpassword")?, fields.remove("password")) {
         _ if !fields.is_empty() => Err("it may have only name, password, iterations, salt and saltedpassword"),
         (_, _, Some(password)) if is_placeholder(password) => {
-            Err("its password is a placeholder, ${…}, which nothing fills in: write it out")
+            Err("its password is an unresolved placeholder, ${…}: use the literal value")
         }
         (salt, None, Some(password)) => {
             Ok(SaltedPassword::new(mechanism, password, salt.unwrap_or_else(|| random_salt(entropy)), iterations))
         }
         (_, Some(bytes), _) if bytes.len() != hash(mechanism, &[]).len() => {
-            Err("its saltedpassword is not one of its mechanism")
+            Err("its saltedpassword does not fit its mechanism")
         }
         (Some(salt), Some(bytes), None) => Ok(SaltedPassword { mechanism, salt, iterations, bytes }),
         _ => Err("it needs either a password, or a salt and a saltedpassword"),
@@ -130,9 +130,9 @@ mod tests {
             ("SCRAM-SHA-256=[name=a,password=x,hunter2=y]", "may have only"),
             ("SCRAM-SHA-256=[password=hunter2]", "needs a name"),
             ("SCRAM-SHA-256=[name=a]", "needs either"),
-            ("SCRAM-SHA-256=[name=a,password=${env:hunter2}]", "is a placeholder"),
+            ("SCRAM-SHA-256=[name=a,password=${env:hunter2}]", "unresolved placeholder"),
             ("SCRAM-SHA-256=[name=a,password=hunter2,iterations=1]", "from 4096"),
-            ("SCRAM-SHA-256=[name=a,salt=c2FsdA==,saltedpassword=hunter22]", "not one of its mechanism"),
+            ("SCRAM-SHA-256=[name=a,salt=c2FsdA==,saltedpassword=hunter22]", "does not fit its mechanism"),
         ] {
             let message = parse(text, &SeededEntropy::new(1)).unwrap_err().to_string();
             assert!(message.contains(advice) && !message.contains("hunter2"), "{text}: {message}");

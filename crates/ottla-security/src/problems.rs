@@ -25,8 +25,8 @@ pub fn of_settings(settings: &BrokerSettings, layers: &Layers) -> BTreeSet<Strin
         if settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl) {
             problems.extend(unverified_claims(&properties).into_iter().map(|claim| {
                 format!(
-                    "listener {listener} expects no {claim} of OAuth tokens, so it admits some that were made for others: set \
-                     sasl.oauthbearer.expected.{claim}, or sasl.oauthbearer.allow.unverified.{claim}=true"
+                    "listener {listener} does not verify the {claim} of OAuth tokens, so it accepts tokens issued for other services: \
+                     set sasl.oauthbearer.expected.{claim}, or sasl.oauthbearer.allow.unverified.{claim}=true"
                 )
             }));
         }

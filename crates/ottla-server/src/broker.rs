@@ -332,7 +332,12 @@ impl Broker {
             (None, Err(failure)) => Err(failure),
         };
         fetched.map_err(|Failure { code, message, .. }| {
-            tracing::warn!(error = %code, message = message.unwrap_or_default(), "there is no block of producer ids");
+            tracing::warn!(
+                code = "producer-id-allocation-failed",
+                error = %code,
+                reason = message.unwrap_or_default(),
+                "failed to allocate a block of producer ids"
+            );
             ErrorCode::CoordinatorLoadInProgress
         })
     }

@@ -33,7 +33,10 @@ pub(crate) async fn decide<R: RequestType>(
     };
     let applied = broker.published().reaches(metadata_offset);
     if timer::timeout(deadline.duration_since(timer::now()), applied).await.is_err() && !timeout.is_zero() {
-        tracing::debug!(timeout_ms = timeout.as_millis(), "answering before this broker has taken up what was decided");
+        tracing::debug!(
+            timeout_ms = timeout.as_millis(),
+            "timed out waiting for this broker to apply a committed metadata change; responding anyway"
+        );
     }
     Ok(response)
 }

@@ -194,7 +194,7 @@ impl Owner {
 
     /// Checks that a broker's setting can be altered for this owner.
     fn check_level(self, layers: &Layers, name: &str, setting: &Setting) -> Result<(), Error> {
-        let shared = "the cluster has one value of it: set it for all brokers";
+        let shared = "it is a cluster-wide config: set it for all brokers";
         let read_only =
             |why: &str| Err(Error::Refused(format!("Cannot update these configs dynamically: [{name}] ({why})")));
         match (self, setting.update) {
@@ -203,9 +203,9 @@ impl Owner {
             _ if setting.is_shared => Err(Error::Conflict(format!("Broker-level {name} cannot be altered ({shared})"))),
             (_, Update::ReadOnly) => match layers.table.default_of(name) {
                 Some((of_topics, _)) => {
-                    read_only(&format!("it is read at the start only: set {}", of_topics.synonyms[0].name))
+                    read_only(&format!("it is read only at startup: set {}", of_topics.synonyms[0].name))
                 }
-                None => read_only("it is read at the start only: change the node's configuration, and restart it"),
+                None => read_only("it is read only at startup: change the node's configuration, and restart it"),
             },
             // The hidden ones are the rates of throttles, which Kafka takes for all brokers too.
             (Owner::Cluster, Update::PerBroker) if !setting.hidden => Err(Error::Refused(format!(
@@ -248,10 +248,10 @@ impl Owner {
             return None;
         }
         if name.starts_with(PROVIDERS) {
-            return Some("config providers fill in only the values that a node is started with");
+            return Some("config providers resolve only a node's static configuration");
         }
         if self.setting(layers, name).is_some_and(|setting| setting.name.starts_with("sasl.")) {
-            return Some("a node takes the settings of SASL from its own configuration, when it starts");
+            return Some("SASL settings are read from the node's static configuration at startup");
         }
         match self.setting(layers, name).filter(|setting| setting.name == name) {
             Some(setting) => setting.without_effect,

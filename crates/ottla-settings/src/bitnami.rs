@@ -115,7 +115,7 @@ impl Translation<'_, '_> {
         let is_file = file.is_some();
         let (RawValue { text, origin }, unresolved) = file.or_else(|| self.variables.remove(variable))?;
         let text = match unresolved {
-            Some(why) => Err(format!("a placeholder is not filled in: {why}")),
+            Some(why) => Err(format!("a placeholder cannot be resolved: {why}")),
             None if is_file => self.files.text(Path::new(&text)).map(|text| text.trim_end_matches(['\r', '\n']).into()),
             None if variable.contains("PASSWORD") => Ok(text),
             None => Ok(unquoted(&text).unwrap_or(&text).trim().to_owned()),
@@ -158,7 +158,7 @@ impl Translation<'_, '_> {
             match self.sources.layer.get(&name) {
                 // A file loses to a variable that demands more, and keeps what it demands itself.
                 Some(set) if !matches!(set.origin, Origin::File { .. }) || laxness(set) <= laxness(&value) => {
-                    let why = format!("{} wins", set.origin.place());
+                    let why = format!("{} takes precedence", set.origin.place());
                     self.sources.overridden.push(Warning::without_effect(&name, &why, value.origin));
                 }
                 _ => self.sources.set(name, value),
@@ -239,7 +239,7 @@ impl Translation<'_, '_> {
                 let others = [name.as_str(), &upper, "java.security.auth.login.config", "sasl.jaas.config"];
                 match others.into_iter().find(|other| settings.get(other).is_some()) {
                     Some(other) => {
-                        let why = format!("{other} wins at listener {listener}");
+                        let why = format!("{other} takes precedence on listener {listener}");
                         self.sources.overridden.push(Warning::without_effect(&name, &why, origin.clone()));
                     }
                     None => self.offer(&format!("{prefix}.{name}"), &line, origin),
@@ -395,7 +395,7 @@ sasl.mechanism.controller.protocol=PLAIN
         let users = ("KAFKA_CLIENT_USERS", "ida,max");
         for (passwords, why) in [
             (("KAFKA_CLIENT_PASSWORDS", "hunter2"), "KAFKA_CLIENT_USERS has 2, and KAFKA_CLIENT_PASSWORDS 1"),
-            (("KAFKA_CLIENT_PASSWORDS", "hunter2,${env:A}"), "a placeholder is not filled in"),
+            (("KAFKA_CLIENT_PASSWORDS", "hunter2,${env:A}"), "a placeholder cannot be resolved"),
             (("KAFKA_CLIENT_PASSWORDS_FILE", "/none"), "KAFKA_CLIENT_PASSWORDS_FILE: /none: "),
         ] {
             let refused = errors(&examine_with(SASL, &[users, passwords], &[]));

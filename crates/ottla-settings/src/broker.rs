@@ -204,7 +204,7 @@ mod tests {
         let broker = resolve(&["listeners=PLAINTEXT://:9092,CONTROLLER://:9093"]).unwrap();
         assert_eq!(broker.client_listeners().count(), 1);
         assert_eq!(broker.controller_listeners().map(ToString::to_string).collect::<Vec<_>>(), ["CONTROLLER://:9093"]);
-        assert!(resolve(&["listeners=CONTROLLER://:9093"]).unwrap_err().contains("all are for controllers"));
+        assert!(resolve(&["listeners=CONTROLLER://:9093"]).unwrap_err().contains("all are controller listeners"));
     }
 
     #[test]

@@ -56,13 +56,11 @@ const SHARED_WITH_CLIENTS: &[&str] = &[
 ];
 
 /// The reason to leave out such a variable.
-pub(crate) const OF_CLIENT: &str = "no broker takes such a value, so it is taken for a client's";
+pub(crate) const OF_CLIENT: &str = "the value is invalid for a broker, so it is assumed to be meant for a client";
 
 /// Variables that the image's scripts turn into settings, each with the reason why it has no effect in Ottla.
-const IMAGE_VARIABLES: &[(&str, &str)] = &[(
-    "KAFKA_CREATE_TOPICS",
-    "a start creates no topics; they are created on their first use, or by `ottla topic create`",
-)];
+const IMAGE_VARIABLES: &[(&str, &str)] =
+    &[("KAFKA_CREATE_TOPICS", "topics are not created at startup, but on their first use or by `ottla topic create`")];
 
 /// The variables of Apache's and of bitnami's image for `cluster.id`.
 const CLUSTER_IDS: &[&str] = &["CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
@@ -250,8 +248,8 @@ mod tests {
 
     #[test]
     fn a_value_that_only_clients_know_is_left_out() {
-        check_left_out("KAFKA_COMPRESSION_TYPE", "none", "has no effect: no broker takes such a value");
-        check_left_out("KAFKA_REQUEST_TIMEOUT_MS", "30s", "taken for a client's");
+        check_left_out("KAFKA_COMPRESSION_TYPE", "none", "has no effect: the value is invalid for a broker");
+        check_left_out("KAFKA_REQUEST_TIMEOUT_MS", "30s", "meant for a client");
         check_left_out(
             "KAFKA_SOCKET_CONNECTION_SETUP_TIMEOUT_MS",
             "30s",

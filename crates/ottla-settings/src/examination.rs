@@ -149,7 +149,7 @@ impl Examination {
             if let Some(why) =
                 self.unresolved.get(name).filter(|_| table.broker_or_prefixed(name).is_some_and(is_plain))
             {
-                let statement = format!("has a placeholder that is not filled in: {why}");
+                let statement = format!("has an unresolved placeholder: {why}");
                 let origin = value.origin.clone();
                 // A new directory with that name would hide the real one.
                 if LOG_DIRECTORIES.contains(&name.as_str()) && why != FOLDER_IN_USE {
@@ -278,7 +278,7 @@ fn shadowed(table: &Table, statics: &Layer) -> Vec<Warning> {
         let names = itself.into_iter().chain(setting.synonyms.iter().map(|synonym| synonym.name));
         let mut configured = names.filter_map(|name| statics.get(name).map(|value| (name, value)));
         if let Some((winner, _)) = configured.next() {
-            let why = format!("{winner} wins");
+            let why = format!("{winner} takes precedence");
             shadowed.extend(configured.map(|(name, value)| Warning::without_effect(name, &why, value.origin.clone())));
         }
     }
@@ -378,9 +378,9 @@ mod tests {
         ];
         assert_eq!(changes, expected);
         let expected = [
-            "server.properties:1: num.partitions has no effect: --override wins",
-            "server.properties:2: log.retention.hours has no effect: log.retention.ms wins",
-            "server.properties:5: node.id has no effect: KAFKA_NODE_ID wins",
+            "server.properties:1: num.partitions has no effect: --override takes precedence",
+            "server.properties:2: log.retention.hours has no effect: log.retention.ms takes precedence",
+            "server.properties:5: node.id has no effect: KAFKA_NODE_ID takes precedence",
         ];
         assert_eq!(texts(&examination.overridden), expected);
     }
@@ -487,7 +487,7 @@ mod tests {
     #[test]
     fn a_line_that_a_later_one_overrides_warns_unless_both_are_alike() {
         let file = "listeners=PLAINTEXT://:9092\nnum.partitions=1\nlisteners=PLAINTEXT://:9095\nnum.partitions=1";
-        let expected = "server.properties:1: listeners has no effect: server.properties:3 wins";
+        let expected = "server.properties:1: listeners has no effect: server.properties:3 takes precedence";
         assert_eq!(warnings(file, &[]), [expected]);
         assert_eq!(warnings("num.partitions=1", &[("KAFKA_NUM_PARTITIONS", "2")]), [""; 0]);
     }
@@ -524,10 +524,10 @@ mod tests {
         assert_eq!((value("num.partitions"), value("log.dirs")), ("3".to_owned(), "\"/a\",\"/b\"".to_owned()));
         assert_eq!(value("listeners"), "PLAINTEXT://0.0.0.0:9093");
         let expected = [
-            "server.properties:1: num.partitions has quotes around the value, which are left out",
+            "server.properties:1: num.partitions has quotes around the value, which are ignored",
             "server.properties:2: ssl.key.password has no effect: no listener has TLS",
-            "server.properties:3: log.dirs (\"/a\",\"/b\") is taken as it stands, with its quotes, ~, $, \\ or colon: write the path out",
-            "KAFKA_ADVERTISED_LISTENERS has quotes around the value, which are left out",
+            "server.properties:3: log.dirs (\"/a\",\"/b\") is used literally, with its quotes, ~, $, \\ or colon: write the full path",
+            "KAFKA_ADVERTISED_LISTENERS has quotes around the value, which are ignored",
         ];
         assert_eq!(texts(&examination.warnings), expected);
     }
@@ -558,6 +558,6 @@ mod tests {
             name: "ottla",
             content: b"\x7fELF\x02\x01\x01\0\n and so on, much of it, line\n after line",
         };
-        assert_eq!(texts(&Examination::new(Some(file), [], &[]).errors), ["ottla:1: this is no text file"]);
+        assert_eq!(texts(&Examination::new(Some(file), [], &[]).errors), ["ottla:1: not a text file"]);
     }
 }

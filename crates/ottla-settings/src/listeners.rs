@@ -101,7 +101,8 @@ impl BrokerSettings {
             }
             if matches!(endpoint.host.as_str(), "0.0.0.0" | "::") {
                 refuse(format!(
-                    "no client can connect to {endpoint}: name a host, or leave it empty to tell each client the address that it came to"
+                    "no client can connect to {endpoint}: name a host, or leave it empty to advertise the address that each client \
+                     connected to"
                 ));
             }
         }
@@ -121,7 +122,8 @@ impl BrokerSettings {
         }
         if self.node.process_roles.broker && self.client_listeners().next().is_none() {
             refuse(
-                "all are for controllers, and a broker needs one for clients: add PLAINTEXT://:9092, or set process.roles=controller"
+                "all are controller listeners, and a broker needs a client listener: add PLAINTEXT://:9092, or set \
+                 process.roles=controller"
                     .to_owned(),
             );
         }
@@ -211,21 +213,21 @@ impl BrokerSettings {
         };
         let (name, host, port) = (&listener.listener, &listener.host, advertised.port);
         let advertised_name = written_name(values, "advertised.listeners");
-        let sends = format!("sends clients to {}", address(advertised));
+        let sends = format!("advertises {}", address(advertised));
         let mut reasons = Vec::new();
         match (Reach::of(host), Reach::of(&advertised.host)) {
             (Reach::SameMachine, Reach::OneAddress) => {
                 let listeners = written_name(values, "listeners");
                 return vec![format!(
-                    "{sends}, but the node listens at {listener}, where only this machine can connect: no client gets through \
-                     unless something forwards its connection; set {listeners}={name}://:{port}"
+                    "{sends}, but the node listens at {listener}, where only this machine can connect: clients cannot connect without \
+                     port forwarding; set {listeners}={name}://:{port}"
                 )];
             }
             (Reach::OneAddress, Reach::SameMachine) if host.parse::<IpAddr>().is_ok() => {
                 let address = Endpoint { port: listener.port, ..listener.clone() };
                 return vec![format!(
-                    "{sends}, but the node listens at {listener} only: no client gets through unless something forwards its \
-                     connection; set {advertised_name}={address}"
+                    "{sends}, but the node listens at {listener} only: clients cannot connect without port forwarding; set \
+                     {advertised_name}={address}"
                 )];
             }
             (Reach::Everybody | Reach::OneAddress, Reach::SameMachine) if !self.advertises_beyond_this_machine() => {
@@ -240,8 +242,8 @@ impl BrokerSettings {
         let is_for_host = Reach::of(&advertised.host) == Reach::SameMachine && self.advertises_beyond_this_machine();
         if port != listener.port && port != 0 && listener.port != 0 && !is_for_host {
             reasons.push(format!(
-                "{sends}, but the node listens on port {}: clients get through only if something forwards port {port} to it, as \
-                 a container's published port does; if nothing does, set {advertised_name}={}",
+                "{sends}, but the node listens on port {}: clients can connect only if port {port} is forwarded to it, as a container's \
+                 published port is; otherwise set {advertised_name}={}",
                 listener.port,
                 Endpoint { port: listener.port, ..advertised.clone() }
             ));
@@ -283,7 +285,7 @@ mod tests {
     fn check_reach(listeners: &str, advertised: &str, expected: &[&str]) {
         let map = "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT";
         let overrides = [map, &format!("listeners={listeners}"), &format!("advertised.listeners={advertised}")];
-        let expected = expected.iter().map(|text| format!("--override: advertised.listeners sends clients to {text}"));
+        let expected = expected.iter().map(|text| format!("--override: advertised.listeners advertises {text}"));
         assert_eq!(outcome(&overrides), Ok(expected.collect()), "{listeners} {advertised}");
     }
 
@@ -311,11 +313,11 @@ mod tests {
 
     #[test]
     fn a_listener_for_this_machine_alone_has_no_clients_elsewhere() {
-        let nobody = "kafka:9092, but the node listens at A://localhost:9092, where only this machine can connect: no client gets through \
-            unless something forwards its connection; set listeners=A://:9092";
+        let nobody = "kafka:9092, but the node listens at A://localhost:9092, where only this machine can connect: clients cannot \
+             connect without port forwarding; set listeners=A://:9092";
         check_reach("A://localhost:9092", "A://kafka:9092", &[nobody]);
-        let nobody = "[2001:db8::1]:1, but the node listens at A://[::1]:9092, where only this machine can connect: no client gets through \
-            unless something forwards its connection; set listeners=A://:1";
+        let nobody = "[2001:db8::1]:1, but the node listens at A://[::1]:9092, where only this machine can connect: clients cannot \
+             connect without port forwarding; set listeners=A://:1";
         check_reach("A://[::1]:9092", "A://[2001:db8::1]:1", &[nobody]);
     }
 
@@ -324,15 +326,15 @@ mod tests {
         let elsewhere = "localhost:9092, which is a client's own machine or container: clients elsewhere cannot connect; for them, set \
             advertised.listeners=A://HOST:9092 with a HOST that they can reach";
         check_reach("A://:9092", "A://localhost:9092", &[elsewhere]);
-        let nobody = "127.0.0.1:9092, but the node listens at A://10.0.0.5:9092 only: no client gets through unless something \
-            forwards its connection; set advertised.listeners=A://10.0.0.5:9092";
+        let nobody = "127.0.0.1:9092, but the node listens at A://10.0.0.5:9092 only: clients cannot connect without port forwarding; \
+             set advertised.listeners=A://10.0.0.5:9092";
         check_reach("A://10.0.0.5:9092", "A://127.0.0.1:9092", &[nobody]);
     }
 
     #[test]
     fn an_advertised_port_without_a_listener_needs_forwarding() {
-        let forwarded = "kafka:19092, but the node listens on port 9092: clients get through only if something forwards port 19092 to it, as \
-            a container's published port does; if nothing does, set advertised.listeners=A://kafka:9092";
+        let forwarded = "kafka:19092, but the node listens on port 9092: clients can connect only if port 19092 is forwarded to it, as \
+             a container's published port is; otherwise set advertised.listeners=A://kafka:9092";
         check_reach("A://:9092", "A://kafka:19092", &[forwarded]);
         check_reach("A://:0", "A://kafka:19092", &[]);
     }

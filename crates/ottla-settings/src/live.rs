@@ -63,9 +63,7 @@ impl LiveSettings {
             let altered = family(layers.table.broker(name)?.name)[0];
             let (whom, value) = dynamic.iter().find_map(|(whom, layer)| Some((whom, layer.get(altered)?)))?;
             let differs = altered != name || !value.text.trim().eq_ignore_ascii_case(own.text.trim());
-            differs.then(|| {
-                format!("{}{name} does not count: the cluster's metadata has {altered} for {whom}", own.origin)
-            })
+            differs.then(|| format!("{}{name} is overridden by the dynamic config {altered} for {whom}", own.origin))
         });
         sentences.collect()
     }
@@ -128,7 +126,8 @@ mod tests {
             live.overridden().concat()
         };
         assert_eq!(overridden("log.retention.ms=5000") + &overridden("log.roll.ms=1"), "");
-        let expected = "--override: log.retention.hours does not count: the cluster's metadata has log.retention.ms for all brokers";
+        let expected =
+            "--override: log.retention.hours is overridden by the dynamic config log.retention.ms for all brokers";
         assert_eq!(overridden("log.retention.hours=1"), expected);
     }
 

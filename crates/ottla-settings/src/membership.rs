@@ -84,8 +84,9 @@ impl BrokerSettings {
     /// The warning that `cluster.id` is none. Kafka would not start the node.
     pub(crate) fn unusable_cluster_id(&self, values: Values<'_>) -> Option<Warning> {
         let is_unusable = self.node.cluster_id.is_some() && self.cluster_id().is_none();
-        is_unusable
-            .then(|| values.warning("cluster.id", "is not an id of 22 characters, so a new cluster draws one"))?
+        is_unusable.then(|| {
+            values.warning("cluster.id", "is not an id of 22 characters, so a new cluster generates a random one")
+        })?
     }
 
     /// True if the settings make sense for one of several nodes only.
@@ -118,7 +119,7 @@ impl BrokerSettings {
         roles.controller = true;
         values.warning(
             "process.roles",
-            "leaves out the controller, but no other is named: the node is its own controller",
+            "omits controller, but no other controller is configured: the node is its own controller",
         )
     }
 
@@ -132,8 +133,8 @@ impl BrokerSettings {
         }
         values.warning(
             "controller.quorum.bootstrap.servers",
-            "is not asked: without a listener for controllers, this node is a cluster of its own; to join another, add \
-             CONTROLLER://:9093 to listeners or set process.roles=broker, and start with empty log directories",
+            "is ignored: without a controller listener, this node is a single-node cluster; to join another, add CONTROLLER://:9093 to \
+             listeners or set process.roles=broker, and start with empty log directories",
         )
     }
 
@@ -143,7 +144,7 @@ impl BrokerSettings {
         let first = self.inter_broker_listener().filter(|_| is_unknown)?;
         values.warning(
             "inter.broker.listener.name",
-            &format!("is none of the listeners for clients: {first} serves other brokers"),
+            &format!("is not a client listener: {first} is used as the inter-broker listener"),
         )
     }
 }
@@ -214,7 +215,7 @@ mod tests {
         let here = "controller.quorum.bootstrap.servers=localhost:9093";
         let elsewhere = "controller.quorum.bootstrap.servers=one:9093";
         for alone in [&[elsewhere][..], &[here, "node.id=2"]] {
-            assert!(warnings(alone).concat().contains("this node is a cluster of its own"), "{alone:?}");
+            assert!(warnings(alone).concat().contains("this node is a single-node cluster"), "{alone:?}");
         }
         for as_meant in [&[here][..], &[elsewhere, LISTENERS], &[elsewhere, "process.roles=broker"]] {
             assert_eq!(warnings(as_meant), [""; 0], "{as_meant:?}");
@@ -223,7 +224,8 @@ mod tests {
 
     #[test]
     fn a_broker_alone_is_its_own_controller() {
-        let expected = "--override: process.roles (broker) leaves out the controller, but no other is named: the node is its own controller";
+        let expected = "--override: process.roles (broker) omits controller, but no other controller is configured: the node is its own \
+             controller";
         assert_eq!(warnings(&["process.roles=broker"]), [expected]);
         assert_eq!(warnings(&["process.roles=broker", "controller.quorum.voters=2@a:9093"]), [""; 0]);
         assert!(resolve(&["process.roles=broker"]).node.process_roles.controller);

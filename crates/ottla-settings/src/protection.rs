@@ -81,7 +81,7 @@ impl Examination {
     pub(crate) fn check_protection(&mut self, broker: &BrokerSettings) {
         for (name, value) in &self.layers.statics.clone() {
             if let Some(right) = self.name_for_demand(broker, name, value) {
-                let what = format!("asks for security, and has no effect under this name: write {right}");
+                let what = format!("is a security setting that has no effect under this name: use {right}");
                 self.reject(name, &value.origin, &what);
             } else if let Some(setting) = self.layers.table.broker_or_prefixed(name) {
                 self.check_use(broker, name, setting, value);
@@ -118,7 +118,8 @@ impl Examination {
             (None, None) if setting.is_sensitive() => self.check_secret(name, value),
             // Kafka ignores it too (KIP-684), and the clients have to log in all the same.
             (None, None) if name == "ssl.client.auth" && !is_default && !has_tls_alone => {
-                let why = "a listener with SASL_SSL asks for certificates only by listener.name.NAME.ssl.client.auth";
+                let why =
+                    "a SASL_SSL listener requests client certificates only with listener.name.NAME.ssl.client.auth";
                 self.warnings.push(Warning::without_effect(name, why, origin.clone()));
             }
             (None, None) => {}
@@ -129,9 +130,9 @@ impl Examination {
     fn check_secret(&mut self, name: &str, RawValue { text, origin }: &RawValue) {
         let text = unquoted(text).unwrap_or(text).trim();
         if let Some(why) = self.unresolved.get(name) {
-            self.reject(name, origin, &format!("is a secret with a placeholder that is not filled in: {why}"));
+            self.reject(name, origin, &format!("is a secret with an unresolved placeholder: {why}"));
         } else if name == "delegation.token.secret.key" && text.starts_with("${") && text.ends_with('}') {
-            self.reject(name, origin, "is a placeholder, ${…}, which nothing fills in: write it out");
+            self.reject(name, origin, "is an unresolved placeholder, ${…}: use the literal value");
         }
     }
 

@@ -97,7 +97,9 @@ impl<'a> Providers<'a> {
 
     fn value(&self, provider: &Provider, path: &str, key: &str) -> Result<String, String> {
         match provider {
-            Provider::Variable(_) if !path.is_empty() => Err("the provider of variables takes no path".to_owned()),
+            Provider::Variable(_) if !path.is_empty() => {
+                Err("the environment variable provider takes no path".to_owned())
+            }
             Provider::Variable(Some(allowed)) if !allowed.matches(key) => {
                 Err(format!("the provider's allowlist.pattern does not match {key}"))
             }
@@ -250,7 +252,7 @@ config.providers.dir.class=\"org.apache.kafka.common.config.provider.DirectoryCo
         }
         let allowed = examine(&format!("{paths}\nbroker.rack=${{dir:/run/a:rack}}"));
         assert_eq!(value(&allowed, "broker.rack"), "west\n");
-        assert!(errors(&examine("delegation.token.secret.key=${KEY}")).contains("is a placeholder"));
+        assert!(errors(&examine("delegation.token.secret.key=${KEY}")).contains("is an unresolved placeholder"));
     }
 
     #[test]
@@ -291,7 +293,7 @@ config.providers.dir.class=\"org.apache.kafka.common.config.provider.DirectoryCo
         assert!(!examine("log.dirs=/new/${env:UNSET}").errors.is_empty(), "it would begin an empty log");
         let kept = examine("log.dirs=/run, /old/${env:ZONE}");
         assert_eq!(value(&kept, "log.dirs"), "/run, /old/${env:ZONE}");
-        assert!(warnings(&kept).contains("may have records"), "{}", warnings(&kept));
+        assert!(warnings(&kept).contains("may hold records"), "{}", warnings(&kept));
     }
 
     proptest! {

@@ -32,7 +32,7 @@ impl Properties {
             let Filled { text, unresolved } = providers.fill_in(text);
             let is_needed = !providers.declared.is_empty() && (name.starts_with("ssl.") || name.starts_with("sasl."));
             match unresolved.filter(|_| is_needed) {
-                Some(why) => Err(format!("{name} has a placeholder that is not filled in: {why}")),
+                Some(why) => Err(format!("{name} has an unresolved placeholder: {why}")),
                 None => Ok((name.clone(), without_quotes(name, &text).unwrap_or(&text).to_owned())),
             }
         };

@@ -48,7 +48,7 @@ impl Sources<'_> {
         let syntax = |line, what: &str| Error::Syntax { origin: at(line), what: what.to_owned() };
         let Text { text, guessed_lines } = match Text::decode(file.content) {
             Ok(text) => text,
-            Err(NotText) => return self.errors.push(syntax(1, "this is no text file")),
+            Err(NotText) => return self.errors.push(syntax(1, "not a text file")),
         };
         let properties = match parse_properties(&text) {
             Ok(properties) => properties,
@@ -134,7 +134,7 @@ impl Sources<'_> {
         }
         if let Some(RawValue { origin, .. }) = self.layer.get(PROVIDERS).cloned() {
             for why in providers.declared.values().filter_map(|provider| provider.as_ref().err()) {
-                self.warn(PROVIDERS, &format!("names a provider that fills in nothing: {why}"), &origin);
+                self.warn(PROVIDERS, &format!("names a provider that cannot be used: {why}"), &origin);
             }
         }
     }
@@ -147,7 +147,7 @@ impl Sources<'_> {
             // Layers are there to override each other. Two values in one file are more likely a line that was forgotten.
             let is_forgotten = matches!((&weaker.origin, &winner), (Origin::File { .. }, Origin::File { .. }));
             let list = if is_forgotten && weaker.text != text { &mut self.warnings } else { &mut self.overridden };
-            list.push(Warning::without_effect(&name, &format!("{} wins", winner.place()), weaker.origin));
+            list.push(Warning::without_effect(&name, &format!("{} takes precedence", winner.place()), weaker.origin));
         }
     }
 
@@ -156,7 +156,7 @@ impl Sources<'_> {
         let is_known = self.table.broker_or_prefixed(name).is_some();
         if let Some(text) = without_quotes(name, &value.text).filter(|_| is_known) {
             value.text = text.to_owned();
-            self.warn(name, "has quotes around the value, which are left out", &value.origin);
+            self.warn(name, "has quotes around the value, which are ignored", &value.origin);
         }
         if let Some((before, _)) = value.text.split_once(PEM_BEGIN).filter(|_| self.is_shown(name)) {
             value.text = format!("{before}{PEM_BEGIN} [hidden]");
@@ -197,10 +197,10 @@ fn fill_in(providers: &Providers<'_>, files: &dyn Files, name: &str, text: &str)
 
 /// The only reason for which a log directory may keep a placeholder.
 pub(crate) const FOLDER_IN_USE: &str =
-    "a folder has the placeholder's own name and may have records; stop the node, and rename it";
+    "a directory is named like the placeholder and may hold records; stop the node, and rename it";
 
-const FRAGMENT: &str = "is no setting, and is left out with similar lines after it: a value such as a key in PEM needs \\n\\ at the \
-    end of each line but its last";
+const FRAGMENT: &str = "is not a setting, and is ignored with similar lines after it: a value such as a PEM key needs \\n\\ at the end \
+     of each line but its last";
 
 /// True if `property` looks like a line of a value that has lost its backslashes. Its name may be a part of a private key.
 fn is_fragment(Property { key, value, .. }: &Property) -> bool {

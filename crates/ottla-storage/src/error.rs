@@ -23,7 +23,7 @@ pub enum Error {
         current: ProducerEpoch,
     },
     /// The batch neither continues the producer's sequence nor repeats one of its last five batches.
-    #[error("producer {producer_id} (epoch {producer_epoch}) sent sequence {found} where {expected} was to come")]
+    #[error("producer {producer_id} (epoch {producer_epoch}) sent sequence {found}, expected {expected}")]
     OutOfOrderSequence {
         /// The producer of the batch.
         producer_id: ProducerId,
@@ -35,13 +35,13 @@ pub enum Error {
         expected: i32,
     },
     /// A producer with an open transaction sent a batch that is not transactional.
-    #[error("producer {producer_id} has a transaction open, and its batch belongs to none")]
+    #[error("producer {producer_id} sent a non-transactional batch during an ongoing transaction")]
     InvalidTxnState {
         /// The producer of the batch.
         producer_id: ProducerId,
     },
     /// A marker comes from a transaction coordinator that has been replaced.
-    #[error("marker of coordinator epoch {found} for producer {producer_id}, which knows {current}")]
+    #[error("marker for producer {producer_id} has coordinator epoch {found}, older than the current {current}")]
     CoordinatorFenced {
         /// The producer whose transaction the marker was to end.
         producer_id: ProducerId,
@@ -62,7 +62,7 @@ pub enum Error {
     #[error("the data is not in memory")]
     NotInMemory,
     /// The bytes are not a valid batch.
-    #[error("no batch: {0}")]
+    #[error("invalid batch: {0}")]
     Malformed(#[from] Malformed),
     /// The CRC of a batch does not match its bytes.
     #[error("batch at offset {offset} is corrupt")]
@@ -91,7 +91,7 @@ pub enum Error {
     },
     /// The log is damaged below its recovery point, where all data had been durable. It is kept unchanged so that the rest can be read, and
     /// accepts no more records.
-    #[error("log is damaged at offset {at}, which had been durable")]
+    #[error("log is corrupt at offset {at}, which had been flushed")]
     Rot {
         /// The first offset that cannot be read.
         at: Offset,

@@ -13,14 +13,15 @@ const LARGEST_RESERVATION: usize = 400 << 30;
 pub(crate) fn warn_about_limits(open_files: u64) {
     if open_files < OPEN_FILES_COMFORTABLE {
         tracing::warn!(
+            code = "open-files-limit",
             limit = open_files,
-            "few open files are allowed (ulimit -n): connections and partitions share them"
+            "open files limit (ulimit -n) is low; connections and log segments share it"
         );
     }
     if !can_reserve(LARGEST_RESERVATION) {
         tracing::warn!(
-            "the system refuses large reservations of memory that is not touched (ulimit -v, or vm.overcommit_memory=2): \
-             a malformed request can end the process"
+            code = "virtual-memory-limit",
+            "virtual memory is limited (ulimit -v, or vm.overcommit_memory=2); a malformed request can crash the process"
         );
     }
 }

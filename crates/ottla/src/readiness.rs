@@ -15,7 +15,7 @@ pub(crate) fn notify() {
     if !socket.is_empty()
         && let Err(error) = send(&socket)
     {
-        tracing::warn!(%error, "systemd cannot be told that the node is ready");
+        tracing::warn!(code = "systemd-notify-failed", %error, "failed to notify systemd that the node is ready");
     }
 }
 

@@ -153,7 +153,7 @@ impl Active {
     /// Returns what is due. Expects to be called each [`INTERVAL`]: after a standstill everything begins anew.
     fn due(&mut self, image: &Arc<Image>, now: Instant) -> Due {
         if self.looked_at.is_some_and(|looked_at| now - looked_at > INTERVAL + STANDSTILL) {
-            tracing::info!("this process stood still, so all brokers get new sessions");
+            tracing::info!("controller pause detected; reset all broker sessions");
             self.begin(now);
         }
         let is_first = self.looked_at.replace(now).is_none();
@@ -244,7 +244,7 @@ impl Handle {
         let Due { silent, missing_replicas, elections, unknown } =
             self.inner.active.lock().in_term(term, now).due(&image, now);
         for request in silent {
-            self.inner.scope.spawn(self.clone().fence(request, "it has sent no heartbeat in time"));
+            self.inner.scope.spawn(self.clone().fence(request, "session timed out"));
         }
         for request in elections {
             self.inner.scope.spawn(self.clone().elect(request));
@@ -262,10 +262,10 @@ impl Handle {
         match self.submit(request).await {
             Ok(Ok(())) => {
                 let took_ms = begun.elapsed().as_millis();
-                tracing::warn!(%broker_id, reason, took_ms, "the broker is fenced, and leads no partition");
+                tracing::warn!(code = "broker-fenced", broker_id = broker_id.0, reason, took_ms, "fenced broker");
             }
             // It has registered anew, or another controller is active and finds out by itself.
-            outcome => tracing::debug!(%broker_id, reason, ?outcome, "the broker is not fenced"),
+            outcome => tracing::debug!(%broker_id, reason, ?outcome, "did not fence broker"),
         }
     }
 
@@ -274,14 +274,14 @@ impl Handle {
         let elected = self.submit(request).await.unwrap_or_default();
         let partitions = elected.iter().filter(|(_, _, outcome)| outcome.is_ok()).count();
         if partitions > 0 {
-            tracing::info!(partitions, ?reason, "elected leaders");
+            tracing::info!(partitions, ?reason, "elected partition leaders");
         }
     }
 
     async fn add_replicas(self, request: AddMissingReplicas) {
         match self.submit(request).await {
             Ok(0) | Err(_) => {}
-            Ok(partitions) => tracing::info!(partitions, "brokers have come, and get replicas that were missing"),
+            Ok(partitions) => tracing::info!(partitions, "assigned missing replicas to new brokers"),
         }
     }
 
@@ -296,7 +296,7 @@ impl Handle {
                     let is_gone = controller.is_gone(&broker).await;
                     next = controller.inner.active.lock().end_dial(&broker, is_gone);
                     if is_gone {
-                        controller.clone().fence(fence(&broker), "its process is gone").await;
+                        controller.clone().fence(fence(&broker), "broker process exited").await;
                     }
                 }
             });

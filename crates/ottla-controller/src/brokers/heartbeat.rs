@@ -68,7 +68,7 @@ impl Handle {
         let step = self.inner.active.lock().in_term(term, now).sessions.on_heartbeat(&heartbeat, &image, now);
         if let Some(step) = step {
             let stepped = self.submit(step).await?;
-            tracing::debug!(broker_id = %heartbeat.broker_id, ?stepped, "a broker is about to stop");
+            tracing::debug!(broker_id = %heartbeat.broker_id, ?stepped, "advanced controlled shutdown of broker");
         }
         let image = self.image();
         Ok(HeartbeatAnswer { metadata_offset: image.metadata_offset, standing: heartbeat.standing(&image) })

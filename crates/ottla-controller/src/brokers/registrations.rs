@@ -94,7 +94,12 @@ impl Handle {
         let replacement = ReplaceController { registration: request.registration, replaced, had_vote };
         let outcome = self.submit(replacement).await?;
         if outcome.is_ok() {
-            tracing::warn!(controller = %controller_id, had_vote, "the controller has a new disk, and gets the metadata anew");
+            tracing::warn!(
+                code = "controller-disk-replaced",
+                controller = controller_id.0,
+                had_vote,
+                "controller registered with a new disk; it will replicate the metadata log again"
+            );
         }
         Ok(outcome)
     }

@@ -138,7 +138,14 @@ impl Feed {
     /// They are read in this thread, as those for other voters are: they were written a moment ago, and are in memory.
     async fn read(&self, first: Offset, last: Offset) -> Option<Vec<crate::raft::types::Entry>> {
         let read = self.log.clone().limited_get_log_entries(first.0 as u64, last.0 as u64 + 1).await;
-        let entries = read.inspect_err(|error| tracing::debug!(%error, "entries for another node")).ok()?;
+        let entries = read
+            .inspect_err(|error| {
+                tracing::debug!(
+                    %error,
+                    "failed to read metadata log entries for another node"
+                )
+            })
+            .ok()?;
         (entries.first()?.log_id.index() == first.0 as u64).then_some(entries)
     }
 

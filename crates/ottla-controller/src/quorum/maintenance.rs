@@ -74,7 +74,7 @@ pub(crate) async fn watch_for_failure(raft: Raft, failure: watch::Sender<Option<
         if let Err(fatal) = state {
             if !matches!(fatal, openraft::errors::Fatal::Stopped) {
                 let reason = fatal.to_string();
-                tracing::error!(reason, "the metadata quorum has failed, this node must stop");
+                tracing::error!(code = "quorum-failed", reason, "metadata quorum failed; this node must stop");
                 failure.send_replace(Some(Failure { reason }));
             }
             return;

@@ -64,7 +64,9 @@ pub enum QuorumResponse {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum MembershipError {
     /// The controller has never registered.
-    #[error("the quorum has not heard from controller {node_id}: start it with the addresses of the other controllers")]
+    #[error(
+        "controller {node_id} has not registered with the quorum: start it with the addresses of the other controllers"
+    )]
     Unknown {
         /// The controller.
         node_id: BrokerId,
@@ -79,7 +81,7 @@ pub enum MembershipError {
     },
     /// The controller has a vote already.
     #[error(
-        "controller {node_id} is a voter already, with its metadata log in {directory_id}: if that was lost, remove the voter first"
+        "controller {node_id} is already a voter, with directory id {directory_id}: if that directory was lost, remove the voter first"
     )]
     DuplicateVoter {
         /// The controller.
@@ -88,7 +90,7 @@ pub enum MembershipError {
         directory_id: DirectoryId,
     },
     /// The controller has no vote.
-    #[error("controller {node_id} is no voter")]
+    #[error("controller {node_id} is not a voter")]
     VoterNotFound {
         /// The controller.
         node_id: BrokerId,
@@ -100,19 +102,19 @@ pub enum MembershipError {
         node_id: BrokerId,
     },
     /// The controller does not have the metadata yet, or is not there.
-    #[error("controller {node_id} has not caught up with the metadata yet: if it is running, try again")]
+    #[error("controller {node_id} has not caught up with the metadata log yet: if it is running, retry")]
     LagsBehind {
         /// The controller.
         node_id: BrokerId,
     },
     /// After the change, too few voters would be there for a majority.
-    #[error("the quorum would have no majority afterwards, because these controllers are not heard from: {}", ids(.silent))]
+    #[error("the quorum would lose its majority, because these controllers are unreachable: {}", ids(.silent))]
     NoMajority {
         /// The voters that are not there.
         silent: Vec<BrokerId>,
     },
     /// The active controller is to be removed, and no other voter can take over.
-    #[error("controller {node_id} is the active one, and no other voter is ready to take over: try again")]
+    #[error("controller {node_id} is the active controller, and no other voter is ready to take over: retry later")]
     NoSuccessor {
         /// The active controller.
         node_id: BrokerId,
@@ -249,7 +251,7 @@ impl Handle {
             Ok(members)
         };
         self.change_members(add).await?;
-        tracing::info!(voter = %node_id, voters = self.members().voters.len(), "the quorum has another voter");
+        tracing::info!(voter = node_id.0, voters = self.members().voters.len(), "added voter to the metadata quorum");
         Ok(())
     }
 
@@ -294,7 +296,11 @@ impl Handle {
                 Ok(members)
             };
             self.change_members(remove).await?;
-            tracing::info!(voter = %node_id, voters = self.members().voters.len(), "the quorum has one voter less");
+            tracing::info!(
+                voter = node_id.0,
+                voters = self.members().voters.len(),
+                "removed voter from the metadata quorum"
+            );
         } else if !is_silent && successor.is_none() {
             return Err(MembershipError::VoterNotFound { node_id }.into());
         }
@@ -317,7 +323,7 @@ impl Handle {
             if self.is_active()
                 && let Err(error) = self.update_members().await
             {
-                tracing::debug!(%error, "the quorum's observers stay as they are");
+                tracing::debug!(%error, "failed to update the observers of the metadata quorum");
                 timer::sleep(RETRY_PAUSE).await;
                 continue;
             }

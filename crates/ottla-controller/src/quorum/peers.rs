@@ -47,7 +47,7 @@ pub enum Urgency {
 
 /// The bytes of a call or a reply that cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a message of another voter cannot be read: {0}")]
+#[error("malformed message from another voter: {0}")]
 pub struct MalformedMessage(Malformed);
 
 /// The response to a [`Call`].
@@ -81,7 +81,7 @@ pub enum CallError {
         node_id: BrokerId,
     },
     /// The node that was reached is not the voter that was meant.
-    #[error("node {node_id} is another voter than was called: its log lies in {found}")]
+    #[error("node {node_id} is not the expected voter: its directory id is {found}")]
     OtherVoter {
         /// The voter's node id.
         node_id: BrokerId,
@@ -89,7 +89,7 @@ pub enum CallError {
         found: DirectoryId,
     },
     /// The voter was reached, but has stopped.
-    #[error("voter {node_id} did not answer: {reason}")]
+    #[error("voter {node_id} did not respond: {reason}")]
     Failed {
         /// The voter's node id.
         node_id: BrokerId,
@@ -189,7 +189,7 @@ impl Handle {
                 response.map(Response::AppendEntries).map_err(|error| error.to_string())
             }
             Request::Vote(_) | Request::PreVote(_) | Request::TransferLeader(_) if self.is_abstaining() => {
-                Err("its metadata was damaged, and it has not got it anew yet".to_owned())
+                Err("its metadata log was corrupt and has not been restored yet".to_owned())
             }
             Request::Vote(request) => {
                 self.inner.backoff.lock().on_election(request.vote.leader_id.term, timer::now());

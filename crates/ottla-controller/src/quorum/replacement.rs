@@ -37,7 +37,11 @@ impl Handle {
             }
             for node_id in due {
                 if let Err(error) = self.return_vote(node_id).await {
-                    tracing::debug!(controller = %node_id, %error, "the controller has no vote yet");
+                    tracing::debug!(
+                        controller = %node_id,
+                        %error,
+                        "failed to add the replaced controller back to the voters; retrying"
+                    );
                     timer::sleep(RETRY_PAUSE).await;
                 }
             }

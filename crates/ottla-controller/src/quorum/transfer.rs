@@ -26,7 +26,7 @@ pub(crate) async fn hand_over(raft: &Raft, election_timeout: Duration) -> Option
     let successor = successor(&raft.metrics().borrow_watched(), election_timeout)?;
     raft.trigger().transfer_leader(successor).await.ok()?;
     let transferred =
-        raft.wait(Some(election_timeout)).current_leader(successor, "the active role is handed over").await;
+        raft.wait(Some(election_timeout)).current_leader(successor, "the quorum leadership is being transferred").await;
     transferred.ok().map(|_| broker_id(successor))
 }
 

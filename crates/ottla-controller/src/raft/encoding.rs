@@ -27,15 +27,15 @@ const MEMBERSHIP: u8 = 2;
 /// The cause for which bytes cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Malformed {
-    #[error("it ends early")]
+    #[error("unexpected end of data")]
     Truncated,
     #[error("version {version} is unknown: it was written by a newer version")]
     Version { version: u8 },
     #[error("unknown kind {kind}")]
     Kind { kind: u8 },
-    #[error("a membership that cannot be")]
+    #[error("invalid quorum membership")]
     Membership,
-    #[error("{bytes} bytes follow its end")]
+    #[error("{bytes} trailing bytes")]
     Trailing { bytes: usize },
     #[error("checksum mismatch")]
     Checksum,

@@ -243,14 +243,20 @@ fn open_log(
 fn report(directory: &Path, start: Offset, recovered: &RecoveryReport) -> Result<(), StartError> {
     let damaged = |reason| Err(StartError::Damaged { directory: directory.to_owned(), reason });
     if let Some(gone) = recovered.missing.first() {
-        return damaged(format!("the files of {} to {} are gone", gone.start, gone.end));
+        return damaged(format!("the segments for offsets {} to {} are missing", gone.start, gone.end));
     }
     if let Some(at) = recovered.rot.filter(|at| *at >= start) {
-        return damaged(format!("they end at {at}"));
+        return damaged(format!("the log is readable only up to offset {at}"));
     }
     if let Some(cut) = &recovered.cut {
         let (at, bytes, suspect) = (cut.at, cut.bytes, cut.suspect);
-        tracing::warn!(%at, bytes, suspect, "cut what was not durable off the metadata log");
+        tracing::warn!(
+            code = "metadata-log-truncated",
+            offset = at.0,
+            bytes,
+            suspect,
+            "truncated the unflushed end of the metadata log"
+        );
     }
     Ok(())
 }
@@ -512,7 +518,7 @@ fn read_entries(reader: &LogReader, start: Offset, end: Offset, bytes_max: usize
             let entry = decode_batch(&batch)?;
             let expected = next.0 as u64;
             if entry.log_id.index() != expected {
-                return Err(damaged(format!("metadata log: entry {} where {expected} was to come", entry.log_id)));
+                return Err(damaged(format!("metadata log: found entry {}, expected {expected}", entry.log_id)));
             }
             entries.push(entry);
             next += 1;

@@ -72,7 +72,7 @@ impl Client {
             Ok(Err(error @ CallError::Unreachable { .. })) => Err(RPCError::Unreachable(Unreachable::new(&error))),
             Ok(Err(error)) => Err(RPCError::Network(NetworkError::new(&error))),
             Ok(Ok(reply)) => expect(reply.0).ok_or_else(|| {
-                RPCError::Network(NetworkError::new(&AnyError::error("the reply belongs to another call")))
+                RPCError::Network(NetworkError::new(&AnyError::error("the response does not match the request")))
             }),
         }
     }
@@ -92,7 +92,7 @@ impl Client {
                     position = bytes
                 }
                 ChunkReply::Received { .. } => {
-                    let error = AnyError::error("the voter has to get the snapshot from its beginning");
+                    let error = AnyError::error("the snapshot transfer has to restart from the beginning");
                     return Err(RPCError::Network(NetworkError::new(&error)));
                 }
             }

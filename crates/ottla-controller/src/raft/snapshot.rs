@@ -34,7 +34,7 @@ const FILE_LEN_MAX: u64 = 4 << 30;
 pub(crate) enum Error {
     #[error(transparent)]
     Disk(#[from] disk::Error),
-    #[error("it is no metadata snapshot")]
+    #[error("not a metadata snapshot")]
     Magic,
     #[error("metadata snapshot: {0}")]
     Malformed(#[from] Malformed),
@@ -140,7 +140,7 @@ impl SnapshotFile {
         let install = move || {
             let (found, image) = decode(&bytes)?;
             if found != meta {
-                return Err(io::Error::other("the snapshot is another one than its sender says"));
+                return Err(io::Error::other("the snapshot does not match the sender's description"));
             }
             file.write(&bytes).map_err(io::Error::other)?;
             *written = meta.last_log_id;

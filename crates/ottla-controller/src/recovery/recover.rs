@@ -27,7 +27,7 @@ pub enum RecoverError {
     #[error("this node is the only voter of its quorum, which needs no recovery: start it")]
     SoleVoter,
     /// This node has never had the metadata, or has not got all of it back after damage.
-    #[error("this node has no metadata to go on from: recover the quorum on another one")]
+    #[error("this node has no metadata to recover from: recover the quorum on another controller")]
     Empty,
     /// The metadata cannot be recovered.
     #[error("recover the metadata: {0}")]

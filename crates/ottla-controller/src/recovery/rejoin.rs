@@ -26,8 +26,7 @@ impl Handle {
         let written = job::run(&self.inner.workers, Lane::Background, write).await;
         let written = written.and_then(|written| written.map_err(io::Error::other));
         written.map_err(|error| StartError::Files { directory, reason: error.to_string() })?;
-        let reason =
-            "the cluster was recovered without this node, which gets the metadata anew when it is started again";
+        let reason = "the quorum was recovered without this node: restart it, and it replicates the recovered metadata";
         self.fail(reason.to_owned());
         Ok(())
     }
@@ -46,6 +45,6 @@ pub(crate) fn empty_if_marked(disk: &Arc<dyn Disk>, directory: &Path) -> disk::R
     disk.sync_dir(directory)?;
     disk.remove_file(&directory.join(MARK))?;
     disk.sync_dir(directory)?;
-    tracing::info!("this node has given up its metadata, and gets that of the recovered cluster");
+    tracing::info!("discarded the local metadata log to replicate that of the recovered quorum");
     Ok(())
 }

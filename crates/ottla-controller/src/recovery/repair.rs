@@ -36,7 +36,11 @@ pub(crate) struct Opened {
 pub(crate) fn open(options: &Options, seams: &Seams) -> Result<Opened, StartError> {
     match open_marked(options, seams) {
         Err(error @ StartError::Damaged { .. }) if options.has_other_voters => {
-            tracing::error!(%error, "this node sets its metadata aside, and gets it anew once the other controllers have a majority");
+            tracing::error!(
+                code = "metadata-log-corrupt",
+                %error,
+                "metadata log is corrupt; moving it aside to replicate it from the other controllers"
+            );
             let marked = atomic_write(&*seams.disk, &options.directory.join(SETTING_ASIDE), b"");
             marked.map_err(|error| failed(options, error))?;
             open_marked(options, seams)
@@ -114,10 +118,11 @@ impl Handle {
         let directory = self.inner.options.directory.clone();
         self.inner.scope.spawn(async move {
             match job::run(&workers, Lane::Background, move || remove_abstention(&*disk, &directory)).await {
-                Ok(Ok(())) => tracing::info!("this node has the metadata again, and votes"),
+                Ok(Ok(())) => tracing::info!("restored the metadata log from the quorum; resumed voting"),
                 outcome => tracing::warn!(
+                    code = "metadata-repair-not-recorded",
                     ?outcome,
-                    "after its next start, this node votes only once it has heard from the others"
+                    "failed to record the metadata repair; after a restart, this node votes only once it has reached the quorum"
                 ),
             }
         });

@@ -16,13 +16,13 @@ pub enum DecodeError {
     #[error("it has no key")]
     NoKey,
     /// A kind of record that this broker does not know: of share and streams groups (KIP-932, KIP-1071), or newer.
-    #[error("its key is of the unknown version {version}")]
+    #[error("its key has unknown version {version}")]
     UnknownKeyVersion {
         /// The number of the key's schema.
         version: i16,
     },
     /// A value of a version that this broker does not know.
-    #[error("its value is of the unknown version {version}")]
+    #[error("its value has unknown version {version}")]
     UnknownValueVersion {
         /// The version.
         version: i16,

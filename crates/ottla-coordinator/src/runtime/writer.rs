@@ -24,7 +24,7 @@ pub trait PartitionWriter {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// This node does not lead the partition (any more).
-    #[error("this node does not lead the partition")]
+    #[error("this broker is not the leader of the partition")]
     NotLeader,
     /// The partition's directory is offline, or reading from it failed.
     #[error("the partition cannot be read")]

@@ -21,13 +21,13 @@ pub enum TransactionError {
     #[error("the previous transaction is not complete")]
     Concurrent,
     /// `INVALID_TXN_STATE`: there is no transaction to end, or it has ended with the other result.
-    #[error("the transaction cannot end in this way")]
+    #[error("the transaction's state does not allow this result")]
     InvalidState,
     /// `COORDINATOR_LOAD_IN_PROGRESS`: the operation needs a new producer id, and the caller had none.
-    #[error("there is no producer id to give")]
+    #[error("no producer id is available")]
     NoProducerId,
     /// `COORDINATOR_NOT_AVAILABLE`: transactional ids that were used lately take all the memory for them. The client tries again.
-    #[error("transactional ids take all the memory for them")]
+    #[error("the memory limit for transactional ids is reached")]
     MemoryFull,
     /// The record could not be appended, so nothing has changed.
     #[error(transparent)]

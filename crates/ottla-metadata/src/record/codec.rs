@@ -12,10 +12,10 @@ use crate::{LevelRange, LevelRanges};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The bytes end inside a record.
-    #[error("metadata records end early")]
+    #[error("metadata records are truncated")]
     Truncated,
     /// More bytes than the record has fields.
-    #[error("metadata record of type {record_type} has {bytes} bytes too many")]
+    #[error("metadata record of type {record_type} has {bytes} trailing bytes")]
     Trailing {
         /// The record's type number.
         record_type: u64,

@@ -66,7 +66,7 @@ async fn resolve(peer: Endpoint) -> io::Result<Vec<SocketAddr>> {
 
 #[expect(clippy::disallowed_types, reason = "this is the seam")]
 async fn connect(peer: Endpoint) -> io::Result<Box<dyn Stream>> {
-    let mut failure = io::Error::new(io::ErrorKind::HostUnreachable, "the name has no address");
+    let mut failure = io::Error::new(io::ErrorKind::HostUnreachable, "the host name resolves to no address");
     for address in resolve(peer).await? {
         match tokio::net::TcpStream::connect(address).await {
             Ok(stream) => return TcpStream::boxed(stream, address),

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::{Directory, Observed, QuorumStatus};
 
 const STARTING: &str =
-    "the node is starting: it reads its logs or, in a cluster, waits for a majority of the controllers";
+    "the node is starting: it is loading its logs or, in a cluster, waiting for a majority of the controllers";
 
 /// The state of a node. As JSON, the body of `/healthz`.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -62,10 +62,10 @@ fn unhealthy_reason(node: &Observed) -> Option<String> {
         Some(broker) if broker.broker_epoch != broker_epoch => {
             Some("another process has registered as this node".to_owned())
         }
-        Some(broker) => broker
-            .fenced
-            .then(|| "the controllers do not hear from this node, and others lead its partitions".to_owned()),
-        None => Some("the node was unregistered: restart it to bring it back".to_owned()),
+        Some(broker) => {
+            broker.fenced.then(|| "the broker is fenced: its heartbeats do not reach the active controller".to_owned())
+        }
+        None => Some("the node was unregistered: restart it to register it again".to_owned()),
     }
 }
 
@@ -76,7 +76,7 @@ fn problems(node: &Observed) -> Vec<String> {
         let path = directory.path.display();
         match (directory.health.failure(), directory.health.room().full) {
             (Some(failure), _) => Some(format!("log directory {path} is offline: {failure}")),
-            (None, Some(_)) => Some(format!("the disk of log directory {path} is full: writes are refused")),
+            (None, Some(_)) => Some(format!("the disk of log directory {path} is full: writes are rejected")),
             (None, None) => None,
         }
     };
@@ -93,8 +93,8 @@ fn problems(node: &Observed) -> Vec<String> {
 fn quorum_problem(status: &QuorumStatus) -> Option<String> {
     let seconds = status.silent_for?.as_secs();
     Some(format!(
-        "the metadata quorum has not answered for {seconds} s: nothing can be created or changed, and no leader replaced, until a majority of \
-         the controllers can be reached"
+        "the metadata quorum has been unreachable for {seconds} s: metadata changes and leader elections need a majority of the \
+         controllers"
     ))
 }
 
@@ -109,7 +109,7 @@ mod tests {
         let status = |silent_for| QuorumStatus { is_active: false, silent_for };
         assert_eq!(quorum_problem(&status(None)), None);
         let problem = quorum_problem(&status(Some(Duration::from_millis(7900)))).expect("it is told");
-        assert!(problem.starts_with("the metadata quorum has not answered for 7 s: "), "{problem}");
+        assert!(problem.starts_with("the metadata quorum has been unreachable for 7 s: "), "{problem}");
     }
 
     #[test]

@@ -51,7 +51,7 @@ async fn accept_all(
             Ok(stream) => stream,
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => continue,
             Err(error) => {
-                tracing::debug!(%error, "accepting pauses on the admin listener");
+                tracing::debug!(%error, "failed to accept a connection; pausing the admin listener");
                 timer::sleep(PAUSE).await;
                 continue;
             }
@@ -62,8 +62,12 @@ async fn accept_all(
             let peer_address = stream.peer_address();
             match timer::timeout(CONNECTION_TIME_MAX, serve_one(stream, &observed)).await {
                 Ok(Ok(())) => (),
-                Ok(Err(error)) => tracing::debug!(%peer_address, %error, "no answer on the admin listener"),
-                Err(_) => tracing::debug!(%peer_address, "too slow for the admin listener"),
+                Ok(Err(error)) => tracing::debug!(
+                    %peer_address,
+                    %error,
+                    "failed to serve a request on the admin listener"
+                ),
+                Err(_) => tracing::debug!(%peer_address, "request on the admin listener timed out"),
             }
             drop(place);
         });

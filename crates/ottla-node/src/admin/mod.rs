@@ -75,7 +75,7 @@ impl Admin {
     pub(crate) fn announce(&self) {
         if !self.addresses.is_empty() {
             let addresses: Vec<_> = self.addresses.iter().map(|address| format!("http://{address}")).collect();
-            tracing::info!("/metrics and /healthz are at {}", addresses.join(" and "));
+            tracing::info!("serving /metrics, /healthz and /readyz at {}", addresses.join(" and "));
         }
     }
 }
@@ -98,11 +98,16 @@ async fn bind_default(transport: &dyn Transport, control: &runtime::Handle) -> V
     bind_host(transport, DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT, setting, control).await.unwrap_or_else(|error| {
         match error.downcast_ref::<ListenError>() {
             Some(taken) if taken.is_taken() => tracing::warn!(
-                "{} is taken, so there are no /metrics and no /healthz of this node: set admin.listeners to have them elsewhere, or to \
-                 nothing",
-                taken.address
+                code = "admin-listener-unavailable",
+                address = %taken.address,
+                "admin address is in use, so /metrics, /healthz and /readyz are disabled; set admin.listeners to another address, or to \
+                 an empty value"
             ),
-            _ => tracing::warn!(error = format!("{error:#}"), "there are no /metrics and no /healthz"),
+            _ => tracing::warn!(
+                code = "admin-listener-unavailable",
+                error = format!("{error:#}"),
+                "failed to open the admin listener, so /metrics, /healthz and /readyz are disabled"
+            ),
         }
         Vec::new()
     })

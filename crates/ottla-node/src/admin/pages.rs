@@ -19,7 +19,7 @@ pub(super) fn respond(observed: Option<&Observed>, method: &Method, path: &str) 
         "/metrics" => metrics_page,
         "/healthz" => health_page,
         "/readyz" => readiness_page,
-        _ => return page(StatusCode::NOT_FOUND, TEXT, "there are /metrics, /healthz and /readyz\n"),
+        _ => return page(StatusCode::NOT_FOUND, TEXT, "not found: the paths are /metrics, /healthz and /readyz\n"),
     };
     match *method {
         Method::GET | Method::HEAD => page(observed),
@@ -57,7 +57,7 @@ fn page_of(health: &Health) -> Page {
 }
 
 fn not_allowed() -> Page {
-    let mut page = page(StatusCode::METHOD_NOT_ALLOWED, TEXT, "GET and HEAD are served\n");
+    let mut page = page(StatusCode::METHOD_NOT_ALLOWED, TEXT, "only GET and HEAD are allowed\n");
     page.headers_mut().insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
     page
 }

@@ -76,7 +76,10 @@ impl AuditLog {
     pub(crate) async fn stop(&self, time_max: Duration) {
         self.audit.sum_up();
         if self.writers.stop(time_max).await > 0 {
-            tracing::warn!("the last lines of the audit log may not be written");
+            tracing::warn!(
+                code = "audit-log-incomplete",
+                "timed out flushing the audit log; its last entries may be lost"
+            );
         }
     }
 
@@ -113,15 +116,16 @@ impl Sink {
         while let Err(error) = self.append(lines).await {
             if failures == FAILURES_UNLOGGED {
                 tracing::error!(
+                    code = "audit-log-write-failed",
                     error,
-                    "the audit log cannot be written: its lines wait in memory as long as there is room"
+                    "failed to write the audit log; buffering entries in memory and retrying"
                 );
             }
             failures += 1;
             timer::sleep(RETRY_INTERVAL).await;
         }
         if failures > FAILURES_UNLOGGED {
-            tracing::info!("the audit log is written again");
+            tracing::info!("resumed writing the audit log");
         }
     }
 

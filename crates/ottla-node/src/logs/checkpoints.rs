@@ -56,7 +56,7 @@ impl Checkpoints {
     pub(crate) fn read(directory: Arc<LogDirectory>) -> Checkpoints {
         let read = |checkpoint| {
             let offsets = directory.read_checkpoint(checkpoint).unwrap_or_else(|error| {
-                tracing::warn!(%error, "a checkpoint is left out of account");
+                tracing::warn!(code = "checkpoint-invalid", %error, "ignored invalid checkpoint");
                 Offsets::new()
             });
             (checkpoint, CheckpointFile { offsets, is_in_doubt: false })

@@ -131,7 +131,11 @@ impl LogDirectories {
                 let raise = move || directories.iter().try_for_each(|directory| directory.raise_start_counter(next));
                 match offload(&*workers, Lane::Background, raise).await {
                     Ok(()) => drop(counted.send_replace(next)),
-                    Err(error) => tracing::warn!(%error, "the length of this run is not noted on disk"),
+                    Err(error) => tracing::warn!(
+                        code = "start-counter-write-failed",
+                        %error,
+                        "failed to write the start counter"
+                    ),
                 }
                 timer::sleep(COUNT_INTERVAL).await;
             }
@@ -179,7 +183,11 @@ fn open_all(
         for directory in &opened {
             let restored = directory.clean_shutdown().map(|mark| directory.mark_clean_shutdown(mark));
             if let Some(Err(error)) = restored {
-                tracing::warn!(%error, "the next start has to recover");
+                tracing::warn!(
+                    code = "unclean-shutdown",
+                    %error,
+                    "failed to restore the clean shutdown marker; the next startup will recover the logs"
+                );
             }
         }
     }
@@ -207,7 +215,7 @@ fn check_ids_differ(locked: &[LockedDirectory]) -> anyhow::Result<()> {
         if let Some(other) = seen.insert(id, directory.path()) {
             let (one, two) = (other.display(), directory.path().display());
             bail!(
-                "log directories {one} and {two} have one id ({id}): one is a copy of the other, move it out of log.dirs"
+                "log directories {one} and {two} have the same id ({id}): one is a copy of the other, remove it from log.dirs"
             );
         }
     }
@@ -236,9 +244,9 @@ fn check_metadata_log(
     }
     ensure!(
         may_be_missing,
-        "there is no metadata log in {expected}, and the node belongs to cluster {cluster_id} already: put its folder \
-         {QUORUM_FOLDER} back, or name in metadata.log.dir where it is; if it is lost and other nodes have the cluster, start this \
-         node with other log directories, and keep these until all partitions have leaders"
+        "there is no metadata log in {expected}, but the node already belongs to cluster {cluster_id}: restore the directory \
+         {QUORUM_FOLDER}, or set metadata.log.dir to its location; if it is lost and the cluster has other nodes, start this node with \
+         empty log directories, and keep these until all partitions have leaders"
     );
     Ok(())
 }

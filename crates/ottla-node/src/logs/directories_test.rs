@@ -111,7 +111,7 @@ fn a_directory_that_was_copied_is_refused() {
         let bytes = read_file(&*disk, &Path::new("/a").join(name), 1 << 10).unwrap().unwrap();
         atomic_write(&*disk, &Path::new("/b").join(name), &bytes).unwrap();
     }
-    assert!(refusal(&disk, &["log.dirs=/a,/b"]).contains("/a and /b have one id"));
+    assert!(refusal(&disk, &["log.dirs=/a,/b"]).contains("/a and /b have the same id"));
 }
 
 #[test]

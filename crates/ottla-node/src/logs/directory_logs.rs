@@ -153,7 +153,12 @@ impl DirectoryLogs {
     pub(super) fn set_duplicate_aside(&self, topic_partition: &TopicPartition) -> disk::Result<()> {
         if self.directory.health().failure().is_none() {
             let aside = self.directory.move_to_stray(topic_partition, &*self.entropy)?;
-            tracing::warn!(partition = %topic_partition, folder = %aside.display(), "the metadata has it in another log directory: moved aside and kept");
+            tracing::warn!(
+                code = "duplicate-partition",
+                partition = %topic_partition,
+                path = %aside.display(),
+                "renamed duplicate partition directory to stray; the metadata assigns the replica to another log directory"
+            );
         }
         self.checkpoints.set_unopened(topic_partition, false);
         Ok(())
@@ -211,7 +216,11 @@ impl DirectoryLogs {
         if let Some(RecoveredLog { log, .. }) = found.as_mut().filter(|found| found.log.topic_id().is_none()) {
             // An empty log needs no warning: a crash leaves it behind when a partition is being created.
             if log.log_end_offset() > log.log_start_offset() {
-                tracing::warn!(partition = %topic_partition, "the folder does not say which topic it is of, and is taken for the one that has its name");
+                tracing::warn!(
+                    code = "topic-id-missing",
+                    partition = %topic_partition,
+                    "partition directory has no topic id; assigned it to the topic of the same name"
+                );
             }
             // Until the topic's id is written, the partition counts as not opened, so that no new log takes its place.
             self.checkpoints.set_unopened(topic_partition, true);
@@ -281,7 +290,12 @@ impl DirectoryLogs {
         for (topic_partition, found) in unclaimed {
             drop(found);
             if let Err(error) = self.move_to_stray(&topic_partition) {
-                tracing::error!(partition = %topic_partition, %error, "a partition that the metadata does not know stays where it is");
+                tracing::error!(
+                    code = "stray-partition",
+                    partition = %topic_partition,
+                    %error,
+                    "failed to rename stray partition directory"
+                );
             }
         }
     }
@@ -316,7 +330,7 @@ impl DirectoryLogs {
     /// Sets the ballast's room aside again if it was released and there is enough.
     pub(crate) fn restore_ballast(&self) {
         if let Err(error) = self.directory.ballast().restore() {
-            tracing::debug!(%error, "the ballast is not restored yet");
+            tracing::debug!(%error, "failed to restore the ballast file; retrying");
         }
     }
 
@@ -389,7 +403,7 @@ impl DirectoryLogs {
         ensure!(unopened == 0, "{unopened} partitions could not be opened");
         for partition in self.partitions(replicas) {
             let rot = partition.with_log(|log| log.rot());
-            ensure!(rot.is_none(), "partition {} is damaged", partition.topic_partition());
+            ensure!(rot.is_none(), "partition {} is corrupt", partition.topic_partition());
         }
         Ok(())
     }
@@ -411,7 +425,11 @@ impl DirectoryLogs {
         };
         if self.directory.health().failure().is_some() {
             if is_here {
-                tracing::warn!(partition = %topic_partition, "a deleted partition keeps its folder in a directory that is offline");
+                tracing::warn!(
+                    code = "delete-failed",
+                    partition = %topic_partition,
+                    "did not remove deleted partition: its log directory is offline"
+                );
             }
             return Ok(None);
         }
@@ -457,7 +475,12 @@ impl DirectoryLogs {
     fn move_to_stray(&self, topic_partition: &TopicPartition) -> disk::Result<()> {
         let moved = self.directory.move_to_stray(topic_partition, &*self.entropy);
         let aside = moved.inspect_err(|_| self.checkpoints.set_unopened(topic_partition, true))?;
-        tracing::warn!(partition = %topic_partition, folder = %aside.display(), "not in the metadata: moved aside and kept");
+        tracing::warn!(
+            code = "stray-partition",
+            partition = %topic_partition,
+            path = %aside.display(),
+            "renamed partition directory to stray: the metadata has no such replica on this broker"
+        );
         Ok(())
     }
 }

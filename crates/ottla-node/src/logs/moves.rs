@@ -24,7 +24,7 @@ impl NodeLogs {
         let (name, now, target) = (partition.topic_partition(), clock.wall(), future.directory.id());
         let from = self.all().iter().find(|logs| partition.is_in(logs.directory())).context("find its directory")?;
         let to = self.all().iter().find(|logs| logs.directory().id() == target).context("find its new directory")?;
-        ensure!(!to.checkpoints().is_unopened(name), "a folder of its name is in the way");
+        ensure!(!to.checkpoints().is_unopened(name), "a directory of that name already exists");
         let Some(mut switch) = partition.begin_switch(from.directory(), &future, now)? else { return Ok(None) };
 
         let arriving = to.checkpoints().begin_arrival(partition).map_err(anyhow::Error::from);
@@ -45,7 +45,11 @@ impl NodeLogs {
             ),
         }
         drop(switch);
-        tracing::info!(partition = %name, directory = %to.directory().path().display(), "the replica has moved");
+        tracing::info!(
+            partition = %name,
+            directory = %to.directory().path().display(),
+            "moved replica to another log directory"
+        );
         from.remove(Removal::Folder(original), clock.now() + partition.config().log.file_delete_delay);
         Ok(Some(target))
     }
@@ -60,7 +64,12 @@ impl NodeLogs {
                 if let Some(partition) = partition
                     && let Err(error) = partition.begin_move(logs.directory(), clock.wall())
                 {
-                    tracing::warn!(partition = %partition.topic_partition(), %error, "the replica cannot move");
+                    tracing::warn!(
+                        code = "replica-move-failed",
+                        partition = %partition.topic_partition(),
+                        %error,
+                        "failed to resume moving replica to another log directory"
+                    );
                 }
             }
         }

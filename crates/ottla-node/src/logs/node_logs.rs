@@ -42,7 +42,7 @@ pub(crate) enum PlaceError {
     },
     /// No directory holds the log, and the one that it is assigned to is not in `log.dirs`. The log's data is there, so an empty log must
     /// not take its place.
-    #[error("it belongs in the log directory with the id {}, which is not in log.dirs", .0.0)]
+    #[error("it is assigned to the log directory with id {}, which is not in log.dirs", .0.0)]
     NotInLogDirs(DirectoryId),
 }
 
@@ -96,7 +96,7 @@ impl NodeLogs {
                 .map(|logs| logs.directory().partition_path(topic_partition).display().to_string())
                 .collect();
             bail!(
-                "it lies in {}, and none is known to be the right one: stop the node, and move all but the newest out of log.dirs",
+                "it exists in {}, and the current copy cannot be determined: stop the node, and move all but the newest out of log.dirs",
                 paths.join(" and ")
             );
         };

@@ -26,9 +26,10 @@ async fn recover_directory(logs: &Arc<DirectoryLogs>, workers: &dyn Workers, at_
     }
     if !folders.stray.is_empty() {
         tracing::warn!(
+            code = "stray-partition",
             directory = %logs.directory().path().display(),
-            folders = folders.stray.len(),
-            "folders ending in -stray are kept for you to look at, and not served"
+            partitions = folders.stray.len(),
+            "found partition directories ending in -stray; they are neither served nor deleted"
         );
     }
     let partitions = stream::iter(folders.live);
@@ -40,7 +41,7 @@ async fn recover_directory(logs: &Arc<DirectoryLogs>, workers: &dyn Workers, at_
 async fn recover_one(logs: Arc<DirectoryLogs>, workers: &dyn Workers, topic_partition: TopicPartition) {
     offload(workers, Lane::Background, move || {
         if let Err(error) = logs.recover(&topic_partition) {
-            tracing::error!(partition = %topic_partition, %error, "the log is not opened");
+            tracing::error!(code = "partition-open-failed", partition = %topic_partition, %error, "failed to load log");
         }
     })
     .await;

@@ -50,7 +50,7 @@ impl Removal {
             Removal::Segments(deletion) => deletion.remove().map_err(Into::into),
         };
         if let Err(error) = removed {
-            tracing::error!(error = format!("{error:#}"), "deleted files are not removed");
+            tracing::error!(code = "delete-failed", error = format!("{error:#}"), "failed to remove deleted files");
         }
     }
 }

@@ -76,7 +76,7 @@ impl MetadataFeed {
         };
         scope.spawn(async move {
             let unreadable = puller.run().await;
-            tracing::error!("{unreadable}");
+            tracing::error!(code = "metadata-unreadable", "{unreadable}");
             failed.send_replace(Some(unreadable));
         });
         MetadataFeed { images: received_images, failure, heartbeats }
@@ -136,7 +136,11 @@ impl Puller {
                 Err(FeedFailure::Unreadable(error)) => return Unreadable(error),
                 Err(FeedFailure::Source(reason)) => reason,
             };
-            tracing::debug!(source = %self.source, reason, "the next controller is asked for metadata");
+            tracing::debug!(
+                source = %self.source,
+                reason,
+                "failed to fetch metadata; switching to the next controller"
+            );
             self.remind(&mut reminder, &reason);
             timer::sleep(PAUSE).await;
             self.change_source().await;
@@ -153,8 +157,8 @@ impl Puller {
             let addresses = addresses.join(", ");
             tracing::info!(
                 last_error,
-                "this node waits for the metadata of its cluster: no controller sends it from {addresses}; start the controllers, or, if \
-                 that is a single node, run `ottla cluster upgrade` there"
+                "waiting for cluster metadata from the controllers at {addresses}: start them or, if that is a single node, run `ottla \
+                 cluster upgrade` there"
             );
         }
     }
@@ -191,7 +195,7 @@ impl Puller {
                 Ok(())
             }
             None if active_offset.is_some_and(|active| active.metadata_offset > image.metadata_offset) => {
-                Err(FeedFailure::Source(format!("the metadata of node {} stays behind", self.source)))
+                Err(FeedFailure::Source(format!("the metadata of node {} is lagging", self.source)))
             }
             None => Ok(()),
         }
@@ -206,7 +210,7 @@ impl Puller {
             _ => return Err(FeedFailure::Source(format!("node {} has older metadata", self.source))),
         };
         if begin != bytes.len() as u64 || piece.is_empty() {
-            return Err(FeedFailure::Source(format!("node {} has sent another piece than was to come", self.source)));
+            return Err(FeedFailure::Source(format!("node {} sent a metadata chunk out of order", self.source)));
         }
         bytes.extend_from_slice(&piece);
         if (bytes.len() as u64) < update.length {
@@ -214,7 +218,7 @@ impl Puller {
             return Ok(None);
         }
         if crc32c::crc32c(&bytes) != update.crc {
-            return Err(FeedFailure::Source(format!("node {} has sent damaged metadata", self.source)));
+            return Err(FeedFailure::Source(format!("node {} sent corrupt metadata", self.source)));
         }
         Ok(Some((update, bytes)))
     }

@@ -18,7 +18,7 @@ const REPLY_BYTES_MAX: usize = 16 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DialError {
     /// This node has not got so far in its start that it could introduce itself.
-    #[error("this node has not introduced itself yet")]
+    #[error("this node is not ready for handshakes yet")]
     NotReady,
     /// Nothing says where the node is.
     #[error("no address of node {node_id} is known")]
@@ -33,7 +33,7 @@ pub enum DialError {
         node_id: BrokerId,
     },
     /// The host is there, and no process listens at the address.
-    #[error("nothing listens at {endpoint}")]
+    #[error("nothing is listening at {endpoint}")]
     NotListening {
         /// The address.
         endpoint: Endpoint,
@@ -47,7 +47,7 @@ pub enum DialError {
         reason: String,
     },
     /// A process accepts connections at the address, and does not answer a greeting. It may start or stop, or be no node.
-    #[error("{endpoint} accepts connections and does not answer: {reason}")]
+    #[error("{endpoint} accepts connections but does not respond: {reason}")]
     Unanswered {
         /// The address.
         endpoint: Endpoint,
@@ -55,7 +55,7 @@ pub enum DialError {
         reason: String,
     },
     /// The handshake of TLS or SASL has ended in a refusal.
-    #[error("no secure connection to another node: {reason}")]
+    #[error("failed to establish a secure connection to another node: {reason}")]
     Untrusted {
         /// The cause, in words.
         reason: String,

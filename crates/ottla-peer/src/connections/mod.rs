@@ -103,7 +103,7 @@ pub enum CallError {
     #[error(transparent)]
     NotConnected(#[from] DialError),
     /// The connection broke, or no answer came in time. The other node may have got the message.
-    #[error("node {node_id} did not answer: {reason}")]
+    #[error("node {node_id} did not respond: {reason}")]
     Unanswered {
         /// The node's id.
         node_id: BrokerId,
@@ -190,9 +190,13 @@ impl Connections {
         match self.meet(endpoint, None).await {
             Ok(Identity { node_id, controller: Some(_), .. }) => self.set_address(node_id, endpoint.clone()),
             Ok(Identity { node_id, .. }) => {
-                tracing::debug!(%endpoint, %node_id, "the settings name a node as a controller that is none");
+                tracing::debug!(
+                    %endpoint,
+                    %node_id,
+                    "configured controller address belongs to a node without the controller role"
+                );
             }
-            Err(error) => tracing::debug!(%error, "no controller where the settings name one"),
+            Err(error) => tracing::debug!(%error, "failed to reach a configured controller"),
         }
     }
 
@@ -224,7 +228,7 @@ impl Connections {
         let answer = tokio::select! {
             biased;
             answer = connection.client.call_raw(key, connection.version, body, deadline - timer::now()) => answer,
-            () = self.gone(node_id, &connection) => return Err(unanswered("it is gone".to_owned())),
+            () = self.gone(node_id, &connection) => return Err(unanswered("the node is down".to_owned())),
         };
         if answer.is_ok() {
             *connection.silent_since.lock() = None;
@@ -317,10 +321,10 @@ impl State {
         match &dialled {
             Ok(dialled) => self.own_address.note(dialled.local_address),
             Err(DialError::Refused { reason }) => {
-                self.log_rejection(&destination.endpoint, &format!("another node turns this one away: {reason}"))
+                self.log_rejection(&destination.endpoint, &format!("another node rejected the handshake: {reason}"))
             }
             Err(error @ DialError::Untrusted { .. }) => self.log_rejection(&destination.endpoint, &error.to_string()),
-            Err(error) => tracing::debug!(%error, ?purpose, "no connection to another node"),
+            Err(error) => tracing::debug!(%error, ?purpose, "failed to connect to node"),
         }
         dialled
     }
@@ -335,7 +339,7 @@ impl State {
         }
         refusals.insert(endpoint.clone(), (reason.to_owned(), now));
         drop(refusals);
-        tracing::warn!(address = %endpoint, "{reason}");
+        tracing::warn!(code = "node-handshake-failed", address = %endpoint, "{reason}");
     }
 }
 

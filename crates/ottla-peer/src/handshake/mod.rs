@@ -138,8 +138,8 @@ impl Pair<'_> {
         Err(self.refuse(old, new, |old_name, new_name| {
             let (old_max, new_min) = (old.versions.end(), new.versions.start());
             format!(
-                "{old_name} speaks the protocol between nodes up to version {old_max}, {new_name} from version {new_min} on: \
-                 give {old_name} a newer release"
+                "{old_name} supports the inter-node protocol up to version {old_max}, but {new_name} requires at least version \
+                 {new_min}: upgrade {old_name}"
             )
         }))
     }
@@ -152,13 +152,13 @@ impl Pair<'_> {
         }
         Err(self.refuse(caller, called, |caller_name, called_name| match (caller.is_new, called.is_new) {
             (true, true) => format!(
-                "{caller_name} has CLUSTER_ID={of_caller}, {called_name} has {of_called}: give all nodes the same, or none"
+                "{caller_name} has CLUSTER_ID={of_caller}, {called_name} has {of_called}: set the same one on all nodes, or none"
             ),
             (true, false) => other_cluster_id((caller_name, of_caller), (called_name, of_called)),
             (false, true) => other_cluster_id((called_name, of_called), (caller_name, of_caller)),
             (false, false) => format!(
-                "{caller_name} belongs to the cluster {of_caller}, {called_name} to {of_called}: correct controller.quorum.voters, or, if \
-                 one of them was started alone by mistake, start it with other log.dirs, and keep those that it has"
+                "{caller_name} belongs to the cluster {of_caller}, {called_name} to {of_called}: correct controller.quorum.voters, or, \
+                 if one of them was started alone by mistake, start it with empty log.dirs and keep the old ones"
             ),
         }))
     }
@@ -181,13 +181,13 @@ impl Pair<'_> {
                 return Ok(());
             }
             return Err(self.refuse(node, other, |node, other| {
-                format!("the quorum of {other} was recovered without {node}, which has to get the metadata anew first")
+                format!("the quorum of {other} was recovered without {node}, which must first replicate the recovered metadata")
             }));
         }
         Err(self.refuse(caller, called, |caller, called| {
             format!(
-                "{caller} has the metadata log {}, {called} has {}, though both have one cluster id: one of them was once started alone, or \
-                 the cluster was founded anew; start that one with other log.dirs, and keep those that it has",
+                "{caller} has the metadata log {}, {called} has {}, although their cluster id is the same: one of them was once started \
+                 alone, or the cluster was bootstrapped again; start that one with empty log.dirs and keep the old ones",
                 of_caller.generation, of_called.generation
             )
         }))
@@ -207,8 +207,8 @@ impl Pair<'_> {
         if let Some(expected) = expected.filter(|expected| *expected != called.node_id) {
             return Err(self.refuse(caller, called, |caller, _| {
                 format!(
-                    "{caller} expects node {expected} where node {} answers: correct controller.quorum.voters of {caller}, or the node.id \
-                     at that address",
+                    "{caller} expected node {expected} but reached node {}: correct controller.quorum.voters of {caller}, or the \
+                     node.id at that address",
                     called.node_id
                 )
             }));
@@ -226,8 +226,8 @@ impl Pair<'_> {
         }
         Err(self.refuse(node, other, |node_name, _| {
             format!(
-                "{node_name} has the start counter {}, but the cluster has seen {start_counter}: its disk is an old copy, which would undo \
-                 what the node has promised; start it on its newest disk, or, if that is lost, with other log.dirs, and keep this copy",
+                "{node_name} has the start counter {}, but the cluster has seen {start_counter}: its disk is an old copy that may lack \
+                 acknowledged writes; start it on its newest disk or, if that is lost, with empty log.dirs, and keep this copy",
                 node.start_counter
             )
         }))
@@ -242,7 +242,7 @@ impl Pair<'_> {
     ) -> Result<(), HandshakeRejection> {
         let Some(controller) = &node.controller else {
             return Err(self.refuse(node, other, |node, _| {
-                format!("{node} is no controller, but is named as a voter: add controller to its process.roles")
+                format!("{node} is configured as a voter but is not a controller: add controller to its process.roles")
             }));
         };
         let found = controller.directory_id;
@@ -250,7 +250,7 @@ impl Pair<'_> {
             let node_id = node.node_id;
             return Err(self.refuse(node, other, |node, _| {
                 format!(
-                    "{node} has lost its metadata log, and with it the votes that it has given: run `ottla quorum remove {node_id}` and \
+                    "{node} has lost its metadata log, and with it the votes that it cast: run `ottla quorum remove {node_id}` and \
                      `ottla quorum add {node_id}`"
                 )
             }));

@@ -73,7 +73,7 @@ fn new_nodes_and_known_nodes_are_accepted() {
         (handshake_request.caller, handshake_request.expected) = (called.clone(), Some(BrokerId(3)))
     });
     let [reason, _] = itself.expect_err("it takes itself for node 3");
-    assert!(reason.starts_with("this node expects node 3 where node 2 answers"), "{reason}");
+    assert!(reason.starts_with("this node expected node 3 but reached node 2"), "{reason}");
 }
 
 /// Checks the sentence, in which each node reads "this node" for its own name.
@@ -87,7 +87,7 @@ fn check_refusal(sentence: &str, change: impl FnOnce(&mut HandshakeRequest, &mut
 #[test]
 fn a_node_that_is_too_old_is_named() {
     check_refusal(
-        "node 1 speaks the protocol between nodes up to version 2, node 2 from version 3 on: give node 1 a newer release",
+        "node 1 supports the inter-node protocol up to version 2, but node 2 requires at least version 3: upgrade node 1",
         |_, called| called.identity.versions = 3..=4,
     );
 }
@@ -95,8 +95,8 @@ fn a_node_that_is_too_old_is_named() {
 #[test]
 fn a_foreign_cluster_is_refused() {
     check_refusal(
-        "node 1 belongs to the cluster MjIyMjIyMjIyMjIyMjIyMg, node 2 to MzMzMzMzMzMzMzMzMzMzMw: correct controller.quorum.voters, or, if one \
-         of them was started alone by mistake, start it with other log.dirs, and keep those that it has",
+        "node 1 belongs to the cluster MjIyMjIyMjIyMjIyMjIyMg, node 2 to MzMzMzMzMzMzMzMzMzMzMw: correct controller.quorum.voters, or, \
+         if one of them was started alone by mistake, start it with empty log.dirs and keep the old ones",
         |_, called| called.identity.cluster_id = Some(id(51)),
     );
 }
@@ -104,8 +104,9 @@ fn a_foreign_cluster_is_refused() {
 #[test]
 fn a_node_once_started_alone_under_the_same_cluster_id_is_refused() {
     check_refusal(
-        "node 1 has the metadata log PDw8PDw8PDw8PDw8PDw8PA, node 2 has PT09PT09PT09PT09PT09PQ, though both have one cluster id: one of them \
-         was once started alone, or the cluster was founded anew; start that one with other log.dirs, and keep those that it has",
+        "node 1 has the metadata log PDw8PDw8PDw8PDw8PDw8PA, node 2 has PT09PT09PT09PT09PT09PQ, although their cluster id is the same: \
+         one of them was once started alone, or the cluster was bootstrapped again; start that one with empty log.dirs and keep the old \
+         ones",
         |_, called| lineage(called).generation = Generation(id(61)),
     );
 }
@@ -113,7 +114,7 @@ fn a_node_once_started_alone_under_the_same_cluster_id_is_refused() {
 #[test]
 fn nodes_that_are_to_found_a_cluster_need_one_cluster_id() {
     check_refusal(
-        "node 1 has CLUSTER_ID=MjIyMjIyMjIyMjIyMjIyMg, node 2 has MzMzMzMzMzMzMzMzMzMzMw: give all nodes the same, or none",
+        "node 1 has CLUSTER_ID=MjIyMjIyMjIyMjIyMjIyMg, node 2 has MzMzMzMzMzMzMzMzMzMzMw: set the same one on all nodes, or none",
         |handshake_request, called| {
             called.identity.cluster_id = Some(id(51));
             for identity in [&mut handshake_request.caller.identity, &mut called.identity] {
@@ -146,11 +147,11 @@ fn a_node_that_has_missed_a_recovery_is_let_in_to_get_the_metadata() {
         assert_eq!(meeting, Ok(2));
     }
     check_refusal(
-        "the quorum of node 2 was recovered without node 1, which has to get the metadata anew first",
+        "the quorum of node 2 was recovered without node 1, which must first replicate the recovered metadata",
         |_, called| called.identity.generation = Some(recovered.clone()),
     );
     check_refusal(
-        "the quorum of node 1 was recovered without node 2, which has to get the metadata anew first",
+        "the quorum of node 1 was recovered without node 2, which must first replicate the recovered metadata",
         |handshake_request, _| handshake_request.caller.identity.generation = Some(recovered.clone()),
     );
 }
@@ -165,7 +166,7 @@ fn two_nodes_with_one_id_are_refused() {
 #[test]
 fn another_node_than_the_expected_one_is_refused() {
     let refusal = meet(|handshake_request, _| handshake_request.expected = Some(BrokerId(3))).expect_err("refused");
-    let sentence = "expects node 3 where node 2 answers: correct controller.quorum.voters of";
+    let sentence = "expected node 3 but reached node 2: correct controller.quorum.voters of";
     assert_eq!(refusal[0], format!("this node {sentence} this node, or the node.id at that address"));
     assert_eq!(refusal[1], format!("node 1 {sentence} node 1, or the node.id at that address"));
     assert_eq!(meet(|handshake_request, _| handshake_request.expected = None), Ok(2));
@@ -174,13 +175,13 @@ fn another_node_than_the_expected_one_is_refused() {
 #[test]
 fn an_old_copy_of_a_disk_is_refused_whichever_side_calls() {
     check_refusal(
-        "node 1 has the start counter 5, but the cluster has seen 9: its disk is an old copy, which would undo what the node has promised; \
-         start it on its newest disk, or, if that is lost, with other log.dirs, and keep this copy",
+        "node 1 has the start counter 5, but the cluster has seen 9: its disk is an old copy that may lack acknowledged writes; start \
+         it on its newest disk or, if that is lost, with empty log.dirs, and keep this copy",
         |_, called| called.known = known_start(9, 99, 1),
     );
     check_refusal(
-        "node 2 has the start counter 5, but the cluster has seen 5: its disk is an old copy, which would undo what the node has promised; \
-         start it on its newest disk, or, if that is lost, with other log.dirs, and keep this copy",
+        "node 2 has the start counter 5, but the cluster has seen 5: its disk is an old copy that may lack acknowledged writes; start \
+         it on its newest disk or, if that is lost, with empty log.dirs, and keep this copy",
         |handshake_request, _| handshake_request.caller.known = known_start(5, 99, 2),
     );
 }
@@ -206,7 +207,7 @@ fn a_voter_that_has_lost_only_its_metadata_log_is_refused_by_the_quorum() {
     let lose_log =
         |called: &mut HandshakeParty| called.identity.controller.as_mut().expect("it is one").is_empty = true;
     check_refusal(
-        "node 2 has lost its metadata log, and with it the votes that it has given: run `ottla quorum remove 2` and `ottla quorum add 2`",
+        "node 2 has lost its metadata log, and with it the votes that it cast: run `ottla quorum remove 2` and `ottla quorum add 2`",
         |handshake_request, called| {
             lose_log(called);
             handshake_request.caller.known.voter_directory = Some(DirectoryId(id(2)));
@@ -224,7 +225,7 @@ fn a_voter_that_has_lost_only_its_metadata_log_is_refused_by_the_quorum() {
 #[test]
 fn a_broker_that_is_named_as_a_voter_is_refused() {
     check_refusal(
-        "node 2 is no controller, but is named as a voter: add controller to its process.roles",
+        "node 2 is configured as a voter but is not a controller: add controller to its process.roles",
         |_, called| called.identity.controller = None,
     );
 }

@@ -31,7 +31,7 @@ pub async fn report_lost_quorum(connections: Connections, node: LocalNode) {
             let others = voters.keys().filter(|id| **id != node.identity().node_id);
             let missing: Vec<_> =
                 join_all(others.map(|id| absence(&connections, *id))).await.into_iter().flatten().collect();
-            tracing::warn!("this node waits for an active controller: {}", advice(voters.len(), &missing));
+            tracing::warn!(code = "no-active-controller", "no active controller: {}", advice(voters.len(), &missing));
             reminder = timer::now() + REMINDER_INTERVAL;
         }
     }
@@ -44,7 +44,7 @@ async fn absence(connections: &Connections, node_id: BrokerId) -> Option<String>
     };
     match timer::timeout(ANSWER_MAX, connections.meet(&endpoint, Some(node_id))).await {
         Ok(met) => met.err().map(|error| format!("voter {node_id} ({error})")),
-        Err(_) => Some(format!("voter {node_id} ({endpoint} does not answer)")),
+        Err(_) => Some(format!("voter {node_id} ({endpoint} does not respond)")),
     }
 }
 
@@ -52,13 +52,13 @@ fn advice(voters: usize, missing: &[String]) -> String {
     let majority = voters / 2 + 1;
     if voters.saturating_sub(missing.len()) >= majority {
         return format!(
-            "a majority of the {voters} voters answers, and has elected none that calls this node; if the network or the disks are very \
-             slow, raise controller.quorum.election.timeout.ms"
+            "a majority of the {voters} voters is reachable, but no elected leader has contacted this node; if the network or the disks \
+             are very slow, raise controller.quorum.election.timeout.ms"
         );
     }
     format!(
-        "it takes {majority} of the {voters} voters, and there is no connection to {}; start them, or, if they are lost for good, stop this \
-         node and run `ottla quorum recover`",
+        "the quorum needs {majority} of the {voters} voters, and there is no connection to {}; start them or, if they are permanently \
+         lost, stop this node and run `ottla quorum recover`",
         listed(missing)
     )
 }

@@ -28,7 +28,7 @@ impl Peers for Connections {
             match connections.call(node_id, purpose, QUORUM_CALL, &body, CALL_MAX).await {
                 Ok(answer) => decode_answer(node_id, answer),
                 Err(error) => {
-                    tracing::debug!(%error, call = call.kind(), "no answer of another voter");
+                    tracing::debug!(%error, call = call.kind(), "request to another voter failed");
                     Err(CallError::Unreachable { node_id })
                 }
             }

@@ -39,8 +39,8 @@ pub async fn keep_registered(
     let mut reminder = timer::now() + PATIENCE;
     if let Some(endpoint) = find_original(&connections, &node).await {
         return controller.fail(format!(
-            "node {node_id} runs at {endpoint}, and these log directories are a copy of its own that lacks its newer records: give this \
-             node another node.id and log directories of its own"
+            "node {node_id} is running at {endpoint}, and these log directories are a stale copy of that node's: give this node a \
+             different node.id and its own log directories"
         ));
     }
     loop {
@@ -61,9 +61,11 @@ pub async fn keep_registered(
         let is_vote_due = node.image().controllers.get(&node_id).is_some_and(|own| own.is_vote_due());
         let problem = match &registered {
             Ok(Err(error)) => Some(error.to_string()),
-            Ok(Ok(())) if is_vote_due => Some("it gets the vote of its old disk once it has caught up".to_owned()),
+            Ok(Ok(())) if is_vote_due => {
+                Some("it replaces the voter on its previous disk once it has caught up".to_owned())
+            }
             Ok(Ok(())) if is_in_quorum && !has_vote => {
-                Some(format!("to give it one, run `ottla quorum add {node_id}`"))
+                Some(format!("to make it one, run `ottla quorum add {node_id}`"))
             }
             // Without an active controller there is nothing to say about this one.
             Ok(Ok(())) | Err(_) => None,
@@ -74,7 +76,7 @@ pub async fn keep_registered(
         };
         if let Some(problem) = problem.filter(|_| timer::now() >= reminder) {
             reminder = timer::now() + REMINDER_INTERVAL;
-            tracing::info!("this controller has no vote in the metadata quorum: {problem}");
+            tracing::info!("this controller is not a voter: {problem}");
         }
         tokio::select! {
             biased;

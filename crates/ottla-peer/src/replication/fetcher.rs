@@ -84,7 +84,7 @@ impl Fetcher {
                 self.follower.lost_leaders.send_modify(|lost| _ = lost.insert(*broker_id, timer::now()));
             }
             failures += 1;
-            report(failures, format_args!("cannot fetch from broker {broker_id} at {endpoint}: {error}"));
+            report(failures, format_args!("failed to fetch from broker {broker_id} at {endpoint}: {error}"));
             timer::sleep(pause(failures)).await;
         }
     }
@@ -151,7 +151,7 @@ impl Fetcher {
         self.follower.throttles.follower.charge(consequences.throttled_bytes);
         for (partition, error, failures) in consequences.refused {
             let (name, leader) = (partition.topic_partition(), self.leader.broker_id);
-            report(failures, format_args!("cannot fetch {name} from broker {leader}: {error}"));
+            report(failures, format_args!("failed to fetch {name} from broker {leader}: {error}"));
         }
         let (now, turn_ends_at) = (self.follower.clock.wall(), timer::now() + TURN_MAX);
         for work in consequences.work {
@@ -188,11 +188,14 @@ fn carry_out(work: Work<Arc<Partition>>, now: Timestamp) -> Applied {
     let end = |position: FetchPosition| (position.generation, position.offset);
     let is_stuck = moves_the_end && next.map(end) == Some(end(position));
     let error = match applied {
-        Ok(()) => is_stuck.then(|| "the leader's answer changes nothing".to_owned()),
+        Ok(()) => is_stuck.then(|| "the leader's response did not advance the log".to_owned()),
         Err(error) => Some(error.to_string()),
     };
     if let Some(error) = &error {
-        report(failures + 1, format_args!("cannot append to {}: {error}", partition.topic_partition()));
+        report(
+            failures + 1,
+            format_args!("failed to append fetched records to {}: {error}", partition.topic_partition()),
+        );
     }
     Applied { key, number, bytes, is_ok: error.is_none(), position: next }
 }
@@ -221,7 +224,7 @@ fn apply(partition: &Arc<Partition>, position: &FetchPosition, answer: Answer, n
 /// Logs an error that may pass: for the operator only once it has lasted for some seconds.
 fn report(failures: u32, error: impl Display) {
     if failures == FAILURES_TO_REPORT {
-        tracing::warn!("{error}; trying on");
+        tracing::warn!(code = "replica-fetch-failed", failures, "{error}; retrying");
     } else {
         tracing::debug!(failures, "{error}");
     }

@@ -220,6 +220,6 @@ fn a_listener_for_clients_answers_other_nodes_too() {
         connections.set_address(BrokerId(4), endpoint);
         let refused = connections.call(BrokerId(4), Purpose::Metadata, METADATA, b"", REQUEST_MAX).await;
         let Err(CallError::NotConnected(DialError::Refused { reason })) = refused else { panic!("{refused:?}") };
-        assert!(reason.contains("listener for clients"), "{reason}");
+        assert!(reason.contains("client listener"), "{reason}");
     });
 }

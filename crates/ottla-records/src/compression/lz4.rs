@@ -39,7 +39,7 @@ fn frame_len(compressed: &[u8]) -> io::Result<usize> {
     }
     let [flags, _block_size] = frame.take()?;
     if flags & FLAG_VERSION_MASK != FLAG_VERSION_1 || flags & FLAG_RESERVED != 0 {
-        return invalid("frame of another version");
+        return invalid("unsupported frame version");
     }
     if flags & FLAG_BLOCKS_INDEPENDENT == 0 {
         return invalid("blocks depend on one another");

@@ -36,7 +36,7 @@ pub struct UnknownCompression(pub u8);
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum DecompressError {
     /// The records decode to more than the limit. The full size is unknown, as decoding stops there.
-    #[error("records decode to more than {limit} bytes")]
+    #[error("records decompress to more than {limit} bytes")]
     TooLarge {
         /// The limit, in bytes.
         limit: usize,

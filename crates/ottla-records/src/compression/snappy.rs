@@ -76,7 +76,7 @@ impl<'a> Decoder<'a> {
     fn decode(&mut self, block: &[u8]) -> io::Result<()> {
         let length = snap::raw::decompress_len(block)?;
         if length > block.len().saturating_mul(EXPANSION_MAX) {
-            return Err(io::Error::new(ErrorKind::InvalidData, "block cannot decode to what it says"));
+            return Err(io::Error::new(ErrorKind::InvalidData, "block does not decompress to its declared size"));
         }
         if length > self.block_bytes_max {
             return Err(io::Error::other(DecompressError::TooLarge { limit: self.block_bytes_max }));

@@ -66,7 +66,7 @@ fn a_snappy_block_with_a_forged_length_is_refused() {
     // The varint 0xffff_ffff: a block of 4 GiB in five bytes.
     let forged = [0xff, 0xff, 0xff, 0xff, 0x0f];
     let refused = decompress(Compression::Snappy, &forged, usize::MAX).unwrap_err();
-    assert!(refused.to_string().contains("cannot decode to what it says"), "{refused}");
+    assert!(refused.to_string().contains("does not decompress to its declared size"), "{refused}");
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn lz4_frames_that_kafka_cannot_read_are_refused() {
 
     let mut later = frame.clone();
     later[4] |= 0b1000_0000;
-    assert!(refusal(&later).contains("another version"));
+    assert!(refusal(&later).contains("unsupported frame version"));
 
     // A skippable frame and a legacy frame, both of which LZ4's own tools read.
     assert!(refusal(&[0x50, 0x2a, 0x4d, 0x18, 0, 0, 0, 0]).contains("not an LZ4 frame"));

@@ -68,7 +68,7 @@ pub enum ValidationError {
         limit: usize,
     },
     /// The records decode to more bytes than allowed (MESSAGE_TOO_LARGE, to which producers respond with smaller batches).
-    #[error("records decode to more than {limit} bytes")]
+    #[error("records decompress to more than {limit} bytes")]
     DecodedTooLarge {
         /// The limit for decoded records, in bytes.
         limit: usize,

@@ -22,7 +22,7 @@ use crate::DecompressError;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum RecordFault {
     /// The records end within a record.
-    #[error("records end within a record")]
+    #[error("the last record is truncated")]
     Truncated,
     /// A variable-length integer has more bytes than its type can take.
     #[error("variable-length integer is too long")]

@@ -102,7 +102,7 @@ impl Rights {
         };
         let principal = connection.session.principal();
         let reason =
-            format_args!("{principal} has no right at all, so its request of {bytes} bytes is not read ({api})");
+            format_args!("{principal} has no permissions, so its request of {bytes} bytes was not read ({api})");
         connection.refuse(("authorization", api), reason, None);
         policy.audit.refused(&Actor::of(connection), Refusal::RequestUnread { api });
         false
@@ -153,7 +153,7 @@ impl Limited {
                 (connection.session.principal(), self.needed_for(operation, resource));
             // This is the first refusal that a producer meets, and the right on the cluster is not the one to give it.
             let other = if operation == IdempotentWrite { "WRITE on any topic, or " } else { "" };
-            let reason = format_args!("{principal} lacks the right {other}{operation} on {resource} ({api})");
+            let reason = format_args!("{principal} is not authorized for {other}{operation} on {resource} ({api})");
             connection.refuse(("authorization", api), reason, None);
         }
         if earlier < REPORTS_MAX {

@@ -93,7 +93,7 @@ impl Service for Gate {
             Route::Conversation(conversation) => self.converse(conversation, connection, frame.bytes),
         };
         outcome.unwrap_or_else(|| {
-            self.context.refuse(connection, "SASL request", "its request of SASL cannot be read");
+            self.context.refuse(connection, "SASL request", "malformed SASL request");
             ServiceOutcome::Close
         })
     }
@@ -144,9 +144,10 @@ impl Gate {
                 state.conversation = Some(Conversation { offer: offer.clone(), is_bare, challenge: None });
                 return Some(ServiceOutcome::Done(envelope.around(&response)));
             }
-            Some(_) => (ErrorCode::IllegalSaslState, "it sends a SaslHandshake out of turn".to_owned()),
+            Some(_) => (ErrorCode::IllegalSaslState, "unexpected SaslHandshake request".to_owned()),
             None => {
-                let reason = format!("its mechanism \"{:.20}\" is not among {}", &*request.mechanism, names.join(", "));
+                let reason =
+                    format!("SASL mechanism \"{:.20}\" is not among {}", &*request.mechanism, names.join(", "));
                 (ErrorCode::UnsupportedSaslMechanism, reason)
             }
         };
@@ -239,7 +240,7 @@ fn grant(
     offer.count(if is_first { Event::Authenticated } else { Event::Reauthenticated });
     let of_credential = expires_at.map(|end| time_left(context.seams.clock.wall(), end));
     let lifetime = of_credential.into_iter().chain(offer.session_max).min().map(|time| time.min(SESSION_MAX));
-    tracing::debug!(connection = %connection.id, ?authenticated, ?lifetime, "client has authenticated");
+    tracing::debug!(connection = %connection.id, ?authenticated, ?lifetime, "authenticated client");
     state(connection).access = Access::Granted { offer, lease: Lease::new(lifetime, stored, &context.images) };
     connection.session.admit();
     Ok(lifetime)
@@ -254,7 +255,11 @@ impl Context {
 
     /// Turns away a client that `mechanism` has refused.
     fn fail(&self, connection: &ConnectionInfo, mechanism: Mechanism, refusal: &Refusal) {
-        connection.refuse(("SASL", mechanism.name()), format_args!("{mechanism} has failed: {refusal}"), None);
+        connection.refuse(
+            ("SASL", mechanism.name()),
+            format_args!("{mechanism} authentication failed: {refusal}"),
+            None,
+        );
         let user = if let Refusal::Credentials { user } = refusal { Some(user.clone()) } else { None };
         self.end_access(connection, mechanism.name(), user, refusal.to_string());
     }

@@ -33,9 +33,7 @@ pub(super) fn options(settings: Settings<'_>, listener: Option<&str>) -> Result<
     let options: Options = entries.into_iter().rev().flat_map(|entry| entry.options).collect();
     let is_secret = |name: &str| name == "password" || name.starts_with("user_");
     if listener.is_some() && options.iter().any(|(name, value)| is_secret(name) && is_placeholder(value)) {
-        return Err(Error(
-            "a password in JAAS is a placeholder, ${…}, which nothing fills in: write it out".to_owned(),
-        ));
+        return Err(Error("a JAAS password is an unresolved placeholder, ${…}: use the literal value".to_owned()));
     }
     Ok(options)
 }

@@ -43,7 +43,7 @@ impl Lease {
     /// Errors: the reason why the session is over, for the operator. It is told once.
     pub(super) fn check(&mut self) -> Result<(), &'static str> {
         if self.until.is_some_and(|end| end <= timer::now()) {
-            return Err("its session has expired, and it has not authenticated again");
+            return Err("its session has expired, and it has not re-authenticated");
         }
         let Some((stored, images)) = &mut self.stored else { return Ok(()) };
         if images.has_changed().unwrap_or(false) { stored.check(&images.borrow_and_update()) } else { Ok(()) }
@@ -57,7 +57,7 @@ impl Stored {
             // If the token has only become shorter, the client learns that from its next login.
             Stored::Token { token_id, expires_at } => {
                 let token = image.credentials.token(token_id).filter(|token| token.expires_at >= *expires_at);
-                token.map(drop).ok_or("its delegation token has been ended early")
+                token.map(drop).ok_or("its delegation token has been revoked")
             }
         }
     }

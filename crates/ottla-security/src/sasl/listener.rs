@@ -137,7 +137,7 @@ fn enabled_mechanisms(properties: &Properties) -> Result<Vec<Mechanism>, String>
     let advice = format!("set sasl.enabled.mechanisms to one or more of {}", Mechanism::NAMES);
     let mut enabled = Vec::new();
     for name in properties.list("sasl.enabled.mechanisms") {
-        let mechanism = Mechanism::from_setting(name).ok_or_else(|| format!("{name} is not served: {advice}"))?;
+        let mechanism = Mechanism::from_setting(name).ok_or_else(|| format!("{name} is not supported: {advice}"))?;
         if !enabled.contains(&mechanism) {
             enabled.push(mechanism);
         }

@@ -73,7 +73,7 @@ enum Refusal {
     #[error("the identity provider's keys cannot be fetched")]
     NoKeys,
     /// The client gets no response either: its password may be right.
-    #[error("too many wrong passwords have come from its address")]
+    #[error("too many failed authentications from its address")]
     TooManyGuesses,
 }
 
@@ -153,7 +153,7 @@ impl<'a> Settings<'a> {
 /// Reads a file in any encoding that editors write. Waits for the disk.
 fn read_text(path: &str) -> Result<String, String> {
     let bytes = crate::files::read(path.as_ref()).map_err(|error| error.to_string())?;
-    ottla_settings::decode_text(&bytes).ok_or_else(|| "this is no text file".to_owned())
+    ottla_settings::decode_text(&bytes).ok_or_else(|| "not a text file".to_owned())
 }
 
 /// The time from `now` until `end`; zero if that has passed.

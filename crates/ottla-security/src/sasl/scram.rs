@@ -142,7 +142,7 @@ pub(super) fn split_header(message: &str) -> Result<(Option<String>, &str), Refu
     match message.splitn(3, ',').collect::<Vec<_>>()[..] {
         ["n" | "y", "" | "a=", rest] => Ok((None, rest)),
         ["n" | "y", user, rest] => Ok((Some(unescape(user.strip_prefix("a=").ok_or(Refusal::MALFORMED)?)?), rest)),
-        [binding, _, _] if binding.starts_with("p=") => Err(Refusal::Invalid("channel binding is not served")),
+        [binding, _, _] if binding.starts_with("p=") => Err(Refusal::Invalid("channel binding is not supported")),
         _ => Err(Refusal::MALFORMED),
     }
 }

@@ -405,12 +405,12 @@ async fn a_listener_admits_nobody_if_none_of_its_mechanisms_has_a_user() {
 #[tokio::test]
 async fn settings_that_cannot_be_honoured_stop_the_start() {
     for (setting, words) in [
-        ("sasl.enabled.mechanisms=PLAIN,GSSAPI", "GSSAPI is not served"),
+        ("sasl.enabled.mechanisms=PLAIN,GSSAPI", "GSSAPI is not supported"),
         ("sasl.enabled.mechanisms=OAUTHBEARER", "tokens must be signed"),
         ("sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512", "add it to sasl.enabled.mechanisms"),
         ("sasl.server.callback.handler.class=com.example.Ldap", "no JVM to load com.example.Ldap"),
         ("sasl.jaas.config=M required", "sasl.jaas.config: line 1, column 11"),
-        ("sasl.jaas.config=PlainLoginModule required user_a=\"${A}\";", "is a placeholder"),
+        ("sasl.jaas.config=PlainLoginModule required user_a=\"${A}\";", "unresolved placeholder"),
         ("java.security.auth.login.config=/no/such/file", "/no/such/file: No such file"),
     ] {
         let error = World::new(&[setting]).err().unwrap().to_string();

@@ -62,7 +62,7 @@ impl Material<'_> {
             None | Some("none") => builder.with_no_client_auth(),
             Some(demand) => {
                 // Java would trust the public authorities, from which anybody gets a certificate.
-                let nobody = || Error::of(name, "name the authority of the clients in ssl.truststore.location");
+                let nobody = || Error::of(name, "set ssl.truststore.location to the CA of the client certificates");
                 let trust = Trust::of_store(self.trusted.as_ref().ok_or_else(nobody)?);
                 builder.with_client_cert_verifier(Arc::new(OfClients::new(trust, demand != "requested")))
             }

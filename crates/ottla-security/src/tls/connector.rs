@@ -44,7 +44,7 @@ impl Connector {
         let ended = |_| {
             io::Error::new(
                 io::ErrorKind::ConnectionAborted,
-                "it ends the TLS handshake, as a listener without TLS does",
+                "it closed the connection during the TLS handshake, as a listener without TLS does",
             )
         };
         while stream.exchange().await.map_err(ended)?.is_some() {

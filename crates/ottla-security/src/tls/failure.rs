@@ -37,7 +37,7 @@ impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
         let (kind, reason) = match error {
             Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
-                ("plaintext", "it does not speak TLS: check the client's port and its security.protocol".into())
+                ("plaintext", "it does not use TLS: check the client's port and its security.protocol".into())
             }
             // A client of TLS 1.1 names no signature algorithms, which is noticed before its version.
             Error::PeerIncompatible(
@@ -47,13 +47,13 @@ impl From<Error> for Failure {
                 | PeerIncompatible::SupportedVersionsExtensionRequired,
             )
             | Error::AlertReceived(Alert::ProtocolVersion) => {
-                ("version", "it speaks no version of TLS that is enabled here (ssl.enabled.protocols)".into())
+                ("version", "it supports no TLS version that is enabled here (ssl.enabled.protocols)".into())
             }
             Error::PeerIncompatible(PeerIncompatible::NoCipherSuitesInCommon) => {
                 ("suite", "it has no cipher suite that is enabled here (ssl.cipher.suites)".into())
             }
             Error::NoCertificatesPresented => {
-                ("missing", "it shows no certificate, which ssl.client.auth requires".into())
+                ("missing", "it presented no certificate, which ssl.client.auth requires".into())
             }
             Error::InvalidCertificate(error) => of_certificate(&error),
             Error::AlertReceived(Alert::CertificateRequired) => {
@@ -68,7 +68,7 @@ impl From<Error> for Failure {
             Error::AlertReceived(Alert::UnknownCA | Alert::BadCertificate | Alert::CertificateUnknown) => {
                 ("alert", "it does not accept this side's certificate: check its trust store, and the names".into())
             }
-            other => ("other", format!("TLS fails: {other}")),
+            other => ("other", format!("TLS handshake failed: {other}")),
         };
         Failure::Refused { kind, reason }
     }
@@ -83,7 +83,7 @@ fn of_certificate(error: &CertificateError) -> (&'static str, String) {
             ("early", "its certificate is not valid yet: check the clocks".into())
         }
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            ("unknown", "its certificate is from no authority that is trusted here (ssl.truststore.location)".into())
+            ("unknown", "its certificate is not signed by a trusted CA (ssl.truststore.location)".into())
         }
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
             ("name", "its certificate is for other hosts: use one of their names, also in advertised.listeners".into())

@@ -17,7 +17,7 @@ type Parsed<'a> = (&'a CertificateDer<'static>, X509Certificate<'a>);
 pub(super) fn find(store: &Store) -> Result<CertifiedKey, &'static str> {
     let all = store.certificates.iter().chain(&store.issuers);
     let parsed: Option<Vec<Parsed<'_>>> = all.map(|bytes| Some((bytes, der::certificate(bytes)?))).collect();
-    let mut certificates = parsed.ok_or("a certificate is damaged")?;
+    let mut certificates = parsed.ok_or("a certificate is malformed")?;
     // A renewed certificate may stand beside the old one.
     certificates.sort_by_key(|(_, certificate)| Reverse(certificate.validity().not_after.timestamp()));
     for key in &store.keys {

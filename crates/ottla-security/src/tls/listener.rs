@@ -233,7 +233,11 @@ impl ListenerTls {
         let error = self.try_reload(layers, has_others).err();
         let before = std::mem::replace(&mut *self.reload_error.lock(), error.clone());
         if let Some(error) = error.filter(|error| before.as_ref() != Some(error)) {
-            tracing::warn!(listener = self.usage.listener, "TLS goes on with the earlier certificates: {error}");
+            tracing::warn!(
+                code = "tls-reload-failed",
+                listener = self.usage.listener,
+                "failed to reload TLS certificates; keeping the previous ones: {error}"
+            );
         }
     }
 
@@ -264,7 +268,7 @@ impl ListenerTls {
             connector.replace(config);
         }
         self.loaded.store(Arc::new(loaded));
-        tracing::info!(listener = self.usage.listener, "TLS is reloaded");
+        tracing::info!(listener = self.usage.listener, "reloaded TLS certificates");
     }
 
     /// The state and the counts so far.

@@ -106,8 +106,8 @@ async fn a_client_checks_the_servers_issuer_dates_and_name() {
         (authority.issue("c", &[], 3000), &trust, "for other hosts"),
         (authority.issue("kafka.test", &["other.test"], 3000), &trust, "for other hosts"),
         (authority.issue("d", &["kafka.test"], 2000), &trust, "has expired"),
-        (other.issue("e", &["kafka.test"], 3000), &any_name, "from no authority"),
-        (authority.issue("f", &["kafka.test"], 3000), &Vec::new(), "from no authority"),
+        (other.issue("e", &["kafka.test"], 3000), &any_name, "not signed by a trusted CA"),
+        (authority.issue("f", &["kafka.test"], 3000), &Vec::new(), "not signed by a trusted CA"),
     ] {
         let error = connect(&own, client, "kafka.test").await.err().map(|error| error.to_string());
         assert!(
@@ -203,7 +203,7 @@ fn a_change_that_would_cut_a_node_off_from_the_others_is_rejected() {
         (&before, &trusting, None),
         (&trusting, &moved, None),
         (&moved, &after, None),
-        (&before, &moved, Some(format!("{rejected} is from no authority"))),
+        (&before, &moved, Some(format!("{rejected} is not signed by a trusted CA"))),
         (&trusting, &node(&own(&old), &[&new]), Some("this node would reject another".to_owned())),
         (
             &before,
@@ -301,7 +301,7 @@ fn unusable_settings_are_named() {
         ("ssl.ca.location=-----BEGIN secret", "ssl.ca.location: it takes the path of a file"),
         ("ssl.key.credentials=secret", "ssl.key.credentials: No such file"),
         ("ssl.keystore.key=secret", "ssl.keystore.key: it is not PEM"),
-        ("ssl.client.auth=requested", "name the authority of the clients"),
+        ("ssl.client.auth=requested", "the CA of the client certificates"),
         ("ssl.enabled.protocols=TLSv1.1", "it must have TLSv1.2 or TLSv1.3"),
         ("ssl.cipher.suites=TLS_RSA_WITH_RC4_128_SHA", "it must have one of TLS_AES_"),
     ] {

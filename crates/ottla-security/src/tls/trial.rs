@@ -80,7 +80,7 @@ impl Trial<'_> {
         let server = Material::of(server, self.clock.clone())?.server(self.usage.has_sasl)?;
         let host = host.unwrap_or("unknown");
         let name = ServerName::try_from(host.to_owned()).map_err(|error| Error::of(host, error))?;
-        let unusable = |error| Error::of("TLS fails", error);
+        let unusable = |error| Error::of("the TLS handshake failed", error);
         let client = ClientConnection::new(Arc::new(client), name).map_err(unusable)?;
         Ok((client.into(), ServerConnection::new(Arc::new(server)).map_err(unusable)?.into()))
     }

@@ -118,7 +118,7 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
     let request = match H::Request::decode(version, body) {
         Ok(request) => request,
         Err(error) => {
-            let reason = format_args!("a request cannot be read: {error}");
+            let reason = format_args!("malformed request: {error}");
             call.connection.refuse(("body", H::Request::KEY.name()), reason, call.client_id.as_deref());
             return ServiceOutcome::Close;
         }
@@ -129,7 +129,7 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
         Ok(None) => handle::<H>(broker, call, request),
         Ok(Some(turn)) => handle_at(turn, handle::<H>, broker, call, request),
         Err(limit) => {
-            let reason = format_args!("there are more new connections than {limit} allows");
+            let reason = format_args!("the connection rate exceeds {limit}");
             connection.refuse((limit, ""), reason, call.client_id.as_deref());
             return ServiceOutcome::Close;
         }
@@ -242,12 +242,16 @@ fn encode<H: Handler>(
     });
     match encoded {
         Ok(encoded) if i32::try_from(encoded.size_in_bytes()).is_err() => {
-            tracing::warn!(bytes = encoded.size_in_bytes(), "closing: no frame can carry so long an answer");
+            tracing::warn!(
+                code = "response-too-large",
+                bytes = encoded.size_in_bytes(),
+                "response exceeds the maximum frame size; closing the connection"
+            );
             Reply::Close
         }
         Ok(encoded) => Reply::Send(encoded),
         Err(error) => {
-            tracing::error!(%error, "closing: an answer cannot be encoded, which is a defect");
+            tracing::error!(code = "internal-error", %error, "failed to encode response; closing the connection");
             Reply::Close
         }
     }

@@ -145,5 +145,5 @@ impl AuditTopic {
 }
 
 fn unreachable(leader: BrokerId, error: impl std::error::Error) -> Failure {
-    Failure::new(ErrorCode::NetworkException, format!("its leader, broker {leader}, does not answer: {error}"))
+    Failure::new(ErrorCode::NetworkException, format!("its leader, broker {leader}, did not respond: {error}"))
 }

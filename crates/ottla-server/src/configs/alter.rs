@@ -171,9 +171,11 @@ impl Plan {
     /// The outcome after the controller's decision; `None` if the plan has to be made anew.
     fn outcome(self, decided: Result<(), Error>, validate_only: bool) -> Option<Result<(), Failure>> {
         if decided.is_ok() && !validate_only && !self.alteration.changes.is_empty() {
-            let of = in_words(&self.resource);
-            tracing::info!(of, changes = self.alteration.summary, "settings are altered");
-            self.alteration.warnings.iter().for_each(|warning| tracing::warn!(of, "{warning}"));
+            let resource = in_words(&self.resource);
+            tracing::info!(resource, changes = self.alteration.summary, "altered configs");
+            for warning in &self.alteration.warnings {
+                tracing::warn!(code = "config-warning", resource, "{warning}");
+            }
         }
         let outcome = match decided {
             Err(Error::StaleConfigs) => {

@@ -63,7 +63,7 @@ pub(super) fn alter_loggers(
     let changes = operations.keys().zip(levels);
     if !validate_only {
         for (logger, level) in changes.clone() {
-            tracing::info!(logger, to = level.map(tracing::field::display), "the level of a logger is altered");
+            tracing::info!(logger, to = level.map(tracing::field::display), "changed log level");
             loggers.set(logger, level);
         }
     }

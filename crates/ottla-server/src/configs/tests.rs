@@ -115,7 +115,7 @@ fn refused_and_validated_changes_leave_nothing() {
         (TOPIC, 4, "flush.ms=1", InvalidRequest, "Unknown operation"),
         ((ResourceType::Topic, "u"), SET, "flush.ms=1", ErrorCode::UnknownTopicOrPartition, "'u' does not exist"),
         ((ResourceType::Broker, "2"), SET, "log.roll.ms=1", InvalidRequest, "expected 1"),
-        (BROKER, SET, "log.dirs=/a", InvalidRequest, "at the start only"),
+        (BROKER, SET, "log.dirs=/a", InvalidRequest, "only at startup"),
         (BROKER, SET, "log.retention.hours=1", InvalidRequest, "set log.retention.ms"),
         (BROKER, SET, "log.roll.ms=0", InvalidRequest, "at least 1"),
         (BROKER, SET, "retention.ms=1", InvalidRequest, "did you mean log.retention.ms?"),

@@ -127,10 +127,21 @@ impl<C: Coordinator> Hosted<C> {
             Ok((mut coordinator, LoadReport { record_count, skipped_count, skipped })) => {
                 let took = self.clock.now().since(began_at);
                 if record_count > 0 {
-                    tracing::info!(%partition, records = record_count, took_ms = took.as_millis(), "coordinator loaded");
+                    tracing::info!(
+                        %partition,
+                        records = record_count,
+                        took_ms = took.as_millis(),
+                        "loaded coordinator state"
+                    );
                 }
                 if let Some(first) = skipped.first() {
-                    tracing::warn!(%partition, records = skipped_count, ?first, "records that mean nothing here were skipped");
+                    tracing::warn!(
+                        code = "coordinator-records-skipped",
+                        %partition,
+                        records = skipped_count,
+                        ?first,
+                        "skipped unknown records while loading coordinator state"
+                    );
                 }
                 if !deleted.is_empty() {
                     coordinator.forget_partitions(&deleted, Now::of(&*self.clock));
@@ -139,7 +150,12 @@ impl<C: Coordinator> Hosted<C> {
                 State::Loaded(Box::new(coordinator))
             }
             Err(error) => {
-                tracing::error!(%partition, %error, "a coordinator cannot be loaded: its clients wait until a later attempt succeeds");
+                tracing::error!(
+                    code = "coordinator-load-failed",
+                    %partition,
+                    %error,
+                    "failed to load coordinator state; retrying"
+                );
                 State::Failed(deleted)
             }
         };

@@ -23,7 +23,12 @@ pub(crate) async fn create_topic(broker: &Broker, name: &str) -> Result<(), Fail
         // Another request has created the topic meanwhile.
         Some(Ok(_) | Err(Error::TopicExists { .. })) | None => Ok(()),
         Some(Err(error)) => {
-            tracing::error!(%error, "{name} cannot be created: clients find no coordinator");
+            tracing::error!(
+                code = "internal-topic-creation-failed",
+                topic = name,
+                %error,
+                "failed to create internal topic; clients cannot find a coordinator"
+            );
             Err(error.into())
         }
     }

@@ -47,7 +47,12 @@ impl PartitionWriter for ReplicaWriter {
             access: Access::Copy,
         });
         let read = read.map_err(|error| {
-            tracing::error!(partition = %self.partition.topic_partition(), %error, "a coordinator cannot read its partition");
+            tracing::error!(
+                code = "coordinator-load-failed",
+                partition = %self.partition.topic_partition(),
+                %error,
+                "failed to read coordinator partition"
+            );
             ReadError::Storage
         })?;
         whole_batches(read.bytes)
@@ -85,7 +90,7 @@ fn refusal(error: Error) -> AppendError {
         | Error::WouldBlock
         | Error::OffsetOutOfRange { .. }
         | Error::OffsetNotAvailable { .. } => {
-            tracing::error!(%error, "a coordinator cannot write");
+            tracing::error!(code = "coordinator-write-failed", %error, "failed to append to coordinator partition");
             AppendError::Storage
         }
     }

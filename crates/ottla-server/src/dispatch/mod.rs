@@ -53,7 +53,7 @@ impl Service for Dispatcher {
                 ServiceOutcome::Close
             }
             None => {
-                let reason = format_args!("{api_key} (version {version}) is not served");
+                let reason = format_args!("{api_key} (version {version}) is not supported");
                 connection.refuse(("version", api_key.name()), reason, client_id.as_deref());
                 ServiceOutcome::Close
             }

@@ -19,7 +19,7 @@ const NOT_SERVED: &[(i16, &str)] = &[
 pub(crate) fn reject_version(connection: &ConnectionInfo, client_id: Option<&str>, api: &Api, version: i16) {
     let (name, first, last) = (api.key.name(), api.served.start(), api.served.end());
     let age = if version < *first { "old" } else { "new" };
-    let reason = format_args!("its {name} version {version} is too {age}, as {first} to {last} are served");
+    let reason = format_args!("{name} version {version} is too {age}: versions {first} to {last} are supported");
     connection.refuse(("version", name), reason, client_id);
 }
 
@@ -27,7 +27,7 @@ pub(crate) fn reject_version(connection: &ConnectionInfo, client_id: Option<&str
 /// the decoder has left of the request.
 pub(crate) fn reject_header(connection: &ConnectionInfo, error: &Malformed, mut rest: Bytes) {
     let Malformed::UnknownApi(UnknownApi { key }) = error else {
-        return connection.refuse(("header", ""), format_args!("it sends no request of Kafka's: {error}"), None);
+        return connection.refuse(("header", ""), format_args!("invalid request header: {error}"), None);
     };
     // The version comes next, and then what all requests have.
     let version = rest.try_get_i16().unwrap_or_default();
@@ -36,10 +36,14 @@ pub(crate) fn reject_header(connection: &ConnectionInfo, error: &Malformed, mut 
     let client_id = header.as_ref().and_then(|header| header.client_id.as_deref());
     match NOT_SERVED.iter().find(|(known, _)| known == key) {
         Some((_, name)) => {
-            connection.refuse(("version", name), format_args!("{name} (version {version}) is not served"), client_id);
+            connection.refuse(
+                ("version", name),
+                format_args!("{name} (version {version}) is not supported"),
+                client_id,
+            );
         }
         None => {
-            let reason = format_args!("the API with key {key} (version {version}) is not served");
+            let reason = format_args!("the API with key {key} (version {version}) is not supported");
             connection.refuse(("version", ""), reason, client_id);
         }
     }

@@ -44,7 +44,11 @@ impl RecordLoader {
             if let Err(error) = &loaded
                 && !loader.has_failed.swap(true, Ordering::Relaxed)
             {
-                tracing::error!(%error, "the disk cannot read records that are being sent");
+                tracing::error!(
+                    code = "disk-read-failed",
+                    %error,
+                    "failed to read records from disk for a Fetch response"
+                );
             }
             loaded
         }))

@@ -95,7 +95,11 @@ impl Coordinator for GroupCoordinator {
         let Outcome { response, completions, wait_for } = self.shard.forget_partitions(partitions, now);
         complete(&mut self.parked, completions, wait_for);
         if let Err(error) = response {
-            tracing::warn!(%error, "the offsets of a deleted topic stay until they expire");
+            tracing::warn!(
+                code = "offsets-delete-failed",
+                %error,
+                "failed to delete the committed offsets of a deleted topic; they remain until they expire"
+            );
         }
     }
 

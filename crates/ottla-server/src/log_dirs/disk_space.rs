@@ -26,7 +26,7 @@ pub(crate) async fn check_room(broker: &Broker, are_internal: bool) -> Result<()
     {
         return Err(Failure::new(
             ErrorCode::KafkaStorageError,
-            "The broker's disk is full: delete topics to make room",
+            "The broker's disk is full: delete topics to free disk space",
         ));
     }
     Ok(())

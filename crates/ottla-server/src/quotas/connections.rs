@@ -62,7 +62,7 @@ pub(crate) fn admit_login(broker: &Broker, connection: &ConnectionInfo) -> bool 
     let is_of_brokers = settings.inter_broker_listener().is_some_and(|own| own.listener == *connection.listener);
     let queue = if is_of_brokers { Queue::MaybeNodes } else { Queue::Clients };
     let Err(limit) = count(broker, connection, queue) else { return true };
-    connection.refuse((limit, ""), format_args!("there are more new connections than {limit} allows"), None);
+    connection.refuse((limit, ""), format_args!("the connection rate exceeds {limit}"), None);
     false
 }
 

@@ -87,7 +87,7 @@ async fn attempt(broker: &Broker, names: Vec<TopicName>) -> BTreeMap<TopicName, 
             names.into_iter().map(|name| (name, failure.code)).collect()
         }
         Err(failure) => {
-            tracing::warn!(error = %failure.code, "topics were not created for a client that asked about them");
+            tracing::warn!(code = "auto-create-failed", error = %failure.code, "failed to auto-create topics");
             BTreeMap::new()
         }
     }

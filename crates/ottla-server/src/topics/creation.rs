@@ -34,8 +34,13 @@ pub(crate) async fn create_topics(
     let created = decide(broker, request, timeout.saturating_sub(began_at.elapsed())).await?;
     for (name, created) in names.iter().zip(&created) {
         if let Ok(CreatedTopic { missing_replicas: missing @ 1.., replication_factor, .. }) = created {
-            let words = "the topic gets its other replicas once there are brokers for them";
-            tracing::warn!(topic = %name, replicas = replication_factor, missing, "{words}");
+            tracing::warn!(
+                code = "replication-factor-reduced",
+                topic = %name,
+                replicas = replication_factor,
+                missing,
+                "created topic with a reduced replication factor; the missing replicas are added when more brokers register"
+            );
         }
     }
     Ok(created)

@@ -93,14 +93,19 @@ async fn end(broker: &Arc<Broker>, ending: Ending, leadership: &Leadership) -> R
             Ok(()) => break,
             Err(Fenced::Producer) => {
                 tracing::warn!(
+                    code = "transaction-marker-fenced",
                     ?transactional_id,
-                    "a partition knows a newer epoch of the producer, and takes no marker"
+                    "partition rejected a transaction marker: it has a newer producer epoch"
                 );
                 break;
             }
             Err(Fenced::Coordinator) => {
                 timer::sleep(FENCED_PAUSE).await;
-                tracing::warn!(?transactional_id, "a transaction cannot end: a partition knows a newer coordinator");
+                tracing::warn!(
+                    code = "transaction-marker-fenced",
+                    ?transactional_id,
+                    "partition rejected a transaction marker: it has a newer coordinator epoch"
+                );
             }
         }
     }

@@ -100,7 +100,7 @@ impl Coordinator for TransactionCoordinator {
 
     fn on_time(&mut self, now: Now) {
         for transactional_id in self.shard.on_time(now) {
-            tracing::info!(?transactional_id, "a transaction has outlived its timeout, and is aborted");
+            tracing::info!(?transactional_id, "aborted timed-out transaction");
         }
         self.send_endings();
     }
@@ -117,7 +117,7 @@ pub(crate) fn check_enabled(image: &Image) -> Result<(), Failure> {
     if image.feature_level(TRANSACTION_FEATURE) > 0 {
         return Ok(());
     }
-    let message = "the cluster has no transactions before `ottla cluster upgrade`";
+    let message = "transactions are disabled until `ottla cluster upgrade` is run";
     Err(Failure::new(ErrorCode::TransactionalIdAuthorizationFailed, message))
 }
 

@@ -114,7 +114,12 @@ impl<E: BatchedRequest> Links<E> {
                     }
                 }
                 Err(error) => {
-                    tracing::debug!(broker_id = to.0, api = E::Request::KEY.name(), error, "no response");
+                    tracing::debug!(
+                        broker_id = to.0,
+                        api = E::Request::KEY.name(),
+                        error,
+                        "inter-broker request failed"
+                    );
                     // The round ends before the callers hear of it, which they do when `replies` is dropped.
                     self.round.fetch_add(1, Ordering::SeqCst);
                     self.with_link(to, |link| link.idle.clear());
@@ -141,7 +146,7 @@ impl<E: BatchedRequest> Links<E> {
     }
 
     async fn connect(&self, broker: &Broker, to: BrokerId) -> Result<Client, String> {
-        let endpoint = broker.endpoint_of(to).ok_or("it has no listener for brokers")?;
+        let endpoint = broker.endpoint_of(to).ok_or("it has no inter-broker listener")?;
         let client_id = wire::text(format_args!("broker-{}-transactions", broker.broker_id()));
         let options = ClientOptions { client_id, ..ClientOptions::default() };
         let connected = Client::connect(&*self.transport, &endpoint, options, CONNECTING_MAX, &self.scope).await;

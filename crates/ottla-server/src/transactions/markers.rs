@@ -159,7 +159,13 @@ impl Attempt {
                 _ => {
                     if attempted.left.is_empty() && attempted.failures == FAILURES_TO_REPORT {
                         let (partition, producer_id) = (&target.name, item.marker.producer_id.0);
-                        tracing::warn!(%partition, producer_id, error = code.name(), "cannot end a transaction; trying on");
+                        tracing::warn!(
+                            code = "transaction-marker-failed",
+                            %partition,
+                            producer_id,
+                            error = code.name(),
+                            "failed to write transaction marker; retrying"
+                        );
                     }
                     attempted.left.push(target);
                 }

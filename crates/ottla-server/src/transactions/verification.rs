@@ -92,7 +92,7 @@ fn guard(
     if image.feature_level(TRANSACTION_FEATURE) == 0 {
         return Err(Failure::new(
             ErrorCode::InvalidTxnState,
-            "the cluster has no transactions before `ottla cluster upgrade`",
+            "transactions are disabled until `ottla cluster upgrade` is run",
         ));
     }
     // A coordinator sends no marker to a partition that its metadata lacks.

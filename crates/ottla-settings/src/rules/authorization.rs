@@ -19,14 +19,15 @@ pub(super) fn conflicts(broker: &BrokerSettings, values: Values<'_>) -> Vec<Conf
 
 fn authorizer(settings: &Authorization) -> Option<String> {
     let is_other = settings.has_authorizer() && settings.authorizer_class_name != STANDARD_AUTHORIZER;
-    is_other
-        .then(|| format!("is not served, as there is no JVM to load Java classes: for ACLs, set {STANDARD_AUTHORIZER}"))
+    is_other.then(|| {
+        format!("is not supported, as there is no JVM to load Java classes: for ACLs, set {STANDARD_AUTHORIZER}")
+    })
 }
 
 fn super_users(settings: &Authorization) -> Option<String> {
     let is_invalid = |entry: &str| entry.parse::<Principal>().is_err() || entry.replace(' ', "").contains(",User:");
     let is_conflict = settings.has_authorizer() && settings.super_users().any(is_invalid);
-    is_conflict.then(|| "must be principals with semicolons between, such as User:admin;User:CN=node".to_owned())
+    is_conflict.then(|| "must be principals separated by semicolons, such as User:admin;User:CN=node".to_owned())
 }
 
 fn audit_folder(broker: &BrokerSettings) -> Option<String> {
@@ -38,8 +39,8 @@ fn audit_folder(broker: &BrokerSettings) -> Option<String> {
 fn audit_topic(broker: &BrokerSettings) -> Option<String> {
     let name = broker.authorization.audit_log_topic.as_ref()?;
     let fault = match TopicName::new(name) {
-        Err(invalid) => return Some(format!("is no name of a topic: {invalid}")),
-        _ if name.starts_with("__") => "must not begin with __, as the cluster's own topics do",
+        Err(invalid) => return Some(format!("is not a valid topic name: {invalid}")),
+        _ if name.starts_with("__") => "must not begin with __, which is reserved for internal topics",
         _ if broker.authorization.audit_log_dir.is_some() => "and audit.log.dir are both set: choose one",
         _ if !broker.node.process_roles.broker => {
             "needs a broker: on a node that is a controller only, set audit.log.dir"
@@ -63,8 +64,8 @@ mod tests {
             (["authorizer.class.name=com.example.Own", "super.users="], STANDARD_AUTHORIZER),
             ([authorizer, "super.users=admin"], "User:admin"),
             ([authorizer, "super.users=User:a, User:b"], "semicolons"),
-            ([authorizer, "audit.log.topic=a/b"], "no name of a topic"),
-            ([authorizer, "audit.log.topic=__consumer_offsets"], "own topics"),
+            ([authorizer, "audit.log.topic=a/b"], "not a valid topic name"),
+            ([authorizer, "audit.log.topic=__consumer_offsets"], "internal topics"),
             (["audit.log.dir=/audit", "audit.log.topic=audit"], "choose one"),
             (["audit.log.dir=/data/audit", "log.dirs=/data"], "outside"),
         ] {

@@ -53,7 +53,7 @@ fn membership(broker: &BrokerSettings, values: Values<'_>) -> Option<Conflict> {
              add a controller to an existing cluster, name the others in controller.quorum.bootstrap.servers instead"
         ),
         false if is_named => format!(
-            "names this node, {node_id}, which is no controller: correct node.id, or add controller to process.roles"
+            "names this node, {node_id}, which is not a controller: correct node.id, or add controller to process.roles"
         ),
         _ => return None,
     };
@@ -153,7 +153,7 @@ mod tests {
             ),
             (
                 &[VOTERS, broker, "process.roles=broker"],
-                "names this node, node.id (1 by default), which is no controller",
+                "names this node, node.id (1 by default), which is not a controller",
             ),
             (
                 &[SERVERS, LISTENERS, "process.roles=broker"],

@@ -14,56 +14,60 @@ type Row = (&'static str, RangeInclusive<i64>, &'static str);
 
 const OF_BROKER: &[Row] = &[
     ("broker.session.timeout.ms", 0..=999, "fences brokers whose heartbeats are a little late"),
-    ("connections.max.idle.ms", 0..=999, "disconnects clients after so many milliseconds without a request"),
+    ("connections.max.idle.ms", 0..=999, "disconnects clients that are idle for that many milliseconds"),
     (
         "default.replication.factor",
         2..=i64::MAX,
-        "is more than this one broker: until others join, no topic can be created without a factor of its own",
+        "exceeds the number of brokers: until others join, topics need an explicit replication factor",
     ),
     (
         "group.initial.rebalance.delay.ms",
         60_000..=i64::MAX,
-        "keeps every new group without partitions for so many milliseconds",
+        "delays the first assignment of every new group by that many milliseconds",
     ),
-    ("group.max.session.timeout.ms", 0..=44_999, "keeps out consumers with the usual session.timeout.ms of 45000"),
+    ("group.max.session.timeout.ms", 0..=44_999, "rejects consumers with the default session.timeout.ms of 45000"),
     (
         "group.min.session.timeout.ms",
         45_001..=i64::MAX,
-        "keeps out consumers with the usual session.timeout.ms of 45000",
+        "rejects consumers with the default session.timeout.ms of 45000",
     ),
     (
         "log.dir.failure.timeout.ms",
         1..=999,
-        "takes a directory out of service when a flush lasts longer, as on a busy disk",
+        "takes a log directory offline when a flush lasts longer, as on a busy disk",
     ),
     ("max.connections", 0..=0, "lets no client connect"),
     ("max.connections.per.ip", 0..=0, "lets no client connect: max.connections.per.ip.overrides has no effect yet"),
     ("num.partitions", 10_000..=i64::MAX, "is more than a topic can be created with"),
-    ("offsets.retention.minutes", 1..=59, "deletes the offsets of a group that has had no members for so many minutes"),
+    ("offsets.retention.minutes", 1..=59, "deletes the offsets of a group that has been empty for that many minutes"),
     ("offsets.topic.num.partitions", 10_000..=i64::MAX, "is more than a topic can be created with: no group works"),
-    ("offsets.topic.segment.bytes", 1..=1_048_575, "is less than a segment can have: log.segment.bytes counts"),
+    (
+        "offsets.topic.segment.bytes",
+        1..=1_048_575,
+        "is below the minimum segment size: log.segment.bytes is used instead",
+    ),
     (
         "producer.id.expiration.ms",
         1..=119_999,
-        "forgets a producer while it may still retry, and can then write its records twice",
+        "expires a producer id while the producer may still retry, which can duplicate records",
     ),
-    ("replica.lag.time.max.ms", 0..=999, "drops replicas from those in sync while they wait for records"),
+    ("replica.lag.time.max.ms", 0..=999, "removes idle followers from the ISR"),
     ("request.timeout.ms", 0..=999, "can be too short for the metadata quorum, without which the node does not start"),
-    ("socket.request.max.bytes", 1..=4095, "is less than ordinary requests have: their clients are disconnected"),
+    ("socket.request.max.bytes", 1..=4095, "is below the size of ordinary requests: their clients are disconnected"),
 ];
 
 /// The names are those of a topic's configs. The broker settings that give their defaults have the same consequences.
 const OF_TOPIC: &[Row] = &[
-    ("max.message.bytes", 0..=1023, "refuses all but the smallest batches"),
+    ("max.message.bytes", 0..=1023, "rejects all but the smallest batches"),
     (
         "message.timestamp.before.max.ms",
         0..=999,
-        "refuses records that arrive so many milliseconds after their timestamp",
+        "rejects records that arrive that many milliseconds after their timestamp",
     ),
     ("retention.bytes", 0..=0, "deletes all records but those in a partition's newest segment; for no limit, set -1"),
-    ("retention.ms", 1..=999, "deletes records after so many milliseconds; for no limit, set -1"),
-    ("segment.index.bytes", 0..=1023, "begins new files after every few batches"),
-    ("segment.ms", 1..=999, "begins new files for nearly every batch"),
+    ("retention.ms", 1..=999, "deletes records after that many milliseconds; for no limit, set -1"),
+    ("segment.index.bytes", 0..=1023, "rolls a new segment after every few batches"),
+    ("segment.ms", 1..=999, "rolls a new segment for nearly every batch"),
 ];
 
 /// Kafka accepts this of a topic only.
@@ -144,9 +148,8 @@ fn literal_path(values: Values<'_>, name: &str) -> Option<Warning> {
         |path: &str| path.starts_with(['~', '"', '\'']) || path.contains(['$', '\\']) || path.get(1..2) == Some(":");
     let paths = &values.configured(name)?.text;
     let is_any = paths.split(',').any(|path| is_literal(path.trim()));
-    is_any.then(|| {
-        values.warning(name, "is taken as it stands, with its quotes, ~, $, \\ or colon: write the path out")
-    })?
+    is_any
+        .then(|| values.warning(name, "is used literally, with its quotes, ~, $, \\ or colon: write the full path"))?
 }
 
 #[cfg(test)]
@@ -167,7 +170,7 @@ mod tests {
     fn a_setting_that_closes_the_node_or_deletes_its_records_warns() {
         check(&["max.connections=0"], &["--override: max.connections (0) lets no client connect"]);
         let expected =
-            "--override: log.retention.ms (999) deletes records after so many milliseconds; for no limit, set -1";
+            "--override: log.retention.ms (999) deletes records after that many milliseconds; for no limit, set -1";
         check(&["log.retention.ms=999"], &[expected]);
         check(&["log.retention.ms=999", "log.cleanup.policy=compact"], &[]);
         check(&["log.retention.ms=1000", "log.retention.bytes=-1", "log.roll.ms=1000", "max.connections=1"], &[]);
@@ -193,7 +196,7 @@ mod tests {
     fn a_path_that_nothing_resolves_warns() {
         for path in ["~/data", "$HOME/data", "/data,${DATA}", r"C:\data", "C:/data", r#""/data""#, "'/a','/b'"] {
             let expected = format!(
-                "--override: log.dirs ({path}) is taken as it stands, with its quotes, ~, $, \\ or colon: write the path out"
+                "--override: log.dirs ({path}) is used literally, with its quotes, ~, $, \\ or colon: write the full path"
             );
             check(&[&format!("log.dirs={path}")], &[&expected]);
         }
@@ -218,7 +221,7 @@ mod tests {
         let of_topic = |name: &str, value: &str| {
             texts(&topic_consequences(&layers, &BTreeMap::from([(name.to_owned(), value.to_owned())])))
         };
-        assert_eq!(of_topic("segment.ms", "1"), ["segment.ms (1) begins new files for nearly every batch"]);
+        assert_eq!(of_topic("segment.ms", "1"), ["segment.ms (1) rolls a new segment for nearly every batch"]);
         assert_eq!(of_topic("segment.ms", "1000"), [""; 0]);
         assert_eq!(of_topic("retention.ms", "0"), ["retention.ms (0) deletes every record; for no limit, set -1"]);
         let expected = "max.message.bytes (104857601) is more than socket.request.max.bytes (104857600 by default)";

@@ -102,6 +102,6 @@ impl FromValue for ProcessRoles {
 fn text(value: &Value) -> Result<&str, String> {
     match value {
         Value::Text(text) => Ok(text),
-        _ => Err("Value must be a text".to_owned()),
+        _ => Err("Value must be a string".to_owned()),
     }
 }

@@ -206,7 +206,7 @@ impl FromValue for SecurityProtocol {
 /// `listener.security.protocol.map`: `NAME:PROTOCOL` pairs, separated by commas.
 impl FromValue for BTreeMap<String, SecurityProtocol> {
     fn from_value(value: &Value) -> Result<Self, String> {
-        let Value::Text(text) = value else { return Err("Value must be a text".to_owned()) };
+        let Value::Text(text) = value else { return Err("Value must be a string".to_owned()) };
         let pairs = text.split(',').map(str::trim).filter(|pair| !pair.is_empty());
         pairs
             .map(|pair| {

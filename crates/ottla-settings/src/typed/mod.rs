@@ -70,7 +70,7 @@ impl FromValue for String {
     fn from_value(value: &Value) -> Result<Self, String> {
         match value {
             Value::Text(value) => Ok(value.clone()),
-            _ => Err("Value must be a text".to_owned()),
+            _ => Err("Value must be a string".to_owned()),
         }
     }
 }

@@ -57,7 +57,7 @@ pub enum Reason {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Reason::BelowLogStart => f.write_str("below the log start"),
+            Reason::BelowLogStart => f.write_str("below the log start offset"),
             Reason::TooOld { retention_ms } => write!(f, "older than retention.ms={retention_ms}"),
             Reason::TooMany { retention_bytes } => write!(f, "beyond retention.bytes={retention_bytes}"),
         }

@@ -100,7 +100,12 @@ impl Ballast {
         match write() {
             Err(error) if error.is_no_space() && self.release()? => {
                 if was_full {
-                    tracing::warn!(path = %self.path.display(), bytes = self.bytes, "the disk is full, and its ballast is needed");
+                    tracing::warn!(
+                        code = "ballast-released",
+                        path = %self.path.display(),
+                        bytes = self.bytes,
+                        "disk is full; released the ballast file"
+                    );
                 }
                 let written = write();
                 self.take_back()?;
@@ -163,7 +168,11 @@ impl Ballast {
             Ok(()) => Reserve::Partial,
             Err(error) if error.is_no_space() => Reserve::Released,
             Err(error) => {
-                tracing::warn!(%error, "no room is kept for a full disk");
+                tracing::warn!(
+                    code = "ballast-unavailable",
+                    %error,
+                    "failed to allocate the ballast file; no disk space is reserved"
+                );
                 Reserve::Disabled
             }
         };

@@ -70,7 +70,12 @@ fn settle(
         if disk.entry(&original)?.is_some() && read_topic_id(disk, &original)?.is_none_or(|id| Some(id) == topic_id) {
             // It is kept, because the other folder may have been created anew, empty, in a run without this directory.
             let aside = directory.move_to_stray(partition, entropy)?;
-            tracing::warn!(%partition, copy = %aside.display(), "a move was cut short: the partition stays where it was");
+            tracing::warn!(
+                code = "replica-move-failed",
+                %partition,
+                copy = %aside.display(),
+                "found an interrupted move between log directories; the replica stays in its original directory"
+            );
             return Ok(());
         }
     }

@@ -18,7 +18,7 @@ pub enum DirectoryFailure {
     #[error("sync failed: {0}")]
     SyncFailed(disk::Error),
     /// A sync has run for longer than `log.dir.failure.timeout.ms`.
-    #[error("a sync has not come back for {}s", .0.as_secs())]
+    #[error("a sync has not completed for {}s", .0.as_secs())]
     SyncOverdue(Duration),
     /// Reading or writing failed for another reason than a lack of space.
     #[error(transparent)]

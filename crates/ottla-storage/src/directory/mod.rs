@@ -87,10 +87,10 @@ pub enum OpenError {
     },
     /// The directory seems to belong to Apache Kafka: it has `meta.properties` and no start counter.
     #[error(
-        "{} is a data folder of Apache Kafka's: it holds {META_PROPERTIES_FILE} (node {node_id} of cluster {cluster_id}), \
-         {partitions} partitions and no {START_COUNTER_FILE}. Nothing in it was touched. Kafka's metadata is not read here: name \
-         another log directory, and copy the records over through both brokers. If it was written by Ottla, and \
-         {START_COUNTER_FILE} got lost, put one back that holds a number larger than there were starts",
+        "{} is a log directory of Apache Kafka: it holds {META_PROPERTIES_FILE} (node {node_id} of cluster {cluster_id}), {partitions} \
+         partitions and no {START_COUNTER_FILE}. Nothing in it was touched. Ottla cannot read Kafka's metadata: use another log \
+         directory, and copy the records with MirrorMaker 2. If Ottla wrote it and {START_COUNTER_FILE} was lost, recreate that file \
+         with a number larger than its last value",
         path.display()
     )]
     Foreign {
@@ -118,7 +118,7 @@ pub enum OpenError {
         problem: MalformedMetaProperties,
     },
     /// The start counter is not a number. Without it this start could be taken for an earlier one.
-    #[error("read {}: {found:?} is no number", path.display())]
+    #[error("read {}: {found:?} is not a number", path.display())]
     StartCounter {
         /// The file.
         path: PathBuf,

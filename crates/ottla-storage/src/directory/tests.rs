@@ -128,14 +128,14 @@ fn damaged_files_are_named_in_the_error() {
         message(META_PROPERTIES_FILE, "version=1\n"),
         "read /var/ottla/data/meta.properties: cluster.id is missing"
     );
-    assert_eq!(message(START_COUNTER_FILE, "x\n"), "read /var/ottla/data/.start_counter: \"x\\n\" is no number");
+    assert_eq!(message(START_COUNTER_FILE, "x\n"), "read /var/ottla/data/.start_counter: \"x\\n\" is not a number");
 
     let disk = SimDisk::new(SimOptions::default());
     put(&disk, "recovery-point-offset-checkpoint", "0\n2\norders 0 5\n");
     let error = open(&disk).read_checkpoint(Checkpoint::RecoveryPoint).expect_err("a line is missing");
     assert_eq!(
         error.to_string(),
-        "read /var/ottla/data/recovery-point-offset-checkpoint: it announces 2 entries and holds 1"
+        "read /var/ottla/data/recovery-point-offset-checkpoint: it declares 2 entries but contains 1"
     );
 }
 
@@ -158,7 +158,7 @@ fn a_directory_of_kafka_is_refused_and_not_changed() {
     }
     let (before, ios) = (files(&disk), disk.io_count());
     let message = refusal(&disk).to_string();
-    let expected = "/var/ottla/data is a data folder of Apache Kafka's: it holds meta.properties \
+    let expected = "/var/ottla/data is a log directory of Apache Kafka: it holds meta.properties \
         (node 1 of cluster MkU3OEVBNTcwNTJENDM2Qg), 2 partitions and no .start_counter. Nothing in it was touched.";
     assert!(message.starts_with(expected), "{message}");
     assert_eq!((files(&disk), disk.io_count()), (before, ios), "not even a sync");

@@ -117,7 +117,7 @@ impl fmt::Display for Cause {
             Cause::Os(errno) => io::Error::from_raw_os_error(*errno).fmt(f),
             Cause::UnexpectedEnd => f.write_str("the file ends too early"),
             Cause::TooLarge { len, len_max } => write!(f, "it has {len} bytes, more than the {len_max} that are read"),
-            Cause::OtherFolder => f.write_str("the new name lies in another folder"),
+            Cause::OtherFolder => f.write_str("the new name is in another directory"),
             Cause::PowerLost => f.write_str("the simulated power is gone"),
         }
     }

@@ -266,7 +266,7 @@ impl Shared {
     /// Returns the flushables to the dirty set after a sync that could not open its files. They are synced after the next request or the
     /// next [`Flusher::check_overdue`].
     fn put_back(&self, error: &disk::Error) {
-        tracing::warn!(%error, "a sync waits for a file descriptor");
+        tracing::warn!(code = "open-files-limit", %error, "postponed flush: too many open files");
         let mut state = self.state.lock();
         let participants = state.sync.take().map(|sync| sync.participants).unwrap_or_default();
         for (flushable, _) in participants {

@@ -32,7 +32,7 @@ pub const CHECKPOINT_LEN_MAX: u64 = 256 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MalformedCheckpoint {
     /// The file is not UTF-8 text.
-    #[error("it is no UTF-8 text")]
+    #[error("it is not valid UTF-8")]
     NoText,
     /// The version is unknown.
     #[error("version {found:?} is not known, only {VERSION}")]
@@ -41,13 +41,13 @@ pub enum MalformedCheckpoint {
         found: String,
     },
     /// The second line is not a number.
-    #[error("{found:?} is no number of entries")]
+    #[error("{found:?} is not a valid entry count")]
     Count {
         /// The second line.
         found: String,
     },
     /// The file has more or fewer entries than announced, because it was cut or overwritten.
-    #[error("it announces {announced} entries and holds {found}")]
+    #[error("it declares {announced} entries but contains {found}")]
     EntryCount {
         /// The count in the second line.
         announced: usize,
@@ -58,7 +58,7 @@ pub enum MalformedCheckpoint {
     #[error("its checksum does not match")]
     Checksum,
     /// A line is not a valid entry.
-    #[error("line {line} is no entry: {found:?}")]
+    #[error("line {line} is malformed: {found:?}")]
     Entry {
         /// The line's number, counted from 1.
         line: usize,

@@ -35,10 +35,10 @@ pub struct MetaProperties {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MalformedMetaProperties {
     /// The file is not UTF-8 text.
-    #[error("it is no UTF-8 text")]
+    #[error("it is not valid UTF-8")]
     NoText,
     /// A line has no key.
-    #[error("line {line} is no property")]
+    #[error("line {line} is not a property")]
     Line {
         /// The line's number, counted from 1.
         line: usize,
@@ -97,7 +97,7 @@ impl MetaProperties {
         });
         Ok(MetaProperties {
             cluster_id: cluster_id.clone(),
-            node_id: BrokerId(node_number.ok_or_else(|| wrong("node.id", node_id, "a number from 0 on"))?),
+            node_id: BrokerId(node_number.ok_or_else(|| wrong("node.id", node_id, "a non-negative number"))?),
             directory_id: directory_id.transpose()?,
         })
     }
@@ -164,12 +164,12 @@ mod tests {
         check("", "version is missing");
         check("version=0\nbroker.id=1\n", "version is \"0\", expected 1 (0 is from Kafka with ZooKeeper)");
         check("version=1\nnode.id=1\n", "cluster.id is missing");
-        check("version=1\ncluster.id=x\nnode.id=-1\n", "node.id is \"-1\", expected a number from 0 on");
+        check("version=1\ncluster.id=x\nnode.id=-1\n", "node.id is \"-1\", expected a non-negative number");
         check(
             "version=1\ncluster.id=x\nnode.id=1\ndirectory.id=short\n",
             "directory.id is \"short\", expected an id of 22 base64 characters",
         );
-        check("version=1\nrubbish\n", "line 2 is no property");
+        check("version=1\nrubbish\n", "line 2 is not a property");
     }
 
     proptest! {

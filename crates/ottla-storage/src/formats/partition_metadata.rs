@@ -40,7 +40,7 @@ pub(crate) fn read(disk: &dyn Disk, directory: &Path) -> Result<Option<Partition
     if bytes.iter().all(|byte| *byte == 0) {
         return Ok(None);
     }
-    let text = String::from_utf8(bytes).map_err(|_| Error::invalid_file(&path, "it is no text"))?;
+    let text = String::from_utf8(bytes).map_err(|_| Error::invalid_file(&path, "it is not valid UTF-8"))?;
     parse(&text).map(Some).map_err(|problem| Error::invalid_file(&path, problem))
 }
 

@@ -78,7 +78,7 @@ pub(crate) fn collect(
         let buffer = &mut buffer[..number as usize * ENTRY_LEN];
         file.read_exact_at(buffer, u64::from(first) * ENTRY_LEN as u64)?;
         let valid = entries(buffer);
-        if valid.len() == number as usize { Ok(valid) } else { Err(Error::invalid_file(path, "an entry is damaged")) }
+        if valid.len() == number as usize { Ok(valid) } else { Err(Error::invalid_file(path, "an entry is corrupt")) }
     };
     let (mut low, mut high) = (0, count);
     while high - low > CHUNK_ENTRIES {

@@ -159,7 +159,12 @@ impl Log {
     /// Takes a producer snapshot and logs a failure: without the snapshot a recovery only has to read more.
     fn try_snapshot(&mut self) {
         if let Err(error) = self.take_snapshot() {
-            tracing::warn!(directory = %self.directory.display(), %error, "no producer snapshot");
+            tracing::warn!(
+                code = "producer-snapshot-failed",
+                directory = %self.directory.display(),
+                %error,
+                "failed to write producer snapshot"
+            );
             self.bytes_since_snapshot = 0;
         }
     }

@@ -75,7 +75,11 @@ impl Recovery<'_> {
     /// reads that batch gets it.
     fn rebuild_indexes(&self, folder: &Folder, segments: &[Arc<Segment>]) -> Result<()> {
         let (segment, older) = segments.split_last().expect("a segment to index");
-        tracing::warn!(segment = %segment.path(LOG).display(), "an index is missing or damaged and is rebuilt");
+        tracing::warn!(
+            code = "index-corrupt",
+            segment = %segment.path(LOG).display(),
+            "index is missing or corrupt; rebuilding it"
+        );
         self.begin_rebuild(segment.base_offset())?;
         segment.truncate_indexes(self.disk(), segment.base_offset())?;
         let (from, epochs) = (segments[0].base_offset(), Some(LeaderEpochs::default()));

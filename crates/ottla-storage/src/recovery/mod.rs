@@ -322,7 +322,7 @@ impl Recovery<'_> {
             match self.find_end_offset(segment) {
                 Ok(end) if end < next => missing.push(end..next),
                 Ok(_) => {}
-                Err(error) => tracing::error!(%error, "the end of a segment cannot be read"),
+                Err(error) => tracing::error!(code = "disk-read-failed", %error, "failed to read the end of a segment"),
             }
         }
         missing
@@ -349,7 +349,14 @@ impl Recovery<'_> {
         };
         let epochs = LeaderEpochs::decode(&bytes);
         Ok(epochs
-            .inspect_err(|problem| tracing::warn!(file = %path.display(), %problem, "the leader epochs are rebuilt"))
+            .inspect_err(|problem| {
+                tracing::warn!(
+                    code = "leader-epochs-corrupt",
+                    file = %path.display(),
+                    %problem,
+                    "leader epoch checkpoint is corrupt; rebuilding it"
+                )
+            })
             .ok())
     }
 
@@ -435,7 +442,12 @@ impl Recovery<'_> {
         }
         match snapshot_file::write(self.disk(), self.directory, replay.end_offset(), replay.producers()) {
             Ok(path) => dirty_files.add_file(path),
-            Err(error) => tracing::warn!(directory = %self.directory.display(), %error, "no producer snapshot"),
+            Err(error) => tracing::warn!(
+                code = "producer-snapshot-failed",
+                directory = %self.directory.display(),
+                %error,
+                "failed to write producer snapshot"
+            ),
         }
         Ok(())
     }

@@ -73,7 +73,7 @@ impl Segment {
             None if count == 0 => Vec::new(),
             None => match txn::read(disk, &path)?.get(..count) {
                 Some(entries) => entries.to_vec(),
-                None => return Err(Error::invalid_file(&path, "an entry is damaged")),
+                None => return Err(Error::invalid_file(&path, "an entry is corrupt")),
             },
         };
         let place_of = |offset| listed.partition_point(|entry| entry.last_offset < offset);
@@ -82,7 +82,11 @@ impl Segment {
         if listed[compared.clone()] != *replayed {
             // After a compaction the index knows more than the batches, which is no damage.
             if !replayed.iter().all(|aborted| covers(&listed, aborted)) {
-                tracing::warn!(index = %path.display(), "the index lacks aborted transactions: they are taken from the records");
+                tracing::warn!(
+                    code = "index-corrupt",
+                    index = %path.display(),
+                    "transaction index lacks aborted transactions; read them from the log instead"
+                );
                 check.needs_rebuild = true;
             }
             listed.splice(compared, replayed.iter().copied());

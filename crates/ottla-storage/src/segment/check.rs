@@ -30,7 +30,7 @@ impl Segment {
         let offsets = indexes.offsets.entries(disk, &self.path(OFFSET_INDEX)).map_err(to_text)?;
         let times = indexes.times.entries(disk, &self.path(TIME_INDEX)).map_err(to_text)?;
         if let Some(entry) = offsets.iter().find(|entry| !batches.contains(entry)) {
-            return Err(format!("{entry:?} in {} is no batch", self.path(OFFSET_INDEX).display()));
+            return Err(format!("{entry:?} in {} points to no batch", self.path(OFFSET_INDEX).display()));
         }
         if let Some(entry) = times.iter().find(|entry| !largest.contains(entry)) {
             return Err(format!("{entry:?} in {} is not the largest timestamp", self.path(TIME_INDEX).display()));

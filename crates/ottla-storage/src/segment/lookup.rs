@@ -170,7 +170,12 @@ impl Segment {
                 Ok(walk)
             }
             _ => {
-                tracing::warn!(segment = %self.path(LOG).display(), offset = %last_offset, "index entry points to no batch");
+                tracing::warn!(
+                    code = "index-corrupt",
+                    segment = %self.path(LOG).display(),
+                    offset = last_offset.0,
+                    "ignored corrupt offset index entry"
+                );
                 Ok(BatchWalk::new(file.clone(), 0, size, chunk))
             }
         }

@@ -292,7 +292,7 @@ impl Segment {
         if indexes.offsets.has_full_block() {
             // A full disk must not fail an append because of an index. The entries stay in memory and are written later.
             if let Err(error) = self.write_entries(disk, indexes) {
-                tracing::debug!(%error, "index entries stay in memory");
+                tracing::debug!(%error, "failed to write index entries; keeping them in memory");
             }
         }
     }

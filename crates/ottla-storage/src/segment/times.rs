@@ -149,7 +149,12 @@ impl Segment {
         let (timestamp, offset) = self.absolute(entry);
         let is_same = (batch.header.max_record_timestamp(), batch.header.last_offset()) == (timestamp, offset);
         if !is_same {
-            tracing::warn!(index = %self.path(TIME_INDEX).display(), %offset, "a damaged index entry is passed over");
+            tracing::warn!(
+                code = "index-corrupt",
+                index = %self.path(TIME_INDEX).display(),
+                offset = offset.0,
+                "ignored corrupt time index entry"
+            );
         }
         is_same
     }

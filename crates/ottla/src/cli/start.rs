@@ -43,7 +43,7 @@ pub(super) fn run(start: &Start) -> anyhow::Result<()> {
     let loggers = logging::init()?;
     tracing::info!("{}", start_screen::version());
     let examination = start.sources.examine()?;
-    Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!("{line}"));
+    Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
     let mut loaded = examination.into_configuration()?;
     formatted::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;
     in_environment(&loaded, |environment, control| {
@@ -97,7 +97,7 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
                 return Ok(());
             }
             Err(_) => {
-                tracing::info!("stopped before the start was over");
+                tracing::info!("shut down before startup completed");
                 return Ok(());
             }
         },

@@ -269,7 +269,7 @@ fn a_lost_node_and_a_lost_quorum_are_shown() {
     wait_for_sum(&mut cluster, &[active], "ottla_active_controller", 0.0);
     wait::until("/healthz names the silent quorum", || {
         let health = Page::get(cluster.node(active).admin_address(), "/healthz").expect("an answer");
-        health.body.contains("the metadata quorum has not answered").then_some(())
+        health.body.contains("the metadata quorum has been unreachable").then_some(())
     });
 
     others.iter().for_each(|id| cluster.node(*id).spawn().expect("it starts again"));

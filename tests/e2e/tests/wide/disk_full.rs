@@ -217,7 +217,7 @@ fn a_full_disk_is_told_to_operators_and_a_stop_on_it_is_clean() {
     let metrics = page(&broker, "/metrics").body;
     let full = format!("ottla_log_directory_full{{directory=\"{directory}\"}}");
     assert!(metrics.contains(&format!("{full} 1")), "{metrics}");
-    let warning = "the disk is full: writes are refused";
+    let warning = "disk is full; rejecting writes";
     let log = broker.wait_for_log(warning);
     let line = log.lines().find(|line| line.contains(warning)).expect("it was found");
     assert!(line.contains(&directory) && line.contains("largest=\"large "), "{line}");
@@ -227,7 +227,7 @@ fn a_full_disk_is_told_to_operators_and_a_stop_on_it_is_clean() {
     assert_eq!(created.topics[0].error_code, ErrorCode::KafkaStorageError.code());
 
     broker.stop().expect("it ran");
-    assert!(broker.stderr().contains("stopped, with everything on disk"), "{}", broker.stderr());
+    assert!(broker.stderr().contains("shut down cleanly"), "{}", broker.stderr());
     broker.start().expect("it starts on the full disk");
     let mut client = broker.client().expect("the broker listens");
     std::fs::remove_file(&filler).expect("it is there");

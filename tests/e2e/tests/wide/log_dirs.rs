@@ -161,7 +161,7 @@ fn a_directory_that_fails_takes_only_its_own_partitions_offline() {
     assert_eq!(refusal, ErrorCode::KafkaStorageError);
     assert_eq!(write(&mut client, "spread", 0, "kept"), Ok(1), "the other goes on");
     assert!(broker.is_running());
-    broker.wait_for_log(&format!("the log directory is offline directory={}", b.display()));
+    broker.wait_for_log(&format!(r#"code="log-dir-offline" directory={}"#, b.display()));
 
     let mut attempt = 0;
     wait::until("new partitions go where they can be", || {
@@ -306,7 +306,7 @@ fn a_data_directory_of_kafka_is_refused_and_left_unchanged() {
     let mut broker = Launcher::default().data_dir(&kafkas).spawn().expect("it runs");
     wait::until("it gives up", || (!broker.is_running()).then_some(()));
     let stderr = broker.stderr();
-    let expected = format!("ottla: {} is a data folder of Apache Kafka's: it holds meta.properties", kafkas.display());
+    let expected = format!("ottla: {} is a log directory of Apache Kafka: it holds meta.properties", kafkas.display());
     assert!(stderr.contains(&expected), "{stderr}");
     assert_eq!(contents(&kafkas), before);
 }

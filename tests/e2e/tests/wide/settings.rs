@@ -184,6 +184,6 @@ fn settings_that_lose_records_are_named_in_the_log() {
     assert!(format!("{refused:#}").contains("log.retention.hours (0) would delete every record"), "{refused:#}");
     let broker = Launcher::default().setting("log.retention.ms", 999).start().expect("Kafka starts too");
     requests::make_topic(&mut broker.client().expect("the broker listens"), "short", 1, &[("retention.ms", "0")]);
-    broker.wait_for_log("log.retention.ms (999) deletes records after so many milliseconds");
+    broker.wait_for_log("log.retention.ms (999) deletes records after that many milliseconds");
     broker.wait_for_log("retention.ms (0) deletes every record");
 }

@@ -381,7 +381,7 @@ impl Nemesis {
             NodeEvent::Failed(reason) => format!("{node} has ended by itself: {reason:#}"),
         };
         // A lane stays held beyond its time while the nemesis waits for a stop, and a node then takes its disk for hung.
-        let was_held_too_long = self.is_held(index) && what.contains("a sync has not come back");
+        let was_held_too_long = self.is_held(index) && what.contains("a sync has not completed");
         match self.disk_is_bad[index] || was_held_too_long {
             true => world.journal.trace(format_args!("{what}")),
             false => world.journal.violation(format_args!("{what}")),

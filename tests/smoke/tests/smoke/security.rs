@@ -60,10 +60,10 @@ fn a_node_starts_and_tells_of_listeners_that_admit_nobody_or_too_many() -> Resul
         .setting("sasl.oauthbearer.jwks.endpoint.url", format!("http://{plain}/keys"))
         .setting("sasl.oauthbearer.expected.audience", "ottla")
         .start()?;
-    broker.wait_for_log("nobody can log in at listener CLOSED");
+    broker.wait_for_log("no client can authenticate on listener CLOSED");
     broker.wait_for_log(&format!("the section KafkaServer of the JAAS file {}", jaas.path().display()));
-    broker.wait_for_log("listener LAX expects no issuer");
+    broker.wait_for_log("listener LAX does not verify the issuer");
     let described = OttlaCli::new(&plain).run_to_end(&["cluster", "describe"], b"")?.stdout;
-    assert!(described.contains("- on broker 1, listener LAX expects no issuer"), "{described}");
+    assert!(described.contains("- on broker 1, listener LAX does not verify the issuer"), "{described}");
     Ok(())
 }

@@ -46,7 +46,7 @@ pub(crate) fn upgrade(
             return Err(refusal("a subscription or an assignment is malformed"));
         };
         if assignment.has_user_data && !protocols.iter().any(|it| STANDARD_PROTOCOLS.contains(&&*it.name)) {
-            return Err(refusal("its assignor gives members data of its own"));
+            return Err(refusal("its assignor uses custom user data"));
         }
         let owned = topics.identify(&subscription.owned);
         decoded.push((

@@ -4,6 +4,6 @@ use super::exposition::{Exposition, Kind};
 use crate::admin::Observed;
 
 pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let help = "Lines of the audit log that were dropped because it could not be written.";
+    let help = "Audit log entries dropped because the log could not be written.";
     text.family("ottla_audit_lines_lost_total", Kind::Counter, help).sample(&[], node.broker.audit().lines_lost());
 }

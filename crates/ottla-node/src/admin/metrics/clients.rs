@@ -7,12 +7,8 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
     let telemetry = node.broker.telemetry();
     let reports = telemetry.reports();
     for (name, kind, help) in [
-        ("ottla_client_gauge", Kind::Gauge, "The last value that a client has pushed of one of its own metrics."),
-        (
-            "ottla_client_counter_total",
-            Kind::Counter,
-            "The sum of what a client has pushed to this node of one of its own counters.",
-        ),
+        ("ottla_client_gauge", Kind::Gauge, "Latest value of a gauge pushed by a client."),
+        ("ottla_client_counter_total", Kind::Counter, "Total of a counter pushed to this node by a client."),
     ] {
         let mut family = text.family(name, kind, help);
         let values = reports.iter().flat_map(|report| &report.values);
@@ -21,6 +17,6 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
             family.sample(&labels, value);
         }
     }
-    let help = "Values that clients have pushed and that found no room: subscribe to fewer metrics or clients.";
+    let help = "Client metric values dropped at the memory limit: subscribe to fewer metrics or clients.";
     text.counter("ottla_client_values_dropped_total", help, telemetry.dropped_values());
 }

@@ -50,8 +50,8 @@ fn lags(
 }
 
 fn write_lags(text: &mut Exposition, lags: &BTreeMap<(&str, &str), u64>) {
-    let help = "Records between what a group has committed and the high watermark, over the partitions of a topic that it has committed in; \
-                for the first 1000 groups and topics by name.";
+    let help = "Consumer lag: records between a group's committed offsets and the high watermarks, summed by topic; for the first 1000 \
+         groups and topics by name.";
     let mut family = text.family("ottla_group_lag_records", Kind::Gauge, help);
     for ((group, topic), lag) in lags.iter().take(SERIES_MAX) {
         family.sample(&[("group", group), ("topic", topic)], lag);

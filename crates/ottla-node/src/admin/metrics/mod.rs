@@ -33,7 +33,7 @@ pub(super) fn render(node: &Observed) -> String {
     let mut text = Exposition::default();
     let (node_id, version) = (node.broker_id.to_string(), env!("CARGO_PKG_VERSION"));
     let info = [("version", version), ("node_id", &node_id), ("cluster_id", &node.cluster_id)];
-    text.family("ottla_info", Kind::Gauge, "Who the node is. Always 1.").sample(&info, 1);
+    text.family("ottla_info", Kind::Gauge, "Version, node id and cluster id of the node. Always 1.").sample(&info, 1);
     network::write(&mut text, node);
     sasl::write(&mut text, &node.security.sasl);
     tls::write(&mut text, &node.security);

@@ -35,25 +35,25 @@ const TRAFFIC: [TrafficFamily; 4] = [
     (
         "ottla_appended_bytes_total",
         "ottla_topic_appended_bytes_total",
-        "Bytes of record batches that producers wrote, as the log has them.",
+        "Bytes of record batches appended by producers, as stored in the log.",
         |traffic| traffic.appended_bytes,
     ),
     (
         "ottla_appended_records_total",
         "ottla_topic_appended_records_total",
-        "Records that producers wrote.",
+        "Records appended by producers.",
         |traffic| traffic.appended_records,
     ),
     (
         "ottla_fetched_bytes_total",
         "ottla_topic_fetched_bytes_total",
-        "Bytes of record batches that consumers were sent.",
+        "Bytes of record batches sent to consumers.",
         |traffic| traffic.read_bytes,
     ),
     (
         "ottla_fetched_records_total",
         "ottla_topic_fetched_records_total",
-        "Records in the batches that consumers were sent.",
+        "Records in the batches sent to consumers.",
         |traffic| traffic.read_records,
     ),
 ];
@@ -64,14 +64,14 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
     write_traffic(text, &node.replicas.traffic(), &topics);
     write_logs(text, &topics, &sums, &node.directories);
     write_largest_topics(text, node);
-    let help = "Partitions assigned to this node: those that it leads, those that it cannot serve, and others.";
+    let help = "Replicas assigned to this broker, by state: leader (led), offline, or other.";
     text.family("ottla_partitions", Kind::Gauge, help)
         .sample(&[("state", "led")], sums.led)
         .sample(&[("state", "offline")], sums.offline)
         .sample(&[("state", "other")], sums.other);
-    let help = "Partitions that this node leads, in which an open transaction has outlived every timeout.";
+    let help = "Leader partitions with a transaction that is open for longer than the maximum transaction timeout.";
     text.gauge("ottla_partitions_with_late_transactions", help, node.broker.partitions_with_late_transactions());
-    text.gauge("ottla_topics", "Topics of the cluster.", image.topics.iter().count());
+    text.gauge("ottla_topics", "Topics in the cluster.", image.topics.iter().count());
 }
 
 /// Returns the figures of the topics, ordered by name, and the sums over all partitions.
@@ -139,16 +139,16 @@ fn write_logs(text: &mut Exposition, topics: &[TopicFigures], sums: &Sums, direc
     }
     text.gauge(
         "ottla_records_not_durable",
-        "Records that a power cut would take from this node: written, and not synced yet.",
+        "Records written to the page cache and not yet flushed to disk.",
         sums.records_not_durable,
     );
-    let help = "How long the log directory's syncs take, each of all that was dirty.";
+    let help = "Duration of the log directory's flushes, each of which covers all dirty logs.";
     let mut family = text.family("ottla_log_sync_duration_seconds", Kind::Histogram, help);
     for directory in directories {
         let path = directory.path.display().to_string();
         family.durations(&[("directory", &path)], &directory.logs.flusher().sync_times());
     }
-    let help = "1 where the log directory is in service, 0 where it has failed.";
+    let help = "1 if the log directory is online, 0 if it has failed.";
     let mut family = text.family("ottla_log_directory_online", Kind::Gauge, help);
     for directory in directories {
         let path = directory.path.display().to_string();
@@ -161,18 +161,18 @@ fn write_logs(text: &mut Exposition, topics: &[TopicFigures], sums: &Sums, direc
 fn write_room(text: &mut Exposition, directories: &[Directory]) {
     let rooms: Vec<_> =
         directories.iter().map(|directory| (directory.path.display().to_string(), directory.health.room())).collect();
-    let help = "1 where the log directory's disk is full and writes are refused, 0 where there is room.";
+    let help = "1 if the log directory's disk is full and writes are rejected, else 0.";
     let mut family = text.family("ottla_log_directory_full", Kind::Gauge, help);
     for (path, room) in &rooms {
         family.sample(&[("directory", path)], u8::from(room.full.is_some()));
     }
-    let help = "Free space below which the log directory takes no records.";
+    let help = "Free disk space below which the log directory rejects writes.";
     let mut family = text.family("ottla_log_directory_min_free_bytes", Kind::Gauge, help);
     for (path, room) in &rooms {
         family.sample(&[("directory", path)], room.kept_free());
     }
     let spaces = || rooms.iter().filter_map(|(path, room)| Some((path, room.space?)));
-    let help = "Bytes that the node may still use on the log directory's disk.";
+    let help = "Disk space available to the node in the log directory.";
     let mut family = text.family("ottla_log_directory_free_bytes", Kind::Gauge, help);
     for (path, space) in spaces() {
         family.sample(&[("directory", path)], space.free);

@@ -17,19 +17,19 @@ struct Figures {
 pub(super) fn write(text: &mut Exposition, open_files_max: u64) {
     if let Some(figures) = Figures::read() {
         let Figures { cpu_seconds, start_time_seconds, resident_bytes } = figures;
-        text.counter("process_cpu_seconds_total", "Processor time used, in user mode and in the kernel.", cpu_seconds);
-        text.gauge("process_start_time_seconds", "When the process started, in Unix time.", start_time_seconds);
+        text.counter("process_cpu_seconds_total", "User and system CPU time.", cpu_seconds);
         text.gauge(
-            "process_resident_memory_bytes",
-            "Memory that is resident, mapped log files included.",
-            resident_bytes,
+            "process_start_time_seconds",
+            "Start time of the process, in seconds since the Unix epoch.",
+            start_time_seconds,
         );
+        text.gauge("process_resident_memory_bytes", "Resident memory, including mapped log files.", resident_bytes);
     }
     if let Ok(open) = fs::read_dir("/proc/self/fd") {
         // One of them is the directory that is read.
         text.gauge("process_open_fds", "Open file descriptors.", open.count().saturating_sub(1));
     }
-    text.gauge("process_max_fds", "How many file descriptors may be open.", open_files_max);
+    text.gauge("process_max_fds", "Maximum number of open file descriptors.", open_files_max);
 }
 
 impl Figures {

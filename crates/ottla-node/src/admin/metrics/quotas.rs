@@ -22,11 +22,10 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
             );
         }
     };
-    let help =
-        "The value of a quota that is in use. For a default, user and client (an id or an address) say who has it.";
+    let help = "Limit of an active quota. For a default quota, the labels user and client (an id or an address) identify the entity.";
     write("ottla_quota_limit", Kind::Gauge, help, |account| account.limit);
-    let help = "Use of a quota. Its rate per second has the unit of the limit.";
+    let help = "Quota usage. Its per-second rate has the unit of the limit.";
     write("ottla_quota_used_total", Kind::Counter, help, |account| account.used);
-    let help = "Time during which clients had to pause for a quota.";
+    let help = "Time for which clients were throttled by a quota.";
     write("ottla_quota_throttled_seconds_total", Kind::Counter, help, |account| account.throttled.as_secs_f64());
 }

@@ -23,40 +23,40 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
     let lacking = Lacking::of(&node.published.get(), node.broker_id);
     text.gauge(
         "ottla_under_replicated_partitions",
-        "Partitions that this node leads and that have fewer in-sync replicas than replicas.",
+        "Leader partitions whose ISR is smaller than the replication factor.",
         lacking.under_replicated,
     );
     text.gauge(
         "ottla_under_min_isr_partitions",
-        "Partitions that this node leads and that refuse acks=all, with fewer in-sync replicas than min.insync.replicas.",
+        "Leader partitions whose ISR is smaller than min.insync.replicas; they reject acks=all.",
         lacking.under_min_isr,
     );
-    text.gauge("ottla_leaderless_partitions", "Partitions of the cluster that have no leader.", lacking.leaderless);
+    text.gauge("ottla_leaderless_partitions", "Partitions in the cluster that have no leader.", lacking.leaderless);
     text.gauge(
         "ottla_replication_lag_records",
-        "Records that the slowest follower lacks, summed over the partitions that this node leads.",
+        "Lag of the slowest follower in records, summed over the leader partitions of this broker.",
         node.replicas.all().iter().filter_map(|partition| partition.replication_lag()).sum::<u64>(),
     );
     for (name, help, count) in [
         (
             "ottla_isr_shrinks_total",
-            "Times that replicas have fallen out of sync with this node's partitions.",
+            "Replicas removed from the ISR of this broker's leader partitions.",
             &node.role_changes.isr_shrinks,
         ),
         (
             "ottla_isr_expansions_total",
-            "Times that replicas have come back in sync with this node's partitions.",
+            "Replicas added to the ISR of this broker's leader partitions.",
             &node.role_changes.isr_expansions,
         ),
         (
             "ottla_leader_elections_total",
-            "Times that this node has taken over the lead of a partition.",
+            "Times that this broker became the leader of a partition.",
             &node.role_changes.elections,
         ),
     ] {
         text.counter(name, help, count.load(Ordering::Relaxed));
     }
-    let help = "1 if this node has the active controller, else 0.";
+    let help = "1 if this node is the active controller, else 0.";
     // A controller that has lost its majority keeps its role until it hears of another, but decides nothing.
     let status = (node.quorum_status)();
     text.gauge("ottla_active_controller", help, u8::from(status.is_active && status.silent_for.is_none()));

@@ -6,10 +6,10 @@ use super::exposition::{Exposition, Kind};
 
 pub(super) fn write(text: &mut Exposition, sasl: &Server) {
     for (event, name, help) in [
-        (Event::Authenticated, "ottla_sasl_authentications_total", "Connections that have authenticated."),
-        (Event::Reauthenticated, "ottla_sasl_reauthentications_total", "Sessions that were renewed."),
-        (Event::Failed, "ottla_sasl_failures_total", "Authentications that a mechanism has refused."),
-        (Event::Expired, "ottla_sasl_expired_sessions_total", "Connections closed because their session had ended."),
+        (Event::Authenticated, "ottla_sasl_authentications_total", "Successful authentications."),
+        (Event::Reauthenticated, "ottla_sasl_reauthentications_total", "Successful re-authentications."),
+        (Event::Failed, "ottla_sasl_failures_total", "Failed authentications."),
+        (Event::Expired, "ottla_sasl_expired_sessions_total", "Connections closed because their session expired."),
     ] {
         let mut family = text.family(name, Kind::Counter, help);
         for figure in sasl.metrics().filter(|figure| figure.event == event) {

@@ -17,14 +17,13 @@ pub(super) fn write(text: &mut Exposition, security: &Security) {
         }
     }
 
-    let help = "1 while changed files or settings cannot be used, and the earlier ones stay in effect.";
+    let help = "1 if the last reload of the certificates failed and the previous ones are still in use, else 0.";
     let mut family = text.family("ottla_tls_reload_failed", Kind::Gauge, help);
     for (listener, figures) in &listeners {
         family.sample(&[("listener", listener)], u8::from(figures.reload_error.is_some()));
     }
 
-    let mut family =
-        text.family("ottla_tls_handshakes_total", Kind::Counter, "Handshakes of clients, by their outcome.");
+    let mut family = text.family("ottla_tls_handshakes_total", Kind::Counter, "TLS handshakes, by outcome.");
     for (listener, figures) in &listeners {
         family.sample(&[("listener", listener), ("outcome", "accepted")], figures.accepted);
         family.sample(&[("listener", listener), ("outcome", "refused")], figures.refused);

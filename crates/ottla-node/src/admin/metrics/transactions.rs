@@ -10,10 +10,10 @@ pub(super) fn write(text: &mut Exposition, TransactionMetrics { states, oldest, 
     for (state, count) in states {
         family.sample(&[("state", state)], count);
     }
-    text.gauge("ottla_transactional_id_bytes", "Memory of these ids.", tally.held_bytes());
+    text.gauge("ottla_transactional_id_bytes", "Memory held by transactional ids.", tally.held_bytes());
     let help = "Age of the oldest transaction that is not complete.";
     text.gauge("ottla_transaction_oldest_seconds", help, oldest.as_secs_f64());
-    text.family("ottla_transactions_total", Kind::Counter, "Transactions that this node has decided, by result.")
+    text.family("ottla_transactions_total", Kind::Counter, "Transactions ended by this coordinator, by result.")
         .sample(&[("result", "commit")], tally.committed())
         .sample(&[("result", "abort")], tally.aborted())
         .sample(&[("result", "timeout")], tally.timed_out());

@@ -102,14 +102,14 @@ pub async fn join_quorum(
                     }
                     match voters {
                         [ConfiguredVoter { node_id: None, .. }] if members_since.elapsed() < NAME_PATIENCE => {
-                            format!("it looks for other controllers at {}", voters[0].endpoint)
+                            format!("discovering other controllers at {}", voters[0].endpoint)
                         }
                         _ if node.identity().cluster_id.is_some() && members_since.elapsed() < BROKER_PATIENCE => {
-                            "it looks for brokers with the data of this cluster id".to_owned()
+                            "checking for brokers that have data of this cluster id".to_owned()
                         }
                         _ => {
                             controller.found(&members).await?;
-                            tracing::info!(voters = %listed(members.keys()), "founded the metadata quorum");
+                            tracing::info!(voters = %listed(members.keys()), "bootstrapped the metadata quorum");
                             continue;
                         }
                     }
@@ -118,7 +118,7 @@ pub async fn join_quorum(
             };
             if timer::now() >= reminder {
                 reminder = timer::now() + REMINDER_INTERVAL;
-                tracing::info!("this node has no metadata yet: {reason}");
+                tracing::info!("waiting to join the metadata quorum: {reason}");
             }
         }
         timer::sleep(interval).await;
@@ -168,27 +168,28 @@ fn next_step(own: BrokerId, count: usize, voters: &[ConfiguredVoter], answers: &
         |identity: &&Identity| identity.controller.as_ref().is_some_and(|controller| !controller.is_empty);
     if let Some(Identity { node_id, .. }) = others.find(has_metadata) {
         return Step::Wait(format!(
-            "it waits for the cluster of controller {node_id} to take it in, which needs a majority of that cluster's voters; if that was a \
-             single node, run `ottla cluster upgrade` there; if most voters are lost for good, run `ottla quorum recover` on one that is left"
+            "the cluster of controller {node_id} has not admitted this node yet, which needs a majority of its voters; if that was a \
+             single node, run `ottla cluster upgrade` there; if most voters are permanently lost, run `ottla quorum recover` on a \
+             surviving one"
         ));
     }
     let with_data = nodes_with_data(answers);
     if !with_data.is_empty() {
         return Step::Wait(format!(
-            "no controller has the metadata, and a new cluster would not know the partitions on the disks of node {}: restore the metadata \
-             log of a controller; to found a new cluster instead, stop those nodes and restart the controllers",
+            "no controller has the metadata, and a new cluster would not know the partitions on the disks of node {}: restore the \
+             metadata log of a controller; to bootstrap a new cluster instead, stop those nodes and restart the controllers",
             listed(with_data)
         ));
     }
     let missing = voters.iter().zip(answers).filter_map(|(voter, answer)| Some((voter, answer.as_ref().err()?)));
     let missing: Vec<String> = missing.map(|(voter, error)| format!("{voter} ({error})")).collect();
     if !missing.is_empty() {
-        return Step::Wait(format!("it waits for {}", listed(missing)));
+        return Step::Wait(format!("cannot reach {}", listed(missing)));
     }
     let mut members = BTreeMap::new();
     for identity in answers.iter().flatten() {
         let Some(controller) = &identity.controller else {
-            return Step::Wait(format!("node {} is named as a voter and is no controller", identity.node_id));
+            return Step::Wait(format!("node {} is configured as a voter but is not a controller", identity.node_id));
         };
         members.insert(identity.node_id, controller.directory_id);
     }
@@ -196,34 +197,34 @@ fn next_step(own: BrokerId, count: usize, voters: &[ConfiguredVoter], answers: &
     if ids.len() < count {
         // Each node may have reached itself at all addresses, as at "localhost", and would found a cluster of its own.
         let ids = listed(&ids);
-        return Step::Wait(format!("the settings name {count} voters, and only {ids} answers at their addresses"));
+        return Step::Wait(format!("{count} voters are configured, but only {ids} responded at their addresses"));
     }
     for identity in answers.iter().flatten() {
         let Some(controller) = &identity.controller else { continue };
         let node_id = identity.node_id;
         if controller.voters != ids && node_id != own {
             return Step::Wait(format!(
-                "the voters of this node are {}, those of node {node_id} are {}: give all nodes the same",
+                "the voters of this node are {}, those of node {node_id} are {}: configure the same voters on all nodes",
                 listed(&ids),
                 listed(&controller.voters)
             ));
         }
     }
     let cluster_id = |id| answers.iter().flatten().find(|identity| identity.node_id == id).and_then(|it| it.cluster_id);
-    let founder = ids.first().copied().filter(|founder| cluster_id(*founder).is_none());
-    if let Some((founder, other)) = founder.zip(ids.iter().find(|id| cluster_id(**id).is_some())) {
+    let first = ids.first().copied().filter(|first| cluster_id(*first).is_none());
+    if let Some((first, other)) = first.zip(ids.iter().find(|id| cluster_id(**id).is_some())) {
         return Step::Wait(format!(
-            "node {other} has a CLUSTER_ID and node {founder} has none: give all nodes the same"
+            "node {other} has a CLUSTER_ID and node {first} has none: set the same one on all nodes"
         ));
     }
     if !ids.contains(&own) {
         let ids = listed(&ids);
         return Step::Wait(format!(
-            "its settings name the voters {ids}, and not node {own} itself: correct them, or its node.id"
+            "the configured voters {ids} do not include this node, {own}: correct them, or node.id"
         ));
     }
     match members.first_key_value() {
-        Some((first, _)) if *first != own => Step::Wait(format!("it waits for voter {first} to found the quorum")),
+        Some((first, _)) if *first != own => Step::Wait(format!("voter {first} has not bootstrapped the quorum yet")),
         _ => Step::Found(members),
     }
 }

@@ -41,7 +41,7 @@ fn waits(own: i32, reason: &str, change: impl FnOnce(&mut [Result<Identity, Dial
 fn the_voter_with_the_lowest_id_founds_once_all_are_empty() {
     let members = [1, 2, 3].map(|id| (BrokerId(id), DirectoryId(Uuid([id as u8; 16])))).into();
     assert_eq!(step_of(1, |_| ()), Step::Found(members));
-    waits(2, "it waits for voter 1 to found the quorum", |_| ());
+    waits(2, "voter 1 has not bootstrapped the quorum yet", |_| ());
 }
 
 #[test]
@@ -54,8 +54,8 @@ fn a_voter_says_for_whom_it_waits_and_where() {
 fn nobody_founds_a_second_quorum() {
     waits(
         1,
-        "it waits for the cluster of controller 3 to take it in, which needs a majority of that cluster's voters; if that was a single node, \
-         run `ottla cluster upgrade` there; if most voters are lost for good, run `ottla quorum recover` on one that is left",
+        "the cluster of controller 3 has not admitted this node yet, which needs a majority of its voters; if that was a single node, \
+         run `ottla cluster upgrade` there; if most voters are permanently lost, run `ottla quorum recover` on a surviving one",
         |answers| {
             controller(&mut answers[2]).is_empty = false;
             answers[1] = Err(DialError::NoAddress { node_id: BrokerId(2) });
@@ -65,8 +65,8 @@ fn nobody_founds_a_second_quorum() {
 
 #[test]
 fn nobody_founds_a_cluster_while_a_node_has_the_data_of_one() {
-    let reason = "no controller has the metadata, and a new cluster would not know the partitions on the disks of node 2 and 7: restore the \
-                  metadata log of a controller; to found a new cluster instead, stop those nodes and restart the controllers";
+    let reason = "no controller has the metadata, and a new cluster would not know the partitions on the disks of node 2 and 7: restore \
+         the metadata log of a controller; to bootstrap a new cluster instead, stop those nodes and restart the controllers";
     waits(1, reason, |answers| {
         let with_data = answers[1].as_mut().expect("it answers");
         (with_data.cluster_id, with_data.is_new) = (Some(Uuid([5; 16])), false);
@@ -76,20 +76,20 @@ fn nobody_founds_a_cluster_while_a_node_has_the_data_of_one() {
 
 #[test]
 fn the_founder_draws_no_cluster_id_if_another_voter_names_one() {
-    waits(1, "node 3 has a CLUSTER_ID and node 1 has none: give all nodes the same", |answers| {
+    waits(1, "node 3 has a CLUSTER_ID and node 1 has none: set the same one on all nodes", |answers| {
         answers[2].as_mut().expect("it answers").cluster_id = Some(Uuid([5; 16]));
     });
 }
 
 #[test]
 fn a_node_that_is_not_among_its_own_voters_says_so() {
-    waits(4, "its settings name the voters 1, 2 and 3, and not node 4 itself: correct them, or its node.id", |_| ());
+    waits(4, "the configured voters 1, 2 and 3 do not include this node, 4: correct them, or node.id", |_| ());
 }
 
 /// Addresses such as "localhost" lead each node to itself.
 #[test]
 fn a_node_that_only_meets_itself_founds_nothing() {
-    waits(1, "the settings name 3 voters, and only 1 answers at their addresses", |answers| {
+    waits(1, "3 voters are configured, but only 1 responded at their addresses", |answers| {
         answers[1] = answers[0].clone();
         answers[2] = answers[0].clone();
     });
@@ -99,10 +99,10 @@ fn a_node_that_only_meets_itself_founds_nothing() {
 fn voters_with_different_settings_found_nothing() {
     waits(
         1,
-        "the voters of this node are 1, 2 and 3, those of node 2 are 2 and 3: give all nodes the same",
+        "the voters of this node are 1, 2 and 3, those of node 2 are 2 and 3: configure the same voters on all nodes",
         |answers| controller(&mut answers[1]).voters = [2, 3].map(BrokerId).into(),
     );
-    waits(1, "node 3 is named as a voter and is no controller", |answers| {
+    waits(1, "node 3 is configured as a voter but is not a controller", |answers| {
         answers[2].as_mut().expect("it answers").controller = None;
     });
 }

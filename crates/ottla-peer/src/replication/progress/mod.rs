@@ -108,7 +108,7 @@ impl Shared {
                         }
                     }
                 }
-                Err(error) => tracing::debug!(%error, "a leader was not told what is durable here"),
+                Err(error) => tracing::debug!(%error, "failed to report flushed offsets to the leader"),
             }
         }
     }

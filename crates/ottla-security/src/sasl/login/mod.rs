@@ -141,12 +141,12 @@ impl Password {
         let first = ClientFirst::new(&self.user, self.is_token, scram::nonce(&*seams.entropy));
         let (response, _) = exchange(stream, first.message()).await?;
         let challenge = Challenge::parse(first, response);
-        let challenge = challenge.map_err(|why| denied(format!("the broker's challenge is refused: {why}")))?;
+        let challenge = challenge.map_err(|why| denied(format!("the broker's challenge is invalid: {why}")))?;
         let (answer, expected) = challenge.answer(&self.salted(mechanism, &challenge, seams).await);
         let (response, lifetime) = exchange(stream, answer).await?;
         match bool::from(response.as_bytes().ct_eq(expected.as_bytes())) {
             true => Ok(lifetime),
-            false => Err(denied("the broker cannot prove that it knows the user".to_owned())),
+            false => Err(denied("the broker's SCRAM signature is invalid".to_owned())),
         }
     }
 

@@ -42,7 +42,7 @@ impl Expectations {
     /// Checks the `claims` of a token whose signature is right.
     pub(super) fn check(&self, claims: &Value, now: Timestamp) -> Result<Identity, Refusal> {
         let demand = |holds: bool, otherwise| if holds { Ok(()) } else { Err(Refusal::Invalid(otherwise)) };
-        let end = time(&claims["exp"]).ok_or(Refusal::Invalid("the token has no time of expiry"))?;
+        let end = time(&claims["exp"]).ok_or(Refusal::Invalid("the token has no expiration time"))?;
         let end = Timestamp(end.0.saturating_add(self.skew_ms));
         demand(now < end, "the token has expired")?;
         let has_begun =
@@ -111,7 +111,7 @@ mod tests {
         assert_eq!(check(&[], json!({"exp": 970})), "the token has expired");
         assert_eq!(check(&[("clock.skew.seconds", "0")], json!({"exp": 999})), "the token has expired");
         assert_eq!(check(&[], json!({"nbf": 1031})), "the token is not valid yet");
-        assert_eq!(check(&[], json!({"exp": null})), "the token has no time of expiry");
+        assert_eq!(check(&[], json!({"exp": null})), "the token has no expiration time");
     }
 
     #[test]

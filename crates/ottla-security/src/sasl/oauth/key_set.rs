@@ -32,8 +32,8 @@ impl KeySet {
         let set: Value = serde_json::from_str(json).unwrap_or_default();
         match (set["keys"].as_array(), set["jwks_uri"].as_str()) {
             (Some(keys), _) => Ok(KeySet(keys.iter().filter_map(Key::parse).collect())),
-            (None, Some(uri)) => Err(format!("this describes the provider, whose keys are at {uri:?}")),
-            (None, None) => Err("this is no JSON Web Key Set, which has a list of \"keys\"".to_owned()),
+            (None, Some(uri)) => Err(format!("this is the provider's discovery document; its JWKS is at {uri:?}")),
+            (None, None) => Err("not a JSON Web Key Set: it has no list of \"keys\"".to_owned()),
         }
     }
 

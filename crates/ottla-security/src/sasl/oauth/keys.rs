@@ -53,8 +53,13 @@ impl Keys {
             let error = fetched.map(|keys| self.current.send_replace(Some(Arc::new(keys)))).err();
             match &error {
                 _ if error == last_error => {}
-                Some(error) => tracing::warn!(%location, error, "the identity provider's keys cannot be fetched"),
-                None => tracing::info!(%location, "the identity provider's keys can be fetched again"),
+                Some(error) => tracing::warn!(
+                    code = "jwks-fetch-failed",
+                    %location,
+                    error,
+                    "failed to fetch the JWKS of the identity provider"
+                ),
+                None => tracing::info!(%location, "fetched the JWKS of the identity provider after earlier failures"),
             }
             timer::sleep(PAUSE_MIN).await;
             if error.is_none() {

@@ -205,7 +205,7 @@ impl Page {
             [b'?', ..] => format!("{scheme}://{authority}{path}{target}"),
             _ => format!("{scheme}://{authority}{}/{target}", path.rsplit_once('/').unwrap_or_default().0),
         };
-        let next = Page::parse(&url).ok_or("it redirects to something that is no URL of HTTPS or HTTP")?;
+        let next = Page::parse(&url).ok_or("it redirects to a location that is not an HTTPS or HTTP URL")?;
         if self.is_https && !next.is_https {
             return Err("it redirects from HTTPS to HTTP, where anybody on the way could replace the keys");
         }

@@ -25,7 +25,7 @@ use self::keys::Keys;
 pub(super) use self::tokens::Tokens;
 use super::{Error, Identity, Refusal, Settings, jaas, scram};
 
-const NO_JWT: Refusal = Refusal::Invalid("the token is no signed JWT");
+const NO_JWT: Refusal = Refusal::Invalid("the token is not a signed JWT");
 
 /// The most bytes of a token's signature, algorithm and key id together. They are kept for a stranger while the keys are fetched.
 const SEAL_BYTES_MAX: usize = 2048;

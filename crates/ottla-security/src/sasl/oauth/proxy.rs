@@ -77,7 +77,7 @@ impl Proxy {
         match String::from_utf8_lossy(&head).split_whitespace().nth(1).and_then(|status| status.parse::<u16>().ok()) {
             Some(200..300) => Ok(()),
             Some(status) => Err(io::Error::other(format!("the response to CONNECT is {status}"))),
-            None => Err(io::Error::other("the response to CONNECT is no HTTP")),
+            None => Err(io::Error::other("the response to CONNECT is not HTTP")),
         }
     }
 }

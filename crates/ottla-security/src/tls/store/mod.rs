@@ -33,15 +33,15 @@ pub(super) struct Passwords<'a> {
 pub(super) enum Fault {
     #[error("it is not PEM, PKCS#12 or JKS")]
     UnknownFormat,
-    #[error("it is cut off or damaged")]
+    #[error("it is truncated or corrupt")]
     Damaged,
-    #[error("the store's password is wrong or not set, or the file is damaged")]
+    #[error("the store's password is wrong or not set, or the file is corrupt")]
     StorePassword,
     #[error("the key's password (ssl.key.password) is wrong or not set")]
     KeyPassword,
     #[error("the key is encrypted in an outdated way: convert it with `openssl pkcs8 -topk8 -v2 aes256`")]
     OutdatedKey,
-    #[error("this kind of store is not read: convert it with `keytool -importkeystore -deststoretype PKCS12`")]
+    #[error("this store type is not supported: convert it with `keytool -importkeystore -deststoretype PKCS12`")]
     OutdatedStore,
 }
 

@@ -73,7 +73,12 @@ fn begin(broker: &Broker, topic: &str, index: i32, target: Option<&Arc<LogDirect
     let target = target.ok_or(ErrorCode::LogDirNotFound)?;
     let partition = broker.partition(topic, PartitionIndex(index))?;
     partition.begin_move(target, broker.clock().wall()).inspect_err(|error| {
-        tracing::warn!(partition = %partition.topic_partition(), %error, "the replica cannot move");
+        tracing::warn!(
+            code = "replica-move-failed",
+            partition = %partition.topic_partition(),
+            %error,
+            "failed to start moving replica to another log directory"
+        );
     })?;
     broker.moves().push(partition);
     Ok(())

@@ -46,7 +46,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ApiVersionsRequest) -> 
         client_id = call.client_id.as_deref().unwrap_or_default(),
         software = %request.client_software_name,
         version = %request.client_software_version,
-        "client introduces itself"
+        "received ApiVersions request"
     );
     let image = broker.image();
     let offered = TABLE.iter().filter(|api| is_offered(api.key, &image));
@@ -62,10 +62,10 @@ fn check_node(broker: &Broker, call: &Call<'_>, intended: IntendedNode) -> Resul
         _ => return Err(ErrorCode::InvalidRequest),
     };
     let reason = if broker.image().cluster_id.is_none_or(|own| own.to_string() != cluster_id) {
-        format!("it looks for another cluster at this address, with the id {cluster_id}")
+        format!("it expected cluster {cluster_id} at this address")
     } else if node_id != broker.broker_id().0 {
         format!(
-            "it looks for node {node_id} at this address: if that goes on, check the advertised.listeners of that node"
+            "it expected node {node_id} at this address: if this persists, check the advertised.listeners of that node"
         )
     } else {
         return Ok(());

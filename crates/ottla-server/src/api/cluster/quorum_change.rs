@@ -13,7 +13,7 @@ use crate::decide::ask_quorum;
 use crate::error::Failure;
 
 /// The reason against another voter at metadata level 1, at which no other controller can register.
-const SINGLE_NODE: &str = "the cluster's metadata is that of a single node: run `ottla cluster upgrade` first";
+const SINGLE_NODE: &str = "the cluster's metadata is at single-node level: run `ottla cluster upgrade` first";
 
 /// Has the active controller change the voters as `request` says. `cluster_id` is the cluster that the client means, if it says so.
 pub(crate) async fn change_quorum(
@@ -29,7 +29,10 @@ pub(crate) async fn change_quorum(
     if let QuorumRequest::AddVoter { node_id, .. } | QuorumRequest::RemoveVoter { node_id, .. } = request
         && node_id.0 < 0
     {
-        return Err(Failure::new(ErrorCode::InvalidRequest, format!("{node_id} is no node id: ids are 0 or more")));
+        return Err(Failure::new(
+            ErrorCode::InvalidRequest,
+            format!("{node_id} is not a valid node id: ids are 0 or more"),
+        ));
     }
     let adds_another = matches!(request, QuorumRequest::AddVoter { node_id, .. } if node_id != broker.broker_id());
     if adds_another && broker.image().metadata_level() < 2 {

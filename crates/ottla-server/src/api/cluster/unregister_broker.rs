@@ -42,7 +42,8 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: UnregisterBrokerRequest) -
 
 /// The warning about partitions that have lost their last replica with all records. It comes with a success.
 fn warning(lost: usize) -> Option<String> {
-    let words = "had all their acknowledged records only there: `ottla partition elect-leader TOPIC --unclean` goes on without them";
+    let words = "have acknowledged records only on that broker: `ottla partition elect-leader TOPIC --unclean` elects a leader without \
+         them";
     (lost > 0).then(|| format!("{lost} partition(s) {words}"))
 }
 

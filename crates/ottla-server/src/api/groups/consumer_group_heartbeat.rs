@@ -72,7 +72,7 @@ pub(crate) fn check_served(broker: &Broker) -> Result<(), Failure> {
     } else {
         return Ok(());
     };
-    Err(Failure::new(ErrorCode::UnsupportedVersion, format!("the consumer protocol is switched off: {reason}")))
+    Err(Failure::new(ErrorCode::UnsupportedVersion, format!("the consumer protocol is disabled: {reason}")))
 }
 
 fn check_subscription(call: &Call<'_>, request: &ConsumerGroupHeartbeatRequest) -> Result<(), Failure> {

@@ -66,8 +66,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FindCoordinatorRequest)
             return look_up(broker, &call, keys, |key| Resource::transactional_id(key), |all| &all.transactions);
         }
         (TRANSACTION, Err(failure)) => failure,
-        (SHARE, _) => Failure::new(ErrorCode::InvalidRequest, "share groups are not served"),
-        (other, _) => Failure::new(ErrorCode::InvalidRequest, format!("{other} is no type of a coordinator's key")),
+        (SHARE, _) => Failure::new(ErrorCode::InvalidRequest, "share groups are not supported"),
+        (other, _) => Failure::new(ErrorCode::InvalidRequest, format!("unknown coordinator key type {other}")),
     };
     Outcome::Done(response(version, keys.into_iter().map(|key| (key, Err(failure.clone()))).collect()))
 }

@@ -42,7 +42,11 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateAclsRequest) -> O
     let read: Vec<_> = request.creations.iter().map(|creation| read(creation).map_err(invalid)).collect();
     let acls: Vec<Acl> = read.iter().flatten().cloned().collect();
     if let Some(Acl { host, .. }) = acls.iter().find(|it| it.host.parse::<Hosts>().is_err()) {
-        tracing::warn!(host, "an ACL applies to no client, because its host is not an IP address, a range or *");
+        tracing::warn!(
+            code = "acl-host-invalid",
+            host,
+            "ACL matches no client because its host is not an IP address, a CIDR range or *"
+        );
     }
     let (broker, actor, memory) = (broker.clone(), Actor::of(call.connection), call.memory);
     Outcome::later(async move {

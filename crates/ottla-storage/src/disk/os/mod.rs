@@ -56,7 +56,7 @@ impl Disk for OsDisk {
     }
 
     fn create_dir(&self, path: &Path) -> Result<()> {
-        call("create folder", path, || fs::create_dir(path))
+        call("create directory", path, || fs::create_dir(path))
     }
 
     fn list(&self, directory: &Path) -> Result<Vec<Entry>> {
@@ -64,7 +64,7 @@ impl Disk for OsDisk {
     }
 
     fn entry(&self, path: &Path) -> Result<Option<EntryKind>> {
-        match call("look at", path, || fs::metadata(path)) {
+        match call("stat", path, || fs::metadata(path)) {
             Ok(metadata) if metadata.is_dir() => Ok(Some(EntryKind::Directory)),
             Ok(metadata) => Ok(Some(EntryKind::File { len: metadata.len() })),
             Err(error) if error.is_not_found() => Ok(None),
@@ -73,7 +73,7 @@ impl Disk for OsDisk {
     }
 
     fn is_link(&self, path: &Path) -> Result<bool> {
-        match call("look at", path, || fs::symlink_metadata(path)) {
+        match call("stat", path, || fs::symlink_metadata(path)) {
             Err(error) if error.is_not_found() => Ok(false),
             metadata => Ok(metadata?.is_symlink()),
         }
@@ -91,12 +91,12 @@ impl Disk for OsDisk {
     }
 
     fn remove_dir(&self, path: &Path) -> Result<()> {
-        call("remove folder", path, || fs::remove_dir(path))
+        call("remove directory", path, || fs::remove_dir(path))
     }
 
     fn sync_dir(&self, directory: &Path) -> Result<()> {
-        let folder = call("open folder", directory, || fs::File::open(directory))?;
-        match call("sync folder", directory, || rustix::fs::fsync(&folder)) {
+        let folder = call("open directory", directory, || fs::File::open(directory))?;
+        match call("sync directory", directory, || rustix::fs::fsync(&folder)) {
             // Some file systems, such as CIFS, sync only files. The names are then as durable as a sync of everything makes them.
             Err(error) if error.cause() == Cause::Os(Errno::INVAL.raw_os_error()) => {
                 call("sync the file system of", directory, || rustix::fs::syncfs(&folder))
@@ -127,8 +127,8 @@ impl Disk for OsDisk {
     }
 
     fn file_system(&self, directory: &Path) -> Result<Arc<dyn FileSystem>> {
-        let folder = call("open folder", directory, || fs::File::open(directory))?;
-        let kind = call("look at the file system of", directory, || rustix::fs::fstatfs(&folder))?.f_type;
+        let folder = call("open directory", directory, || fs::File::open(directory))?;
+        let kind = call("stat the file system of", directory, || rustix::fs::fstatfs(&folder))?.f_type;
         let release = rustix::system::uname().release().to_string_lossy().into_owned();
         let can_sync = [EXT4, XFS, BTRFS].contains(&(kind as u64))
             && reports_sync_errors(&release)
@@ -198,7 +198,7 @@ struct OsFile {
 
 impl File for OsFile {
     fn len(&self) -> Result<u64> {
-        Ok(call("look at", &self.path, || self.file.metadata())?.len())
+        Ok(call("stat", &self.path, || self.file.metadata())?.len())
     }
 
     fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<usize> {
@@ -301,7 +301,7 @@ impl FileSystem for OsFileSystem {
     }
 
     fn space(&self) -> Result<Space> {
-        let stat = call("look at the file system of", &self.path, || rustix::fs::fstatvfs(&self.folder))?;
+        let stat = call("stat the file system of", &self.path, || rustix::fs::fstatvfs(&self.folder))?;
         Ok(Space { free: stat.f_bavail * stat.f_frsize, total: stat.f_blocks * stat.f_frsize })
     }
 }

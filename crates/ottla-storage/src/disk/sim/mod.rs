@@ -167,12 +167,12 @@ impl SimDisk {
     /// Makes every read that overlaps `bytes` of the file at `path` fail with EIO, until a crash. A new file of the same name is not
     /// affected.
     pub fn fail_reads(&self, path: &Path, bytes: Range<u64>) -> Result<()> {
-        self.state.lock().fail_reads(path, bytes).map_err(|errno| sim_error("look at", path, errno))
+        self.state.lock().fail_reads(path, bytes).map_err(|errno| sim_error("stat", path, errno))
     }
 
     /// Flips the bits of `mask` in the byte at `position` of the file at `path`, permanently, on the disk and in memory: bit rot.
     pub fn rot(&self, path: &Path, position: u64, mask: u8) -> Result<()> {
-        self.state.lock().rot(path, position, mask).map_err(|errno| sim_error("look at", path, errno))
+        self.state.lock().rot(path, position, mask).map_err(|errno| sim_error("stat", path, errno))
     }
 
     fn run<T>(
@@ -196,7 +196,7 @@ impl Disk for SimDisk {
     }
 
     fn create_dir(&self, path: &Path) -> Result<()> {
-        self.run("create folder", path, |state| state.create_dir(path))
+        self.run("create directory", path, |state| state.create_dir(path))
     }
 
     fn list(&self, directory: &Path) -> Result<Vec<Entry>> {
@@ -210,7 +210,7 @@ impl Disk for SimDisk {
     }
 
     fn entry(&self, path: &Path) -> Result<Option<EntryKind>> {
-        self.run("look at", path, |state| {
+        self.run("stat", path, |state| {
             let tree = state.live()?;
             let inode = match tree.find(path) {
                 Err(Errno::NOENT) => return Ok(None),
@@ -235,11 +235,11 @@ impl Disk for SimDisk {
     }
 
     fn remove_dir(&self, path: &Path) -> Result<()> {
-        self.run("remove folder", path, |state| state.remove(path, true))
+        self.run("remove directory", path, |state| state.remove(path, true))
     }
 
     fn sync_dir(&self, directory: &Path) -> Result<()> {
-        self.run("sync folder", directory, |state| state.sync_dir(directory))
+        self.run("sync directory", directory, |state| state.sync_dir(directory))
     }
 
     fn lock(&self, path: &Path) -> std::result::Result<Box<dyn Lock>, LockError> {
@@ -304,7 +304,7 @@ impl SimFile {
 
 impl File for SimFile {
     fn len(&self) -> Result<u64> {
-        self.run("look at", |state| Ok(state.contents(self.inode)?.len))
+        self.run("stat", |state| Ok(state.contents(self.inode)?.len))
     }
 
     fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<usize> {
@@ -376,7 +376,7 @@ impl FileSystem for SimFileSystem {
 
     fn space(&self) -> Result<Space> {
         let space = self.disk.lock().space();
-        space.map_err(|cause| Error::new("look at the file system of", &self.path, cause))
+        space.map_err(|cause| Error::new("stat the file system of", &self.path, cause))
     }
 }
 

@@ -64,8 +64,8 @@ fn a_deletion_reports_its_reason_and_size() {
     };
     check(Some(1000), None, 0, "older than retention.ms=1000");
     check(None, Some(270), 0, "beyond retention.bytes=270");
-    check(None, None, 2, "below the log start");
-    check(Some(1000), Some(270), 3, "below the log start");
+    check(None, None, 2, "below the log start offset");
+    check(Some(1000), Some(270), 3, "below the log start offset");
 }
 
 #[test]

@@ -42,11 +42,11 @@ fn the_log_names_clients_that_are_turned_away() {
         assert!(line.contains("WARN") && line.contains("client=127.0.0.1:"), "{line}");
         line
     };
-    let old = line("its Produce version 0 is too old");
+    let old = line("rejected client: Produce version 0 is too old");
     assert!(old.ends_with(r#"client_id="old\nERROR forged""#), "{old}");
-    assert!(line("ShareGroupHeartbeat (version 1) is not served").ends_with(r#"client_id="c""#));
-    line("it speaks TLS");
-    line("it speaks HTTP");
+    assert!(line("ShareGroupHeartbeat (version 1) is not supported").ends_with(r#"client_id="c""#));
+    line("TLS handshake on a listener without TLS");
+    line("HTTP request on a Kafka listener");
     line("20 connections are open from its address");
     drop(held);
 }

@@ -71,12 +71,12 @@ fn a_limit_on_connections_holds_at_once_and_after_a_restart() {
 fn the_level_of_a_logger_changes_what_is_logged() {
     let broker = Launcher::default().variable("OTTLA_LOG", "info").start().expect("a broker");
     let cli = OttlaCli::new(broker.bootstrap());
-    let is_logged = || broker.stderr().contains("connection over");
+    let is_logged = || broker.stderr().contains("closed connection");
     assert!(!is_logged());
     run(&cli, "config alter --loggers 1 --set ottla_net=DEBUG --set root=WARN");
     wait::until("the end of a connection is logged", || is_logged().then_some(()));
     run(&cli, "config alter --cluster --set log.roll.ms=9000");
-    assert!(!broker.stderr().contains("settings are altered"));
+    assert!(!broker.stderr().contains("altered configs"));
     assert_eq!(
         run(&cli, "config alter --loggers 1 --delete ottla_net"),
         "ottla_net is WARN (logger), was DEBUG (logger)\n"

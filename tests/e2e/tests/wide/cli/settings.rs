@@ -24,7 +24,7 @@ fn a_check_shows_the_settings_and_leaves_the_data_alone() {
     for part in [
         "num.partitions  --override                ",
         "server.properties:3: zookeeper.connect has no effect: Kafka 4.0 removed ZooKeeper",
-        "server.properties:2: num.partitions has no effect: --override wins",
+        "server.properties:2: num.partitions has no effect: --override takes precedence",
         "\nA node starts with these settings.\n",
     ] {
         assert!(checked.stdout.contains(part), "{part} is not in: {}", checked.stdout);

@@ -215,7 +215,7 @@ fn kill_the_leader_of(cluster: &mut Cluster, acknowledgements: &Acknowledgements
 /// The time from `killed_at` until a controller has logged the fencing of a broker, and the time that its decision took.
 fn fencing(log: &str, killed_at: Timestamp) -> Option<(Duration, Duration)> {
     const DAY_MS: i64 = 24 * 60 * 60 * 1000;
-    let line = log.lines().rfind(|line| line.contains("the broker is fenced"))?;
+    let line = log.lines().rfind(|line| line.contains("fenced broker"))?;
     let time_of_day = line.split_once('T')?.1.split_once('Z')?.0;
     let seconds = time_of_day.split(':').try_fold(0.0, |sum, part| Some(sum * 60.0 + part.parse::<f64>().ok()?))?;
     let after = Duration::from_millis(((seconds * 1000.0) as i64 - killed_at.0).rem_euclid(DAY_MS) as u64);

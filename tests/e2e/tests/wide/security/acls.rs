@@ -94,7 +94,7 @@ fn acls_outlast_a_restart_and_the_audit_log_has_the_whole_story() -> Result<()> 
     kafka_acls(&format!("--add {acl}"))?;
     broker.stop().and_then(|()| broker.start())?;
     assert!(kcat.run(&words("-P -t orders"), b"one\n").is_err());
-    broker.wait_for_log("User:ANONYMOUS lacks the right DESCRIBE on the topic orders");
+    broker.wait_for_log("User:ANONYMOUS is not authorized for DESCRIBE on the topic orders");
     kafka_acls(&format!("--remove --force {acl}"))?;
     kcat.run(&words("-P -t orders"), b"one\n")?;
     broker.stop()?;

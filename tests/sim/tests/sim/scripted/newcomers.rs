@@ -96,7 +96,7 @@ fn a_copy_of_the_disk_of_a_running_node_is_rejected() {
             assert_eq!(cluster.produce(id, "later").await, Ok(1));
             let event = start_twin(cluster, id, copy).await;
             let Some(NodeEvent::NotStarted(error)) = event else { panic!("the copy of node {id}: {event:?}") };
-            assert!(format!("{error:#}").contains("another node.id"), "{error:#}");
+            assert!(format!("{error:#}").contains("a different node.id"), "{error:#}");
             assert!(cluster.next_event(id).await.is_none(), "node {id} runs on");
             cluster.assert_converges(id, &["kept", "later"]).await;
         });

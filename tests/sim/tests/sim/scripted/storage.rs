@@ -74,7 +74,7 @@ fn a_node_whose_clock_is_days_ahead_deletes_nothing_by_age_and_says_so() {
         cluster.node(leader).clock().set_skew_ms(DAYS_MS);
         timer::sleep(Duration::from_secs(61)).await;
         assert_eq!(cluster.fetch(leader).await, Ok(vec!["new".to_owned()]));
-        assert_eq!(cluster.take_log().matches("clock is far from those of other brokers").count(), 1);
+        assert_eq!(cluster.take_log().matches("clock skew detected").count(), 1);
 
         for id in NODES {
             cluster.node(id).clock().set_skew_ms(DAYS_MS);

@@ -122,7 +122,7 @@ async fn redirects_lead_neither_to_less_security_nor_on_for_ever() {
     for (url, form, error, count) in [
         ("https://idp/a?to=http://idp/keys", None, "from HTTPS to HTTP", 1),
         ("http://idp/a?to=https://idp/b?to=http://idp/keys", None, "from HTTPS to HTTP", 2),
-        ("http://idp/a?to=file:/keys", None, "no URL of HTTPS or HTTP", 1),
+        ("http://idp/a?to=file:/keys", None, "not an HTTPS or HTTP URL", 1),
         ("http://idp/loop", None, "more than 5 redirects", 6),
         ("http://idp/a?to=/token", Some(&form), "307", 1),
     ] {

@@ -41,7 +41,12 @@ impl VerificationMemory {
         let batches = topics.iter().flat_map(|topic| topic.remaining.as_slice());
         let bytes: usize = batches.map(|batch| size_of_val(batch) + batch.records.as_ref().map_or(0, Bytes::len)).sum();
         let entered = self.0.clone().try_acquire_many_owned(bytes.min(WAITING_BYTES_MAX as usize) as u32);
-        entered.map_err(|_| Failure::new(ErrorCode::NotEnoughReplicas, "too many batches wait for their coordinators"))
+        entered.map_err(|_| {
+            Failure::new(
+                ErrorCode::NotEnoughReplicas,
+                "too many batches are waiting for their transaction coordinators",
+            )
+        })
     }
 }
 
@@ -81,7 +86,10 @@ impl Transaction {
         let mut transaction = Transaction { writer, guards: BTreeMap::new(), unconfirmed: Vec::new(), room: None };
         for (topic, index, header) in batches {
             if (header.producer_id, header.producer_epoch) != (producer_id, producer_epoch) {
-                return Err(Failure::new(ErrorCode::InvalidProducerIdMapping, "the batches are of several producers"));
+                return Err(Failure::new(
+                    ErrorCode::InvalidProducerIdMapping,
+                    "the batches belong to different producers",
+                ));
             }
             if let Ok(partition) = topic.partition(broker, index) {
                 // Each transaction of the newer generation has an epoch of its own, which begins with sequence 0.

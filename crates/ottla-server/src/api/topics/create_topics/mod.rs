@@ -135,7 +135,7 @@ fn result(
     match created {
         Ok((topic, created)) => {
             for warning in TopicSettings::warnings(layers, &topic.configs) {
-                tracing::warn!(topic = name, "{warning}");
+                tracing::warn!(code = "config-warning", topic = name, "{warning}");
             }
             let result = result.with_error_message(None).with_topic_id(wire::topic_id(created.topic_id));
             if !rights.allows(AclOperation::DescribeConfigs, Resource::topic(name)) {

@@ -49,8 +49,8 @@ fn a_token_that_is_wrong_is_refused_with_the_reason() -> Result<()> {
     let valid = token(json!({}))?;
     let signature = valid.rsplit('.').next().unwrap();
     for (token, reason) in [
-        (unsigned(token(json!({"header": {"alg": "none"}}))?), "no signed JWT"),
-        (token(json!({"header": {"crit": ["x"]}}))?, "no signed JWT"),
+        (unsigned(token(json!({"header": {"alg": "none"}}))?), "not a signed JWT"),
+        (token(json!({"header": {"crit": ["x"]}}))?, "not a signed JWT"),
         (token(json!({"header": {"alg": "HS256"}}))?, "has not signed"),
         (unsigned(token(json!({"claims": {"sub": "admin"}}))?) + signature, "has not signed"),
         (token(json!({"claims": {"exp": 1}}))?, "has expired"),
@@ -107,7 +107,7 @@ fn a_login_without_api_versions_counts_for_the_rate_of_connections() -> Result<(
     wait::until("a storm of clients to be refused", || {
         storm.push(Client::connect(address).expect("the node listens"));
         storm.last_mut()?.send(0, &ApiVersionsRequest::default()).ok()?;
-        broker.stderr().contains("more new connections than").then_some(())
+        broker.stderr().contains("the connection rate exceeds").then_some(())
     });
     // Nodes begin in this way too, so the first are not held up by the storm.
     let begun = (0..50).take_while(|_| begin(address, "PLAIN").is_ok()).count();

@@ -87,7 +87,7 @@ fn nodes_with_mutual_tls_replicate_notice_a_death_and_keep_a_stranger_out() {
     kcat.run(&["-P", "-t", "t", "-X", "enable.idempotence=true"], lines.join("\n").as_bytes()).unwrap();
     wait_until_in_sync(&kcat, "t", 4);
     for log in nodes.running.values().map(Broker::stderr) {
-        assert!(!log.contains("turned away") && !log.contains("no secure connection"), "{log}");
+        assert!(!log.contains("rejected client") && !log.contains("failed to establish a secure connection"), "{log}");
     }
 
     nodes.running.get_mut(&4).unwrap().kill().unwrap();
@@ -101,8 +101,8 @@ fn nodes_with_mutual_tls_replicate_notice_a_death_and_keep_a_stranger_out() {
 
     let other = Authority::new();
     std::fs::copy(other.issue("node-2").keystore, nodes.authority.path().with_file_name("node-2.pem")).unwrap();
-    nodes.running[&2].wait_for_log("earlier certificates: other nodes would reject this one");
+    nodes.running[&2].wait_for_log("previous ones: other nodes would reject this one");
     nodes.spawn(5, &["SSL"], &["CONTROLLER"], &format!("{settings}\n{}", other.issue("node-5").settings().join("\n")));
-    nodes.running[&2].wait_for_log("at listener CONTROLLER, its certificate is from no authority");
+    nodes.running[&2].wait_for_log("at listener CONTROLLER, its certificate is not signed by a trusted CA");
     assert!(!nodes.running[&5].stderr().contains("listening on"));
 }

@@ -21,7 +21,9 @@ fn missing_expired_unknown_and_borrowed_certificates_are_refused() {
             assert_eq!(served(Some(own)), [false, false], "{own:?}");
         }
     }
-    for reason in ["it shows no certificate", "its certificate has expired", "its certificate is from no authority"] {
+    for reason in
+        ["it presented no certificate", "its certificate has expired", "its certificate is not signed by a trusted CA"]
+    {
         node.broker.wait_for_log(reason);
     }
     assert_eq!(node.metric(r#"ottla_tls_handshakes_total{listener="MUST",outcome="accepted"}"#), 2.0);
@@ -39,7 +41,7 @@ fn only_enabled_versions_and_suites_are_spoken() {
         openssl.stdin(Stdio::null()).output().expect("openssl runs").status.success()
     };
     assert!(!connects("ANY", "-tls1_1 -cipher DEFAULT@SECLEVEL=0"));
-    node.broker.wait_for_log("at listener ANY, it speaks no version of TLS that is enabled here");
+    node.broker.wait_for_log("at listener ANY, it supports no TLS version that is enabled here");
     assert!(connects("ANY", "-tls1_2") && connects("ANY", "-tls1_3") && connects("NEW", "-tls1_3"));
     assert!(!connects("NEW", "-tls1_2") && !connects("NEW", "-ciphersuites TLS_AES_256_GCM_SHA384"));
     node.broker.wait_for_log("at listener NEW, it has no cipher suite");
@@ -59,9 +61,9 @@ fn a_client_that_offers_p384_gets_a_cheaper_key_exchange() {
 fn the_log_names_a_client_at_the_wrong_port() {
     let node = Node::start(&["SSL"], "");
     assert!(Client::connect(node.addresses["SSL"]).unwrap().api_versions().is_err());
-    node.broker.wait_for_log("at listener SSL, it does not speak TLS");
+    node.broker.wait_for_log("at listener SSL, it does not use TLS");
     assert!(Client::over_tls(node.broker.address(), &TlsClient::new(&node.authority, None)).is_err());
-    node.broker.wait_for_log("it speaks TLS, and this listener does not");
+    node.broker.wait_for_log("TLS handshake on a listener without TLS");
 }
 
 #[test]

@@ -17,9 +17,9 @@ fn a_changed_file_is_taken_unless_it_is_bad() {
     let mut lasting = node.connect("SSL", &old).unwrap();
 
     let file = node.authority.issue_for("node", &["127.0.0.1"], -1).keystore;
-    node.broker.wait_for_log("TLS goes on with the earlier certificates: the certificate is valid only");
+    node.broker.wait_for_log("keeping the previous ones: the certificate is valid only");
     fs::write(&file, "-----BEGIN CERTIFICATE-----\nMII").unwrap();
-    node.broker.wait_for_log("node.pem: it is cut off or damaged");
+    node.broker.wait_for_log("node.pem: it is truncated or corrupt");
     assert!(node.connect("SSL", &old).is_ok());
     assert_eq!((node.metric(FAILED), node.metric(DAYS).round()), (1.0, 365.0));
 

@@ -2,7 +2,7 @@
 //!
 //! - `cli/`: one file or folder for each command; `cli/start.rs` runs a node of `ottla-node`.
 //! - `cli/kafka_tools/`: Kafka's own tools by their names, built on the commands.
-//! - `logging.rs`: the log of the process. `limits.rs`: checks of the operating system's limits. `readiness.rs`: the word to systemd.
+//! - `logging/`: the log of the process. `limits.rs`: checks of the operating system's limits. `readiness.rs`: the word to systemd.
 //!
 //! **Architecture invariant:** the command line talks to a cluster as any client would, and knows nothing of a node's inner workings.
 

@@ -2,11 +2,15 @@
 //!
 //! - `cli/`: one file or folder for each command; `cli/start.rs` runs a node of `ottla-node`.
 //! - `cli/kafka_tools/`: Kafka's own tools by their names, built on the commands.
-//! - `logging/`: the log of the process. `limits.rs`: checks of the operating system's limits. `readiness.rs`: the word to systemd.
+//! - `logging/`: the log of the process, as text or JSON. `panics.rs`: the exit after a panic.
+//! - `limits.rs`: checks of the operating system's limits. `readiness.rs`: the notification to systemd.
 //!
 //! **Architecture invariant:** the command line talks to a cluster as any client would, and knows nothing of a node's inner workings.
 
 pub mod cli;
 mod limits;
 mod logging;
+mod panics;
 mod readiness;
+
+pub use panics::exit_on_panic;

@@ -17,11 +17,8 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 static ALLOCATOR_SETTINGS: Option<&u8> =
     c"background_thread:true,max_background_threads:1,dirty_decay_ms:1000,muzzy_decay_ms:0".to_bytes_with_nul().first();
 
-/// Exit code after a panic, which is that of Rust's own runtime.
-const PANIC_EXIT_CODE: i32 = 101;
-
 fn main() -> ExitCode {
-    end_on_panic();
+    ottla::exit_on_panic(std::panic::take_hook());
     if let Some(code) = ottla::cli::run_kafka_tool(&std::env::args_os().collect::<Vec<_>>()) {
         return code;
     }
@@ -33,14 +30,4 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-/// Makes every panic end the process. A panic means that an invariant is broken: going on could lose or invent data, while a start recovers
-/// from what is on disk. Without this only one task or worker would end, and everything that waits for it would wait for ever.
-fn end_on_panic() {
-    let report = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        report(panic);
-        std::process::exit(PANIC_EXIT_CODE);
-    }));
 }

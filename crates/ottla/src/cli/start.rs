@@ -33,14 +33,20 @@ const KILL_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug, Default, clap::Args)]
 #[command(after_help = "Example:
     ottla start server.properties --override num.partitions=6
-    OTTLA_LOG=debug ottla start        # what is logged: error, warn, info, debug, or more for a part: info,ottla_net=debug")]
+    OTTLA_LOG=debug ottla start          # the log level: error, warn, info, debug, or per module: info,ottla_net=debug
+    OTTLA_LOG_FORMAT=json ottla start    # one JSON object per line")]
 pub(super) struct Start {
     #[command(flatten)]
     sources: Sources,
 }
 
 pub(super) fn run(start: &Start) -> anyhow::Result<()> {
-    let loggers = logging::init()?;
+    let format = logging::Format::from_environment()?;
+    start_node(start, format).inspect_err(|error| format.exit_if_json(error))
+}
+
+fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
+    let loggers = logging::init(format)?;
     tracing::info!("{}", start_screen::version());
     let examination = start.sources.examine()?;
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));

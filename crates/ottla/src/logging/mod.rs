@@ -1,16 +1,20 @@
-//! The log of the process: one line for each event, on standard error, coloured on a terminal. Its levels can be altered
-//! while the node runs.
+//! The log of the process: one line for each event on standard error, as text or as JSON. Its levels can be altered while the node runs.
+
+mod json;
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
 use std::sync::Arc;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use ottla_node::Loggers;
 use parking_lot::Mutex;
 use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::{EnvFilter, Registry, reload};
+
+/// The environment variable that chooses the [`Format`].
+const FORMAT_VARIABLE: &str = "OTTLA_LOG_FORMAT";
 
 /// The environment variable that chooses what is logged, in the syntax of `tracing` (`info,ottla_net=debug`).
 const FILTER_VARIABLE: &str = "OTTLA_LOG";
@@ -18,13 +22,13 @@ const FILTER_VARIABLE: &str = "OTTLA_LOG";
 /// The filter that applies if the variable is empty or not set.
 const FILTER: &str = "info";
 
-/// openraft logs each message that another voter has not answered, and each stop as an error. What matters of that, the node says itself. A
-/// filter that names `openraft` takes precedence over this one.
+/// openraft logs every failed request to another voter and every shutdown as an error. The node logs the relevant events itself. A filter
+/// that names `openraft` takes precedence over this one.
 const QUORUM_FILTER: &str = "openraft=off";
 
 /// The allowed filters, for the error about an invalid one.
 const ALLOWED: &str =
-    "allowed are error, warn, info, debug, trace and off, and more for a part, as in info,ottla_net=debug";
+    "the levels are error, warn, info, debug, trace and off, also per module, as in info,ottla_net=debug";
 
 /// The logger whose level counts where no other is set, by Kafka's name for it.
 const ROOT: &str = "root";
@@ -41,6 +45,34 @@ const PARTS: [&str; 9] = [
     "ottla_server",
     "ottla_storage",
 ];
+
+/// The format of the log's lines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Format {
+    /// Text for people, coloured on a terminal.
+    Text,
+    /// One JSON object per line.
+    Json,
+}
+
+impl Format {
+    /// Reads the format from the environment. Errors: the variable names an unknown one.
+    pub(crate) fn from_environment() -> anyhow::Result<Format> {
+        match &*std::env::var_os(FORMAT_VARIABLE).unwrap_or_default().to_string_lossy() {
+            "" | "text" => Ok(Format::Text),
+            "json" => Ok(Format::Json),
+            other => bail!("{FORMAT_VARIABLE}={other} is not a log format: use text or json"),
+        }
+    }
+
+    /// Ends a JSON log with the node's fatal `error` and exits with 1, because the caller would print the error as text.
+    pub(crate) fn exit_if_json(self, error: &anyhow::Error) {
+        if self == Format::Json {
+            json::report_failure(error);
+            std::process::exit(1);
+        }
+    }
+}
 
 /// The filter of the running process.
 #[derive(Debug)]
@@ -86,17 +118,24 @@ impl Loggers for Levels {
 }
 
 /// Starts logging. Called once, by the command. Errors: the environment variable holds no valid filter.
-pub(crate) fn init() -> anyhow::Result<Arc<dyn Loggers>> {
+pub(crate) fn init(format: Format) -> anyhow::Result<Arc<dyn Loggers>> {
     let chosen = std::env::var(FILTER_VARIABLE).unwrap_or_default();
     let filter = filter(&chosen).with_context(|| format!("{FILTER_VARIABLE}={chosen}"))?;
     let initial = filter.to_string();
     let (filtering, filter) = reload::Layer::new(filter);
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal() && !is_set("NO_COLOR"))
-        .with_target(false)
         // Otherwise `tracing` would report on standard error, and panic, that standard error cannot be written.
         .log_internal_errors(false);
+    let lines = match format {
+        Format::Text => {
+            lines.with_ansi(std::io::stderr().is_terminal() && !is_set("NO_COLOR")).with_target(false).boxed()
+        }
+        Format::Json => {
+            crate::exit_on_panic(json::report_panic);
+            lines.event_format(json::JsonLines).boxed()
+        }
+    };
     tracing_subscriber::registry().with(filtering).with(lines).init();
     Ok(Arc::new(Levels { initial, altered: Mutex::default(), filter }))
 }
@@ -108,7 +147,7 @@ fn filter(chosen: &str) -> anyhow::Result<EnvFilter> {
     for part in &parts {
         // `tracing` would take a lone word that is no level for a part of the program, and log everything of that part and nothing else.
         let is_level = part.parse::<LevelFilter>().is_ok();
-        ensure!(is_level || part.contains(['=', '[']), "{part:?} is no level: {ALLOWED}");
+        ensure!(is_level || part.contains(['=', '[']), "{part:?} is not a log level: {ALLOWED}");
     }
     EnvFilter::try_new(format!("{QUORUM_FILTER},{}", parts.join(","))).ok().context(ALLOWED)
 }
@@ -137,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invalid_filter_is_refused_with_the_allowed_levels() {
+    fn an_invalid_filter_is_rejected_with_the_allowed_levels() {
         for wrong in ["warning", "info,ottla_net", "ottla_net=loud"] {
             let message = format!("{:#}", filter(wrong).unwrap_err());
             assert!(message.contains("error, warn, info, debug, trace and off"), "{wrong}: {message}");

@@ -6,6 +6,8 @@
 //! **Architecture invariant:** tidy reads the tree and never writes to it.
 #![expect(clippy::disallowed_methods, reason = "reads the source tree; no simulation runs it")]
 
+pub mod rust;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -43,6 +45,17 @@ impl Source {
     /// True for a Rust file.
     pub fn is_rust(&self) -> bool {
         self.path.ends_with(".rs")
+    }
+
+    /// True for a Rust file of a crate that is neither a test nor a helper of tests.
+    pub fn is_product(&self) -> bool {
+        let is_test = |name: &str| ["tests", "testing"].contains(&name.trim_end_matches(".rs"));
+        self.is_rust() && self.path.starts_with("crates/") && !self.path.split('/').any(is_test)
+    }
+
+    /// `path:line` of the byte at `position`.
+    pub fn place(&self, position: usize) -> String {
+        format!("{}:{}", self.path, self.text[..position].matches('\n').count() + 1)
     }
 
     /// The code before the unit tests at the end of the file.

@@ -4,5 +4,6 @@ mod conventions;
 mod dependencies;
 mod documents;
 mod layering;
+mod log_codes;
 mod seams;
 mod settings;

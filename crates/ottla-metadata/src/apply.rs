@@ -111,7 +111,7 @@ impl Image {
         let topic = self.topics.get_mut(record.topic_id).expect("a partition's topic comes before it");
         let partition = Arc::new(Partition::from(record));
         if let Some(slot) = topic.partitions.get_mut(record.partition.0 as usize) {
-            assert!(partition.partition_epoch > slot.partition_epoch, "what is said anew is newer");
+            assert!(partition.partition_epoch > slot.partition_epoch, "a later record is newer");
             *slot = partition;
             return;
         }

@@ -58,7 +58,7 @@ impl<'a> Pool<'a> {
         self.keep(&mut shares, |_, _| true);
         let mut free = shares.room.into_iter().enumerate().flat_map(|(slot, room)| std::iter::repeat_n(slot, room));
         shares.slots.into_iter().zip(&self.units).map(move |(slot, unit)| {
-            let slot = slot.or_else(|| free.next()).expect("the quotas have room for every unit");
+            let slot = slot.or_else(|| free.next()).expect("the quotas have capacity for every unit");
             (self.subscribers[slot], unit)
         })
     }

@@ -140,7 +140,7 @@ async fn a_writer_waits_for_a_reader(hosts: &Hosts<'_>) {
     }
     let mut read = vec![0; sent];
     server.read_exact(&mut read).await.expect("all that was taken arrives");
-    client.write_all(b"on").await.expect("there is room again");
+    client.write_all(b"on").await.expect("the buffer has drained");
 }
 
 async fn writing_to_a_closed_peer_fails(hosts: &Hosts<'_>) {

@@ -21,7 +21,7 @@ pub fn atomic_write(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<()> {
         let _ = disk.remove_file(&temporary_path(path));
     }
     written?;
-    disk.sync_dir(path.parent().expect("a file lies in a folder"))
+    disk.sync_dir(path.parent().expect("a file has a parent directory"))
 }
 
 fn write_and_rename(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<()> {
@@ -141,7 +141,7 @@ mod tests {
     fn a_full_disk_keeps_the_old_file_and_no_temporary_file() {
         let disk = SimDisk::new(SimOptions { capacity: Some(8 << 10), ..SimOptions::default() });
         ensure_dir(&*disk, Path::new("/data")).expect("an empty disk");
-        atomic_write(&*disk, Path::new(PATH), b"old").expect("there is room");
+        atomic_write(&*disk, Path::new(PATH), b"old").expect("the disk has space");
         let error = atomic_write(&*disk, Path::new(PATH), &[1; 10_000]).expect_err("there is no room");
         assert!(error.is_no_space());
         assert_eq!(read_file(&*disk, Path::new(PATH), 1 << 20), Ok(Some(b"old".to_vec())));

@@ -40,7 +40,7 @@ impl Bench {
 
     fn write(&self, name: &str, bytes: &[u8]) -> Arc<dyn File> {
         let file = self.open(name, Open::CreateNew);
-        file.write_all_at(&[IoSlice::new(bytes)], 0).expect("there is room");
+        file.write_all_at(&[IoSlice::new(bytes)], 0).expect("the disk has space");
         file
     }
 
@@ -49,7 +49,7 @@ impl Bench {
     }
 
     fn names(&self, name: &str) -> Vec<String> {
-        self.disk.list(&self.path(name)).expect("it is a folder").into_iter().map(|entry| entry.name).collect()
+        self.disk.list(&self.path(name)).expect("it is a directory").into_iter().map(|entry| entry.name).collect()
     }
 }
 
@@ -58,7 +58,7 @@ macro_rules! behaviours {
     ($($name:ident),* $(,)?) => {
         mod os {
             $(#[test] fn $name() {
-                let folder = tempfile::tempdir().expect("a temporary folder");
+                let folder = tempfile::tempdir().expect("a temporary directory");
                 let root = folder.path().to_owned();
                 let disk = super::Arc::new(super::OsDisk);
                 super::$name(&super::Bench { disk, has_maps: true, root, _folder: Some(folder) });
@@ -112,7 +112,7 @@ behaviours! {
 fn slices_are_written_one_after_the_other(bench: &Bench) {
     let file = bench.open("a", Open::CreateNew);
     file.write_all_at(&[IoSlice::new(b""), IoSlice::new(b"one"), IoSlice::new(b""), IoSlice::new(b"two")], 2)
-        .expect("there is room");
+        .expect("the disk has space");
     file.write_all_at(&[], 100).expect("nothing to write");
     assert_eq!(bench.read("a"), Some(b"\0\0onetwo".to_vec()));
     assert_eq!(file.len(), Ok(8));
@@ -120,7 +120,7 @@ fn slices_are_written_one_after_the_other(bench: &Bench) {
 
 fn a_gap_reads_as_zeros(bench: &Bench) {
     let file = bench.open("a", Open::CreateNew);
-    file.write_all_at(&[IoSlice::new(b"x")], 10_000).expect("there is room");
+    file.write_all_at(&[IoSlice::new(b"x")], 10_000).expect("the disk has space");
     let mut expected = vec![0; 10_001];
     expected[10_000] = b'x';
     assert_eq!(bench.read("a"), Some(expected));
@@ -128,7 +128,7 @@ fn a_gap_reads_as_zeros(bench: &Bench) {
 
 fn cutting_and_lengthening_leaves_zeros(bench: &Bench) {
     let file = bench.write("a", &[7; 9000]);
-    file.set_len(5000).expect("it is cut");
+    file.set_len(5000).expect("it is truncated");
     file.set_len(9000).expect("it is lengthened");
     let mut expected = vec![7; 5000];
     expected.resize(9000, 0);
@@ -150,7 +150,7 @@ fn a_write_takes_more_slices_than_one_system_call(bench: &Bench) {
     let file = bench.open("a", Open::CreateNew);
     let bytes: Vec<[u8; 3]> = (0..3000_u32).map(|n| [n as u8, (n >> 8) as u8, 1]).collect();
     let slices: Vec<_> = bytes.iter().map(|slice| IoSlice::new(slice)).collect();
-    file.write_all_at(&slices, 0).expect("there is room");
+    file.write_all_at(&slices, 0).expect("the disk has space");
     assert_eq!(bench.read("a"), Some(bytes.concat()));
 }
 
@@ -203,7 +203,7 @@ fn renaming_replaces_a_file(bench: &Bench) {
 fn renaming_to_another_folder_is_refused(bench: &Bench) {
     bench.write("a", b"");
     bench.disk.create_dir(&bench.path("folder")).expect("the name is free");
-    let error = bench.disk.rename(&bench.path("a"), &bench.path("folder/a")).expect_err("it is another folder");
+    let error = bench.disk.rename(&bench.path("a"), &bench.path("folder/a")).expect_err("it is another directory");
     assert_eq!(error.cause(), Cause::OtherFolder);
 }
 
@@ -293,7 +293,7 @@ fn a_lock_is_held_until_it_is_dropped(bench: &Bench) {
 }
 
 fn everything_can_be_synced(bench: &Bench) {
-    let file_system = bench.disk.file_system(&bench.root).expect("it is a folder");
+    let file_system = bench.disk.file_system(&bench.root).expect("it is a directory");
     let file = bench.write("a", b"abc");
     file.start_write_back(0..3).expect("it is a hint");
     file.sync_data().expect("it is synced");
@@ -304,9 +304,9 @@ fn everything_can_be_synced(bench: &Bench) {
 }
 
 fn atomic_write_replaces_a_file_and_a_leftover(bench: &Bench) {
-    atomic_write(&*bench.disk, &bench.path("a"), &[1; 10_000]).expect("there is room");
+    atomic_write(&*bench.disk, &bench.path("a"), &[1; 10_000]).expect("the disk has space");
     bench.write(&format!("a{TEMPORARY_SUFFIX}"), &[3; 5000]); // A leftover of a crash.
-    atomic_write(&*bench.disk, &bench.path("a"), b"new").expect("there is room");
+    atomic_write(&*bench.disk, &bench.path("a"), b"new").expect("the disk has space");
     assert_eq!(bench.read("a"), Some(b"new".to_vec()));
     assert_eq!(bench.names(""), ["a"]);
 }
@@ -318,7 +318,7 @@ fn read_file_refuses_a_file_longer_than_the_limit(bench: &Bench) {
 }
 
 fn a_file_system_reports_free_and_total_space(bench: &Bench) {
-    let space = bench.disk.file_system(&bench.root).and_then(|system| system.space()).expect("it is a folder");
+    let space = bench.disk.file_system(&bench.root).and_then(|system| system.space()).expect("it is a directory");
     assert!(space.free > 0 && space.free <= space.total);
 }
 
@@ -328,7 +328,7 @@ fn a_map_shows_later_writes(bench: &Bench) {
     assert_eq!((map.len(), &map.slice(0..3)[..]), (1 << 30, &b"one"[..]));
     // Writes within the last page, across its end, and far behind it.
     for (bytes, position) in [(vec![2; 10], 3), (vec![3; 9000], 13), (vec![4; 100], 1 << 20)] {
-        file.write_all_at(&[IoSlice::new(&bytes)], position).expect("there is room");
+        file.write_all_at(&[IoSlice::new(&bytes)], position).expect("the disk has space");
         assert_eq!(map.slice(position..position + bytes.len() as u64), bytes);
     }
 }
@@ -406,7 +406,7 @@ proptest! {
 
     #[test]
     fn both_disks_behave_the_same(steps in prop::collection::vec(step(), 1..40)) {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let real = Bench { disk: Arc::new(OsDisk), has_maps: true, root: folder.path().to_owned(), _folder: None };
         let simulated = Bench::simulated(SimOptions::default());
         for step in &steps {

@@ -215,7 +215,7 @@ impl Recovery<'_> {
         recovery_point: Offset,
     ) -> Result<Option<Restored>> {
         let mut segments = self.open_all(folder)?;
-        let Some(end_offset) = self.find_end(segments.last().expect("a folder with segments"))? else {
+        let Some(end_offset) = self.find_end(segments.last().expect("a directory with segments"))? else {
             return Ok(None);
         };
         if recovery_point > Offset::ZERO && end_offset != recovery_point {

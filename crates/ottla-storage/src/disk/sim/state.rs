@@ -218,7 +218,7 @@ impl State {
     }
 
     fn live_names(&mut self, directory: Inode) -> &mut Names {
-        self.live.names_mut(directory).expect("it was found as a folder")
+        self.live.names_mut(directory).expect("it was found as a directory")
     }
 
     pub(super) fn close(&mut self, file: Inode) {

@@ -1,12 +1,10 @@
-//! [`BrokerClock`]: the field by which a broker tells its time in the response to DescribeCluster.
+//! [`BrokerClock`]: the field in which a broker reports its time in the response to DescribeCluster.
 
 use bytes::Bytes;
 use ottla_base::Timestamp;
 
 use crate::messages::DescribeClusterResponse;
-
-/// The tag of the field. Kafka has no such field, and its clients skip it.
-const TAG: i32 = 10_000;
+use crate::tags;
 
 /// The time on the clock of the broker that responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,12 +13,12 @@ pub struct BrokerClock(pub Timestamp);
 impl BrokerClock {
     /// Adds the field to `response`.
     pub fn add_to(self, response: DescribeClusterResponse) -> DescribeClusterResponse {
-        response.with_unknown_tagged_field(TAG, Bytes::copy_from_slice(&self.0.0.to_be_bytes()))
+        response.with_unknown_tagged_field(tags::BROKER_CLOCK, Bytes::copy_from_slice(&self.0.0.to_be_bytes()))
     }
 
     /// The field of `response`. `None` if it is missing, as from Kafka, or has another size.
     pub fn of(response: &DescribeClusterResponse) -> Option<BrokerClock> {
-        let field = response.unknown_tagged_fields.get(&TAG)?;
+        let field = response.unknown_tagged_fields.get(&tags::BROKER_CLOCK)?;
         Some(BrokerClock(Timestamp(i64::from_be_bytes(field.as_ref().try_into().ok()?))))
     }
 }
@@ -34,7 +32,8 @@ mod tests {
         let clock = BrokerClock(Timestamp(1_797_955_166_058));
         assert_eq!(BrokerClock::of(&clock.add_to(DescribeClusterResponse::default())), Some(clock));
         assert_eq!(BrokerClock::of(&DescribeClusterResponse::default()), None);
-        let short = DescribeClusterResponse::default().with_unknown_tagged_field(TAG, Bytes::from_static(&[0; 7]));
+        let short = DescribeClusterResponse::default()
+            .with_unknown_tagged_field(tags::BROKER_CLOCK, Bytes::from_static(&[0; 7]));
         assert_eq!(BrokerClock::of(&short), None);
     }
 }

@@ -1,9 +1,8 @@
-//! [`BrokerProblems`]: the field by which a broker tells, in the response to DescribeCluster, what is wrong with its settings.
+//! [`BrokerProblems`]: the field in which a broker reports the problems of its settings in the response to DescribeCluster, one on each
+//! line.
 
 use crate::messages::DescribeClusterResponse;
-
-/// The tag of the field, which has a line of text for each problem. Kafka has no such field, and its clients skip it.
-const TAG: i32 = 10_001;
+use crate::tags;
 
 /// The problems of the broker that responds, each with what to do.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -12,12 +11,17 @@ pub struct BrokerProblems(pub Vec<String>);
 impl BrokerProblems {
     /// Adds the field to `response`, unless there are no problems.
     pub fn add_to(self, response: DescribeClusterResponse) -> DescribeClusterResponse {
-        if self.0.is_empty() { response } else { response.with_unknown_tagged_field(TAG, self.0.join("\n").into()) }
+        if self.0.is_empty() {
+            response
+        } else {
+            response.with_unknown_tagged_field(tags::BROKER_PROBLEMS, self.0.join("\n").into())
+        }
     }
 
     /// The problems that `response` tells of.
     pub fn of(response: &DescribeClusterResponse) -> BrokerProblems {
-        let text = response.unknown_tagged_fields.get(&TAG).map(|field| String::from_utf8_lossy(field));
+        let text =
+            response.unknown_tagged_fields.get(&tags::BROKER_PROBLEMS).map(|field| String::from_utf8_lossy(field));
         BrokerProblems(text.unwrap_or_default().lines().map(str::to_owned).collect())
     }
 }

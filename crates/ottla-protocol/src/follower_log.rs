@@ -4,9 +4,7 @@ use bytes::{Buf, BufMut, BytesMut};
 use ottla_base::Offset;
 
 use crate::messages::fetch_request::FetchPartition;
-
-/// The tag of the field. Kafka has no such field: it counts records before they are on disk.
-const TAG: i32 = 10_000;
+use crate::tags;
 
 /// The size of the field: two numbers of 8 bytes.
 const BYTES: usize = 16;
@@ -26,12 +24,13 @@ impl FollowerLog {
         let mut field = BytesMut::with_capacity(BYTES);
         field.put_u64(self.generation);
         field.put_i64(self.durable_offset.0);
-        partition.with_unknown_tagged_field(TAG, field.freeze())
+        partition.with_unknown_tagged_field(tags::FOLLOWER_LOG, field.freeze())
     }
 
     /// The field of `partition`. `None` if it is missing or has another size.
     pub fn of(partition: &FetchPartition) -> Option<FollowerLog> {
-        let mut field = partition.unknown_tagged_fields.get(&TAG).filter(|field| field.len() == BYTES)?.as_ref();
+        let mut field =
+            partition.unknown_tagged_fields.get(&tags::FOLLOWER_LOG).filter(|field| field.len() == BYTES)?.as_ref();
         Some(FollowerLog { generation: field.get_u64(), durable_offset: Offset(field.get_i64()) })
     }
 }
@@ -51,7 +50,7 @@ mod tests {
         assert_eq!(FollowerLog::of(&FetchPartition::default()), None);
         for size in [0, 15, 17] {
             let field = Bytes::from(vec![0; size]);
-            let partition = FetchPartition::default().with_unknown_tagged_field(TAG, field);
+            let partition = FetchPartition::default().with_unknown_tagged_field(tags::FOLLOWER_LOG, field);
             assert_eq!(FollowerLog::of(&partition), None, "{size} bytes");
         }
     }

@@ -8,9 +8,7 @@ use hmac::{Hmac, Mac};
 use sha2::Sha256;
 
 use crate::messages::fetch_request::ReplicaState;
-
-/// The tag of the field.
-const TAG: i32 = 10_000;
+use crate::tags;
 
 /// Keeps this HMAC apart from any other with the same secret.
 const PURPOSE: &[u8] = b"ottla: fetch of a follower";
@@ -18,12 +16,12 @@ const PURPOSE: &[u8] = b"ottla: fetch of a follower";
 /// Adds the proof to `replica`, which has the follower's id and epoch.
 pub fn prove_follower(secret: &[u8; 32], replica: ReplicaState) -> ReplicaState {
     let proof = follower_proof(secret, replica.replica_id.0, replica.replica_epoch);
-    replica.with_unknown_tagged_field(TAG, Bytes::copy_from_slice(&proof))
+    replica.with_unknown_tagged_field(tags::FOLLOWER_PROOF, Bytes::copy_from_slice(&proof))
 }
 
 /// True if `replica` has the proof that was made with `secret` for its id and epoch.
 pub fn is_proven_follower(secret: &[u8; 32], replica: &ReplicaState) -> bool {
-    let proof = replica.unknown_tagged_fields.get(&TAG);
+    let proof = replica.unknown_tagged_fields.get(&tags::FOLLOWER_PROOF);
     proof.is_some_and(|proof| is_follower_proof(secret, replica.replica_id.0, replica.replica_epoch, proof))
 }
 
@@ -55,12 +53,15 @@ mod tests {
         let proven = prove_follower(&[1; 32], replica(5, 77));
         assert!(is_proven_follower(&[1; 32], &proven));
         assert!(!is_proven_follower(&[2; 32], &proven));
-        let proof = proven.unknown_tagged_fields[&TAG].clone();
+        let proof = proven.unknown_tagged_fields[&tags::FOLLOWER_PROOF].clone();
         for other in [replica(6, 77), replica(5, 78)] {
             assert!(!is_proven_follower(&[1; 32], &other), "it has no proof");
-            assert!(!is_proven_follower(&[1; 32], &other.with_unknown_tagged_field(TAG, proof.clone())));
+            assert!(!is_proven_follower(
+                &[1; 32],
+                &other.with_unknown_tagged_field(tags::FOLLOWER_PROOF, proof.clone())
+            ));
         }
-        let cut = replica(5, 77).with_unknown_tagged_field(TAG, proof.slice(..31));
+        let cut = replica(5, 77).with_unknown_tagged_field(tags::FOLLOWER_PROOF, proof.slice(..31));
         assert!(!is_proven_follower(&[1; 32], &cut));
     }
 }

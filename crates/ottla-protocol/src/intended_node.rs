@@ -5,12 +5,12 @@
 
 use bytes::{Buf, BufMut, Bytes};
 
-use crate::ApiKey;
 use crate::header::{compact_string, put_unsigned_varint, skip_tagged_fields, unsigned_varint};
 use crate::messages::ApiVersionsRequest;
+use crate::{ApiKey, tags};
 
-/// The tag of the field, which never is on the wire.
-const TAG: u32 = 10_000;
+/// The tag of the field, as an unsigned varint holds it.
+const TAG: u32 = tags::INTENDED_NODE.cast_unsigned();
 
 /// The fields of a client that names neither id: a null string, and -1.
 const UNNAMED: &[u8] = &[0, 0xff, 0xff, 0xff, 0xff];
@@ -27,13 +27,13 @@ pub struct IntendedNode {
 impl IntendedNode {
     /// The node that `request` names.
     pub fn of(request: &ApiVersionsRequest) -> IntendedNode {
-        let fields = request.unknown_tagged_fields.get(&TAG.cast_signed());
+        let fields = request.unknown_tagged_fields.get(&tags::INTENDED_NODE);
         fields.and_then(|fields| IntendedNode::decode(&mut fields.clone())).unwrap_or_default()
     }
 
     /// Has `request`, which must be sent in version 5, name this node.
     pub fn add_to(&self, request: ApiVersionsRequest) -> ApiVersionsRequest {
-        request.with_unknown_tagged_field(TAG.cast_signed(), self.encode().into())
+        request.with_unknown_tagged_field(tags::INTENDED_NODE, self.encode().into())
     }
 
     fn decode(bytes: &mut Bytes) -> Option<IntendedNode> {

@@ -5,6 +5,7 @@
 //! The crate encodes and decodes both requests and responses, as brokers are clients of one another and tests are clients of brokers.
 //!
 //! The messages themselves come from the `kafka-protocol` crate, generated from Kafka's schemas, and are exported in [`messages`].
+//! The fields that Ottla adds to them are registered in [`tags`].
 //!
 //! **Architecture invariant:** this crate does not know the format of records, only `Bytes`; and no other crate names `kafka-protocol`.
 
@@ -25,6 +26,7 @@ pub mod messages;
 mod metered;
 mod resource_type;
 mod splice;
+pub mod tags;
 
 pub use api::{ApiKey, Request, Response, UnknownApi};
 pub use broker_clock::BrokerClock;

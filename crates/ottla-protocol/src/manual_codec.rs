@@ -12,14 +12,11 @@ use crate::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetch
 use crate::messages::write_txn_markers_request::WritableTxnMarker;
 use crate::messages::{OffsetCommitRequest, OffsetFetchRequest, StrBytes, Uuid, WriteTxnMarkersRequest};
 use crate::splice::Splicer;
-use crate::{ApiKey, Encoded, Malformed, Unencodable};
-
-/// The tag under which a decoded marker keeps its transaction version, for which the codec has no field. It never is on the wire.
-const TRANSACTION_VERSION_TAG: i32 = 10_000;
+use crate::{ApiKey, Encoded, Malformed, Unencodable, tags};
 
 /// The version of the transaction that `marker` ends; 0 if it came in WriteTxnMarkers 1.
 pub fn transaction_version(marker: &WritableTxnMarker) -> i8 {
-    let field = marker.unknown_tagged_fields.get(&TRANSACTION_VERSION_TAG);
+    let field = marker.unknown_tagged_fields.get(&tags::TRANSACTION_VERSION);
     field.and_then(|field| field.first()).map_or(0, |version| version.cast_signed())
 }
 
@@ -27,7 +24,7 @@ pub fn transaction_version(marker: &WritableTxnMarker) -> i8 {
 pub fn with_transaction_version(marker: WritableTxnMarker, version: i8) -> WritableTxnMarker {
     match version {
         0 => marker,
-        _ => marker.with_unknown_tagged_field(TRANSACTION_VERSION_TAG, vec![version.cast_unsigned()].into()),
+        _ => marker.with_unknown_tagged_field(tags::TRANSACTION_VERSION, vec![version.cast_unsigned()].into()),
     }
 }
 

@@ -7,12 +7,10 @@ use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes};
 use ottla_base::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId, TopicPartition, Uuid};
-use ottla_protocol::{follower_proof, is_follower_proof};
+use ottla_protocol::{follower_proof, is_follower_proof, tags};
 use ottla_replica::MarkerRound;
 
 use crate::Broker;
-
-const TAG: i32 = 10_000;
 
 /// The tagged fields of a part of a message.
 type Fields = BTreeMap<i32, Bytes>;
@@ -36,7 +34,7 @@ pub(crate) struct Stamp {
 impl Stamp {
     /// The stamp among `fields`, if a broker of this cluster has made one.
     pub(crate) fn of(broker: &Broker, fields: &Fields) -> Option<Stamp> {
-        let (topic_id, mut rest) = fields.get(&TAG)?.split_first_chunk()?;
+        let (topic_id, mut rest) = fields.get(&tags::TRANSACTION_STAMP)?.split_first_chunk()?;
         let (leader_epoch, broker_id) = (rest.try_get_i32().ok()?, rest.try_get_i32().ok()?);
         let (broker_epoch, number) = (rest.try_get_i64().ok()?, rest.try_get_u64().ok()?);
         let generation = broker.image().generation.clone()?;
@@ -70,6 +68,6 @@ impl Stamper {
         let mut stamp = target.topic_id.0.0.to_vec();
         stamp.put_i32(target.leader_epoch.0);
         stamp.put_slice(&self.sender);
-        Fields::from([(TAG, stamp.into())])
+        Fields::from([(tags::TRANSACTION_STAMP, stamp.into())])
     }
 }

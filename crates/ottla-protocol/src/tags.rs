@@ -1,0 +1,65 @@
+//! The registry of the tagged fields that Ottla adds to Kafka's messages.
+//!
+//! Kafka numbers the tags of each structure from 0, so ours begin at 10,000. Kafka's brokers and clients skip tags that they do not know.
+//! A tag is unique within its structure only. Released tags never change, and are never used for another field.
+
+/// Defines a constant for each `NAME = TAG in STRUCTURE, ...;`, and lists them all for the tests.
+macro_rules! registry {
+    ($($(#[$doc:meta])* $name:ident = $tag:literal in $($structure:ty),+;)*) => {
+        $($(#[$doc])* pub const $name: i32 = $tag;)*
+
+        /// The name, the structure and the tag of each field.
+        #[cfg(test)]
+        fn fields() -> Vec<(&'static str, &'static str, i32)> {
+            vec![$($((stringify!($name), std::any::type_name::<$structure>(), $name)),+),*]
+        }
+    };
+}
+
+#[cfg(test)]
+use crate::messages::*;
+
+registry! {
+    /// The broker's wall clock: [`BrokerClock`](crate::BrokerClock).
+    BROKER_CLOCK = 10_000 in DescribeClusterResponse;
+    /// The problems of the broker's settings: [`BrokerProblems`](crate::BrokerProblems).
+    BROKER_PROBLEMS = 10_001 in DescribeClusterResponse;
+    /// An empty field that marks a log directory whose disk is full: [`mark_full_disk`](crate::mark_full_disk).
+    FULL_DISK = 10_000 in describe_log_dirs_response::DescribeLogDirsResult;
+    /// The proof that a Fetch comes from a broker of the cluster: [`prove_follower`](crate::prove_follower).
+    FOLLOWER_PROOF = 10_000 in fetch_request::ReplicaState;
+    /// The generation and the durable offset of a follower's log: [`FollowerLog`](crate::FollowerLog).
+    FOLLOWER_LOG = 10_000 in fetch_request::FetchPartition;
+    /// The topic id, the leader epoch and the sender of a partition in a transaction request between brokers.
+    TRANSACTION_STAMP = 10_000 in
+        add_partitions_to_txn_request::AddPartitionsToTxnTopic, write_txn_markers_request::WritableTxnMarkerTopic;
+
+    // These are never on the wire. In a decoded message they hold Kafka's fields of versions that are newer than the codec.
+
+    /// The fields of ApiVersions 5: [`IntendedNode`](crate::IntendedNode).
+    INTENDED_NODE = 10_000 in ApiVersionsRequest;
+    /// The field of WriteTxnMarkers 2: [`transaction_version`](crate::transaction_version).
+    TRANSACTION_VERSION = 10_000 in write_txn_markers_request::WritableTxnMarker;
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::fields;
+
+    #[test]
+    fn no_two_fields_of_a_structure_share_a_tag() {
+        let mut taken = BTreeMap::new();
+        for (name, structure, tag) in fields() {
+            assert_eq!(taken.insert((structure, tag), name), None, "{name} reuses tag {tag} of {structure}");
+        }
+    }
+
+    #[test]
+    fn no_tag_is_in_kafkas_range() {
+        for (name, _, tag) in fields() {
+            assert!(tag >= 10_000, "{name} has tag {tag}");
+        }
+    }
+}

@@ -24,7 +24,8 @@ use ottla_security::audit::Audit;
 use ottla_security::credentials::TokenKey;
 use ottla_security::initial_users;
 use ottla_server::{
-    Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, LostLeaders, MoveQueue, PublishedImage, Unserved,
+    Authorization, Broker, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, CoordinatorSeams, Coordinators,
+    Dispatcher, LogDirs, LostLeaders, MoveQueue, Partitions, PublishedImage, Unserved,
 };
 use ottla_settings::{BrokerSettings, Configuration, Layers, LiveSettings};
 use ottla_storage::QUORUM_FOLDER;
@@ -457,31 +458,34 @@ impl Starting<'_> {
         admin: &Admin,
     ) -> (TaskScope, Vec<SocketAddr>) {
         let Environment { clock, workers, data, open_files_max, .. } = &self.environment;
+        let mut cluster = ClusterView::new(self.broker_id(), &self.settings, joined.published.clone());
+        if let Some(member) = &joined.member {
+            cluster = cluster.with_isolation_check(member.cut_off(self.replicas.clone(), clock.clone()));
+        }
         let broker = Arc::new(Broker::new(BrokerParts {
-            broker_id: self.broker_id(),
-            settings: self.settings.clone(),
-            live_settings: self.live_settings.clone(),
-            loggers: self.environment.loggers.clone(),
-            authorizer: self.authorizer.clone(),
-            audit: self.audit.clone(),
-            replicas: self.replicas.clone(),
+            config: BrokerConfig::new(
+                self.settings.clone(),
+                self.live_settings.clone(),
+                self.environment.loggers.clone(),
+            ),
+            authorization: Authorization::new(self.authorizer.clone(), self.audit.clone(), &cluster),
+            partitions: Partitions::new(self.replicas.clone(), joined.unserved.clone(), &cluster),
+            log_dirs: LogDirs::new(
+                self.directories.data().to_vec(),
+                self.moves.clone(),
+                clock.clone(),
+                workers.clone(),
+            ),
+            controller: ControllerChannel::new(quorum.submissions.clone(), &cluster),
+            cluster,
             coordinators: self.coordinators.clone(),
-            published: joined.published.clone(),
-            unserved: joined.unserved.clone(),
-            log_directories: self.directories.data().to_vec(),
-            moves: self.moves.clone(),
-            controller: quorum.submissions.clone(),
             lost_leaders: LostLeaders::new(self.lost_leaders.subscribe()),
-            is_cut_off: match &joined.member {
-                Some(member) => Arc::new(member.cut_off(self.replicas.clone(), clock.clone())),
-                None => Arc::new(|| false),
-            },
             clock: clock.clone(),
             workers: workers.clone(),
             to_brokers: self.to_brokers.clone(),
             scope: self.replication.clone(),
         }));
-        self.scope.spawn(broker.quotas().follow_metadata());
+        self.scope.spawn(broker.quotas.follow_metadata());
         self.replication.spawn(ottla_server::end_transactions(broker.clone()));
         if let Some(audit_log) = &self.audit_log {
             audit_log.start_topic(&broker, &self.to_brokers, &self.replication);

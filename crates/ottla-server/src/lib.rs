@@ -1,31 +1,36 @@
 //! Serves clients' requests: dispatch, and one file for each API key.
 //!
 //! - `dispatch/`: [`Dispatcher`], which hands each frame to the handler of its API.
-//! - `api/`: one file for each API key; `api/table.rs` is the table that dispatch, ApiVersions and the documentation derive from.
-//! - `broker.rs`: [`Broker`], the state that the handlers share. `decide.rs`: submits requests to the active controller.
-//! - `cluster/`: brokers, endpoints and leaders as a client sees them.
-//! - `topics/`: creates topics. `configs/`: alters settings and the levels of [`Loggers`]. `log_dirs/`: disk space and replica moves.
-//! - `fetch/`: the long poll of Fetch, and fetch sessions.
-//! - `coordinators/`: [`Coordinators`], which hosts the coordinators of this node. `groups/`, `transactions/`: their two kinds.
-//! - `quotas/`: [`Quotas`], which throttle clients. `telemetry/`: [`Telemetry`], the metrics that clients push.
-//! - `audit/`: reports changes to the audit log, and writes that log to a topic. `metrics/`: request times and errors, by API.
+//! - `api/`: the handlers, by subject; `api/table.rs` is the table that dispatch, ApiVersions and the documentation derive from.
+//! - `broker.rs`: [`Broker`], which holds the parts that the handlers share. Each part is in the module of its subject:
+//!   - `cluster/`: [`ClusterView`], the applied metadata, and the cluster as clients see it.
+//!   - `partitions.rs`: [`Partitions`], the lookup of replicas. `log_dirs/`: [`LogDirs`], their log directories.
+//!   - `authorization.rs`: [`Authorization`], the rights of a request. `audit/`: reports changes to the audit log, and writes its topic.
+//!   - `controller_channel.rs`: [`ControllerChannel`], for requests to the active controller. `topics/`: creates topics.
+//!   - `configs/`: [`BrokerConfig`], and the altering of configs and of the levels of [`Loggers`].
+//!   - `fetch/`: fetch sessions and the long poll of Fetch.
+//!   - `coordinators/`: [`Coordinators`], which hosts the coordinators of this node. `groups/`, `transactions/`: their two kinds.
+//!   - `quotas/`: [`Quotas`], which throttle clients. `telemetry/`: [`Telemetry`], the metrics that clients push.
+//!   - `metrics/`: [`RequestMetrics`], the durations and errors of requests.
 //! - `error.rs`: maps every cause to one of Kafka's error codes. `wire.rs`: converts names and ids to those in messages and back.
 //!
 //! **Architecture invariant:** server knows no segment and no index, and keeps no state that must survive a restart.
 
 mod api;
 mod audit;
+mod authorization;
 mod broker;
 mod cluster;
 mod configs;
+mod controller_channel;
 mod coordinators;
-mod decide;
 mod dispatch;
 mod error;
 mod fetch;
 mod groups;
 mod log_dirs;
 mod metrics;
+mod partitions;
 mod quotas;
 mod telemetry;
 #[cfg(test)]
@@ -37,16 +42,22 @@ mod transactions;
 mod wire;
 
 pub use audit::topic::AuditTopic;
-pub use broker::{Broker, BrokerParts, PublishedImage};
+pub use authorization::Authorization;
+pub use broker::{Broker, BrokerParts};
 pub use cluster::lost_leaders::LostLeaders;
-pub use configs::{Loggers, dynamic_configs};
+pub use cluster::{ClusterView, PublishedImage};
+pub use configs::{BrokerConfig, Loggers, dynamic_configs};
+pub use controller_channel::ControllerChannel;
 pub use coordinators::{CoordinatorSeams, Coordinators};
 pub use dispatch::Dispatcher;
 pub use groups::GroupMetrics;
+pub use log_dirs::LogDirs;
 pub use log_dirs::move_queue::MoveQueue;
 pub use log_dirs::unserved::Unserved;
+pub use metrics::RequestMetrics;
 pub use metrics::request_errors::RequestErrors;
 pub use metrics::request_times::RequestTimes;
+pub use partitions::Partitions;
 pub use quotas::{QuotaMetrics, Quotas};
 pub use telemetry::{Report, Series, Telemetry};
 pub use topics::internal::is_internal;

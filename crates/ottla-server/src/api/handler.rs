@@ -109,7 +109,7 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
     let (version, correlation_id) = (call.version, call.correlation_id);
     let (connection, arrived_at) = (call.connection, broker.clock().now());
     let record_time = move |broker: &Broker, connection: ConnectionId| {
-        broker.request_times().record(H::Request::KEY, connection, broker.clock().now() - arrived_at);
+        broker.request_metrics.times.record(H::Request::KEY, connection, broker.clock().now() - arrived_at);
     };
     let request_bytes = body.len();
     if H::ACCESS.refuses_unread(&call.rights, request_bytes) {
@@ -124,8 +124,8 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
         }
     };
     let is_exempt = || H::is_from_broker(broker, &request);
-    let meter = Meter::new(broker.quotas(), H::Request::KEY, &call, is_exempt);
-    let outcome = match admit_connection(broker, connection, is_exempt) {
+    let meter = Meter::new(&broker.quotas, H::Request::KEY, &call, is_exempt);
+    let outcome = match admit_connection(&broker.quotas, connection, is_exempt) {
         Ok(None) => handle::<H>(broker, call, request),
         Ok(Some(turn)) => handle_at(turn, handle::<H>, broker, call, request),
         Err(limit) => {
@@ -232,7 +232,7 @@ fn encode<H: Handler>(
     if asked_wrong_broker {
         H::name_leaders(&mut response, version, CurrentLeaders::new(broker, connection));
     }
-    broker.request_errors().record(api, H::error_codes(&mut response).map(|code| *code));
+    broker.request_metrics.errors.record(api, H::error_codes(&mut response).map(|code| *code));
     let encoded = response.encode(version, correlation_id).and_then(|encoded| {
         // The pause depends on the size of the response, so the response to a client that must pause is encoded twice.
         meter.on_response(&connection.session, encoded.size_in_bytes());

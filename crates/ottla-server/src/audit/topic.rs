@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use ottla_base::{BrokerId, Lane, PartitionIndex, TopicName};
 use ottla_metadata::{CreateTopics, Error, NewTopic};
 use ottla_net::transport::Transport;
@@ -17,8 +16,8 @@ use ottla_security::audit::Stream;
 
 use crate::api::acknowledged;
 use crate::error::Failure;
-use crate::topics::creation::create_topics;
 use crate::{Broker, wire};
+use bytes::Bytes;
 
 /// The time for each step of a write.
 const TIMEOUT_MS: i32 = 10_000;
@@ -91,7 +90,10 @@ impl AuditTopic {
             assignments: Vec::new(),
             configs: configs.map(|(name, value)| (name.to_owned(), value)).into(),
         };
-        match create_topics(&self.broker, CreateTopics { topics: vec![topic], validate_only: false }, TIMEOUT)
+        match self
+            .broker
+            .topic_creator
+            .create(CreateTopics { topics: vec![topic], validate_only: false }, TIMEOUT)
             .await?
             .pop()
         {
@@ -109,7 +111,7 @@ impl AuditTopic {
     }
 
     async fn append_here(&self, index: PartitionIndex, batch: Bytes) -> Result<(), Failure> {
-        let partition = self.broker.partition(self.name.as_str(), index)?;
+        let partition = self.broker.partitions.get(self.name.as_str(), index)?;
         let (appending, now) = (partition.clone(), self.broker.clock().wall());
         let options =
             ProduceOptions { acks: RequiredAcks::InSyncReplicas, zstd_is_allowed: true, may_block: true, now };
@@ -137,7 +139,7 @@ impl AuditTopic {
     }
 
     async fn connect(&self, leader: BrokerId) -> Result<Client, Failure> {
-        let endpoint = self.broker.endpoint_of(leader).ok_or(ErrorCode::ListenerNotFound)?;
+        let endpoint = self.broker.cluster.endpoint_of(leader).ok_or(ErrorCode::ListenerNotFound)?;
         let connected =
             Client::connect(&*self.transport, &endpoint, ClientOptions::default(), TIMEOUT, &self.scope).await;
         connected.map_err(|error| unreachable(leader, error))

@@ -22,14 +22,19 @@ pub(crate) struct ClientView {
     pub(crate) endpoints: EndpointResolver,
     pub(crate) unserved: Arc<Unserved>,
     /// True if others may lead the partitions of this node by now.
-    pub(crate) is_cut_off: bool,
+    pub(crate) is_isolated: bool,
 }
 
 impl ClientView {
     /// The view of the client that has sent `call`, in `version` of Metadata.
     pub(crate) fn new(broker: &Broker, call: &Call<'_>, version: i16) -> ClientView {
         let endpoints = EndpointResolver::new(broker.broker_id(), broker.settings(), call.connection);
-        ClientView { version, endpoints, unserved: broker.unserved().clone(), is_cut_off: broker.is_cut_off() }
+        ClientView {
+            version,
+            endpoints,
+            unserved: broker.partitions.unserved().clone(),
+            is_isolated: broker.cluster.is_isolated(),
+        }
     }
 
     /// Describes those partitions of `topic` whose numbers are in `range`.
@@ -63,7 +68,7 @@ impl ClientView {
             ids.map(|id| messages::BrokerId(id.0)).collect()
         };
         let (replicas, isr) = (shown(&partition.replicas), shown(&partition.isr));
-        let may_be_lost = self.is_cut_off && partition.replicas.len() > 1 && self.endpoints.is_own(partition.leader);
+        let may_be_lost = self.is_isolated && partition.replicas.len() > 1 && self.endpoints.is_own(partition.leader);
         let leader =
             if is_unserved || may_be_lost { Err(ErrorCode::LeaderNotAvailable) } else { self.leader(image, partition) };
         let error = match leader {

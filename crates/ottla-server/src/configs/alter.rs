@@ -21,7 +21,6 @@ use super::request::{Mode, Operations, ResourceRequest, Target};
 use super::{authorize, invalid, tls};
 use crate::Broker;
 use crate::audit::settle;
-use crate::decide::decide;
 use crate::error::Failure;
 
 /// The requests have no timeout of their own. Clients give up after 30 s.
@@ -80,7 +79,7 @@ pub(crate) async fn alter(
             break;
         }
         let resources = plans.iter().map(|(plan, _)| plan.change()).collect();
-        match decide(broker, AlterConfigs { resources, validate_only }, left).await {
+        match broker.controller.decide(AlterConfigs { resources, validate_only }, left).await {
             Ok(results) => {
                 for ((plan, outcome), result) in plans.into_iter().zip(results) {
                     *outcome = plan.outcome(result, validate_only);
@@ -91,7 +90,7 @@ pub(crate) async fn alter(
             }
         }
     }
-    broker.audit().written().await;
+    broker.authorization.audit().written().await;
     outcomes.into_iter().map(|outcome| outcome.unwrap_or_else(|| Err(Error::StaleConfigs.into()))).collect()
 }
 
@@ -118,11 +117,11 @@ async fn begin(
     let operations = request.operations()?;
     let attempt = |of, changes: String| {
         let is_change = !validate_only && !changes.is_empty();
-        is_change.then(|| broker.audit().attempt(actor, Change::SettingsAltered { of, changes }))
+        is_change.then(|| broker.authorization.audit().attempt(actor, Change::SettingsAltered { of, changes }))
     };
     match request.target(broker.broker_id(), mode)? {
         Target::Loggers => {
-            let changes = alter_loggers(broker.loggers(), &operations, validate_only)?;
+            let changes = alter_loggers(broker.config.loggers(), &operations, validate_only)?;
             attempt(format!("loggers of broker {}", broker.broker_id()), changes).into_iter().for_each(Attempt::done);
             Ok(None)
         }
@@ -147,7 +146,7 @@ impl Plan {
                 operations.entry(name.clone()).or_insert(Operation::Delete);
             }
         }
-        let alteration = ottla_settings::alter(&broker.layers(), owner, &based_on, &operations)?;
+        let alteration = ottla_settings::alter(&broker.config.layers(), owner, &based_on, &operations)?;
         if let (Owner::Group | Owner::Subscription, level @ ..3) = (owner, image.record_level()) {
             // The active controller may be of a version that cannot even read the request.
             return Err(Error::UpgradeRequired { level, required: 3 }.into());

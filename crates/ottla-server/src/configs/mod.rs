@@ -4,6 +4,7 @@
 //! - `loggers.rs`: the levels of this node's log, which are not in the metadata.
 
 mod alter;
+mod broker_config;
 mod loggers;
 mod request;
 #[cfg(test)]
@@ -17,6 +18,7 @@ use ottla_security::acl::{Resource, Rights};
 use ottla_settings::DynamicConfigs;
 
 pub(crate) use alter::alter;
+pub use broker_config::BrokerConfig;
 pub use loggers::Loggers;
 pub(crate) use loggers::describe_loggers;
 pub(crate) use request::{Mode, ResourceRequest, SET, code_and_message};

@@ -33,8 +33,8 @@ pub(super) async fn check(
         if !names.iter().any(|name| name.starts_with("ssl.") || name.to_lowercase().starts_with(&own)) {
             continue;
         }
-        let (layers, now) = (broker.layers().with_broker_configs(&configs), broker.clock().wall());
-        let current = has_other_nodes(broker.settings(), &broker.image()).then(|| broker.layers());
+        let (layers, now) = (broker.config.layers().with_broker_configs(&configs), broker.clock().wall());
+        let current = has_other_nodes(broker.settings(), &broker.image()).then(|| broker.config.layers());
         let check = move || {
             usage.check_reload(&layers, now)?;
             current.map_or(Ok(()), |current| usage.check_change(&current, &layers))

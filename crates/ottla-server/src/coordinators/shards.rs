@@ -11,7 +11,7 @@ use ottla_protocol::ErrorCode;
 use parking_lot::RwLock;
 
 use super::{Coordinator, CoordinatorSeams, Hosted, Leadership};
-use crate::Broker;
+use crate::ClusterView;
 
 /// The hosted shards of one kind. A *key* is a group id or a transactional id.
 pub(crate) struct Shards<C: Coordinator> {
@@ -77,9 +77,9 @@ impl<C: Coordinator> Shards<C> {
     }
 
     /// The shard that coordinates `key`. Errors: NOT_COORDINATOR if this node does not host it, or if another node may do so by now.
-    pub(crate) fn of_key(&self, broker: &Broker, key: &str) -> Result<Arc<Hosted<C>>, ErrorCode> {
-        let image = broker.image();
-        let partition = partition_of(C::TOPIC, key, &image).filter(|it| !broker.may_have_lost(&image, C::TOPIC, *it));
+    pub(crate) fn of_key(&self, cluster: &ClusterView, key: &str) -> Result<Arc<Hosted<C>>, ErrorCode> {
+        let image = cluster.image();
+        let partition = partition_of(C::TOPIC, key, &image).filter(|it| !cluster.may_have_lost(&image, C::TOPIC, *it));
         self.of_partition(partition.ok_or(ErrorCode::NotCoordinator)?)
     }
 }

@@ -3,23 +3,25 @@
 use std::time::Duration;
 
 use ottla_base::TopicName;
-use ottla_metadata::{CreateTopics, Error, NewTopic, internal_replication_factor};
+use ottla_metadata::{CreateTopics, Error, Image, NewTopic, internal_replication_factor};
+use ottla_settings::BrokerSettings;
 
-use crate::Broker;
 use crate::error::Failure;
-use crate::topics::creation::create_topics;
+use crate::topics::creation::TopicCreator;
 use crate::topics::internal::TRANSACTION_STATE;
 
 /// The longest time that the response waits for the topic, which is well below clients' request timeouts.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Creates the topic of coordinators that has `name`, unless it exists, and waits up to [`WAIT_MAX`] until this broker has applied it.
-pub(crate) async fn create_topic(broker: &Broker, name: &str) -> Result<(), Failure> {
-    if broker.image().topics.by_name(name).is_some() {
+pub(crate) async fn create_topic(creator: &TopicCreator, settings: &BrokerSettings, name: &str) -> Result<(), Failure> {
+    let image = creator.cluster().image();
+    if image.topics.by_name(name).is_some() {
         return Ok(());
     }
-    let request = CreateTopics { topics: vec![new_topic(broker, name)], validate_only: false };
-    match create_topics(broker, request, WAIT_MAX).await?.pop() {
+    let request = CreateTopics { topics: vec![new_topic(settings, &image, name)], validate_only: false };
+    drop(image);
+    match creator.create(request, WAIT_MAX).await?.pop() {
         // Another request has created the topic meanwhile.
         Some(Ok(_) | Err(Error::TopicExists { .. })) | None => Ok(()),
         Some(Err(error)) => {
@@ -36,9 +38,9 @@ pub(crate) async fn create_topic(broker: &Broker, name: &str) -> Result<(), Fail
 
 /// The topic is compacted, so that retention never deletes from it. It has at least the replicas that the settings ask for, or one on each
 /// broker if there are fewer brokers; Kafka would wait for more brokers instead.
-fn new_topic(broker: &Broker, name: &str) -> NewTopic {
-    let (groups, transactions) = (&broker.settings().groups, &broker.settings().transactions);
-    let factor = |replicas| internal_replication_factor(&broker.image(), replicas);
+fn new_topic(settings: &BrokerSettings, image: &Image, name: &str) -> NewTopic {
+    let (groups, transactions) = (&settings.groups, &settings.transactions);
+    let factor = |replicas| internal_replication_factor(image, replicas);
     let (partitions, replicas, configs) = if name == TRANSACTION_STATE {
         let replicas = i16::try_from(transactions.transaction_state_log_replication_factor).unwrap_or(i16::MAX);
         let min_isr = transactions.transaction_state_log_min_isr;

@@ -43,7 +43,7 @@ impl Service for Dispatcher {
         let RequestHeader { api_key, api_version: version, correlation_id, client_id } = header;
         match api::find(api_key) {
             Some(api) if api.served.contains(&version) => {
-                let rights = self.broker.rights(connection, api_key);
+                let rights = self.broker.authorization.rights(connection, api_key);
                 let call = Call { connection, version, correlation_id, client_id, rights, memory };
                 api.serve(&self.broker, call, body)
             }
@@ -61,11 +61,11 @@ impl Service for Dispatcher {
     }
 
     fn count_login(&self, connection: &ConnectionInfo) -> bool {
-        quotas::admit_login(&self.broker, connection)
+        quotas::admit_login(&self.broker.quotas, connection)
     }
 
     fn load(&self, records: &[Bytes]) -> Option<BoxFuture<io::Result<()>>> {
-        self.broker.record_loader().load(records)
+        self.broker.fetch.record_loader.load(records)
     }
 
     fn file_of(&self, records: &[u8]) -> Option<FilePosition> {

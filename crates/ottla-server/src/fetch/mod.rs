@@ -17,14 +17,18 @@ mod wait;
 
 use std::sync::Arc;
 
-use ottla_base::{BrokerId, Lane, LeaderEpoch, Offset, PartitionIndex, Wait};
+use ottla_base::{BrokerId, Entropy, Lane, LeaderEpoch, Offset, PartitionIndex, Wait, Workers};
 use ottla_metadata::AclOperation;
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::fetch_request::FetchPartition;
 use ottla_replica::{Isolation, Partition, ReadRequest, ReadResult};
 use ottla_security::acl::{Resource, Rights};
+use ottla_settings::BrokerSettings;
 use ottla_storage::Access;
+
+use crate::error::Failure;
+use crate::{Broker, Partitions, wire};
 
 pub(crate) use follower_session::{FollowerQuery, FollowerSession};
 pub(crate) use record_loader::RecordLoader;
@@ -32,8 +36,23 @@ pub(crate) use session::RequestedTopic;
 pub(crate) use session_fetch::{News, SessionFetch};
 pub(crate) use sessions::FetchSessions;
 
-use crate::error::Failure;
-use crate::{Broker, wire};
+/// The state that all Fetch requests of a broker share.
+pub(crate) struct FetchState {
+    /// The fetch sessions of all clients.
+    pub(crate) sessions: FetchSessions,
+    /// Brings records into memory before they are sent.
+    pub(crate) record_loader: Arc<RecordLoader>,
+}
+
+impl FetchState {
+    /// `entropy` draws session ids, and `workers` read from the disks.
+    pub(crate) fn new(settings: &BrokerSettings, entropy: Arc<dyn Entropy>, workers: Arc<dyn Workers>) -> FetchState {
+        FetchState {
+            sessions: FetchSessions::new(settings.network.max_incremental_fetch_session_cache_slots, entropy),
+            record_loader: Arc::new(RecordLoader::new(workers)),
+        }
+    }
+}
 
 /// The terms that a request sets for one partition.
 #[derive(Clone, Copy, Debug)]
@@ -64,10 +83,10 @@ pub(crate) struct PartitionQuery {
 }
 
 impl PartitionQuery {
-    /// The read by these terms of partition `index` of `topic`. Errors: TOPIC_AUTHORIZATION_FAILED, and those of [`Broker::partition`] and
-    /// [`Broker::partition_by_id`].
+    /// The read by these terms of partition `index` of `topic`. Errors: TOPIC_AUTHORIZATION_FAILED, and those of [`Partitions::get`] and
+    /// [`Partitions::get_by_id`].
     pub(crate) fn find(
-        broker: &Broker,
+        partitions: &Partitions,
         rights: &Rights,
         (name, topic_id): &RequestedTopic,
         index: i32,
@@ -77,14 +96,14 @@ impl PartitionQuery {
         let partition = match wire::named_topic_id(*topic_id) {
             Some(topic_id) => {
                 if !rights.is_unlimited() {
-                    let image = broker.image();
+                    let image = partitions.cluster().image();
                     may_read(rights, image.topics.by_id(topic_id).ok_or(ErrorCode::UnknownTopicId)?.name.as_str())?;
                 }
-                broker.partition_by_id(topic_id, index)?
+                partitions.get_by_id(topic_id, index)?
             }
             None => {
                 may_read(rights, name)?;
-                broker.partition(name, index)?
+                partitions.get(name, index)?
             }
         };
         Ok(PartitionQuery { partition, terms })
@@ -283,7 +302,7 @@ impl PendingFetch {
             leader_epoch: query.terms.leader_epoch,
             last_fetched_epoch: query.terms.last_fetched_epoch,
             access: Access::Map {
-                loaded_bytes: self.broker.record_loader().bytes_ahead().saturating_sub(bytes_before),
+                loaded_bytes: self.broker.fetch.record_loader.bytes_ahead().saturating_sub(bytes_before),
                 may_block,
             },
         }
@@ -298,7 +317,7 @@ impl PendingFetch {
     /// The results of the partitions, in the request's order. Cold partitions must have been read.
     pub(crate) fn finish(self) -> impl Iterator<Item = Result<ReadResult, Unread>> {
         // The client chooses how long a request waits, and must not get what was written after it has lost its right.
-        let renewed = self.rights.renewed(|| self.broker.image().acls.clone());
+        let renewed = self.broker.authorization.renew(&self.rights);
         self.partitions.into_iter().map(move |partition| match partition.result {
             PartitionResult::Read(read) => {
                 if let (Some(rights), Some(query)) = (&renewed, &partition.query) {

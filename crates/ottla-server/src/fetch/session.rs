@@ -20,7 +20,7 @@ use ottla_security::acl::Rights;
 use super::ended_waits::EndedWaits;
 use super::{PartitionQuery, PartitionTerms, Unread, may_read};
 use crate::error::Failure;
-use crate::{Broker, wire};
+use crate::{Partitions, wire};
 
 /// The epoch of the full request that begins a session.
 pub(super) const INITIAL_EPOCH: i32 = 0;
@@ -231,15 +231,20 @@ impl Session {
 
     /// The read of the partition with this key. As in Kafka, the id of a topic that was deleted during the session still stands for its
     /// name, so the error tells whether there is a new topic of that name.
-    pub(super) fn query(&mut self, broker: &Broker, rights: &Rights, key: u64) -> Result<PartitionQuery, Failure> {
+    pub(super) fn query(
+        &mut self,
+        partitions: &Partitions,
+        rights: &Rights,
+        key: u64,
+    ) -> Result<PartitionQuery, Failure> {
         // The next request may have removed the partition.
         let partition = self.partitions.get_mut(&key).ok_or(ErrorCode::InvalidFetchSessionEpoch)?;
-        let query = PartitionQuery::find(broker, rights, &partition.topic, partition.index, partition.terms);
+        let query = PartitionQuery::find(partitions, rights, &partition.topic, partition.index, partition.terms);
         match (&query, &partition.found_in) {
             (Ok(query), None) => partition.found_in = Some(query.partition.topic_partition().topic.clone()),
             (Err(Failure { code: ErrorCode::UnknownTopicId, .. }), Some(name)) => {
                 may_read(rights, name.as_str())?;
-                broker.partition(name.as_str(), PartitionIndex(partition.index))?;
+                partitions.get(name.as_str(), PartitionIndex(partition.index))?;
                 return Err(ErrorCode::InconsistentTopicId.into());
             }
             _ => {}

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use super::session::{RequestedTopic, Session};
 use super::{PartitionQuery, PendingFetch, Unread};
-use crate::Broker;
+use crate::Partitions;
 use crate::error::Failure;
 
 /// A partition that a response must have, with its topic, its number and its result.
@@ -49,13 +49,18 @@ impl SessionFetch {
     }
 
     /// The reads to begin with.
-    pub(crate) fn queries(&self, broker: &Broker, rights: &Rights) -> Vec<Result<PartitionQuery, Failure>> {
-        self.queries_of(broker, rights, &self.keys)
+    pub(crate) fn queries(&self, partitions: &Partitions, rights: &Rights) -> Vec<Result<PartitionQuery, Failure>> {
+        self.queries_of(partitions, rights, &self.keys)
     }
 
-    fn queries_of(&self, broker: &Broker, rights: &Rights, keys: &[u64]) -> Vec<Result<PartitionQuery, Failure>> {
+    fn queries_of(
+        &self,
+        partitions: &Partitions,
+        rights: &Rights,
+        keys: &[u64],
+    ) -> Vec<Result<PartitionQuery, Failure>> {
         let mut session = self.session.lock();
-        keys.iter().map(|key| session.query(broker, rights, *key)).collect()
+        keys.iter().map(|key| session.query(partitions, rights, *key)).collect()
     }
 
     /// Waits until `fetch` is done, up to `wait_max`. Reads each partition of the session in which something happens meanwhile.
@@ -76,7 +81,7 @@ impl SessionFetch {
                 }
                 is_due.insert(index);
             }
-            let added = self.queries_of(&fetch.broker, &fetch.rights, &self.keys[known..]);
+            let added = self.queries_of(&fetch.broker.partitions, &fetch.rights, &self.keys[known..]);
             fetch.add(added);
             fetch.read_again(|index| is_due.contains(&index)).await;
             self.hand_over_waits(fetch, is_due);

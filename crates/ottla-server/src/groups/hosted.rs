@@ -165,7 +165,7 @@ impl<R> Query<R> {
         group_id: &str,
         operation: impl FnOnce(&mut GroupShard<ReplicaWriter>, Now) -> Outcome<R>,
     ) -> Query<R> {
-        match broker.coordinators().groups.of_key(broker, group_id) {
+        match broker.coordinators.groups.of_key(&broker.cluster, group_id) {
             Ok(shard) => Query::on_shard(shard, operation),
             Err(code) => Query::refused(code),
         }

@@ -10,7 +10,7 @@ use ottla_records::TransactionResult;
 use ottla_replica::TransactionGuard;
 
 use super::hosted::HostedShard;
-use crate::Broker;
+use crate::Coordinators;
 use crate::coordinators::{Query, Unacknowledged};
 use crate::error::Failure;
 
@@ -41,13 +41,13 @@ impl HostedShard {
 ///
 /// Errors, after which nothing is written: those of `append`; NOT_LEADER_OR_FOLLOWER if the shard is not here or is still being loaded.
 pub(crate) fn write_marker(
-    broker: &Broker,
+    coordinators: &Coordinators,
     index: PartitionIndex,
     producer_id: ProducerId,
     result: TransactionResult,
     append: impl FnOnce(LeaderEpoch) -> Result<Offset, ErrorCode>,
 ) -> Result<Offset, ErrorCode> {
-    let shard = broker.coordinators().groups.of_partition(index);
+    let shard = coordinators.groups.of_partition(index);
     let ended = shard.and_then(|shard| shard.execute(|shard, _| shard.end_transaction(producer_id, result, append)));
     ended.map_err(|_| ErrorCode::NotLeaderOrFollower)?.into_inner()
 }

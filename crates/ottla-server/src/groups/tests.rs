@@ -361,7 +361,7 @@ impl Story {
             let terms = MarkerTerms { leader_epoch: Some(leader_epoch), ..MarkerTerms::default() };
             Ok(partition.append_marker(&marker, terms, true, now).expect("it is appended").end_offset)
         };
-        write_marker(self.broker.broker(), partition.topic_partition().partition, producer_id, result, append)
+        write_marker(self.broker.coordinators(), partition.topic_partition().partition, producer_id, result, append)
             .expect("loaded");
     }
 

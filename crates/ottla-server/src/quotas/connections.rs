@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::bucket::Bucket;
 use super::rules::windows;
-use crate::Broker;
+use crate::Quotas;
 
 /// The value of `max.connection.creation.rate` that means no limit.
 const UNLIMITED: u32 = i32::MAX as u32;
@@ -39,7 +39,7 @@ struct Counted;
 /// Errors: the name of the limit for which it would have to wait too long. That is more than one window for its address, as in Kafka, and
 /// more than all windows for the others, by when clients have given up.
 pub(crate) fn admit_connection(
-    broker: &Broker,
+    quotas: &Quotas,
     connection: &ConnectionInfo,
     is_exempt: impl FnOnce() -> bool,
 ) -> Result<Option<Instant>, &'static str> {
@@ -48,31 +48,31 @@ pub(crate) fn admit_connection(
     }
     connection.session.begin(Counted);
     if !is_exempt() {
-        count(broker, connection, Queue::Clients)?;
+        count(quotas, connection, Queue::Clients)?;
     }
     Ok(connection.session.muted_until())
 }
 
 /// Counts `connection` if its login is its first request, and mutes it until its turn. Returns false if that is too far off.
-pub(crate) fn admit_login(broker: &Broker, connection: &ConnectionInfo) -> bool {
+pub(crate) fn admit_login(quotas: &Quotas, connection: &ConnectionInfo) -> bool {
     if !connection.session.begin(Counted) {
         return true;
     }
-    let settings = broker.live_settings().get();
+    let settings = quotas.live_settings.get();
     let is_of_brokers = settings.inter_broker_listener().is_some_and(|own| own.listener == *connection.listener);
     let queue = if is_of_brokers { Queue::MaybeNodes } else { Queue::Clients };
-    let Err(limit) = count(broker, connection, queue) else { return true };
+    let Err(limit) = count(quotas, connection, queue) else { return true };
     connection.refuse((limit, ""), format_args!("the connection rate exceeds {limit}"), None);
     false
 }
 
-fn count(broker: &Broker, connection: &ConnectionInfo, queue: Queue) -> Result<(), &'static str> {
-    count_for_address(broker, connection)?;
-    count_for_listener(broker, connection, queue)
+fn count(quotas: &Quotas, connection: &ConnectionInfo, queue: Queue) -> Result<(), &'static str> {
+    count_for_address(quotas, connection)?;
+    count_for_listener(quotas, connection, queue)
 }
 
-fn count_for_address(broker: &Broker, connection: &ConnectionInfo) -> Result<(), &'static str> {
-    let (kind, quotas, now) = (QuotaKind::ConnectionCreationRate, broker.quotas(), timer::now());
+fn count_for_address(quotas: &Quotas, connection: &ConnectionInfo) -> Result<(), &'static str> {
+    let (kind, now) = (QuotaKind::ConnectionCreationRate, timer::now());
     let address = connection.peer_address.ip().to_canonical().to_string();
     let account = quotas.rules.load().of_address(&address).map(|rule| rule.account("", &address, now));
     let Some(account) = account else { return Ok(()) };
@@ -84,13 +84,13 @@ fn count_for_address(broker: &Broker, connection: &ConnectionInfo) -> Result<(),
     Ok(())
 }
 
-fn count_for_listener(broker: &Broker, connection: &ConnectionInfo, queue: Queue) -> Result<(), &'static str> {
-    let (settings, listener, now) = (broker.live_settings().get(), &connection.listener, timer::now());
+fn count_for_listener(quotas: &Quotas, connection: &ConnectionInfo, queue: Queue) -> Result<(), &'static str> {
+    let (settings, listener, now) = (quotas.live_settings.get(), &connection.listener, timer::now());
     let of_listener = settings.listener_connection_rates.get(&listener.to_uppercase()).copied().unwrap_or(UNLIMITED);
     let limits = [(Some(listener.clone()), of_listener), (None, settings.network.max_connection_creation_rate)];
     let capacity = windows(QuotaKind::ConnectionCreationRate, &settings.quotas).all;
     for (key, rate) in limits.into_iter().filter(|(_, rate)| *rate != UNLIMITED) {
-        let mut buckets = broker.quotas().listeners.lock();
+        let mut buckets = quotas.listeners.lock();
         let bucket = buckets.entry((key, queue)).or_insert_with(|| Bucket::new(capacity, capacity, now));
         if bucket.debt(now) >= capacity {
             return Err("max.connection.creation.rate");

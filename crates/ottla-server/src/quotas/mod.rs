@@ -23,29 +23,33 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use ottla_metadata::QuotaKind;
 use ottla_net::timer;
+use ottla_settings::LiveSettings;
+
+use self::connections::ListenerBuckets;
+use self::rules::Rules;
+use crate::api::Call;
+use crate::{BrokerConfig, PublishedImage};
 
 pub(crate) use connections::{admit_connection, admit_login};
 pub(crate) use meter::Meter;
 pub use rule::QuotaMetrics;
 pub(crate) use rule::{Account, Receipt};
 
-use self::connections::ListenerBuckets;
-use self::rules::Rules;
-use crate::PublishedImage;
-use crate::api::Call;
-
 /// The quotas of clients, and what each client has used of them on this broker.
 pub struct Quotas {
     rules: Arc<ArcSwap<Rules>>,
     listeners: ListenerBuckets,
     settings: ottla_settings::Quotas,
+    /// The source of the connection rates, which can be altered.
+    live_settings: LiveSettings,
     published: PublishedImage,
 }
 
 impl Quotas {
-    pub(crate) fn new(settings: &ottla_settings::Quotas, published: PublishedImage) -> Quotas {
+    pub(crate) fn new(config: &BrokerConfig, published: PublishedImage) -> Quotas {
+        let (settings, live_settings) = (&config.at_startup().quotas, config.live().clone());
         let rules = Arc::new(ArcSwap::from_pointee(Rules::default().updated(&published.get().client_quotas, settings)));
-        Quotas { rules, listeners: ListenerBuckets::default(), settings: settings.clone(), published }
+        Quotas { rules, listeners: ListenerBuckets::default(), settings: settings.clone(), live_settings, published }
     }
 
     /// Takes up each change of the quotas in the metadata, until the node stops.

@@ -9,11 +9,11 @@ use ottla_metadata::{Error, QuotaKind};
 use ottla_net::{Session, timer};
 use ottla_protocol::ErrorCode;
 
-use crate::Broker;
 use crate::api::common::by_topic::TopicChange;
 use crate::api::handler::Call;
 use crate::error::Failure;
 use crate::quotas::{Account, Receipt};
+use crate::{BrokerConfig, Quotas};
 
 /// The charges of one request.
 pub(crate) struct Mutations {
@@ -27,9 +27,9 @@ pub(crate) struct Mutations {
 
 impl Mutations {
     /// No charges yet for `call`, whose API knows the error from the version `refuses_from` on.
-    pub(crate) fn new(broker: &Broker, call: &Call<'_>, refuses_from: i16) -> Mutations {
+    pub(crate) fn new(quotas: &Quotas, call: &Call<'_>, refuses_from: i16) -> Mutations {
         Mutations {
-            account: broker.quotas().account(QuotaKind::ControllerMutationRate, call),
+            account: quotas.account(QuotaKind::ControllerMutationRate, call),
             session: call.connection.session.clone(),
             may_refuse: call.version >= refuses_from,
             has_refused: false,
@@ -64,15 +64,10 @@ impl Mutations {
     }
 }
 
-/// The partitions of a topic whose creator does not say how many.
-pub(crate) fn default_partitions(broker: &Broker) -> usize {
-    usize::try_from(broker.live_settings().get().topics.num_partitions).unwrap_or(1)
-}
-
 /// Charges `topics` that a Metadata request creates. It has no error for the quota, so its client pauses.
-pub(crate) fn charge_auto_creation(broker: &Broker, call: &Call<'_>, topics: usize) {
-    if let Some(account) = broker.quotas().account(QuotaKind::ControllerMutationRate, call) {
-        account.charge(topics.saturating_mul(default_partitions(broker)) as f64, timer::now());
+pub(crate) fn charge_auto_creation(quotas: &Quotas, config: &BrokerConfig, call: &Call<'_>, topics: usize) {
+    if let Some(account) = quotas.account(QuotaKind::ControllerMutationRate, call) {
+        account.charge(topics.saturating_mul(config.default_partitions()) as f64, timer::now());
         account.throttle(&call.connection.session, timer::now());
     }
 }

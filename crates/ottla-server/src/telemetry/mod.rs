@@ -14,18 +14,17 @@ mod tests;
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use ottla_base::{Lane, Uuid};
+use ottla_base::{Lane, Uuid, Workers};
 use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_records::{Compression, DecompressError, decompress};
 use parking_lot::Mutex;
 
-pub use report::{Report, Series};
-
 use self::instances::Instances;
 use self::subscriptions::Subscriptions;
-use crate::Broker;
+use bytes::Bytes;
+
+pub use report::{Report, Series};
 
 /// The clients that push their metrics to this broker.
 #[derive(Default)]
@@ -58,12 +57,16 @@ impl Telemetry {
 
 impl Push {
     /// Makes the metrics the client's report. Errors: TELEMETRY_TOO_LARGE, and INVALID_RECORD if they cannot be decoded.
-    pub(crate) async fn store(self, broker: &Broker) -> Result<(), ErrorCode> {
-        let (telemetry, bytes_max) = (broker.telemetry(), broker.settings().metrics.telemetry_max_bytes);
+    pub(crate) async fn store(
+        self,
+        telemetry: &Telemetry,
+        bytes_max: usize,
+        workers: &dyn Workers,
+    ) -> Result<(), ErrorCode> {
         let turn = telemetry.turn.clone().lock_owned().await;
         let earlier = telemetry.instances.lock().report_of(self.instance_id);
         let decode = move || (self.decode(bytes_max, earlier.as_deref()), turn);
-        let (report, _turn) = offload(&**broker.workers(), Lane::Append, decode).await;
+        let (report, _turn) = offload(workers, Lane::Append, decode).await;
         telemetry.instances.lock().store(report?);
         Ok(())
     }

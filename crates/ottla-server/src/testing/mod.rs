@@ -37,7 +37,10 @@ use tokio::sync::watch;
 
 pub(crate) use led_partition::LedPartition;
 
-use crate::{Broker, BrokerParts, CoordinatorSeams, Coordinators, Dispatcher, PublishedImage, dynamic_configs};
+use crate::{
+    Authorization, Broker, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, CoordinatorSeams, Coordinators,
+    Dispatcher, LogDirs, Partitions, PublishedImage, dynamic_configs,
+};
 
 const NODE: BrokerId = BrokerId(1);
 const DIRECTORY: DirectoryId = DirectoryId(Uuid([1; 16]));
@@ -75,7 +78,7 @@ pub(crate) struct TestBroker {
     coordinators: Arc<Coordinators>,
     published: watch::Sender<Arc<Image>>,
     live_settings: LiveSettings,
-    is_cut_off: Arc<AtomicBool>,
+    is_isolated: Arc<AtomicBool>,
     lost_leaders: watch::Sender<BTreeMap<BrokerId, ottla_net::timer::Instant>>,
     scope: TaskScope,
 }
@@ -105,7 +108,7 @@ impl TestBroker {
         };
         let coordinators = Arc::new(Coordinators::new(&settings, seams));
         let replicas = Arc::new(Replicas::new());
-        let is_cut_off = Arc::new(AtomicBool::default());
+        let is_isolated = Arc::new(AtomicBool::default());
         let lost_leaders = watch::Sender::default();
         let settings = Arc::new(settings);
         let live_settings = LiveSettings::new(settings.clone(), Arc::new(layers));
@@ -113,31 +116,26 @@ impl TestBroker {
         let is_audited = settings.authorization.audit_log_topic.is_some();
         let audit = if is_audited { Audit::new(NODE, clock.clone()) } else { Audit::default() };
         let network = SimNetwork::new(Default::default(), Arc::new(SeededEntropy::new(3)));
+        let cluster = ClusterView::new(NODE, &settings, PublishedImage::new(published.subscribe()))
+            .with_isolation_check({
+                let is_isolated = is_isolated.clone();
+                move || is_isolated.load(Ordering::Relaxed)
+            });
         let broker = Broker::new(BrokerParts {
-            broker_id: NODE,
-            authorizer: Authorizer::new(&settings.authorization, audit.clone()),
-            audit,
-            settings,
-            live_settings: live_settings.clone(),
-            loggers: None,
-            replicas: replicas.clone(),
+            authorization: Authorization::new(Authorizer::new(&settings.authorization, audit.clone()), audit, &cluster),
+            config: BrokerConfig::new(settings, live_settings.clone(), None),
+            controller: ControllerChannel::new(Arc::new(controller.clone()), &cluster),
+            partitions: Partitions::new(replicas.clone(), Arc::default(), &cluster),
+            log_dirs: LogDirs::new(Vec::new(), Arc::default(), clock.clone(), workers.clone()),
+            cluster,
             coordinators: coordinators.clone(),
-            published: PublishedImage::new(published.subscribe()),
-            unserved: Arc::default(),
-            log_directories: Vec::new(),
-            moves: Arc::default(),
-            controller: Arc::new(controller.clone()),
             lost_leaders: crate::LostLeaders::new(lost_leaders.subscribe()),
-            is_cut_off: {
-                let is_cut_off = is_cut_off.clone();
-                Arc::new(move || is_cut_off.load(Ordering::Relaxed))
-            },
             clock,
             workers,
             to_brokers: Arc::new(network.host("b1", [10, 0, 0, 1].into())),
             scope: scope.clone(),
         });
-        scope.spawn(broker.quotas().follow_metadata());
+        scope.spawn(broker.quotas.follow_metadata());
         let broker = Arc::new(broker);
         scope.spawn(crate::end_transactions(broker.clone()));
         TestBroker {
@@ -148,15 +146,15 @@ impl TestBroker {
             coordinators,
             published,
             live_settings,
-            is_cut_off,
+            is_isolated,
             lost_leaders,
             scope,
         }
     }
 
     /// Has the broker know that it hears from no other node, or that it does again.
-    pub(crate) fn set_cut_off(&self, is_cut_off: bool) {
-        self.is_cut_off.store(is_cut_off, Ordering::Relaxed);
+    pub(crate) fn set_isolated(&self, is_isolated: bool) {
+        self.is_isolated.store(is_isolated, Ordering::Relaxed);
     }
 
     /// Has the broker know that its connection to a leader has just broken.
@@ -176,12 +174,12 @@ impl TestBroker {
 
     /// The audit log.
     pub(crate) fn audit(&self) -> &Audit {
-        self.broker.audit()
+        self.broker.authorization.audit()
     }
 
     /// The metrics that clients have pushed.
     pub(crate) fn telemetry(&self) -> &crate::Telemetry {
-        self.broker.telemetry()
+        &self.broker.telemetry
     }
 
     /// The broker's group coordinators.

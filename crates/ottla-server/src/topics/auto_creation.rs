@@ -15,9 +15,8 @@ use ottla_net::{TaskScope, timer};
 use ottla_protocol::ErrorCode;
 use tokio::sync::Semaphore;
 
-use crate::Broker;
 use crate::error::Failure;
-use crate::topics::creation::create_topics;
+use crate::topics::creation::TopicCreator;
 use crate::topics::internal::{CLUSTER_METADATA, is_internal};
 
 /// The longest time that the response waits for the topics, which is well below clients' request timeouts.
@@ -48,26 +47,26 @@ pub(crate) fn is_creatable(name: &TopicName) -> bool {
 
 /// Creates the topics `names` with the broker's defaults, and waits until this broker has applied them, up to [`WAIT_MAX`]. Returns the
 /// topics whose creation was refused, with the error. After an attempt that has timed out it does not wait, and the client asks again.
-pub(crate) async fn create(broker: &Arc<Broker>, names: Vec<TopicName>) -> BTreeMap<TopicName, ErrorCode> {
-    let AutoCreation { is_stalled, background, scope } = broker.auto_creation();
+pub(crate) async fn create(creator: &Arc<TopicCreator>, names: Vec<TopicName>) -> BTreeMap<TopicName, ErrorCode> {
+    let AutoCreation { is_stalled, background, scope } = &creator.auto_creation;
     if !is_stalled.load(Ordering::Relaxed) {
-        return attempt(broker, names).await;
+        return attempt(creator, names).await;
     }
     if let Ok(permit) = background.clone().try_acquire_owned() {
-        let (broker, stopping) = (broker.clone(), scope.stopping());
+        let (creator, stopping) = (creator.clone(), scope.stopping());
         scope.spawn(async move {
             let _permit = permit;
             tokio::select! {
                 biased;
                 () = stopping => (),
-                _ = attempt(&broker, names) => (),
+                _ = attempt(&creator, names) => (),
             }
         });
     }
     BTreeMap::new()
 }
 
-async fn attempt(broker: &Broker, names: Vec<TopicName>) -> BTreeMap<TopicName, ErrorCode> {
+async fn attempt(creator: &TopicCreator, names: Vec<TopicName>) -> BTreeMap<TopicName, ErrorCode> {
     let new_topic = |name: &TopicName| NewTopic {
         name: name.clone(),
         partitions: -1,
@@ -77,8 +76,8 @@ async fn attempt(broker: &Broker, names: Vec<TopicName>) -> BTreeMap<TopicName, 
     };
     let request = CreateTopics { topics: names.iter().map(new_topic).collect(), validate_only: false };
     let began_at = timer::now();
-    let created = create_topics(broker, request, WAIT_MAX).await;
-    broker.auto_creation().is_stalled.store(began_at.elapsed() >= WAIT_MAX, Ordering::Relaxed);
+    let created = creator.create(request, WAIT_MAX).await;
+    creator.auto_creation.is_stalled.store(began_at.elapsed() >= WAIT_MAX, Ordering::Relaxed);
     match created {
         Ok(results) => {
             names.into_iter().zip(results).filter_map(|(name, result)| Some((name, refusal(result)?))).collect()

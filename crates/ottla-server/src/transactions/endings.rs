@@ -49,7 +49,7 @@ impl Endings {
 
 /// Ends the transactions that the coordinators of `broker` decide, each at its own pace. Never returns.
 pub async fn end_transactions(broker: Arc<Broker>) {
-    let endings = &broker.coordinators().transactions.shared().endings;
+    let endings = &broker.coordinators.transactions.shared().endings;
     let mut under_way = FuturesUnordered::new();
     loop {
         under_way.extend(endings.take().into_iter().map(|delivery| end_unless_resigned(&broker, delivery)));
@@ -61,7 +61,7 @@ pub async fn end_transactions(broker: Arc<Broker>) {
     }
 }
 
-async fn end_unless_resigned(broker: &Arc<Broker>, Delivery { ending, leadership, mut resigned }: Delivery) {
+async fn end_unless_resigned(broker: &Broker, Delivery { ending, leadership, mut resigned }: Delivery) {
     tokio::select! {
         biased;
         _ = resigned.changed() => {}
@@ -70,7 +70,7 @@ async fn end_unless_resigned(broker: &Arc<Broker>, Delivery { ending, leadership
     }
 }
 
-async fn end(broker: &Arc<Broker>, ending: Ending, leadership: &Leadership) -> Result<(), ErrorCode> {
+async fn end(broker: &Broker, ending: Ending, leadership: &Leadership) -> Result<(), ErrorCode> {
     let Ending { transactional_id, producer, result, version, partitions, wait_for } = ending;
     // Until then a failover can erase the decision, and the next coordinator may take the other one.
     leadership.reaches(wait_for).await?;
@@ -80,7 +80,7 @@ async fn end(broker: &Arc<Broker>, ending: Ending, leadership: &Leadership) -> R
     let leader_epoch = leadership.leader_epoch;
     let has_leadership =
         move |image: &Image| image.partition(topic_id, index).is_some_and(|it| it.leader_epoch >= leader_epoch);
-    broker.published().satisfies(has_leadership).await;
+    broker.cluster.published().satisfies(has_leadership).await;
     let marker = Marker {
         producer_id: producer.id,
         producer_epoch: producer.epoch,
@@ -109,7 +109,7 @@ async fn end(broker: &Arc<Broker>, ending: Ending, leadership: &Leadership) -> R
             }
         }
     }
-    let hosted = broker.coordinators().transactions.of_partition(index)?;
+    let hosted = broker.coordinators.transactions.of_partition(index)?;
     if hosted.leadership().leader_epoch != leader_epoch {
         return Err(ErrorCode::NotCoordinator);
     }

@@ -134,19 +134,19 @@ pub(crate) async fn run<R>(
     if transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    let hosted = broker.coordinators().transactions.of_key(broker, transactional_id)?;
+    let hosted = broker.coordinators.transactions.of_key(&broker.cluster, transactional_id)?;
     let (id, held_until) = (Arc::<str>::from(transactional_id), timer::now() + hold_max);
     let mut fetched = None;
     loop {
         let (Reply { response, wait_for }, completed) = hosted.operate(|coordinator, now| {
-            let mut new_id = || fetched.take().or_else(|| broker.producer_ids().take());
+            let mut new_id = || fetched.take().or_else(|| broker.transactions.producer_ids.take());
             let reply = operation(&mut coordinator.shard, &id, &mut new_id, now);
             coordinator.send_endings();
             (reply, coordinator.preparing.get(&id).map(watch::Sender::subscribe))
         })?;
         let left = held_until.saturating_duration_since(timer::now());
         match (response, completed) {
-            (Err(TransactionError::NoProducerId), _) => fetched = Some(broker.new_producer_id().await?),
+            (Err(TransactionError::NoProducerId), _) => fetched = Some(broker.transactions.producer_ids.next().await?),
             (Err(TransactionError::Concurrent), Some(mut completed)) if !left.is_zero() => {
                 // The next attempt tells whether the wait has ended by the completion.
                 let _ = timer::timeout(left, completed.changed()).await;

@@ -1,7 +1,7 @@
 //! [`Links`]: carries requests about transactions to other brokers, over the listener between brokers.
 //!
-//! Each kind of [`BatchedRequest`] has a few connections of its own to each broker, with one request in flight on each. So a response that waits
-//! for markers never stands before one that brings them. Errands that find all connections busy travel together in the next request.
+//! Each kind of [`BatchedRequest`] has a few connections of its own to each broker, with one request in flight on each. So a response that
+//! waits for markers never stands before one that brings them. Errands that find all connections busy travel together in the next request.
 //!
 //! Every errand has a caller that waits for it, which bounds the queues.
 
@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::stamp::{Stamper, Target};
-use crate::{Broker, wire};
+use crate::{ClusterView, wire};
 
 /// The most connections to one broker, for each kind of errand.
 const CONNECTIONS_MAX: usize = 4;
@@ -55,6 +55,7 @@ pub(super) trait BatchedRequest: Send + Sync + Sized + 'static {
 
 /// The connections to other brokers for one kind of errand.
 pub(super) struct Links<E> {
+    cluster: ClusterView,
     transport: Arc<dyn Transport>,
     scope: TaskScope,
     /// The number of requests that were given up on. Such a request may still arrive, after its errands have been repeated.
@@ -72,13 +73,13 @@ struct Link<E> {
 
 impl<E: BatchedRequest> Links<E> {
     /// Links over `transport`, whose tasks belong to `scope`.
-    pub(super) fn new(transport: Arc<dyn Transport>, scope: TaskScope) -> Arc<Links<E>> {
-        Arc::new(Links { transport, scope, round: AtomicU64::new(0), by_broker: Mutex::default() })
+    pub(super) fn new(cluster: ClusterView, transport: Arc<dyn Transport>, scope: TaskScope) -> Arc<Links<E>> {
+        Arc::new(Links { cluster, transport, scope, round: AtomicU64::new(0), by_broker: Mutex::default() })
     }
 
-    /// Sends `item` from `broker` to the broker `to`, and returns the code of each of its partitions. After NETWORK_EXCEPTION the errand
+    /// Sends `item` to the broker `to`, and returns the code of each of its partitions. After NETWORK_EXCEPTION the errand
     /// may have been carried out, or still be.
-    pub(super) async fn send(self: &Arc<Self>, broker: &Arc<Broker>, to: BrokerId, item: E) -> Vec<ErrorCode> {
+    pub(super) async fn send(self: &Arc<Self>, to: BrokerId, item: E) -> Vec<ErrorCode> {
         let (count, (reply, replied)) = (item.targets().len(), oneshot::channel());
         let needs_carrier = self.with_link(to, |link| {
             link.waiting.push_back((item, reply));
@@ -87,12 +88,12 @@ impl<E: BatchedRequest> Links<E> {
             has_room
         });
         if needs_carrier {
-            let (links, broker) = (self.clone(), broker.clone());
+            let links = self.clone();
             self.scope.spawn(async move {
                 tokio::select! {
                     biased;
                     () = links.scope.stopping() => (),
-                    () = links.carry(&broker, to) => (),
+                    () = links.carry(to) => (),
                 }
             });
         }
@@ -100,10 +101,10 @@ impl<E: BatchedRequest> Links<E> {
     }
 
     /// Sends requests until no errand is left.
-    async fn carry(&self, broker: &Broker, to: BrokerId) {
+    async fn carry(&self, to: BrokerId) {
         while let Some((waiting, client)) = self.with_link(to, Link::take_turn) {
             let (items, replies): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
-            match self.exchange(broker, to, client, &items).await {
+            match self.exchange(to, client, &items).await {
                 Ok((client, codes)) => {
                     self.with_link(to, |link| link.idle.push(client));
                     let mut codes = codes.into_iter().map(ErrorCode::from_code);
@@ -128,26 +129,21 @@ impl<E: BatchedRequest> Links<E> {
         }
     }
 
-    async fn exchange(
-        &self,
-        broker: &Broker,
-        to: BrokerId,
-        client: Option<Client>,
-        items: &[E],
-    ) -> Result<(Client, Vec<i16>), String> {
+    async fn exchange(&self, to: BrokerId, client: Option<Client>, items: &[E]) -> Result<(Client, Vec<i16>), String> {
         let client = match client {
             Some(client) => client,
-            None => self.connect(broker, to).await?,
+            None => self.connect(to).await?,
         };
-        let stamper = Stamper::new(broker, self.round.load(Ordering::SeqCst)).ok_or("this broker is not registered")?;
+        let stamper =
+            Stamper::new(&self.cluster, self.round.load(Ordering::SeqCst)).ok_or("this broker is not registered")?;
         let request = E::request(items, &stamper);
         let response = client.call(E::VERSION, &request, RESPONSE_MAX).await.map_err(|error| error.to_string())?;
         Ok((client, E::codes(items, &response)))
     }
 
-    async fn connect(&self, broker: &Broker, to: BrokerId) -> Result<Client, String> {
-        let endpoint = broker.endpoint_of(to).ok_or("it has no inter-broker listener")?;
-        let client_id = wire::text(format_args!("broker-{}-transactions", broker.broker_id()));
+    async fn connect(&self, to: BrokerId) -> Result<Client, String> {
+        let endpoint = self.cluster.endpoint_of(to).ok_or("it has no inter-broker listener")?;
+        let client_id = wire::text(format_args!("broker-{}-transactions", self.cluster.broker_id()));
         let options = ClientOptions { client_id, ..ClientOptions::default() };
         let connected = Client::connect(&*self.transport, &endpoint, options, CONNECTING_MAX, &self.scope).await;
         connected.map_err(|error| error.to_string())
@@ -189,10 +185,10 @@ pub(crate) struct BrokerLinks {
 
 impl BrokerLinks {
     /// Links over `transport`, which leads to the listener between brokers as this node.
-    pub(crate) fn new(transport: &Arc<dyn Transport>, scope: &TaskScope) -> BrokerLinks {
+    pub(crate) fn new(cluster: &ClusterView, transport: &Arc<dyn Transport>, scope: &TaskScope) -> BrokerLinks {
         BrokerLinks {
-            markers: Links::new(transport.clone(), scope.clone()),
-            verifications: Links::new(transport.clone(), scope.clone()),
+            markers: Links::new(cluster.clone(), transport.clone(), scope.clone()),
+            verifications: Links::new(cluster.clone(), transport.clone(), scope.clone()),
         }
     }
 }

@@ -45,11 +45,7 @@ pub(crate) enum Fenced {
 ///
 /// A partition that does not exist counts as done, and so does one whose topic is deleted meanwhile: no batch of the transaction can get
 /// into a new topic of that name.
-pub(crate) async fn deliver(
-    broker: &Arc<Broker>,
-    marker: Marker,
-    partitions: Vec<TopicPartition>,
-) -> Result<(), Fenced> {
+pub(crate) async fn deliver(broker: &Broker, marker: Marker, partitions: Vec<TopicPartition>) -> Result<(), Fenced> {
     let image = broker.image();
     let target = |name: TopicPartition| {
         let topic_id = image.topics.by_name(name.topic.as_str())?.topic_id;
@@ -88,7 +84,7 @@ pub(crate) async fn write(
     let TopicPartition { topic, partition: index } = partition.topic_partition();
     if topic.as_str() == CONSUMER_OFFSETS {
         let mut appended = None;
-        write_marker(broker, *index, marker.producer_id, marker.result, |leader_epoch| {
+        write_marker(&broker.coordinators, *index, marker.producer_id, marker.result, |leader_epoch| {
             if terms.leader_epoch.is_some_and(|named| named != leader_epoch) {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
@@ -138,7 +134,7 @@ struct Attempted {
 
 impl Attempt {
     /// Makes the attempt, and pauses if another one must follow.
-    async fn make(self, broker: &Arc<Broker>) -> Attempted {
+    async fn make(self, broker: &Broker) -> Attempted {
         let Attempt { leader, item, failures } = self;
         let codes = match leader {
             None => vec![ErrorCode::LeaderNotAvailable; item.targets.len()],
@@ -179,7 +175,8 @@ impl Attempt {
 }
 
 async fn write_here(broker: &Broker, marker: Marker, target: &Target) -> Result<(), ErrorCode> {
-    let partition = broker.partition_by_id(target.topic_id, target.name.partition).map_err(|failure| failure.code)?;
+    let partition =
+        broker.partitions.get_by_id(target.topic_id, target.name.partition).map_err(|failure| failure.code)?;
     let terms = MarkerTerms { leader_epoch: Some(target.leader_epoch), sender: None };
     let appended = write(broker, &partition, marker, terms).await?;
     acknowledged(&partition, &appended).await.map_err(|failure| failure.code)
@@ -187,15 +184,15 @@ async fn write_here(broker: &Broker, marker: Marker, target: &Target) -> Result<
 
 /// Sends `item`, and waits for the response while `leader` still leads one of the partitions. If the request arrives after that, its
 /// leader epochs are refused.
-async fn send(broker: &Arc<Broker>, leader: BrokerId, item: &WriteMarker) -> Vec<ErrorCode> {
+async fn send(broker: &Broker, leader: BrokerId, item: &WriteMarker) -> Vec<ErrorCode> {
     let targets = item.targets.clone();
-    let all_moved = broker.published().satisfies(move |image| {
+    let all_moved = broker.cluster.published().satisfies(move |image| {
         let epoch = |target: &Target| Some(image.partition(target.topic_id, target.name.partition)?.leader_epoch);
         targets.iter().all(|target| epoch(target) != Some(target.leader_epoch))
     });
     tokio::select! {
         biased;
-        codes = broker.links().markers.send(broker, leader, item.clone()) => codes,
+        codes = broker.transactions.links.markers.send(leader, item.clone()) => codes,
         () = all_moved => vec![ErrorCode::NotLeaderOrFollower; item.targets.len()],
     }
 }

@@ -10,7 +10,7 @@ use ottla_base::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId, TopicPartition, Uu
 use ottla_protocol::{follower_proof, is_follower_proof, tags};
 use ottla_replica::MarkerRound;
 
-use crate::Broker;
+use crate::ClusterView;
 
 /// The tagged fields of a part of a message.
 type Fields = BTreeMap<i32, Bytes>;
@@ -33,11 +33,11 @@ pub(crate) struct Stamp {
 
 impl Stamp {
     /// The stamp among `fields`, if a broker of this cluster has made one.
-    pub(crate) fn of(broker: &Broker, fields: &Fields) -> Option<Stamp> {
+    pub(crate) fn of(cluster: &ClusterView, fields: &Fields) -> Option<Stamp> {
         let (topic_id, mut rest) = fields.get(&tags::TRANSACTION_STAMP)?.split_first_chunk()?;
         let (leader_epoch, broker_id) = (rest.try_get_i32().ok()?, rest.try_get_i32().ok()?);
         let (broker_epoch, number) = (rest.try_get_i64().ok()?, rest.try_get_u64().ok()?);
-        let generation = broker.image().generation.clone()?;
+        let generation = cluster.image().generation.clone()?;
         is_follower_proof(&generation.secret.0, broker_id, broker_epoch, rest).then_some(Stamp {
             topic_id: TopicId(Uuid(*topic_id)),
             leader_epoch: LeaderEpoch(leader_epoch),
@@ -54,10 +54,10 @@ pub(super) struct Stamper {
 }
 
 impl Stamper {
-    /// The stamper of `broker` in its round `number`; `None` if it is no registered member of a cluster.
-    pub(super) fn new(broker: &Broker, number: u64) -> Option<Stamper> {
-        let (broker_id, broker_epoch) = (broker.broker_id().0, broker.broker_epoch().ok()?.0);
-        let proof = follower_proof(&broker.image().generation.as_ref()?.secret.0, broker_id, broker_epoch);
+    /// The stamper of this broker in its round `number`; `None` if it is no registered member of a cluster.
+    pub(super) fn new(cluster: &ClusterView, number: u64) -> Option<Stamper> {
+        let (broker_id, broker_epoch) = (cluster.broker_id().0, cluster.broker_epoch().ok()?.0);
+        let proof = follower_proof(&cluster.image().generation.as_ref()?.secret.0, broker_id, broker_epoch);
         let sender =
             [&broker_id.to_be_bytes()[..], &broker_epoch.to_be_bytes(), &number.to_be_bytes(), &proof].concat();
         Some(Stamper { sender })

@@ -45,7 +45,7 @@ pub(crate) struct Writer {
 /// Errors: those of the partition and of the coordinator. COORDINATOR_NOT_AVAILABLE stands for all causes that pass by themselves, and
 /// CONCURRENT_TRANSACTIONS is left when the previous transaction has not ended while the coordinator waited for that.
 pub(crate) async fn verify_partition(
-    broker: &Arc<Broker>,
+    broker: &Broker,
     writer: &Writer,
     partitions: &[Arc<Partition>],
 ) -> Vec<Result<TransactionGuard, Failure>> {
@@ -57,7 +57,7 @@ pub(crate) async fn verify_partition(
 }
 
 async fn enlist_some(
-    broker: &Arc<Broker>,
+    broker: &Broker,
     writer: &Writer,
     partitions: &[Arc<Partition>],
 ) -> Vec<Result<TransactionGuard, Failure>> {
@@ -110,7 +110,7 @@ fn check(partition: &Partition, writer: &Writer, guard: TransactionGuard) -> Res
 }
 
 /// Returns the coordinator's code for each partition. The wait for another broker ends when that ceases to be the coordinator.
-async fn ask(broker: &Arc<Broker>, enlistment: Verification) -> Vec<ErrorCode> {
+async fn ask(broker: &Broker, enlistment: Verification) -> Vec<ErrorCode> {
     let unavailable = vec![ErrorCode::CoordinatorNotAvailable; enlistment.targets.len()];
     let Some(index) = partition_of(TRANSACTION_STATE, &enlistment.writer.transactional_id, &broker.image()) else {
         return unavailable;
@@ -127,8 +127,8 @@ async fn ask(broker: &Arc<Broker>, enlistment: Verification) -> Vec<ErrorCode> {
     }
     tokio::select! {
         biased;
-        codes = broker.links().verifications.send(broker, coordinator, enlistment) => codes,
-        () = broker.published().satisfies(move |image| leader(image) != Some(coordinator)) => unavailable,
+        codes = broker.transactions.links.verifications.send(coordinator, enlistment) => codes,
+        () = broker.cluster.published().satisfies(move |image| leader(image) != Some(coordinator)) => unavailable,
     }
 }
 

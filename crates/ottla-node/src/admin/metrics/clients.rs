@@ -4,7 +4,7 @@ use super::exposition::{Exposition, Kind};
 use crate::admin::Observed;
 
 pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let telemetry = node.broker.telemetry();
+    let telemetry = &node.broker.telemetry;
     let reports = telemetry.reports();
     for (name, kind, help) in [
         ("ottla_client_gauge", Kind::Gauge, "Latest value of a gauge pushed by a client."),

@@ -31,13 +31,13 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
     let help = "Time from the start of a request's processing to its response, including waits for acks, min.bytes of a Fetch or a \
          rebalance.";
     let mut family = text.family("ottla_request_duration_seconds", Kind::Histogram, help);
-    for (api, durations) in node.broker.request_times().by_api() {
+    for (api, durations) in node.broker.request_metrics.times.by_api() {
         family.durations(&[("api", &api)], &durations);
     }
     let help = "Errors in responses to producers and consumers, by API and Kafka error name: one for each failed partition, topic or \
          group.";
     let mut family = text.family("ottla_request_errors_total", Kind::Counter, help);
-    for (api, error, count) in node.broker.request_errors().by_api() {
+    for (api, error, count) in node.broker.request_metrics.errors.by_api() {
         family.sample(&[("api", api), ("error", error)], count);
     }
 }

@@ -9,7 +9,7 @@ use super::exposition::{Exposition, Kind};
 use crate::admin::Observed;
 
 pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let mut accounts = node.broker.quotas().metrics();
+    let mut accounts = node.broker.quotas.metrics();
     accounts.sort_by_key(|account| Reverse(account.throttled));
     accounts.truncate(SERIES_MAX);
     let mut write = |name, kind, help, value: fn(&QuotaMetrics) -> f64| {

@@ -48,7 +48,7 @@ fn begin_all(broker: &Broker, request: &AlterReplicaLogDirsRequest) -> AlterRepl
     let mut targets: BTreeMap<&str, BTreeMap<i32, _>> = BTreeMap::new();
     for named in &request.dirs {
         let path = Path::new(named.path.as_str());
-        let target = broker.log_directories().iter().find(|directory| directory.absolute_path() == path);
+        let target = broker.log_dirs.all().iter().find(|directory| directory.absolute_path() == path);
         for topic in &named.topics {
             targets.entry(&topic.name).or_default().extend(topic.partitions.iter().map(|index| (*index, target)));
         }
@@ -71,7 +71,7 @@ fn begin_all(broker: &Broker, request: &AlterReplicaLogDirsRequest) -> AlterRepl
 
 fn begin(broker: &Broker, topic: &str, index: i32, target: Option<&Arc<LogDirectory>>) -> Result<(), Failure> {
     let target = target.ok_or(ErrorCode::LogDirNotFound)?;
-    let partition = broker.partition(topic, PartitionIndex(index))?;
+    let partition = broker.partitions.get(topic, PartitionIndex(index))?;
     partition.begin_move(target, broker.clock().wall()).inspect_err(|error| {
         tracing::warn!(
             code = "replica-move-failed",
@@ -80,7 +80,7 @@ fn begin(broker: &Broker, topic: &str, index: i32, target: Option<&Arc<LogDirect
             "failed to start moving replica to another log directory"
         );
     })?;
-    broker.moves().push(partition);
+    broker.log_dirs.moves().push(partition);
     Ok(())
 }
 

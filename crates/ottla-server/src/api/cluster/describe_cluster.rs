@@ -66,7 +66,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
         .with_cluster_authorized_operations(operations);
     let mut problems = BrokerProblems::default();
     if call.rights.allows(AclOperation::DescribeConfigs, Resource::CLUSTER) {
-        problems.0.extend(problems::of_settings(broker.settings(), &broker.layers()));
+        problems.0.extend(problems::of_settings(broker.settings(), &broker.config.layers()));
     }
     Outcome::Done(problems.add_to(BrokerClock(broker.clock().wall()).add_to(response)))
 }

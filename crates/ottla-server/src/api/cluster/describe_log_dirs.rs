@@ -19,7 +19,6 @@ use ottla_storage::{DiskSpace, LogDirectory};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::log_dirs::disk_space::measure_disk_space;
 use crate::{Broker, wire};
 
 pub(crate) struct DescribeLogDirs;
@@ -34,11 +33,12 @@ impl Handler for DescribeLogDirs {
 }
 
 fn handle(broker: &Arc<Broker>, _: Call<'_>, request: DescribeLogDirsRequest) -> Outcome<DescribeLogDirsResponse> {
-    let replicas = request.topics.map_or_else(|| broker.replicas().all(), |topics| named_replicas(broker, &topics));
+    let replicas =
+        request.topics.map_or_else(|| broker.partitions.replicas().all(), |topics| named_replicas(broker, &topics));
     let broker = broker.clone();
     Outcome::LaterAlone(Box::pin(async move {
-        measure_disk_space(&broker).await;
-        let results = broker.log_directories().iter().map(|directory| describe(directory, &replicas));
+        broker.log_dirs.measure_disk_space().await;
+        let results = broker.log_dirs.all().iter().map(|directory| describe(directory, &replicas));
         DescribeLogDirsResponse::default().with_results(results.collect())
     }))
 }
@@ -47,7 +47,7 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: DescribeLogDirsRequest) ->
 fn named_replicas(broker: &Broker, topics: &[DescribableLogDirTopic]) -> Vec<Arc<Partition>> {
     let named = topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic.as_str(), *index)));
     let named = BTreeSet::from_iter(named).into_iter();
-    named.filter_map(|(topic, index)| broker.replicas().get(topic, PartitionIndex(index))).collect()
+    named.filter_map(|(topic, index)| broker.partitions.replicas().get(topic, PartitionIndex(index))).collect()
 }
 
 /// Describes `directory` with those of `replicas` that are in it. They are ordered by topic.

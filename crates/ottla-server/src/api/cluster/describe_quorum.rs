@@ -14,7 +14,6 @@ use ottla_protocol::messages::{self, DescribeQuorumRequest, DescribeQuorumRespon
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::decide::ask_quorum;
 use crate::error::Failure;
 use crate::topics::internal::CLUSTER_METADATA;
 use crate::{Broker, wire};
@@ -41,7 +40,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeQuorumRequest) 
     }
     let (version, broker) = (call.version, broker.clone());
     Outcome::later(async move {
-        match ask_quorum(&broker, QuorumRequest::Describe, TIMEOUT).await {
+        match broker.controller.ask_quorum(QuorumRequest::Describe, TIMEOUT).await {
             Ok(QuorumResponse::Description(quorum)) => response(version, &broker.image(), &quorum),
             Ok(QuorumResponse::Changed(_)) => refused(&ErrorCode::UnknownServerError.into()),
             Err(failure) => refused(&failure),

@@ -9,7 +9,6 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{self, StrBytes};
 
 use crate::Broker;
-use crate::decide::ask_quorum;
 use crate::error::Failure;
 
 /// The reason against another voter at metadata level 1, at which no other controller can register.
@@ -38,7 +37,7 @@ pub(crate) async fn change_quorum(
     if adds_another && broker.image().metadata_level() < 2 {
         return Err(Failure::new(ErrorCode::UnsupportedVersion, SINGLE_NODE));
     }
-    match ask_quorum(&broker, request, timeout).await? {
+    match broker.controller.ask_quorum(request, timeout).await? {
         QuorumResponse::Changed(changed) => Ok(changed?),
         QuorumResponse::Description(_) => Err(ErrorCode::UnknownServerError.into()),
     }

@@ -6,13 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::BrokerId;
-use ottla_metadata::AclOperation;
-use ottla_metadata::UnregisterBroker as UnregisterBrokerDecision;
+use ottla_metadata::{AclOperation, UnregisterBroker as UnregisterBrokerDecision};
 use ottla_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::decide::decide;
 use crate::error::Failure;
 use crate::{Broker, wire};
 
@@ -32,7 +30,7 @@ impl Handler for UnregisterBroker {
 fn handle(broker: &Arc<Broker>, _: Call<'_>, request: UnregisterBrokerRequest) -> Outcome<UnregisterBrokerResponse> {
     let (broker, broker_id) = (broker.clone(), BrokerId(request.broker_id.0));
     Outcome::later(async move {
-        let decided = decide(&broker, UnregisterBrokerDecision { broker_id }, TIMEOUT).await;
+        let decided = broker.controller.decide(UnregisterBrokerDecision { broker_id }, TIMEOUT).await;
         match decided.and_then(|refused| Ok(refused?)) {
             Ok(lost) => UnregisterBrokerResponse::default().with_error_message(warning(lost).map(wire::text)),
             Err(failure) => refusal(failure),

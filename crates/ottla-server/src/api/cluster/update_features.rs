@@ -13,7 +13,6 @@ use ottla_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::decide::decide;
 use crate::error::Failure;
 use crate::{Broker, wire};
 
@@ -42,7 +41,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: UpdateFeaturesRequest) 
         let updated = match levels(&broker.image(), &request.feature_updates) {
             Ok(levels) => {
                 let decision = UpdateFeaturesDecision { levels, validate_only: request.validate_only };
-                let decided = decide(&broker, decision, wire::millis(request.timeout_ms)).await;
+                let decided = broker.controller.decide(decision, wire::millis(request.timeout_ms)).await;
                 decided.and_then(|refused| Ok(refused?))
             }
             Err(failure) => Err(failure),

@@ -21,7 +21,6 @@ use crate::api::access::Access;
 use crate::api::common::by_topic::{TopicChange as Change, outcomes, valid_changes};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::audit::settle;
-use crate::decide::decide_at_level_3;
 use crate::error::Failure;
 use crate::{Broker, wire};
 
@@ -47,19 +46,22 @@ fn handle(
         AlterClientQuotasDecision { alterations: valid_changes(&changes), validate_only: request.validate_only };
     let actor = Actor::of(call.connection);
     let meant = changes.iter().map(|it| it.change.as_ref().ok().filter(|_| !decision.validate_only));
-    let attempts: Vec<_> = meant.map(|it| Some(broker.audit().attempt(&actor, audited(it?)))).collect();
+    let attempts: Vec<_> = meant.map(|it| Some(broker.authorization.audit().attempt(&actor, audited(it?)))).collect();
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let decided =
-            if decision.alterations.is_empty() { Ok(Vec::new()) } else { decide_at_level_3(&broker, decision).await };
+        let decided = if decision.alterations.is_empty() {
+            Ok(Vec::new())
+        } else {
+            broker.controller.decide_at_level_3(decision).await
+        };
         let entries = outcomes(changes, decided).zip(attempts).map(|((entity, outcome), attempt)| {
             attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));
             result(entity, outcome.err())
         });
         let response = AlterClientQuotasResponse::default().with_entries(entries.collect());
-        broker.audit().written().await;
+        broker.authorization.audit().written().await;
         response
     })
 }

@@ -75,7 +75,7 @@ fn distinct(resources: Vec<DescribeConfigsResource>) -> Vec<DescribeConfigsResou
 }
 
 fn describe(broker: &Broker, rights: &Rights, resource: &DescribeConfigsResource) -> Result<Vec<ConfigEntry>, Failure> {
-    let (image, layers) = (broker.image(), broker.layers());
+    let (image, layers) = (broker.image(), broker.config.layers());
     let Some(resource_type) = ResourceType::of(resource.resource_type) else {
         return invalid("Unsupported resource type: UNKNOWN");
     };
@@ -89,7 +89,7 @@ fn describe(broker: &Broker, rights: &Rights, resource: &DescribeConfigsResource
         }
         (ResourceType::BrokerLogger, "") => invalid("Broker id must not be empty"),
         (ResourceType::BrokerLogger, name) if name.parse() == Ok(broker.broker_id().0) => {
-            Ok(describe_loggers(broker.loggers()))
+            Ok(describe_loggers(broker.config.loggers()))
         }
         (ResourceType::BrokerLogger, name) => {
             invalid(format!("Unexpected broker id, expected {} but received {name}", broker.broker_id()))

@@ -58,7 +58,7 @@ fn handle(
 pub(crate) fn may_describe(broker: &Broker, rights: &Rights) -> impl Fn(&str) -> bool {
     let renewed = OnceCell::new();
     move |topic| {
-        let renewed = renewed.get_or_init(|| rights.renewed(|| broker.image().acls.clone()));
+        let renewed = renewed.get_or_init(|| broker.authorization.renew(rights));
         renewed.as_ref().unwrap_or(rights).allows(AclOperation::Describe, Resource::topic(topic))
     }
 }

@@ -84,14 +84,14 @@ fn look_up<K: Kind>(
     let allowed: Vec<_> = keys.iter().zip(&verdicts).filter(|(_, it)| it.is_ok()).map(|(key, _)| key.clone()).collect();
     let image = broker.image();
     let mut partitions = allowed.iter().filter_map(|key| partition_of(K::TOPIC, key, &image));
-    if partitions.any(|partition| broker.may_have_lost(&image, K::TOPIC, partition)) {
+    if partitions.any(|partition| broker.cluster.may_have_lost(&image, K::TOPIC, partition)) {
         // After an error, librdkafka would ask this broker again and again. Without the connection, it asks another one.
         return Outcome::Close;
     }
     let endpoints = EndpointResolver::new(broker.broker_id(), broker.settings(), call.connection);
     let (broker, version) = (broker.clone(), call.version);
     Outcome::later(async move {
-        let mut found = find_all(&broker, shards(broker.coordinators()), &endpoints, allowed).await.into_iter();
+        let mut found = find_all(&broker, shards(&broker.coordinators), &endpoints, allowed).await.into_iter();
         let lookups = keys.into_iter().zip(verdicts).map(|(key, verdict)| match verdict {
             Ok(()) => (key, found.next().expect("there is a lookup for each allowed key")),
             Err(code) => (key, Err(Failure::unauthorized(code))),
@@ -110,7 +110,7 @@ async fn find_all<K: Kind>(
     keys: Vec<String>,
 ) -> Vec<Lookup> {
     if !keys.is_empty()
-        && let Err(failure) = create_topic(broker, K::TOPIC).await
+        && let Err(failure) = create_topic(&broker.topic_creator, broker.settings(), K::TOPIC).await
     {
         return vec![Err(Failure { code: ErrorCode::CoordinatorNotAvailable, ..failure }); keys.len()];
     }

@@ -36,7 +36,7 @@ impl Handler for Join {
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: JoinGroupRequest) -> Outcome<JoinGroupResponse> {
     let version = call.version;
     let join = join(&call, request);
-    let hosted = broker.coordinators().of_group(&join.group_id, &broker.image());
+    let hosted = broker.coordinators.of_group(&join.group_id, &broker.image());
     let parked = hosted.and_then(|hosted| {
         let parked = hosted.park(|shard, now| shard.join_group(&join, now))?;
         Ok((hosted, parked))

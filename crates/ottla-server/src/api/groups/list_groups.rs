@@ -34,7 +34,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListGroupsRequest) -> O
     let (sees_all, rights) = (call.rights.allows(AclOperation::Describe, Resource::CLUSTER), call.rights);
     let is_visible =
         move |group: &Listed| sees_all || rights.allows(AclOperation::Describe, Resource::group(&group.group_id));
-    let coordinators = broker.coordinators().groups.all().into_iter();
+    let coordinators = broker.coordinators.groups.all().into_iter();
     let queries = coordinators.map(|shard| Query::on_shard(shard, |shard, _| shard.list_groups())).collect();
     respond_to_all(queries, move |replies| {
         let mut response = ListGroupsResponse::default();

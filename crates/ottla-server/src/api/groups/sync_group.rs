@@ -34,7 +34,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: SyncGroupRequest) -> Ou
         return Outcome::Done(refusal(&ErrorCode::InconsistentGroupProtocol.into()));
     }
     let sync = sync(request);
-    let hosted = broker.coordinators().of_group(&sync.group_id, &broker.image());
+    let hosted = broker.coordinators.of_group(&sync.group_id, &broker.image());
     let parked = hosted.and_then(|hosted| {
         let parked = hosted.park(|shard, now| shard.sync_group(&sync, now))?;
         Ok((hosted, parked))

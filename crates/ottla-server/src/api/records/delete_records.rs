@@ -72,7 +72,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteRecordsRequest) -
 /// The waits for records that were acknowledged with `acks=1` and are not below the high watermark yet. They can be deleted too.
 fn sync_waits(broker: &Broker, offsets: &ByPartition<i64>) -> Vec<SyncWait> {
     let named = offsets.iter().flat_map(|(topic, offsets)| offsets.keys().map(move |index| (topic, *index)));
-    let partitions = named.filter_map(|(topic, index)| broker.replicas().get(topic, PartitionIndex(index)));
+    let partitions = named.filter_map(|(topic, index)| broker.partitions.replicas().get(topic, PartitionIndex(index)));
     partitions.filter_map(|partition| SyncWait::new(&partition, partition.end_acknowledged_by_leader())).collect()
 }
 
@@ -86,7 +86,7 @@ fn delete_all(broker: &Broker, offsets: ByPartition<i64>) -> ByPartition<Result<
 }
 
 fn delete(broker: &Broker, topic: &str, index: i32, offset: i64) -> Result<Wait, Failure> {
-    let partition = broker.partition(topic, PartitionIndex(index))?;
+    let partition = broker.partitions.get(topic, PartitionIndex(index))?;
     match offset {
         _ if is_internal(topic) => Err(ErrorCode::InvalidTopic.into()),
         HIGH_WATERMARK => Ok(partition.delete_records(None)?),

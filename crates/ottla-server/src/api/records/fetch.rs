@@ -113,7 +113,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
     // Most requests without a session look neither at the clock nor at the sessions.
     let concerns_session = (request.session_id, request.session_epoch) != (0, -1);
     let session = match concerns_session {
-        true => broker.fetch_sessions().open(
+        true => broker.fetch.sessions.open(
             call.version,
             &request,
             call.connection.session.principal(),
@@ -128,12 +128,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
     };
     let wait_max = wire::millis(request.max_wait_ms);
     let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes);
-    let bytes_max = bytes_max.min(broker.quotas().fetch_bytes_max(&call));
+    let bytes_max = bytes_max.min(broker.quotas.fetch_bytes_max(&call));
     let bytes_min = usize::try_from(request.min_bytes).unwrap_or(0).min(bytes_max);
     let isolation = if request.isolation_level == 0 { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
     let (mut scope, queries, bytes_possible) = match session {
         Some(session) => {
-            let (queries, bytes_possible) = (session.queries(broker, &call.rights), session.bytes_max());
+            let (queries, bytes_possible) = (session.queries(&broker.partitions, &call.rights), session.bytes_max());
             (Scope::Session(session), queries, bytes_possible)
         }
         None => {
@@ -181,8 +181,9 @@ fn requested_partitions(
     let mut queries = Vec::new();
     for FetchTopic { topic, topic_id, partitions, .. } in distinct_partitions(topics) {
         let topic = (topic, topic_id);
-        let query =
-            |one: &FetchPartition| PartitionQuery::find(broker, rights, &topic, one.partition, PartitionTerms::of(one));
+        let query = |one: &FetchPartition| {
+            PartitionQuery::find(&broker.partitions, rights, &topic, one.partition, PartitionTerms::of(one))
+        };
         queries.extend(partitions.iter().map(query));
         scope.push((topic, partitions.iter().map(|partition| partition.partition).collect()));
     }

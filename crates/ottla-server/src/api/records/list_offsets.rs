@@ -134,7 +134,7 @@ fn partition_query(
     topic: &str,
     partition: &ListOffsetsPartition,
 ) -> Result<PartitionQuery, Failure> {
-    let replica = broker.partition(topic, PartitionIndex(partition.partition_index))?;
+    let replica = broker.partitions.get(topic, PartitionIndex(partition.partition_index))?;
     Ok(PartitionQuery {
         lookup: lookup(version, partition.timestamp)?,
         isolation,

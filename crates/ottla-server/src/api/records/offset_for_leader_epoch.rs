@@ -53,7 +53,7 @@ fn find_epoch_end(
     topic: &str,
     requested: &OffsetForLeaderPartition,
 ) -> Result<Option<(LeaderEpoch, Offset)>, Failure> {
-    let partition = broker.partition(topic, PartitionIndex(requested.partition))?;
+    let partition = broker.partitions.get(topic, PartitionIndex(requested.partition))?;
     let current = partition.check_leader_epoch(wire::named_epoch(requested.current_leader_epoch))?;
     match wire::named_epoch(requested.leader_epoch) {
         Some(epoch) => Ok(partition.end_offset_for_epoch(epoch, Some(current))?),

@@ -60,7 +60,7 @@ pub(crate) fn handle(broker: &Arc<Broker>, call: &Call<'_>, request: FetchReques
         return Outcome::Done(refusal(request.topics, ErrorCode::ClusterAuthorizationFailed));
     }
     call.connection.session.mark_as_broker();
-    broker.replicas().on_follower_fetch(broker.clock().now());
+    broker.partitions.replicas().on_follower_fetch(broker.clock().now());
     let mut fetch = ReplicaFetch::new(broker, call.connection, &request);
     let number = match fetch.session.lock().begin_request(request.session_epoch) {
         Ok(number) => number,
@@ -138,11 +138,12 @@ impl ReplicaFetch {
     /// partitions, the one that lacks the fewest records is read, so that they get in sync one after the other.
     fn throttle(&mut self, mut queries: Vec<FollowerQuery>) -> Vec<FollowerQuery> {
         let is_throttled = |query: &mut FollowerQuery| query.partition.is_throttled_as_leader(&query.fetch);
-        let (ration, pause) = match self.broker.replicas().throttles().leader.allowance(self.broker.clock().now()) {
-            Allowance::Unlimited => return queries,
-            Allowance::Bytes(bytes) => (Some(bytes), Duration::ZERO),
-            Allowance::Pause(pause) => (None, pause),
-        };
+        let (ration, pause) =
+            match self.broker.partitions.replicas().throttles().leader.allowance(self.broker.clock().now()) {
+                Allowance::Unlimited => return queries,
+                Allowance::Bytes(bytes) => (Some(bytes), Duration::ZERO),
+                Allowance::Pause(pause) => (None, pause),
+            };
         let mut held: Vec<_> = queries.extract_if(.., is_throttled).collect();
         let lag = |query: &FollowerQuery| query.partition.log().log_end_offset() - query.fetch.position.offset;
         let Some(next) = (0..held.len()).min_by_key(|at| lag(&held[*at])) else { return queries };
@@ -188,7 +189,7 @@ impl ReplicaFetch {
                     let data = partition_data(index, read.and_then(|read| wait.map(|_| read)));
                     let read_bytes = data.records.as_ref().map_or(0, |records| records.len());
                     if ration.is_some() {
-                        self.broker.replicas().throttles().leader.charge(read_bytes);
+                        self.broker.partitions.replicas().throttles().leader.charge(read_bytes);
                     }
                     bytes += read_bytes;
                     self.quiet.remove(&(topic_id, index));
@@ -236,7 +237,7 @@ fn find_query(
     let (broker_id, broker_epoch) = (BrokerId(replica.replica_id.0), BrokerEpoch(replica.replica_epoch));
     let topic_id = wire::named_topic_id(topic_id).ok_or(ErrorCode::UnknownTopicId)?;
     let index = PartitionIndex(partition.partition);
-    let led = broker.partition_by_id(topic_id, index)?;
+    let led = broker.partitions.get_by_id(topic_id, index)?;
     let known_epoch = wire::named_epoch(partition.current_leader_epoch);
     let leader_epoch = led.check_leader_epoch(known_epoch)?;
     let image = broker.image();

@@ -5,7 +5,6 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_acls_request::DeleteAclsFilter;
 
 use crate::Broker;
-use crate::decide::decide_at_level_3;
 use crate::error::Failure;
 
 /// The code that matches everything, in each field of a filter.
@@ -27,7 +26,7 @@ pub(crate) async fn change_acls<T>(
     broker: &Broker,
     request: impl RequestType<Response = Result<T, Error>>,
 ) -> Result<T, Failure> {
-    Ok(decide_at_level_3(broker, request).await??)
+    Ok(broker.controller.decide_at_level_3(request).await??)
 }
 
 /// Reads a filter. Errors: INVALID_REQUEST for an unknown code.

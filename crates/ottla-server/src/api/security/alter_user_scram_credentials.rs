@@ -22,7 +22,6 @@ use crate::api::access::Access;
 use crate::api::common::by_topic::{TopicChange, outcomes, valid_changes};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::audit::settle;
-use crate::decide::decide_at_level_3;
 use crate::error::Failure;
 use crate::{Broker, wire};
 
@@ -42,19 +41,22 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: Request) -> Outcome<Res
     let changes = read_changes(&request);
     let decision = Decision { changes: valid_changes(&changes) };
     let actor = Actor::of(call.connection);
-    let attempt = |record| broker.audit().attempt(&actor, audited(record));
+    let attempt = |record| broker.authorization.audit().attempt(&actor, audited(record));
     let attempts: Vec<_> = changes.iter().map(|it| it.change.as_ref().ok().map(attempt)).collect();
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::later(async move {
         let _memory = memory;
-        let decided =
-            if decision.changes.is_empty() { Ok(Vec::new()) } else { decide_at_level_3(&broker, decision).await };
+        let decided = if decision.changes.is_empty() {
+            Ok(Vec::new())
+        } else {
+            broker.controller.decide_at_level_3(decision).await
+        };
         let results = outcomes(changes, decided).zip(attempts).map(|((user, outcome), attempt)| {
             attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));
             result(&user, outcome.err())
         });
         let response = Response::default().with_results(results.collect());
-        broker.audit().written().await;
+        broker.authorization.audit().written().await;
         response
     })
 }

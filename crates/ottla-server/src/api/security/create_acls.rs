@@ -52,11 +52,11 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateAclsRequest) -> O
     Outcome::later(async move {
         // The ACLs were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let attempt = |acl| broker.audit().attempt(&actor, Change::AclCreated { acl });
+        let attempt = |acl| broker.authorization.audit().attempt(&actor, Change::AclCreated { acl });
         let attempts: Vec<_> = acls.iter().cloned().map(attempt).collect();
         let created = change_acls(&broker, CreateAclsDecision { acls }).await;
         attempts.into_iter().for_each(|attempt| settle(attempt, &created));
-        broker.audit().written().await;
+        broker.authorization.audit().written().await;
         let results = read.into_iter().map(|acl| result(acl.and_then(|_| created.clone())));
         CreateAclsResponse::default().with_results(results.collect())
     })

@@ -17,7 +17,6 @@ use super::delegation_tokens::{admit, after, granted_ms, parts};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::audit::settle;
-use crate::decide::decide_at_level_3;
 use crate::error::Failure;
 use crate::{Broker, wire};
 
@@ -52,12 +51,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: Request) -> Outcome<Res
         Err(code) => return Outcome::Done(refusal(response, code)),
     };
     let change = Change::TokenCreated { token_id: token.token_id.clone(), owner: token.owner.to_string() };
-    let (attempt, broker) = (broker.audit().attempt(&Actor::of(call.connection), change), broker.clone());
+    let (attempt, broker) = (broker.authorization.audit().attempt(&Actor::of(call.connection), change), broker.clone());
     // A connection has one password salted at a time.
     Outcome::LaterAlone(Box::pin(async move {
         let outcome = store(&broker, token.clone(), hmac.clone()).await;
         settle(attempt, &outcome);
-        broker.audit().written().await;
+        broker.authorization.audit().written().await;
         match outcome {
             Ok(()) => response
                 .with_issue_timestamp_ms(token.issued_at.0)
@@ -92,7 +91,7 @@ fn draft(
     }
     let (settings, now) = (&broker.settings().credentials, broker.clock().wall());
     let lifetime_ms = granted_ms(request.max_lifetime_ms, settings.token_max_lifetime_ms);
-    let token_id = Uuid::random(&**broker.coordinators().entropy()).to_string();
+    let token_id = Uuid::random(&**broker.coordinators.entropy()).to_string();
     let hmac = key.hmac(&token_id);
     let token = DelegationToken {
         token_id,
@@ -110,10 +109,10 @@ fn draft(
 
 /// Gives the token its credentials, and has the controller store it.
 async fn store(broker: &Broker, mut token: DelegationToken, hmac: Vec<u8>) -> Result<(), Failure> {
-    let entropy = broker.coordinators().entropy().clone();
+    let entropy = broker.coordinators.entropy().clone();
     let derive = move || token_credentials(&hmac, &*entropy);
     token.credentials = offload(&**broker.workers(), Lane::Authentication, derive).await;
-    Ok(decide_at_level_3(broker, Decision { token: Box::new(token) }).await??)
+    Ok(broker.controller.decide_at_level_3(Decision { token: Box::new(token) }).await??)
 }
 
 fn refusal(response: Response, code: ErrorCode) -> Response {

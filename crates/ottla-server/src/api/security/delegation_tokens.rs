@@ -13,7 +13,6 @@ use ottla_security::credentials::{TokenKey, fingerprint};
 
 use crate::api::handler::Call;
 use crate::audit::settle;
-use crate::decide::decide_at_level_3;
 use crate::error::Failure;
 use crate::{Broker, wire};
 
@@ -23,7 +22,7 @@ pub(crate) fn admit(broker: &Broker, call: &Call<'_>) -> Result<TokenKey, ErrorC
     let client = call.connection.session.get::<Authenticated>();
     if client.is_none_or(|client| client.by_token || client.principal == *Principal::anonymous()) {
         let code = ErrorCode::DelegationTokenRequestNotAllowed;
-        broker.audit().refused(&Actor::of(call.connection), Refusal::TokenRefused { error: code.name() });
+        broker.authorization.audit().refused(&Actor::of(call.connection), Refusal::TokenRefused { error: code.name() });
         return Err(code);
     }
     TokenKey::of(broker.settings()).ok_or(ErrorCode::DelegationTokenAuthDisabled)
@@ -57,18 +56,19 @@ pub(crate) fn set_expiry(
             // The controller may know a token that another broker has just created.
             None => audited("unknown".to_owned(), "unknown".to_owned()),
         };
-        let attempt = broker.audit().attempt(&actor, change);
+        let attempt = broker.authorization.audit().attempt(&actor, change);
         (SetTokenExpiry { fingerprint, principal, now, expires_at }, attempt)
     });
     let broker = broker.clone();
     let decided = async move {
         let (request, attempt) = admitted?;
-        let outcome = decide_at_level_3(&broker, request).await.and_then(|decided| decided.map_err(Failure::from));
+        let outcome =
+            broker.controller.decide_at_level_3(request).await.and_then(|decided| decided.map_err(Failure::from));
         if let Err(Failure { code: code @ ErrorCode::DelegationTokenOwnerMismatch, .. }) = &outcome {
-            broker.audit().refused(&actor, Refusal::TokenRefused { error: code.name() });
+            broker.authorization.audit().refused(&actor, Refusal::TokenRefused { error: code.name() });
         }
         settle(attempt, &outcome);
-        broker.audit().written().await;
+        broker.authorization.audit().written().await;
         outcome
     };
     async { decided.await.map_or_else(|failure| (failure.code, Timestamp::NONE), |expiry| (ErrorCode::None, expiry)) }

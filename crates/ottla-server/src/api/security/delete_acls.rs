@@ -51,7 +51,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteAclsRequest) -> O
 
 /// Deletes ACLs, and reports each to the audit log. As long as they are not known, the filters stand for them there.
 async fn delete(broker: &Broker, actor: &Actor, filters: Vec<AclFilter>) -> Result<Vec<Vec<Acl>>, Failure> {
-    let attempt = |change| broker.audit().attempt(actor, change);
+    let attempt = |change| broker.authorization.audit().attempt(actor, change);
     let attempts: Vec<_> = filters.iter().cloned().map(|filter| attempt(Change::AclsDeleted { filter })).collect();
     let deleted = change_acls(broker, DeleteAclsDecision { filters }).await;
     match &deleted {
@@ -63,7 +63,7 @@ async fn delete(broker: &Broker, actor: &Actor, filters: Vec<AclFilter>) -> Resu
         }
         Err(_) => attempts.into_iter().for_each(|attempt| settle(attempt, &deleted)),
     }
-    broker.audit().written().await;
+    broker.authorization.audit().written().await;
     deleted
 }
 

@@ -31,11 +31,11 @@ fn handle(
     request: GetTelemetrySubscriptionsRequest,
 ) -> Outcome<GetTelemetrySubscriptionsResponse> {
     let instance_id = match Uuid(request.client_instance_id.into_bytes()) {
-        Uuid::ZERO => Uuid::random(&**broker.coordinators().entropy()),
+        Uuid::ZERO => Uuid::random(&**broker.coordinators.entropy()),
         known => known,
     };
-    let terms = broker.telemetry().subscriptions.terms(&broker.image(), &call, instance_id);
-    if let Err(error) = broker.telemetry().instances.lock().on_subscribe(&terms, timer::now()) {
+    let terms = broker.telemetry.subscriptions.terms(&broker.image(), &call, instance_id);
+    if let Err(error) = broker.telemetry.instances.lock().on_subscribe(&terms, timer::now()) {
         return Outcome::Done(GetTelemetrySubscriptionsResponse::default().with_error_code(error.code()));
     }
     let response = GetTelemetrySubscriptionsResponse::default()

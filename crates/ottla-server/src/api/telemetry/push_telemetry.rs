@@ -34,7 +34,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: PushTelemetryRequest) -
     Outcome::later(async move {
         // The metrics are a slice of the request.
         let _memory = memory;
-        response(push.store(&broker).await.err())
+        let bytes_max = broker.settings().metrics.telemetry_max_bytes;
+        response(push.store(&broker.telemetry, bytes_max, &**broker.workers()).await.err())
     })
 }
 
@@ -44,8 +45,8 @@ fn check(broker: &Broker, call: &Call<'_>, request: PushTelemetryRequest) -> Res
     if instance_id == Uuid::ZERO {
         return Err(ErrorCode::InvalidRequest);
     }
-    let terms = broker.telemetry().subscriptions.terms(&broker.image(), call, instance_id);
-    let mut instances = broker.telemetry().instances.lock();
+    let terms = broker.telemetry.subscriptions.terms(&broker.image(), call, instance_id);
+    let mut instances = broker.telemetry.instances.lock();
     instances.on_push(&terms, request.terminating, timer::now())?;
     let compression = match Compression::from_id(request.compression_type.cast_unsigned()) {
         _ if request.subscription_id != terms.subscription_id => Err(ErrorCode::UnknownSubscriptionId),

@@ -406,7 +406,7 @@ fn metadata_lists_a_crashed_broker_for_a_moment_and_a_stopped_one_no_more() {
 }
 
 #[test]
-fn a_broker_that_is_cut_off_sends_its_clients_elsewhere() {
+fn a_broker_that_is_isolated_sends_its_clients_elsewhere() {
     run(async {
         let cluster = Cluster::of_three().await;
         cluster.create("shared", 1, &[1, 2]).await;
@@ -417,7 +417,7 @@ fn a_broker_that_is_cut_off_sends_its_clients_elsewhere() {
             metadata.topics.iter().map(|topic| leader(&topic.partitions[0])).collect::<Vec<_>>()
         };
         assert_eq!(leaders().await, [(1, ErrorCode::None), (1, ErrorCode::None)]);
-        cluster.broker.set_cut_off(true);
+        cluster.broker.set_isolated(true);
         assert_eq!(leaders().await, [(-1, ErrorCode::LeaderNotAvailable), (1, ErrorCode::None)]);
     });
 }

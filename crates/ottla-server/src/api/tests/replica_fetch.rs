@@ -402,9 +402,9 @@ fn a_consumer_reads_from_the_replica_in_its_rack() {
         }
         assert_eq!(consume(10, "").await, here);
 
-        story.broker.set_cut_off(true);
+        story.broker.set_isolated(true);
         assert_eq!(consume(VERSION, "").await.0, ErrorCode::NotLeaderOrFollower, "another broker may lead by now");
-        story.broker.set_cut_off(false);
+        story.broker.set_isolated(false);
 
         let follows = Assignment {
             leader: Some(FOLLOWER),

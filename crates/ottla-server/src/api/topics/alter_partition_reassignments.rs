@@ -17,7 +17,6 @@ use ottla_protocol::messages::{AlterPartitionReassignmentsRequest, AlterPartitio
 use crate::api::access::Access;
 use crate::api::common::named_partitions::{NamedPartitions, by_topic};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::decide::decide;
 use crate::error::Failure;
 use crate::{Broker, wire};
 
@@ -45,7 +44,7 @@ fn handle(
         let partitions: Vec<_> = named.found().map(reassignment).collect();
         let decided = match partitions.is_empty() {
             true => Ok(Vec::new()),
-            false => decide(&broker, ReassignmentsDecision { partitions }, timeout).await,
+            false => broker.controller.decide(ReassignmentsDecision { partitions }, timeout).await,
         };
         response(named.outcomes(decided)).with_allow_replication_factor_change(may_change_factor)
     })

@@ -19,9 +19,7 @@ use ottla_security::acl::{Resource, Rights};
 use crate::api::access::Access;
 use crate::api::common::by_topic::{TopicChange, outcomes, read_by_name, valid_changes};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::decide::decide;
 use crate::error::Failure;
-use crate::log_dirs::disk_space::check_room;
 use crate::quotas::mutations::Mutations;
 use crate::topics::internal::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use crate::{Broker, wire};
@@ -41,7 +39,7 @@ impl Handler for CreatePartitions {
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest) -> Outcome<CreatePartitionsResponse> {
     let mut changes =
         read_by_name(&request.topics, |topic| topic.name.as_str(), |topic| new_partitions(&call.rights, topic));
-    let mut mutations = Mutations::new(broker, &call, QUOTA_ERROR_FROM);
+    let mut mutations = Mutations::new(&broker.quotas, &call, QUOTA_ERROR_FROM);
     if !request.validate_only {
         mutations.charge(&mut changes, |new| added_partitions(&broker.image(), new));
     }
@@ -55,8 +53,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let decided = match check_room(&broker, false).await {
-            Ok(()) => decide(&broker, CreatePartitionsDecision { topics, validate_only }, timeout).await,
+        let decided = match broker.log_dirs.check_disk_space(false).await {
+            Ok(()) => broker.controller.decide(CreatePartitionsDecision { topics, validate_only }, timeout).await,
             Err(failure) => Err(failure),
         };
         mutations.settle(decided.as_deref().unwrap_or_default());

@@ -19,7 +19,6 @@ use ottla_security::acl::{Resource, Rights};
 use crate::api::access::Access;
 use crate::api::common::by_topic::{TopicChange, outcomes, valid_changes};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::decide::decide;
 use crate::error::Failure;
 use crate::quotas::mutations::Mutations;
 use crate::{Broker, wire};
@@ -54,7 +53,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteTopicsRequest) ->
     let distinct = wire::distinct_by(keys.into_iter().zip(references), |(key, _)| key.clone());
     let mut changes: Vec<_> = distinct.into_iter().map(|(topic, change)| TopicChange { topic, change }).collect();
     changes.iter_mut().for_each(|change| name_refused(&call.rights, &image, change));
-    let mut mutations = Mutations::new(broker, &call, QUOTA_ERROR_FROM);
+    let mut mutations = Mutations::new(&broker.quotas, &call, QUOTA_ERROR_FROM);
     mutations.charge(&mut changes, |topic| partitions(&broker.image(), topic));
     let topics = valid_changes(&changes);
     if topics.is_empty() {
@@ -66,7 +65,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteTopicsRequest) ->
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let decided = decide(&broker, DeleteTopicsDecision { topics }, timeout).await;
+        let decided = broker.controller.decide(DeleteTopicsDecision { topics }, timeout).await;
         mutations.settle(decided.as_deref().unwrap_or_default());
         response(changes, decided)
     })

@@ -17,7 +17,6 @@ use ottla_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use crate::api::access::Access;
 use crate::api::common::named_partitions::{NamedPartitions, by_topic};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::decide::decide;
 use crate::error::Failure;
 use crate::{Broker, wire};
 
@@ -79,7 +78,7 @@ async fn elect_named(
     let partitions: Vec<_> = named.found().map(|(topic_id, index, ())| (topic_id, index)).collect();
     let decided = match partitions.is_empty() {
         true => Ok(Vec::new()),
-        false => decide(broker, ElectLeadersDecision { reason, partitions: Some(partitions) }, timeout).await,
+        false => broker.controller.decide(ElectLeadersDecision { reason, partitions: Some(partitions) }, timeout).await,
     };
     named.outcomes(decided.map(|results| results.into_iter().map(|(_, _, result)| result).collect()))
 }
@@ -88,7 +87,7 @@ async fn elect_named(
 async fn elect_all(broker: &Broker, reason: ElectionReason, timeout: Duration) -> Result<Results, Failure> {
     let mut results: BTreeMap<(TopicId, PartitionIndex), Result<(), Error>> = BTreeMap::new();
     loop {
-        let decided = decide(broker, ElectLeadersDecision { reason, partitions: None }, timeout).await?;
+        let decided = broker.controller.decide(ElectLeadersDecision { reason, partitions: None }, timeout).await?;
         let elected = decided.iter().filter(|(_, _, result)| result.is_ok()).count();
         results.extend(decided.into_iter().map(|(topic_id, index, result)| ((topic_id, index), result)));
         // One decision has room for so many. If it was full, there may be more to elect.

@@ -43,7 +43,9 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: AddOffsetsToTxnRequest)
 }
 
 async fn add(broker: &Broker, id: &str, producer: Producer, group_id: &str) -> Result<(), ErrorCode> {
-    create_topic(broker, CONSUMER_OFFSETS).await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
+    create_topic(&broker.topic_creator, broker.settings(), CONSUMER_OFFSETS)
+        .await
+        .map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
     let partition = partition_of_group(broker, group_id).ok_or(ErrorCode::CoordinatorNotAvailable)?;
     add_partitions_of_client(broker, id, producer, &[partition]).await
 }

@@ -43,7 +43,7 @@ impl Handler for AddPartitionsToTxn {
 
     fn is_from_broker(broker: &Broker, request: &AddPartitionsToTxnRequest) -> bool {
         let first = request.transactions.first().and_then(|transaction| transaction.topics.first());
-        first.is_some_and(|topic| Stamp::of(broker, &topic.unknown_tagged_fields).is_some())
+        first.is_some_and(|topic| Stamp::of(&broker.cluster, &topic.unknown_tagged_fields).is_some())
     }
 }
 
@@ -90,7 +90,8 @@ async fn add_for_broker(broker: &Broker, transaction: &AddPartitionsToTxnTransac
     // Markers go to the topic that has the name here, so the sender must mean the same one.
     let is_same = |topic: &AddPartitionsToTxnTopic| {
         let known = broker.image().topics.by_name(&topic.name).map(|known| known.topic_id);
-        let differs = Stamp::of(broker, &topic.unknown_tagged_fields).is_some_and(|it| Some(it.topic_id) != known);
+        let differs =
+            Stamp::of(&broker.cluster, &topic.unknown_tagged_fields).is_some_and(|it| Some(it.topic_id) != known);
         if differs { Err(ErrorCode::UnknownTopicOrPartition) } else { Ok(()) }
     };
     let found = find(&broker.image(), &transaction.topics, is_same);

@@ -52,7 +52,7 @@ fn producers(
     // Kafka's message quotes the name. With one for each partition, a short request could cause a huge response.
     TopicName::new(topic).map_err(|_| ErrorCode::InvalidTopic)?;
     allowed?;
-    Ok(broker.partition(topic, PartitionIndex(index))?.active_producers()?)
+    Ok(broker.partitions.get(topic, PartitionIndex(index))?.active_producers()?)
 }
 
 fn partition_response(index: i32, producers: Result<Vec<ActiveProducer>, Failure>) -> PartitionResponse {

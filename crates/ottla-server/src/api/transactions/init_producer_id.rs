@@ -42,7 +42,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: InitProducerIdRequest) 
     Outcome::begun(async move {
         response(match transactional_id {
             Some(id) => init_transactional(&broker, &id, init).await,
-            None => broker.new_producer_id().await.map(|id| Producer { id, epoch: ProducerEpoch(0) }),
+            None => broker.transactions.producer_ids.next().await.map(|id| Producer { id, epoch: ProducerEpoch(0) }),
         })
     })
 }

@@ -43,7 +43,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListTransactionsRequest
         pattern => pattern.flatten(),
     };
     let filter = Filter::of(&request);
-    let queries = broker.coordinators().transactions.all().iter().map(|hosted| list(hosted, &filter)).collect();
+    let queries = broker.coordinators.transactions.all().iter().map(|hosted| list(hosted, &filter)).collect();
     let (rights, unknown_states) = (call.rights, unknown_states(&request.state_filters));
     respond_to_all(queries, move |replies| {
         let is_wanted = |listed: &Listed| {

@@ -43,7 +43,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: TxnOffsetCommitRequest)
     if offsets.is_empty() {
         return Outcome::Done(response(partitions, Ok(Vec::new())));
     }
-    let shard = match broker.coordinators().groups.of_key(broker, &request.group_id) {
+    let shard = match broker.coordinators.groups.of_key(&broker.cluster, &request.group_id) {
         Ok(shard) => shard,
         Err(code) => return Outcome::Done(response(partitions, Err(code))),
     };

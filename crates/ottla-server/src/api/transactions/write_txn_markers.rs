@@ -39,7 +39,7 @@ impl Handler for WriteTxnMarkers {
 
     fn is_from_broker(broker: &Broker, request: &WriteTxnMarkersRequest) -> bool {
         let first = request.markers.first().and_then(|marker| marker.topics.first());
-        first.is_some_and(|topic| Stamp::of(broker, &topic.unknown_tagged_fields).is_some())
+        first.is_some_and(|topic| Stamp::of(&broker.cluster, &topic.unknown_tagged_fields).is_some())
     }
 }
 
@@ -55,7 +55,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: WriteTxnMarkersRequest)
         let mut appended = Vec::new();
         for marker in &request.markers {
             for topic in &marker.topics {
-                let stamp = Stamp::of(&broker, &topic.unknown_tagged_fields);
+                let stamp = Stamp::of(&broker.cluster, &topic.unknown_tagged_fields);
                 for index in &topic.partition_indexes {
                     appended.push(append(&broker, marker, topic, PartitionIndex(*index), stamp).await);
                     tokio::task::consume_budget().await;
@@ -74,7 +74,7 @@ async fn append(
     index: PartitionIndex,
     stamp: Option<Stamp>,
 ) -> Result<(Arc<Partition>, AppendResult), ErrorCode> {
-    let partition = broker.partition(&topic.name, index).map_err(|failure| failure.code)?;
+    let partition = broker.partitions.get(&topic.name, index).map_err(|failure| failure.code)?;
     if stamp.is_some_and(|stamp| stamp.topic_id != partition.topic_id()) {
         return Err(ErrorCode::UnknownTopicOrPartition);
     }

@@ -84,7 +84,7 @@ impl Story {
     async fn send_in(&self, round: u64, leader_epoch: i32, marker: Marker) -> ErrorCode {
         let target = Target { name: self.name(), topic_id: self.topic_id, leader_epoch: LeaderEpoch(leader_epoch) };
         let items = [WriteMarker { marker, targets: vec![target] }];
-        let request = WriteMarker::request(&items, &Stamper::new(self.broker.broker(), round).unwrap());
+        let request = WriteMarker::request(&items, &Stamper::new(&self.broker.broker().cluster, round).unwrap());
         let response = self.syncing(self.broker.call(WriteMarker::VERSION, request)).await;
         ErrorCode::from_code(WriteMarker::codes(&items, &response)[0]).unwrap()
     }

@@ -65,7 +65,9 @@ fn an_expression_is_matched_with_a_right_that_was_granted_after_its_heartbeat_ar
     run(async {
         let world = World::new().await;
         let broker = world.broker.broker();
-        let rights = broker.rights(&connection_to("127.0.0.1:9092"), ottla_protocol::ApiKey::ConsumerGroupHeartbeat);
+        let rights = broker
+            .authorization
+            .rights(&connection_to("127.0.0.1:9092"), ottla_protocol::ApiKey::ConsumerGroupHeartbeat);
         let may_describe = crate::api::groups::consumer_group_heartbeat::may_describe(broker, &rights);
         world.set(Allow, "*", &[(Read, TOPIC)]).await;
         assert!(may_describe(TOPIC.name) && !may_describe("other"));

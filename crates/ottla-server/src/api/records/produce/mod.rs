@@ -297,7 +297,7 @@ impl TopicOutcome {
         if is_internal(&self.name) {
             return Err(Failure::new(ErrorCode::InvalidTopic, "Cannot append to an internal topic"));
         }
-        let partition = broker.partition(&self.name, PartitionIndex(index))?;
+        let partition = broker.partitions.get(&self.name, PartitionIndex(index))?;
         match wire::named_topic_id(self.topic_id) {
             Some(topic_id) if topic_id != partition.topic_id() => Err(ErrorCode::UnknownTopicId.into()),
             _ => Ok(partition),

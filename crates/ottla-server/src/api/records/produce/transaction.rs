@@ -97,7 +97,7 @@ impl Transaction {
             }
         }
         if transaction.needs_coordinator() {
-            transaction.room = Some(broker.verification_memory().enter(topics)?);
+            transaction.room = Some(broker.transactions.verification_memory.enter(topics)?);
         }
         Ok(Some(transaction))
     }

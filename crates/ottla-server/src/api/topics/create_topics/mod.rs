@@ -23,8 +23,7 @@ use crate::api::common::by_topic::{TopicChange, outcomes, read_by_name, valid_ch
 use crate::api::configs::describe_configs::source_code;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
-use crate::quotas::mutations::{Mutations, default_partitions};
-use crate::topics::creation::create_topics;
+use crate::quotas::mutations::Mutations;
 use crate::topics::internal::CLUSTER_METADATA;
 use crate::{Broker, wire};
 
@@ -43,31 +42,31 @@ impl Handler for CreateTopics {
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateTopicsRequest) -> Outcome<CreateTopicsResponse> {
     let version = call.version;
     let image = broker.image();
-    let new_topic = |topic| new_topic(&broker.layers(), &image, &call.rights, topic);
+    let new_topic = |topic| new_topic(&broker.config.layers(), &image, &call.rights, topic);
     let mut changes = read_by_name(&request.topics, |topic| topic.name.as_str(), new_topic);
-    let mut mutations = Mutations::new(broker, &call, QUOTA_ERROR_FROM);
+    let mut mutations = Mutations::new(&broker.quotas, &call, QUOTA_ERROR_FROM);
     if !request.validate_only {
         mutations.charge(&mut changes, |topic| partitions(broker, topic));
     }
     let topics = valid_changes(&changes);
     if topics.is_empty() {
         mutations.settle::<()>(&[]);
-        return Outcome::Done(response(version, &broker.layers(), &call.rights, changes, Ok(Vec::new())));
+        return Outcome::Done(response(version, &broker.config.layers(), &call.rights, changes, Ok(Vec::new())));
     }
     let (broker, rights) = (broker.clone(), call.rights);
     let (timeout, validate_only, memory) = (wire::millis(request.timeout_ms), request.validate_only, call.memory);
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let decided = create_topics(&broker, CreateTopicsDecision { topics, validate_only }, timeout).await;
+        let decided = broker.topic_creator.create(CreateTopicsDecision { topics, validate_only }, timeout).await;
         mutations.settle(decided.as_deref().unwrap_or_default());
-        response(version, &broker.layers(), &rights, changes, decided)
+        response(version, &broker.config.layers(), &rights, changes, decided)
     })
 }
 
 fn partitions(broker: &Broker, topic: &NewTopic) -> usize {
     match topic.assignments.len() {
-        0 => usize::try_from(topic.partitions).unwrap_or_else(|_| default_partitions(broker)),
+        0 => usize::try_from(topic.partitions).unwrap_or_else(|_| broker.config.default_partitions()),
         assigned => assigned,
     }
 }

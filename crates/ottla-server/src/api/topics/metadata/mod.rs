@@ -77,7 +77,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: MetadataRequest) -> Out
         rights: call.rights.clone(),
         topics,
         forbidden: BTreeSet::new(),
-        departed: broker.known_brokers().departed(timer::now(), &image),
+        departed: broker.liveness.known_brokers.departed(timer::now(), &image),
         cluster_operations: request.include_cluster_authorized_operations,
         topic_operations: request.include_topic_authorized_operations,
     };
@@ -89,12 +89,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: MetadataRequest) -> Out
     if missing.is_empty() {
         return respond_with_live_leaders(broker, call, query, &image);
     }
-    charge_auto_creation(broker, &call, missing.len());
+    charge_auto_creation(&broker.quotas, &broker.config, &call, missing.len());
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::later(async move {
         // The query was read from the request and lives until the response, so its memory stays charged as long.
         let _memory = memory;
-        let refused = auto_creation::create(&broker, missing).await;
+        let refused = auto_creation::create(&broker.topic_creator, missing).await;
         query.response(&broker.image(), &refused)
     })
 }
@@ -108,11 +108,11 @@ fn respond_with_live_leaders(
     let response = query.response(image, &BTreeMap::new());
     let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
     let lacks_leader = || partitions.clone().any(|it| it.leader_id.0 < 0 && it.replica_nodes.len() > 1);
-    if query.view.is_cut_off && lacks_leader() && keeps_asking(call.connection) {
+    if query.view.is_isolated && lacks_leader() && keeps_asking(call.connection) {
         return Outcome::Close;
     }
     let mut leaders = partitions.map(|partition| BrokerId(partition.leader_id.0));
-    let Some(verdict) = broker.lost_leaders().wait_for_verdict(&mut leaders, broker.published()) else {
+    let Some(verdict) = broker.liveness.lost_leaders.wait_for_verdict(&mut leaders, broker.cluster.published()) else {
         return Outcome::Done(response);
     };
     let (broker, memory) = (broker.clone(), call.memory);
@@ -120,7 +120,7 @@ fn respond_with_live_leaders(
         let _memory = memory;
         verdict.await;
         let image = broker.image();
-        query.departed = broker.known_brokers().departed(timer::now(), &image);
+        query.departed = broker.liveness.known_brokers.departed(timer::now(), &image);
         query.response(&image, &BTreeMap::new())
     }))
 }

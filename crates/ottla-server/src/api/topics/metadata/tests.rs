@@ -81,7 +81,7 @@ fn image(far: Record, topics: impl IntoIterator<Item = [Record; 2]>) -> Image {
 
 fn query(version: i16, topics: RequestedTopics) -> Query {
     let endpoints = EndpointResolver::new(NEAR, &settings(&[]).broker, &connection_to("127.0.0.1:9092"));
-    let view = ClientView { version, endpoints, unserved: Arc::default(), is_cut_off: false };
+    let view = ClientView { version, endpoints, unserved: Arc::default(), is_isolated: false };
     Query {
         view,
         rights: Rights::UNLIMITED,
@@ -218,13 +218,13 @@ fn every_version_can_encode_all_fields() {
 }
 
 #[test]
-fn a_broker_that_is_cut_off_sends_away_a_client_that_keeps_asking_for_leaders() {
+fn a_broker_that_is_isolated_sends_away_a_client_that_keeps_asking_for_leaders() {
     run(async {
         let broker = TestBroker::start(&[]).await;
         broker.register(FAR).await;
         broker.create_topic("t", 1, &[NEAR, FAR]).await;
         broker.apply_metadata();
-        broker.set_cut_off(true);
+        broker.set_isolated(true);
         let is_answered = async |connection: &ConnectionInfo| {
             matches!(broker.send(connection, 12, MetadataRequest::default().with_topics(None)).await, Reply::Send(_))
         };

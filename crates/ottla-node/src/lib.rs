@@ -19,38 +19,22 @@
 //! node reaches the outside world only through the seams of its environment.
 
 mod admin;
-mod advertise;
 mod audit;
-mod cleaner;
-mod cluster_clock;
-mod credentials;
-mod data_threads;
-mod directory_failures;
-mod housekeeping;
-mod isr;
-mod join;
-mod listen;
+mod background;
+mod broker;
+mod lifecycle;
+mod listeners;
 mod logs;
-mod member;
-mod mover;
-mod newcomers;
-mod node;
-mod opening;
-mod partition_config;
-mod publish;
 mod quorum;
-mod recover;
-mod replica_watch;
-mod role;
-mod room_watch;
+mod reconcile;
+mod replication;
 mod security;
-mod starting;
 #[cfg(test)]
 mod testing;
 
-pub use data_threads::DataThreads;
-pub use listen::ListenError;
-pub use node::{Environment, Node};
+pub use lifecycle::{Environment, Node};
+pub use listeners::ListenError;
+pub use listeners::data_threads::DataThreads;
 pub use ottla_server::Loggers;
-pub use recover::recover_quorum;
+pub use quorum::recover::recover_quorum;
 pub use security::{sasl_errors, security_warnings, tls_errors};

@@ -2,7 +2,7 @@
 //!
 //! - `http.rs`: HTTP over the transport's sockets, within bounds. `pages.rs`: the response for each path.
 //! - `health.rs`, `readiness.rs`: the node's state. `metrics/`: the node's counters, in Prometheus' text format.
-//! - `observed.rs`: the parts of the node that the pages look at. `role_changes.rs`: counts of elections and changes of the ISR.
+//! - `node_view.rs`: the parts of the node that the pages look at. `role_changes.rs`: counts of elections and changes of the ISR.
 //!
 //! All of it runs on the control runtime and waits for no lock that a disk can hold up, so that a node whose disk hangs can still report
 //! it.
@@ -10,7 +10,7 @@
 mod health;
 mod http;
 mod metrics;
-mod observed;
+mod node_view;
 mod pages;
 mod readiness;
 mod role_changes;
@@ -25,9 +25,9 @@ use ottla_net::transport::{Listener, Transport};
 use ottla_settings::{DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT, HttpEndpoint};
 use tokio::runtime;
 
-use crate::listen::{ListenError, bind_host};
+use crate::listeners::{ListenError, bind_host};
 
-pub(crate) use observed::{Directory, Observed, QuorumStatus};
+pub(crate) use node_view::{Directory, Observed, QuorumStatus};
 pub(crate) use readiness::Readiness;
 pub(crate) use role_changes::RoleChanges;
 

@@ -10,6 +10,8 @@
 mod checkpoints;
 mod directories;
 mod directory_logs;
+pub(crate) mod disk_space;
+pub(crate) mod failures;
 mod moves;
 mod node_logs;
 mod recover;

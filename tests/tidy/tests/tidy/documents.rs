@@ -76,7 +76,7 @@ fn the_map_shows_every_crate() {
     assert_none(&missing, "ARCHITECTURE.md shows every crate");
 }
 
-/// `node/publish.rs` is short for `crates/ottla-node/src/publish.rs`.
+/// `node/reconcile/publisher.rs` is short for `crates/ottla-node/src/reconcile/publisher.rs`.
 #[test]
 fn paths_in_the_map_and_in_decisions_exist() {
     let is_path = |text: &str| text.ends_with(".rs") && text.contains('/') && !text.contains(' ');

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use super::exposition::Exposition;
-use crate::cleaner::CleanerFigures;
+use crate::background::cleaner::CleanerFigures;
 
 pub(super) fn write(text: &mut Exposition, figures: &CleanerFigures) {
     text.counter("ottla_compactions_total", "Completed log compactions.", figures.compactions.load(Ordering::Relaxed));

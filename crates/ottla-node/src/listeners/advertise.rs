@@ -8,7 +8,7 @@ use ottla_peer::Connections;
 pub(crate) use ottla_security::tls::certified_name;
 use ottla_settings::BrokerSettings;
 
-use crate::listen::Bound;
+use crate::listeners::Bound;
 
 /// The registered addresses of listeners.
 #[derive(Clone, Debug)]

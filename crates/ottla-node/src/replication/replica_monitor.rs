@@ -13,8 +13,8 @@ use ottla_metadata::{ReplicaFault, ResignReplicas, Resignation};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, Replicas};
 
-use crate::publish::Publisher;
 use crate::quorum::Quorum;
+use crate::reconcile::publisher::Publisher;
 
 /// Interval between looks for replicas that should resign.
 const INTERVAL: Duration = Duration::from_millis(250);

@@ -1,5 +1,7 @@
 //! [`Security`]: the TLS and SASL of a node's listeners, and its secured ways to other nodes.
 
+pub(crate) mod credentials;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -19,7 +21,8 @@ use ottla_security::{problems, sasl};
 use ottla_settings::{BrokerSettings, Layers, LiveSettings, SecurityProtocol};
 use tokio::sync::{Semaphore, watch};
 
-use crate::{Environment, advertise};
+use crate::Environment;
+use crate::listeners::advertise;
 
 /// The time between two looks at the settings and files of TLS.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(2);

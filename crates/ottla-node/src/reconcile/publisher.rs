@@ -20,9 +20,9 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::logs::PlaceError;
-use crate::opening::{Opening, Removed, no_space};
 use crate::quorum::Quorum;
-use crate::role::{Roles, surroundings_differ};
+use crate::reconcile::replica_store::{Opening, Removed, no_space};
+use crate::reconcile::roles::{Roles, surroundings_differ};
 
 /// Interval between attempts to open or create a partition that failed before. Those that wait for room on a full disk are tried again as
 /// soon as there is some.

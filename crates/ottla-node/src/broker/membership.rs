@@ -12,9 +12,9 @@ use ottla_server::PublishedImage;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-use crate::join;
-use crate::publish::Publisher;
+use crate::broker::registration;
 use crate::quorum::Quorum;
+use crate::reconcile::publisher::Publisher;
 
 /// Time that a stop waits for other brokers to take over. Whatever supervises the node kills it some seconds later.
 const LEAVE_MAX: Duration = Duration::from_secs(5);
@@ -80,7 +80,7 @@ impl Member {
                             code = "broker-fenced",
                             "this broker was fenced after missing heartbeats; rejoining the cluster"
                         );
-                        match join::unfence(&quorum, &published, &publisher, registered).await {
+                        match registration::unfence(&quorum, &published, &publisher, registered).await {
                             Ok(()) => unfenced_at = timer::now(),
                             Err(error) => {
                                 tracing::warn!(

@@ -214,5 +214,4 @@ pub(crate) fn open_segments_max(open_files_max: u64) -> usize {
 }
 
 #[cfg(test)]
-#[path = "node_logs_test.rs"]
 mod tests;

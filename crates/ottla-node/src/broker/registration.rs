@@ -11,8 +11,8 @@ use ottla_net::timer;
 use ottla_replica::{Partition, Replicas};
 use ottla_server::PublishedImage;
 
-use crate::publish::Publisher;
 use crate::quorum::{LEVEL_OF_SEVERAL, Quorum};
+use crate::reconcile::publisher::Publisher;
 
 /// Time that a start may take from the node's registration until it is unfenced.
 const UNFENCE_MAX: Duration = Duration::from_secs(60);

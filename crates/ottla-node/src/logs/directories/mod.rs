@@ -252,5 +252,4 @@ fn check_metadata_log(
 }
 
 #[cfg(test)]
-#[path = "directories_test.rs"]
 mod tests;

@@ -7,6 +7,8 @@
 //!
 //! The steps before the quorum need no other node, so that nodes that start together find each other.
 
+mod start;
+
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -27,11 +29,11 @@ use tokio::runtime;
 use tokio::sync::watch;
 
 use crate::audit::AuditLog;
-use crate::directory_failures::Outage;
-use crate::housekeeping::Housekeeping;
-use crate::member::Member;
+use crate::background::housekeeping::Housekeeping;
+use crate::broker::membership::Member;
+use crate::lifecycle::start::start;
+use crate::logs::failures::Outage;
 use crate::quorum::Quorum;
-use crate::starting::start;
 
 /// Time that connections get to send their outstanding replies when the node stops.
 const DRAIN_MAX: Duration = Duration::from_secs(2);

@@ -89,5 +89,4 @@ fn fail(logs: &DirectoryLogs, partition: &Partition, error: &disk::Error) {
 }
 
 #[cfg(test)]
-#[path = "moves_test.rs"]
 mod tests;

@@ -13,7 +13,7 @@ use ottla_replica::{Partition, Replicas};
 use ottla_settings::BrokerSettings;
 use ottla_storage::{Checkpoint, Deletion, ReplaceError};
 
-use crate::cluster_clock::ClusterClock;
+use crate::background::cluster_clock::ClusterClock;
 use crate::logs::{DirectoryLogs, Removal};
 
 /// The housekeeping of one log directory.

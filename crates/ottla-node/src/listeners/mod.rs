@@ -1,5 +1,8 @@
 //! Binds sockets for `listeners` and the other settings that name addresses.
 
+pub(crate) mod advertise;
+pub(crate) mod data_threads;
+
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;

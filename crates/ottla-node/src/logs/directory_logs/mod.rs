@@ -486,5 +486,4 @@ impl DirectoryLogs {
 }
 
 #[cfg(test)]
-#[path = "directory_logs_test.rs"]
 mod tests;

@@ -12,9 +12,9 @@ use ottla_storage::DirectoryHealth;
 
 use super::readiness::Readiness;
 use super::role_changes::RoleChanges;
-use crate::cleaner::CleanerFigures;
+use crate::background::cleaner::CleanerFigures;
 use crate::logs::DirectoryLogs;
-use crate::room_watch::RoomWatch;
+use crate::logs::disk_space::RoomWatch;
 use crate::security::Security;
 
 /// The parts of a started node that the pages read. They belong to the node; the pages never change them.

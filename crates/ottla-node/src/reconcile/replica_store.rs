@@ -12,7 +12,7 @@ use ottla_storage::{Checkpoint, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
 use crate::logs::{DirectoryLogs, NodeLogs, PlaceError, RecoveredLog, Removal};
-use crate::partition_config::partition_config;
+use crate::reconcile::partition_config::partition_config;
 
 /// Opens, creates and deletes the replicas of this node.
 #[derive(Debug)]

@@ -16,7 +16,7 @@ use ottla_settings::LiveSettings;
 use ottla_storage::{Compaction, CompactionOptions, CompactionReport, CompactionStep};
 use parking_lot::Mutex;
 
-use crate::cluster_clock::ClusterClock;
+use crate::background::cluster_clock::ClusterClock;
 use crate::logs::{DirectoryLogs, NodeLogs};
 
 /// The shortest pause between two looks for work.

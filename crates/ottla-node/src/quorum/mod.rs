@@ -3,6 +3,9 @@
 //! A sole voter is the active controller itself. Several voters find each other by their settings, in whatever order they start, and
 //! requests travel to the one that is active.
 
+pub(crate) mod auto_upgrade;
+pub(crate) mod recover;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,11 +27,11 @@ use tokio::runtime;
 use tokio::sync::{oneshot, watch};
 
 use crate::Environment;
-use crate::advertise::{self, Advertised, OwnHost};
-use crate::listen::Bound;
+use crate::broker::membership::SILENCE_MIN;
+use crate::listeners::Bound;
+use crate::listeners::advertise::{self, Advertised, OwnHost};
 use crate::logs::LogDirectories;
-use crate::member::SILENCE_MIN;
-use crate::newcomers;
+use crate::quorum::auto_upgrade;
 
 /// Memory that messages of other nodes may hold, in bytes. The largest one takes 80 MiB.
 const MESSAGE_MEMORY: usize = 256 << 20;
@@ -124,7 +127,7 @@ impl Quorum {
             feed: None,
             is_sole_voter: settings.is_sole_voter() || has_founded_alone(),
         };
-        let is_expecting = newcomers::are_expected(&settings);
+        let is_expecting = auto_upgrade::are_expected(&settings);
         scope.spawn(quorum.clone().answer_others(listening, is_expecting, authorizer, sasl, scope.clone()));
         scope.spawn(quorum.clone().report_lost_quorum());
         scope.spawn(quorum.clone().register_controller(settings.clone(), addresses.clone(), start_counter));
@@ -187,8 +190,8 @@ impl Quorum {
         scope: TaskScope,
     ) {
         let Some(Peers { node, .. }) = &self.peers else { return };
-        if self.is_sole_voter && is_expecting && newcomers::may_upgrade(&self).await {
-            scope.spawn(newcomers::upgrade_for_first_broker(self.clone(), node.clone()));
+        if self.is_sole_voter && is_expecting && auto_upgrade::may_upgrade(&self).await {
+            scope.spawn(auto_upgrade::upgrade_for_first_broker(self.clone(), node.clone()));
         } else {
             self.may_have_others().await;
         }

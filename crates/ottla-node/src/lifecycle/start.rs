@@ -33,26 +33,26 @@ use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
 use crate::admin::{Admin, Directory, Observed, QuorumStatus, Readiness, RoleChanges};
-use crate::advertise;
 use crate::audit::AuditLog;
-use crate::cleaner::{Cleaner, CleanerFigures};
-use crate::cluster_clock::{ClockWatch, ClusterClock};
-use crate::credentials;
-use crate::directory_failures::{self, Outage};
-use crate::housekeeping::{Housekeeping, Intervals};
-use crate::isr::Proposer;
-use crate::join;
-use crate::listen::{self, Bound};
+use crate::background::cleaner::{Cleaner, CleanerFigures};
+use crate::background::cluster_clock::{ClockWatch, ClusterClock};
+use crate::background::housekeeping::{Housekeeping, Intervals};
+use crate::background::mover::Mover;
+use crate::broker::membership::Member;
+use crate::broker::registration;
+use crate::listeners::advertise;
+use crate::listeners::{self, Bound};
+use crate::logs::disk_space::RoomWatch;
+use crate::logs::failures::{self, Outage};
 use crate::logs::{self, DirectoryLogs, LogDirectories, NodeLogs};
-use crate::member::Member;
-use crate::mover::Mover;
-use crate::opening::Opening;
-use crate::publish::Publisher;
 use crate::quorum::{self, Meeting, Peers, Quorum};
-use crate::replica_watch::ReplicaWatch;
-use crate::role::{Following, Roles};
-use crate::room_watch::RoomWatch;
+use crate::reconcile::publisher::Publisher;
+use crate::reconcile::replica_store::Opening;
+use crate::reconcile::roles::{Following, Roles};
+use crate::replication::isr::Proposer;
+use crate::replication::replica_monitor::ReplicaWatch;
 use crate::security::Security;
+use crate::security::credentials;
 use crate::{Environment, Node};
 
 /// Starts a node whose tasks belong to `scope`.
@@ -80,7 +80,7 @@ pub(crate) async fn start(scope: &TaskScope, environment: Environment, loaded: C
     let replicas = Arc::new(Replicas::new());
     // This handler is registered before those of the logs, which can block on a partition that is stuck in the failed disk: the node must
     // hear of the failure all the same.
-    let failures = directory_failures::watch(&directories);
+    let failures = failures::watch(&directories);
     let incarnation = Incarnation(Uuid::random(&*environment.entropy));
     let starting = Starting {
         scope,
@@ -211,7 +211,7 @@ impl Starting<'_> {
     /// are served.
     async fn listen(&self) -> anyhow::Result<Vec<Bound>> {
         let Environment { transport, data, .. } = &self.environment;
-        listen::bind(&**transport, self.settings.client_listeners(), &self.security, &data[0]).await
+        listeners::bind(&**transport, self.settings.client_listeners(), &self.security, &data[0]).await
     }
 
     /// Starts this node's part in the quorum. Returns once the cluster has its id, for which several nodes have to find each other.
@@ -226,7 +226,7 @@ impl Starting<'_> {
         }
         directories.metadata().keep_id()?;
         let (transport, control) = (environment.transport.clone(), &environment.control);
-        let listening = listen::bind(&*transport, settings.controller_listeners(), &self.security, control).await;
+        let listening = listeners::bind(&*transport, settings.controller_listeners(), &self.security, control).await;
         let listening = match listening {
             Err(error) if settings.is_sole_voter() => {
                 tracing::warn!(
@@ -275,9 +275,9 @@ impl Starting<'_> {
             publisher.start(quorum.clone(), BrokerEpoch(0), regained, workers, &self.publishing, self.scope);
             return Ok(Joined { cluster_id, broker_epoch: None, published, unserved, member: None });
         }
-        let broker_epoch = join::register(quorum, self.registration(quorum, listening).await).await?;
+        let broker_epoch = registration::register(quorum, self.registration(quorum, listening).await).await?;
         let registered = (self.broker_id(), broker_epoch);
-        directory_failures::report(self.failures.clone(), quorum.submissions.clone(), registered, self.scope);
+        failures::report(self.failures.clone(), quorum.submissions.clone(), registered, self.scope);
 
         let publisher = Arc::new(self.publisher(quorum, logs, Some(broker_epoch)));
         let published = PublishedImage::new(publisher.published());
@@ -289,8 +289,8 @@ impl Starting<'_> {
         }
         // The publisher starts before the unfencing, which waits for the images that it applies.
         publisher.clone().start(quorum.clone(), broker_epoch, regained, workers.clone(), &self.publishing, self.scope);
-        join::unfence(quorum, &published, &publisher, registered).await?;
-        join::settle(&self.replicas, &published.get()).await;
+        registration::unfence(quorum, &published, &publisher, registered).await?;
+        registration::settle(&self.replicas, &published.get()).await;
         let hands_over = self.settings.replication.controlled_shutdown_enable;
         let member = heartbeats.map(|heartbeats| {
             let (quorum, published, publisher) = (quorum.clone(), published.clone(), publisher.clone());
@@ -491,7 +491,7 @@ impl Starting<'_> {
             audit_log.start_topic(&broker, &self.to_brokers, &self.replication);
         }
         let connections = self.scope.child("connections", data[0].clone());
-        let limits = listen::limits(&self.live_settings.get(), *open_files_max);
+        let limits = listeners::limits(&self.live_settings.get(), *open_files_max);
         let memory = RequestMemory::new(self.settings.network.queued_max_request_bytes.unwrap_or(usize::MAX));
         let dispatcher = Arc::new(Dispatcher::new(broker.clone()));
         let service: Arc<dyn Service> = match &quorum.peers {
@@ -500,7 +500,7 @@ impl Starting<'_> {
         };
         let service = self.security.sasl.guard(service, quorum.images());
         let acceptor = Acceptor::new(service, limits, memory.clone(), data.clone());
-        self.scope.spawn(listen::follow_limits(
+        self.scope.spawn(listeners::follow_limits(
             acceptor.clone(),
             self.live_settings.clone(),
             joined.published.clone(),

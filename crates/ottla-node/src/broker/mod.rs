@@ -1,0 +1,4 @@
+//! The broker role.
+
+pub(crate) mod membership;
+pub(crate) mod registration;

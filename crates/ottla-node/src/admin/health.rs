@@ -1,8 +1,12 @@
 //! [`Health`]: the state of a node as `/healthz` shows it, with the reason if the node does not serve.
 
+use std::sync::Arc;
+
 use serde::Serialize;
 
-use super::{Directory, Observed, QuorumStatus};
+use super::NodeView;
+use super::quorum_monitor::QuorumStatus;
+use crate::logs::DirectoryLogs;
 
 const STARTING: &str =
     "the node is starting: it is loading its logs or, in a cluster, waiting for a majority of the controllers";
@@ -30,14 +34,14 @@ pub(super) enum Health {
 
 impl Health {
     /// The state of a node; `None` stands for a node that is still starting.
-    pub(super) fn of(observed: Option<&Observed>) -> Health {
-        let Some(node) = observed else {
+    pub(super) fn of(view: Option<&NodeView>) -> Health {
+        let Some(node) = view else {
             return Health::Unhealthy { reason: STARTING.to_owned() };
         };
         match unhealthy_reason(node) {
             Some(reason) => Health::Unhealthy { reason },
             None => Health::Healthy {
-                node_id: node.broker_id.0,
+                node_id: node.context.node_id.0,
                 cluster_id: node.cluster_id.clone(),
                 problems: problems(node),
             },
@@ -49,16 +53,17 @@ impl Health {
     }
 }
 
-fn unhealthy_reason(node: &Observed) -> Option<String> {
-    if node.connections.is_stopping() {
+fn unhealthy_reason(node: &NodeView) -> Option<String> {
+    if node.listeners.connections.is_stopping() {
         return Some("the node is stopping".to_owned());
     }
-    let failures: Vec<_> = node.directories.iter().filter_map(|directory| directory.health.failure()).collect();
-    if let Some(failure) = failures.first().filter(|_| failures.len() == node.directories.len()) {
+    let failures: Vec<_> =
+        node.storage.logs.all().iter().filter_map(|logs| logs.directory().health().failure()).collect();
+    if let Some(failure) = failures.first().filter(|_| failures.len() == node.storage.logs.all().len()) {
         return Some(format!("no log directory is online: {failure}"));
     }
     let broker_epoch = node.broker_epoch?;
-    match node.published.get().brokers.get(node.broker_id) {
+    match node.image().brokers.get(node.context.node_id) {
         Some(broker) if broker.broker_epoch != broker_epoch => {
             Some("another process has registered as this node".to_owned())
         }
@@ -71,27 +76,27 @@ fn unhealthy_reason(node: &Observed) -> Option<String> {
 
 /// The problems of a node that serves. They do not make it unhealthy: a supervisor that restarts the node cures none of them, and would end
 /// the reads that go on.
-fn problems(node: &Observed) -> Vec<String> {
-    let of_directory = |directory: &Directory| {
-        let path = directory.path.display();
-        match (directory.health.failure(), directory.health.room().full) {
+fn problems(node: &NodeView) -> Vec<String> {
+    let of_directory = |logs: &Arc<DirectoryLogs>| {
+        let path = logs.directory().path().display();
+        match (logs.directory().health().failure(), logs.directory().health().room().full) {
             (Some(failure), _) => Some(format!("log directory {path} is offline: {failure}")),
             (None, Some(_)) => Some(format!("the disk of log directory {path} is full: writes are rejected")),
             (None, None) => None,
         }
     };
-    let mut problems: Vec<_> = node.directories.iter().filter_map(of_directory).collect();
-    let unserved = node.unserved.get().len();
+    let mut problems: Vec<_> = node.storage.logs.all().iter().filter_map(of_directory).collect();
+    let unserved = node.storage.unserved.get().len();
     if unserved > 0 {
         problems.push(format!("{unserved} partitions could not be opened and are not served"));
     }
-    problems.extend(quorum_problem(&(node.quorum_status)()));
+    problems.extend(quorum_problem(&node.quorum.status()));
     problems
 }
 
 /// The problem of a node that cannot reach the quorum. It goes on with the partitions that it leads.
 fn quorum_problem(status: &QuorumStatus) -> Option<String> {
-    let seconds = status.silent_for?.as_secs();
+    let seconds = status.unreachable_for?.as_secs();
     Some(format!(
         "the metadata quorum has been unreachable for {seconds} s: metadata changes and leader elections need a majority of the \
          controllers"
@@ -106,7 +111,7 @@ mod tests {
 
     #[test]
     fn a_node_without_its_quorum_says_so() {
-        let status = |silent_for| QuorumStatus { is_active: false, silent_for };
+        let status = |unreachable_for| QuorumStatus { is_active: false, unreachable_for };
         assert_eq!(quorum_problem(&status(None)), None);
         let problem = quorum_problem(&status(Some(Duration::from_millis(7900)))).expect("it is told");
         assert!(problem.starts_with("the metadata quorum has been unreachable for 7 s: "), "{problem}");

@@ -14,7 +14,7 @@ use ottla_net::transport::{Listener, Stream, accept};
 use ottla_net::{TaskScope, timer};
 use tokio::sync::Semaphore;
 
-use super::{Observed, pages};
+use super::{NodeView, pages};
 
 /// Largest number of connections at a time, over all listeners; further ones are closed at once.
 pub(super) const CONNECTIONS_MAX: usize = 16;
@@ -33,17 +33,17 @@ const HEAD_BYTES_MAX: usize = 16 * 1024;
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves the admin pages on `listeners`, in tasks of `scope`.
-pub(super) fn serve(listeners: Vec<Box<dyn Listener>>, observed: &Arc<OnceLock<Observed>>, scope: &TaskScope) {
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+pub(super) fn serve(listeners: Vec<Box<dyn Listener>>, view: &Arc<OnceLock<NodeView>>, scope: &TaskScope) {
+    let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     for listener in listeners {
-        scope.spawn(accept_all(listener, places.clone(), observed.clone(), scope.clone()));
+        scope.spawn(accept_all(listener, slots.clone(), view.clone(), scope.clone()));
     }
 }
 
 async fn accept_all(
     mut listener: Box<dyn Listener>,
-    places: Arc<Semaphore>,
-    observed: Arc<OnceLock<Observed>>,
+    slots: Arc<Semaphore>,
+    view: Arc<OnceLock<NodeView>>,
     scope: TaskScope,
 ) {
     loop {
@@ -56,11 +56,11 @@ async fn accept_all(
                 continue;
             }
         };
-        let Ok(place) = places.clone().try_acquire_owned() else { continue };
-        let observed = observed.clone();
+        let Ok(slot) = slots.clone().try_acquire_owned() else { continue };
+        let view = view.clone();
         scope.spawn(async move {
             let peer_address = stream.peer_address();
-            match timer::timeout(CONNECTION_TIME_MAX, serve_one(stream, &observed)).await {
+            match timer::timeout(CONNECTION_TIME_MAX, serve_one(stream, &view)).await {
                 Ok(Ok(())) => (),
                 Ok(Err(error)) => tracing::debug!(
                     %peer_address,
@@ -69,17 +69,17 @@ async fn accept_all(
                 ),
                 Err(_) => tracing::debug!(%peer_address, "request on the admin listener timed out"),
             }
-            drop(place);
+            drop(slot);
         });
     }
 }
 
-async fn serve_one(stream: Box<dyn Stream>, observed: &OnceLock<Observed>) -> Result<(), Error> {
+async fn serve_one(stream: Box<dyn Stream>, view: &OnceLock<NodeView>) -> Result<(), Error> {
     let respond = |request: Request<Incoming>| async move {
-        if let Some(node) = observed.get() {
-            node.room.measure().await;
+        if let Some(node) = view.get() {
+            node.storage.disk_space.measure().await;
         }
-        Ok::<_, Infallible>(pages::respond(observed.get(), request.method(), request.uri().path()))
+        Ok::<_, Infallible>(pages::respond(view.get(), request.method(), request.uri().path()))
     };
     let mut connection = http1::Builder::new();
     connection.keep_alive(false).half_close(true).max_buf_size(HEAD_BYTES_MAX);

@@ -12,6 +12,7 @@ mod http;
 mod metrics;
 mod node_view;
 mod pages;
+mod quorum_monitor;
 mod readiness;
 mod role_changes;
 #[cfg(test)]
@@ -25,48 +26,62 @@ use ottla_net::transport::{Listener, Transport};
 use ottla_settings::{DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT, HttpEndpoint};
 use tokio::runtime;
 
+use crate::Environment;
+use crate::lifecycle::NodeContext;
 use crate::listeners::{ListenError, bind_host};
 
-pub(crate) use node_view::{Directory, Observed, QuorumStatus};
+pub(crate) use node_view::NodeView;
+pub(crate) use quorum_monitor::QuorumMonitor;
 pub(crate) use readiness::Readiness;
 pub(crate) use role_changes::RoleChanges;
 
 /// The admin listener of one node. Its tasks end with the scope that it was started in.
-pub(crate) struct Admin {
-    observed: Arc<OnceLock<Observed>>,
+pub(crate) struct AdminEndpoint {
+    view: Arc<OnceLock<NodeView>>,
     /// The addresses that it listens on: none if `admin.listeners` is empty, or if the default port is taken.
     addresses: Vec<SocketAddr>,
     scope: TaskScope,
 }
 
-impl Admin {
+impl AdminEndpoint {
     /// Listens on `endpoints`, the value of `admin.listeners`, and responds that the node is starting. If the setting is absent, it listens
     /// on the default port if that is free. A taken default port is no error, so that two nodes can run on one machine.
     ///
     /// Errors: an endpoint of `admin.listeners` cannot be bound.
-    pub(crate) async fn start(
+    pub(crate) async fn start(context: &NodeContext) -> anyhow::Result<AdminEndpoint> {
+        let Environment { transport, control, .. } = &context.environment;
+        AdminEndpoint::listen(
+            &**transport,
+            context.settings.network.admin_listeners.as_deref(),
+            &context.scope,
+            control,
+        )
+        .await
+    }
+
+    async fn listen(
         transport: &dyn Transport,
         endpoints: Option<&[HttpEndpoint]>,
         scope: &TaskScope,
         control: &runtime::Handle,
-    ) -> anyhow::Result<Admin> {
+    ) -> anyhow::Result<AdminEndpoint> {
         let listeners = match endpoints {
             Some(endpoints) => bind_all(transport, endpoints, control).await?,
             None => bind_default(transport, control).await,
         };
         let addresses = listeners.iter().map(|listener| listener.local_address()).collect();
-        let observed = Arc::new(OnceLock::new());
-        http::serve(listeners, &observed, scope);
-        Ok(Admin { observed, addresses, scope: scope.clone() })
+        let view = Arc::new(OnceLock::new());
+        http::serve(listeners, &view, scope);
+        Ok(AdminEndpoint { view, addresses, scope: scope.clone() })
     }
 
     /// Shows the node on the pages from now on. Called once, when the node has started.
-    pub(crate) fn show(&self, observed: Observed) {
-        assert!(self.observed.set(observed).is_ok(), "a node starts once");
-        let shown = self.observed.clone();
+    pub(crate) fn show(&self, view: NodeView) {
+        assert!(self.view.set(view).is_ok(), "a node starts once");
+        let shown = self.view.clone();
         self.scope.spawn(async move {
             let node = shown.get().expect("it was set a moment ago");
-            let (published, node_id) = (&node.published, node.broker_id);
+            let (published, node_id) = (node.server.cluster.published(), node.context.node_id);
             tokio::join!(node.role_changes.follow(published, node_id), node.readiness.follow(published, node_id));
         });
     }
@@ -123,16 +138,16 @@ mod tests {
     use super::*;
 
     /// The admin listener of a node that is starting, on a free port.
-    async fn admin(scope: &TaskScope) -> Admin {
+    async fn admin(scope: &TaskScope) -> AdminEndpoint {
         let endpoint = HttpEndpoint { host: "127.0.0.1".to_owned(), port: 0 };
-        Admin::start(&TcpTransport, Some(&[endpoint]), scope, &Handle::current()).await.expect("a free port")
+        AdminEndpoint::listen(&TcpTransport, Some(&[endpoint]), scope, &Handle::current()).await.expect("a free port")
     }
 
     fn scope() -> TaskScope {
         TaskScope::new("test", Handle::current(), Arc::new(SeededEntropy::new(1)))
     }
 
-    async fn connect(admin: &Admin) -> Box<dyn Stream> {
+    async fn connect(admin: &AdminEndpoint) -> Box<dyn Stream> {
         TcpTransport.connect(&Endpoint::from(admin.addresses[0])).await.expect("it listens")
     }
 
@@ -186,7 +201,7 @@ mod tests {
     #[tokio::test]
     async fn two_nodes_may_start_on_one_machine() {
         let scope = scope();
-        let start = async || Admin::start(&TcpTransport, None, &scope, &Handle::current()).await;
+        let start = async || AdminEndpoint::listen(&TcpTransport, None, &scope, &Handle::current()).await;
         // The default port is taken by now, by the first listener or by another node on this machine.
         let _first = start().await.expect("nobody asked for the port");
         let second = start().await.expect("nobody asked for the port");

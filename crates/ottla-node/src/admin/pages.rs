@@ -6,15 +6,15 @@ use hyper::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use hyper::{Method, Response, StatusCode};
 
 use super::health::Health;
-use super::{Observed, metrics};
+use super::{NodeView, metrics};
 
 /// A complete response.
 pub(super) type Page = Response<Full<Bytes>>;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 
-/// The response to a request for `path`. `observed` is the node once it has started, else `None`.
-pub(super) fn respond(observed: Option<&Observed>, method: &Method, path: &str) -> Page {
+/// The response to a request for `path`. `view` is the node once it has started, else `None`.
+pub(super) fn respond(view: Option<&NodeView>, method: &Method, path: &str) -> Page {
     let page = match path {
         "/metrics" => metrics_page,
         "/healthz" => health_page,
@@ -22,29 +22,29 @@ pub(super) fn respond(observed: Option<&Observed>, method: &Method, path: &str) 
         _ => return page(StatusCode::NOT_FOUND, TEXT, "not found: the paths are /metrics, /healthz and /readyz\n"),
     };
     match *method {
-        Method::GET | Method::HEAD => page(observed),
+        Method::GET | Method::HEAD => page(view),
         _ => not_allowed(),
     }
 }
 
 /// Responds with the metrics, or with 503 while the node starts and has nothing to count.
-fn metrics_page(observed: Option<&Observed>) -> Page {
-    match observed {
+fn metrics_page(view: Option<&NodeView>) -> Page {
+    match view {
         Some(node) => page(StatusCode::OK, metrics::CONTENT_TYPE, metrics::render(node)),
         None => page(StatusCode::SERVICE_UNAVAILABLE, TEXT, "the node is starting\n"),
     }
 }
 
 /// Responds with 200 if the node can serve clients, else with 503.
-fn health_page(observed: Option<&Observed>) -> Page {
-    page_of(&Health::of(observed))
+fn health_page(view: Option<&NodeView>) -> Page {
+    page_of(&Health::of(view))
 }
 
 /// Responds as the health page does, but with 503 until the node has caught up.
-fn readiness_page(observed: Option<&Observed>) -> Page {
-    let health = Health::of(observed);
-    let serving = observed.filter(|_| health.is_healthy());
-    match serving.and_then(|node| node.readiness.obstacle(&node.published.get(), node.broker_id)) {
+fn readiness_page(view: Option<&NodeView>) -> Page {
+    let health = Health::of(view);
+    let serving = view.filter(|_| health.is_healthy());
+    match serving.and_then(|node| node.readiness.obstacle(&node.image(), node.context.node_id)) {
         Some(reason) => page_of(&Health::Unhealthy { reason }),
         None => page_of(&health),
     }

@@ -9,6 +9,8 @@ use ottla_base::{BrokerId, Incarnation};
 use ottla_metadata::{Image, Partition};
 use ottla_server::PublishedImage;
 
+use crate::quorum::Quorum;
+
 /// Remembers that the node has been ready.
 #[derive(Debug)]
 pub(crate) struct Readiness {
@@ -18,7 +20,12 @@ pub(crate) struct Readiness {
 }
 
 impl Readiness {
-    pub(crate) fn new(controller: Option<Incarnation>) -> Readiness {
+    /// The readiness of a node that has just joined `quorum`.
+    pub(crate) fn of(quorum: &Quorum) -> Readiness {
+        Readiness::new(quorum.is_one_of_several_controllers().then_some(quorum.incarnation))
+    }
+
+    fn new(controller: Option<Incarnation>) -> Readiness {
         Readiness { controller, was_ready: AtomicBool::new(false) }
     }
 

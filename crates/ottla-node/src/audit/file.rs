@@ -11,24 +11,24 @@ use ottla_storage::disk::{self, Disk, File, Open, ensure_dir};
 #[derive(Debug)]
 pub(super) struct AuditFile {
     disk: Arc<dyn Disk>,
-    folder: PathBuf,
+    directory: PathBuf,
     path: PathBuf,
     bytes_max: u64,
 }
 
 impl AuditFile {
-    pub(super) fn new(disk: Arc<dyn Disk>, folder: &Path, stream: Stream, retention_bytes: u64) -> AuditFile {
+    pub(super) fn new(disk: Arc<dyn Disk>, directory: &Path, stream: Stream, retention_bytes: u64) -> AuditFile {
         let name = match stream {
             Stream::Changes => "changes.jsonl",
             Stream::Refusals => "refusals.jsonl",
         };
-        AuditFile { disk, folder: folder.to_owned(), path: folder.join(name), bytes_max: retention_bytes / 2 }
+        AuditFile { disk, directory: directory.to_owned(), path: directory.join(name), bytes_max: retention_bytes / 2 }
     }
 
     /// Appends `lines` and syncs them. The file is opened each time, so that an operator can move it away.
     pub(super) fn append(&self, lines: &[String]) -> disk::Result<()> {
         let mut text: String = lines.iter().flat_map(|line| [line, "\n"]).collect();
-        ensure_dir(&*self.disk, &self.folder)?;
+        ensure_dir(&*self.disk, &self.directory)?;
         let mut file = self.disk.open(&self.path, Open::CreateIfMissing)?;
         if file.len()? + text.len() as u64 > self.bytes_max {
             self.disk.rename(&self.path, &self.path.with_extension("jsonl.1"))?;
@@ -36,7 +36,7 @@ impl AuditFile {
         }
         let end = file.len()?;
         if end == 0 {
-            self.disk.sync_dir(&self.folder)?;
+            self.disk.sync_dir(&self.directory)?;
         } else if byte_at(&*file, end - 1)? != b'\n' {
             // A crash has torn the last line.
             text.insert(0, '\n');
@@ -68,7 +68,7 @@ mod tests {
     }
 
     fn read(file: &AuditFile, name: &str) -> Vec<u8> {
-        disk::read_file(&*file.disk, &file.folder.join(name), 100).unwrap().unwrap()
+        disk::read_file(&*file.disk, &file.directory.join(name), 100).unwrap().unwrap()
     }
 
     #[test]
@@ -77,7 +77,7 @@ mod tests {
         (100..=200).for_each(|line| file.append(&[line.to_string()]).unwrap());
         assert_eq!(read(&file, "refusals.jsonl.1"), b"198\n199\n");
         assert_eq!(read(&file, "refusals.jsonl"), b"200\n");
-        assert_eq!(file.disk.list(&file.folder).unwrap().len(), 2);
+        assert_eq!(file.disk.list(&file.directory).unwrap().len(), 2);
     }
 
     #[test]

@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use ottla_base::{BrokerId, Lane, Workers};
-use ottla_net::transport::Transport;
+use ottla_base::{Lane, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_security::audit::{Audit, Stream};
 use ottla_server::{AuditTopic, Broker};
-use ottla_settings::BrokerSettings;
 
-use crate::Environment;
+use crate::lifecycle::{DRAIN_MAX, NodeContext};
+use crate::replication::ReplicationService;
 use file::AuditFile;
 
 const STREAMS: [Stream; 2] = [Stream::Changes, Stream::Refusals];
@@ -41,21 +40,19 @@ enum Sink {
 
 impl AuditLog {
     /// Starts the log that `settings` ask for, if any. Errors: its files cannot be opened.
-    pub(crate) fn start(
-        settings: &BrokerSettings,
-        environment: &Environment,
-        scope: &TaskScope,
-    ) -> anyhow::Result<Option<AuditLog>> {
-        let (node_id, settings) = (BrokerId(settings.node.node_id), &settings.authorization);
+    pub(crate) fn start(context: &NodeContext) -> anyhow::Result<Option<AuditLog>> {
+        let NodeContext { environment, scope, .. } = context;
+        let settings = &context.settings.authorization;
         if settings.audit_log_dir.is_none() && settings.audit_log_topic.is_none() {
             return Ok(None);
         }
-        let audit = Audit::new(node_id, environment.clock.clone());
+        let audit = Audit::new(context.node_id, environment.clock.clone());
         scope.spawn(audit.clone().sum_up_each_minute());
         let log = AuditLog { audit, writers: scope.child("audit", environment.data[0].clone()) };
-        if let Some(folder) = &settings.audit_log_dir {
+        if let Some(directory) = &settings.audit_log_dir {
             for stream in STREAMS {
-                let file = AuditFile::new(environment.disk.clone(), folder, stream, settings.audit_log_retention_bytes);
+                let file =
+                    AuditFile::new(environment.disk.clone(), directory, stream, settings.audit_log_retention_bytes);
                 file.append(&[]).context("open the audit log in audit.log.dir")?;
                 log.write(stream, Sink::File(Arc::new(file), environment.workers.clone()));
             }
@@ -64,7 +61,8 @@ impl AuditLog {
     }
 
     /// Starts to write to the topic, if there is one. The connections to other brokers belong to `scope`.
-    pub(crate) fn start_topic(&self, broker: &Arc<Broker>, transport: &Arc<dyn Transport>, scope: &TaskScope) {
+    pub(crate) fn start_topic(&self, broker: &Arc<Broker>, replication: &ReplicationService) {
+        let ReplicationService { transport, scope, .. } = replication;
         for stream in STREAMS {
             if let Some(topic) = AuditTopic::new(broker.clone(), stream, transport.clone(), scope.clone()) {
                 self.write(stream, Sink::Topic(topic));
@@ -73,9 +71,9 @@ impl AuditLog {
     }
 
     /// Writes what is left, for `time_max` at the most.
-    pub(crate) async fn stop(&self, time_max: Duration) {
+    pub(crate) async fn stop(&self) {
         self.audit.sum_up();
-        if self.writers.stop(time_max).await > 0 {
+        if self.writers.stop(DRAIN_MAX).await > 0 {
             tracing::warn!(
                 code = "audit-log-incomplete",
                 "timed out flushing the audit log; its last entries may be lost"
@@ -87,7 +85,7 @@ impl AuditLog {
         let (audit, scope) = (self.audit.clone(), self.writers.clone());
         self.writers.spawn(async move {
             // This creates a topic before a reader does, with other settings.
-            sink.insist(&[]).await;
+            sink.append_with_retries(&[]).await;
             loop {
                 tokio::select! {
                     biased;
@@ -107,11 +105,11 @@ impl Sink {
             bytes >= WRITE_BYTES
         };
         for lines in lines.split_inclusive(fills_write).collect::<Vec<_>>() {
-            self.insist(lines).await;
+            self.append_with_retries(lines).await;
         }
     }
 
-    async fn insist(&mut self, lines: &[String]) {
+    async fn append_with_retries(&mut self, lines: &[String]) {
         let mut failures = 0;
         while let Err(error) = self.append(lines).await {
             if failures == FAILURES_UNLOGGED {

@@ -1,4 +1,4 @@
-//! [`Cleaner`]: compacts the logs whose `cleanup.policy` asks for it.
+//! [`LogCleaner`]: compacts the logs whose `cleanup.policy` asks for it.
 //!
 //! Each log directory has a loop of its own, so that a disk that hangs holds up no other. The loops share the memory for keys and the rate.
 //! A compaction is many short jobs on the workers, between which other upkeep has its turn and the node can stop.
@@ -9,15 +9,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ottla_base::{Clock, Lane, PartitionIndex, TopicId, Workers};
-use ottla_net::{TaskScope, offload, timer};
+use ottla_net::{offload, timer};
 use ottla_replica::{Error, Partition, Replicas};
 use ottla_server::{PublishedImage, is_internal};
 use ottla_settings::LiveSettings;
 use ottla_storage::{Compaction, CompactionOptions, CompactionReport, CompactionStep};
 use parking_lot::Mutex;
 
-use crate::background::cluster_clock::ClusterClock;
-use crate::logs::{DirectoryLogs, NodeLogs};
+use super::ClusterClock;
+use crate::lifecycle::NodeContext;
+use crate::logs::{DirectoryLogs, NodeLogs, Storage};
 
 /// The shortest pause between two looks for work.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
@@ -36,20 +37,20 @@ const STEP_BYTES_MIN: usize = 16 << 10;
 const STEP_BYTES_MAX: usize = 8 << 20;
 
 /// The compaction of a node's logs.
-pub(crate) struct Cleaner {
-    pub(crate) settings: LiveSettings,
-    pub(crate) logs: Arc<NodeLogs>,
-    pub(crate) replicas: Arc<Replicas>,
-    pub(crate) published: PublishedImage,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) cluster_clock: Arc<ClusterClock>,
-    pub(crate) workers: Arc<dyn Workers>,
-    pub(crate) figures: Arc<CleanerFigures>,
+pub(crate) struct LogCleaner {
+    settings: LiveSettings,
+    logs: Arc<NodeLogs>,
+    replicas: Arc<Replicas>,
+    published: PublishedImage,
+    clock: Arc<dyn Clock>,
+    cluster_clock: Arc<ClusterClock>,
+    workers: Arc<dyn Workers>,
+    metrics: Arc<CleanerMetrics>,
 }
 
 /// The counts of the cleaner.
 #[derive(Debug, Default)]
-pub(crate) struct CleanerFigures {
+pub(crate) struct CleanerMetrics {
     /// The compactions that have ended.
     pub(crate) compactions: AtomicU64,
     /// The bytes by which they have made logs smaller.
@@ -60,20 +61,31 @@ pub(crate) struct CleanerFigures {
     running: AtomicU64,
 }
 
-impl Cleaner {
-    /// Starts the loops in `scope`.
-    pub(crate) fn start(self, scope: &TaskScope) {
-        let this = Arc::new(self);
+impl LogCleaner {
+    /// Starts a loop for each log directory, and returns their metrics.
+    pub(crate) fn start(context: &NodeContext, storage: &Storage, published: &PublishedImage) -> Arc<CleanerMetrics> {
+        let NodeContext { environment, scope, .. } = context;
+        let this = Arc::new(LogCleaner {
+            settings: context.live_settings.clone(),
+            logs: storage.logs.clone(),
+            replicas: storage.replicas.clone(),
+            published: published.clone(),
+            clock: environment.clock.clone(),
+            cluster_clock: context.cluster_clock.clone(),
+            workers: environment.workers.clone(),
+            metrics: Arc::default(),
+        });
         for logs in this.logs.all() {
             let (this, logs, stopping) = (this.clone(), logs.clone(), scope.stopping());
             scope.spawn(async move {
                 tokio::select! {
                     biased;
                     () = stopping => (),
-                    () = this.look_after(&logs) => (),
+                    () = this.clean_directory(&logs) => (),
                 }
             });
         }
+        this.metrics.clone()
     }
 
     /// False also while the clock may be wrong: tombstones and replaced records would go too early.
@@ -82,7 +94,7 @@ impl Cleaner {
         storage.log_cleaner_enable && storage.log_cleaner_threads > 0 && self.cluster_clock.is_own_trusted()
     }
 
-    async fn look_after(&self, logs: &DirectoryLogs) {
+    async fn clean_directory(&self, logs: &DirectoryLogs) {
         loop {
             sleep_from(timer::now(), || self.settings.get().storage.log_cleaner_backoff.max(BACKOFF_MIN)).await;
             if logs.directory().health().failure().is_some() {
@@ -91,7 +103,7 @@ impl Cleaner {
             let mut partitions = logs.partitions(&self.replicas);
             partitions
                 .retain(|partition| partition.config().log.compaction.is_some() && partition.log().size_in_bytes() > 0);
-            self.leave_out_uncleanable(&mut partitions);
+            self.skip_uncleanable(&mut partitions);
             if partitions.is_empty() || !self.is_on() {
                 continue;
             }
@@ -100,14 +112,14 @@ impl Cleaner {
             self.roll(partitions).await;
             for partition in round {
                 if let Some(partition) = partition.upgrade().filter(|_| self.is_on()) {
-                    self.note_outcome(&partition, self.compact(&partition).await);
+                    self.record_outcome(&partition, self.compact(&partition).await);
                 }
             }
         }
     }
 
-    fn leave_out_uncleanable(&self, partitions: &mut Vec<Arc<Partition>>) {
-        let (mut uncleanable, now) = (self.figures.uncleanable.lock(), timer::now());
+    fn skip_uncleanable(&self, partitions: &mut Vec<Arc<Partition>>) {
+        let (mut uncleanable, now) = (self.metrics.uncleanable.lock(), timer::now());
         // A partition that was not tried again is gone, or no longer compacted.
         uncleanable.retain(|_, retry_at| now < *retry_at + RETRY_AFTER);
         partitions.retain(|partition| uncleanable.get(&key_of(partition)).is_none_or(|retry_at| *retry_at <= now));
@@ -131,15 +143,15 @@ impl Cleaner {
         let (planner, options, began) = (partition.clone(), self.options(partition), timer::now());
         let planned = offload(&*self.workers, Lane::Background, move || planner.plan_compaction(options)).await?;
         let Some(compaction) = planned else { return Ok(()) };
-        self.figures.running.fetch_add(1, Ordering::Relaxed);
+        self.metrics.running.fetch_add(1, Ordering::Relaxed);
         let report = self.run(partition, compaction).await;
-        self.figures.running.fetch_sub(1, Ordering::Relaxed);
+        self.metrics.running.fetch_sub(1, Ordering::Relaxed);
         let CompactionReport { bytes_before, bytes_after, is_partial, .. } = report?;
         if bytes_before == 0 {
             return Ok(());
         }
-        self.figures.compactions.fetch_add(1, Ordering::Relaxed);
-        self.figures.freed_bytes.fetch_add(bytes_before.saturating_sub(bytes_after), Ordering::Relaxed);
+        self.metrics.compactions.fetch_add(1, Ordering::Relaxed);
+        self.metrics.freed_bytes.fetch_add(bytes_before.saturating_sub(bytes_after), Ordering::Relaxed);
         let (name, took_ms) = (partition.topic_partition(), (timer::now() - began).as_millis());
         if is_partial {
             tracing::info!(
@@ -195,13 +207,13 @@ impl Cleaner {
 
     /// The time that `bytes` take at one compaction's share of the rate. A rate that is not positive sets no limit.
     fn time_for(&self, bytes: u64) -> Duration {
-        let bytes_of_all = bytes * self.figures.running.load(Ordering::Relaxed);
+        let bytes_of_all = bytes * self.metrics.running.load(Ordering::Relaxed);
         let seconds = bytes_of_all as f64 / self.settings.get().storage.log_cleaner_io_max_bytes_per_second;
         Duration::try_from_secs_f64(seconds).unwrap_or_default()
     }
 
-    fn note_outcome(&self, partition: &Partition, outcome: Result<(), Error>) {
-        let mut uncleanable = self.figures.uncleanable.lock();
+    fn record_outcome(&self, partition: &Partition, outcome: Result<(), Error>) {
+        let mut uncleanable = self.metrics.uncleanable.lock();
         let has_failed_before = uncleanable.remove(&key_of(partition)).is_some();
         // The other errors say that the replica has no role here, which is no fault of its log.
         let Err(Error::Log(error)) = outcome else { return };

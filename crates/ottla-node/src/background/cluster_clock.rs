@@ -14,8 +14,10 @@ use ottla_net::{Client, ClientOptions, TaskScope, timer};
 use ottla_protocol::BrokerClock;
 use ottla_protocol::messages::{DescribeClusterRequest, StrBytes};
 use ottla_server::PublishedImage;
-use ottla_settings::BrokerSettings;
 use parking_lot::Mutex;
+
+use crate::lifecycle::NodeContext;
+use crate::replication::ReplicationService;
 
 /// The largest difference between two clocks that agree, in milliseconds.
 const DIFFERENCE_MAX_MS: u64 = 60_000;
@@ -52,7 +54,7 @@ struct Reading {
 }
 
 /// The task that asks other brokers for their time.
-pub(crate) struct ClockWatch {
+pub(crate) struct ClockMonitor {
     clock: Arc<ClusterClock>,
     broker_id: BrokerId,
     published: PublishedImage,
@@ -106,34 +108,25 @@ fn has_majority(time: Timestamp, times: &[Timestamp]) -> bool {
     2 * times.iter().filter(|other| other.0.abs_diff(time.0) <= DIFFERENCE_MAX_MS).count() > times.len()
 }
 
-impl ClockWatch {
-    /// A watch over `clock`, whose task belongs to `scope`. `transport` leads to the listener between brokers.
-    pub(crate) fn new(
-        clock: &Arc<ClusterClock>,
-        settings: &BrokerSettings,
-        published: &PublishedImage,
-        transport: &Arc<dyn Transport>,
-        scope: &TaskScope,
-    ) -> ClockWatch {
+impl ClockMonitor {
+    /// Compares the clocks from now on, and warns if they differ.
+    pub(crate) fn start(context: &NodeContext, replication: &ReplicationService, published: &PublishedImage) {
+        let settings = &context.settings;
         let listener = settings.inter_broker_listener().filter(|_| settings.node.process_roles.broker);
-        ClockWatch {
-            clock: clock.clone(),
-            broker_id: BrokerId(settings.node.node_id),
+        let monitor = ClockMonitor {
+            clock: context.cluster_clock.clone(),
+            broker_id: context.node_id,
             published: published.clone(),
             listener: listener.map(|own| own.listener.clone()),
-            transport: transport.clone(),
-            scope: scope.clone(),
-        }
-    }
-
-    /// Compares the clocks from now on, and tells the operator if they differ.
-    pub(crate) fn start(self) {
-        let (scope, stopping) = (self.scope.clone(), self.scope.stopping());
-        scope.spawn(async move {
+            transport: replication.transport.clone(),
+            scope: replication.scope.clone(),
+        };
+        let stopping = replication.scope.stopping();
+        replication.scope.spawn(async move {
             tokio::select! {
                 biased;
                 () = stopping => (),
-                () = self.run() => (),
+                () = monitor.run() => (),
             }
         });
     }
@@ -143,8 +136,8 @@ impl ClockWatch {
         loop {
             let others = self.others(&self.published.get());
             let readings: Vec<_> =
-                join_all(others.iter().map(|other| self.ask(other))).await.into_iter().flatten().collect();
-            let is_answered = !readings.is_empty();
+                join_all(others.iter().map(|other| self.read_clock(other))).await.into_iter().flatten().collect();
+            let has_responses = !readings.is_empty();
             self.clock.update(readings);
             let is_trusted = self.clock.is_own_trusted();
             if is_trusted && warned_at.take().is_some() {
@@ -154,7 +147,7 @@ impl ClockWatch {
                 self.warn();
             }
             if !others.is_empty() {
-                timer::sleep(if is_trusted && is_answered { INTERVAL } else { RETRY_INTERVAL }).await;
+                timer::sleep(if is_trusted && has_responses { INTERVAL } else { RETRY_INTERVAL }).await;
             } else if !self.published.changed().await {
                 return;
             }
@@ -179,7 +172,7 @@ impl ClockWatch {
         listeners.take(BROKERS_MAX).map(|listener| Endpoint::new(&listener.host, listener.port)).collect()
     }
 
-    async fn ask(&self, endpoint: &Endpoint) -> Option<Reading> {
+    async fn read_clock(&self, endpoint: &Endpoint) -> Option<Reading> {
         let client_id = StrBytes::from_string(format!("broker-{}-clock", self.broker_id));
         let options = ClientOptions { client_id, ..ClientOptions::default() };
         let client = Client::connect(&*self.transport, endpoint, options, TIMEOUT, &self.scope).await.ok()?;

@@ -11,19 +11,20 @@ use ottla_base::{Clock, Instant, Lane, Offset, PartitionIndex, Timestamp, TopicI
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, Replicas};
 use ottla_settings::BrokerSettings;
-use ottla_storage::{Checkpoint, Deletion, ReplaceError};
+use ottla_storage::{Checkpoint, Deletion, LogDirectory, ReplaceError};
 
-use crate::background::cluster_clock::ClusterClock;
-use crate::logs::{DirectoryLogs, Removal};
+use super::ClusterClock;
+use crate::lifecycle::NodeContext;
+use crate::logs::{DirectoryLogs, Removal, Storage};
 
 /// The housekeeping of one log directory.
 pub(crate) struct Housekeeping {
-    pub(crate) logs: Arc<DirectoryLogs>,
+    logs: Arc<DirectoryLogs>,
     /// The node's replicas, those in other directories included.
-    pub(crate) replicas: Arc<Replicas>,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) cluster_clock: Arc<ClusterClock>,
-    pub(crate) intervals: Intervals,
+    replicas: Arc<Replicas>,
+    clock: Arc<dyn Clock>,
+    cluster_clock: Arc<ClusterClock>,
+    intervals: Intervals,
 }
 
 /// Interval between syncs of records whose acks do not wait for a sync (`write.caching=true`). It bounds what a start after a crash has to
@@ -47,21 +48,21 @@ const LOG_START_PAUSE: Duration = Duration::from_millis(50);
 
 /// The intervals of the different kinds of work.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Intervals {
+struct Intervals {
     /// `log.flush.offset.checkpoint.interval.ms`: also the interval between the loop's ticks.
-    pub(crate) recovery_point_checkpoint: Duration,
+    recovery_point_checkpoint: Duration,
     /// `replica.high.watermark.checkpoint.interval.ms`.
-    pub(crate) high_watermark_checkpoint: Duration,
+    high_watermark_checkpoint: Duration,
     /// `log.retention.check.interval.ms`.
-    pub(crate) retention_check: Duration,
+    retention_check: Duration,
     /// Interval between checks for a running sync while there is none. About `log.dir.failure.timeout.ms` if that is short, so that an
     /// overdue sync is soon noticed.
-    pub(crate) sync_check_at_rest: Duration,
+    sync_check_at_rest: Duration,
 }
 
 impl Intervals {
     /// Takes the intervals from the settings.
-    pub(crate) fn of(settings: &BrokerSettings) -> Intervals {
+    fn of(settings: &BrokerSettings) -> Intervals {
         Intervals {
             recovery_point_checkpoint: settings.storage.log_flush_offset_checkpoint_interval,
             high_watermark_checkpoint: settings.replication.replica_high_watermark_checkpoint_interval,
@@ -75,7 +76,7 @@ impl Intervals {
 }
 
 /// State that the loop keeps from one tick to the next.
-struct Round {
+struct Schedule {
     housekeeping: Arc<Housekeeping>,
     high_watermarks_at: Instant,
     retained_at: Instant,
@@ -89,16 +90,35 @@ struct Round {
 type Progress = (TopicId, PartitionIndex, u64, [Offset; 3]);
 
 impl Housekeeping {
-    /// Starts the loop in `scope`.
-    pub(crate) fn start(self, workers: Arc<dyn Workers>, scope: &TaskScope) -> Arc<Housekeeping> {
+    /// Starts a loop for each log directory.
+    pub(crate) fn start(context: &NodeContext, storage: &Storage) -> Vec<Arc<Housekeeping>> {
+        let start = |logs: &Arc<DirectoryLogs>| {
+            let housekeeping = Housekeeping {
+                logs: logs.clone(),
+                replicas: storage.replicas.clone(),
+                clock: context.environment.clock.clone(),
+                cluster_clock: context.cluster_clock.clone(),
+                intervals: Intervals::of(&context.settings),
+            };
+            housekeeping.spawn(context.environment.workers.clone(), &context.scope)
+        };
+        storage.logs.all().iter().map(start).collect()
+    }
+
+    /// The log directory.
+    pub(crate) fn directory(&self) -> &Arc<LogDirectory> {
+        self.logs.directory()
+    }
+
+    fn spawn(self, workers: Arc<dyn Workers>, scope: &TaskScope) -> Arc<Housekeeping> {
         let this = Arc::new(self);
         let housekeeping = this.clone();
-        scope.spawn(this.clone().watch_over_syncs(workers.clone()));
+        scope.spawn(this.clone().monitor_syncs(workers.clone()));
         let stopping = scope.stopping();
         let work = async move {
             let now = housekeeping.clock.now();
             let Intervals { recovery_point_checkpoint, high_watermark_checkpoint, .. } = housekeeping.intervals;
-            let mut round = Round {
+            let mut schedule = Schedule {
                 high_watermarks_at: now + high_watermark_checkpoint,
                 retained_at: now,
                 flush_at: now + FLUSH_INTERVAL,
@@ -106,14 +126,14 @@ impl Housekeeping {
                 housekeeping,
             };
             loop {
-                round.housekeeping.save_log_starts_for(recovery_point_checkpoint, &*workers).await;
-                if round.housekeeping.is_offline() {
+                schedule.housekeeping.save_log_starts_for(recovery_point_checkpoint, &*workers).await;
+                if schedule.housekeeping.is_offline() {
                     return;
                 }
-                if round.has_nothing_to_do() {
+                if schedule.has_nothing_to_do() {
                     continue;
                 }
-                round = offload(&*workers, Lane::Background, move || round.run()).await;
+                schedule = offload(&*workers, Lane::Background, move || schedule.run()).await;
             }
         };
         scope.spawn(async move {
@@ -146,7 +166,7 @@ impl Housekeeping {
 
     /// Takes the directory offline when a sync is overdue. The check is a job on the workers, because it waits for the locks of partitions,
     /// and an append that hangs in the disk holds one. If the disk blocks all threads of the lane, the lane gets another one.
-    async fn watch_over_syncs(self: Arc<Self>, workers: Arc<dyn Workers>) {
+    async fn monitor_syncs(self: Arc<Self>, workers: Arc<dyn Workers>) {
         loop {
             let is_at_rest = self.logs.flusher().is_idle();
             sleep_past_pauses(if is_at_rest { self.intervals.sync_check_at_rest } else { SYNC_CHECK_INTERVAL }).await;
@@ -291,7 +311,7 @@ impl Housekeeping {
     }
 }
 
-impl Round {
+impl Schedule {
     /// The time at which retention is applied next.
     fn retention_at(&self) -> Instant {
         let Housekeeping { logs, intervals, .. } = &*self.housekeeping;
@@ -308,7 +328,7 @@ impl Round {
     }
 
     /// Runs one tick. Blocks.
-    fn run(mut self) -> Round {
+    fn run(mut self) -> Schedule {
         let now = self.housekeeping.clock.now();
         let progress = self.housekeeping.progress();
         self.housekeeping.logs.removals().run_due(self.housekeeping.logs.directory(), now);

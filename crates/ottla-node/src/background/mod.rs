@@ -1,6 +1,16 @@
-//! Background work on logs.
+//! The units that work on the logs in the background. They end with the node's task scope.
+//!
+//! - `housekeeping.rs`: [`Housekeeping`]: checkpoints, retention, and the check for overdue syncs.
+//! - `cleaner.rs`: [`LogCleaner`], which compacts logs.
+//! - `mover.rs`: [`ReplicaMover`], which moves replicas between log directories.
+//! - `cluster_clock.rs`: [`ClockMonitor`], which compares the clock of retention and compaction with those of other brokers.
 
-pub(crate) mod cleaner;
-pub(crate) mod cluster_clock;
-pub(crate) mod housekeeping;
-pub(crate) mod mover;
+mod cleaner;
+mod cluster_clock;
+mod housekeeping;
+mod mover;
+
+pub(crate) use cleaner::{CleanerMetrics, LogCleaner};
+pub(crate) use cluster_clock::{ClockMonitor, ClusterClock};
+pub(crate) use housekeeping::Housekeeping;
+pub(crate) use mover::ReplicaMover;

@@ -1,4 +1,4 @@
-//! [`Mover`]: copies replicas to other log directories of this node, one after the other, so that each frees its old room soon.
+//! [`ReplicaMover`]: copies replicas to other log directories of this node, one after the other, so that each frees its old room soon.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,40 +6,50 @@ use std::time::Duration;
 use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId, Lane, Workers};
 use ottla_controller::Answer;
 use ottla_metadata::AssignDirectories;
-use ottla_net::{TaskScope, offload, timer};
-use ottla_replica::{CopyStep, Error, Partition, Replicas};
+use ottla_net::{offload, timer};
+use ottla_replica::{CopyStep, Error, Partition};
 use ottla_server::MoveQueue;
 use ottla_settings::LiveSettings;
 
-use crate::logs::NodeLogs;
+use crate::lifecycle::NodeContext;
+use crate::logs::{NodeLogs, Storage};
 use crate::quorum::Quorum;
 
 /// A throttled step copies the bytes of this time, and a changed throttle is noticed after it.
 const TICK: Duration = Duration::from_millis(100);
 
 /// The mover of one registration of this broker.
-pub(crate) struct Mover {
-    pub(crate) broker_id: BrokerId,
-    pub(crate) broker_epoch: BrokerEpoch,
-    pub(crate) queue: Arc<MoveQueue>,
-    pub(crate) logs: Arc<NodeLogs>,
-    pub(crate) settings: LiveSettings,
-    pub(crate) quorum: Quorum,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) workers: Arc<dyn Workers>,
+pub(crate) struct ReplicaMover {
+    broker_id: BrokerId,
+    broker_epoch: BrokerEpoch,
+    queue: Arc<MoveQueue>,
+    logs: Arc<NodeLogs>,
+    settings: LiveSettings,
+    quorum: Quorum,
+    clock: Arc<dyn Clock>,
+    workers: Arc<dyn Workers>,
 }
 
-impl Mover {
+impl ReplicaMover {
     /// Takes up the moves of the last run, and works off the queue in a task of `scope`.
-    pub(crate) async fn start(self, replicas: Arc<Replicas>, scope: &TaskScope) {
-        let mover = Arc::new(self);
-        let this = mover.clone();
+    pub(crate) async fn start(context: &NodeContext, quorum: &Quorum, storage: &Storage, broker_epoch: BrokerEpoch) {
+        let mover = Arc::new(ReplicaMover {
+            broker_id: context.node_id,
+            broker_epoch,
+            queue: storage.moves.clone(),
+            logs: storage.logs.clone(),
+            settings: context.live_settings.clone(),
+            quorum: quorum.clone(),
+            clock: context.environment.clock.clone(),
+            workers: context.environment.workers.clone(),
+        });
+        let (this, replicas) = (mover.clone(), storage.replicas.clone());
         let resume = move || {
             this.logs.resume_moves(&replicas, &this.quorum.image(), &*this.clock);
             replicas.all().into_iter().for_each(|partition| this.queue.push(partition));
         };
         offload(&*mover.workers, Lane::Background, resume).await;
-        scope.spawn(async move {
+        context.scope.spawn(async move {
             loop {
                 let partition = mover.queue.pop().await;
                 mover.work_on(&partition).await;
@@ -62,7 +72,7 @@ impl Mover {
                 return;
             };
             if let Some(directory) = arrived_in {
-                self.tell_controller(partition, directory).await;
+                self.report_directory(partition, directory).await;
             }
             self.throttle(bytes, began_at).await;
         }
@@ -92,7 +102,7 @@ impl Mover {
         }
     }
 
-    async fn tell_controller(&self, partition: &Partition, directory: DirectoryId) {
+    async fn report_directory(&self, partition: &Partition, directory: DirectoryId) {
         let name = partition.topic_partition();
         let replicas = vec![(partition.topic_id(), name.partition, directory)];
         let request = AssignDirectories { broker_id: self.broker_id, broker_epoch: self.broker_epoch, replicas };

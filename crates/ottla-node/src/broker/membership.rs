@@ -1,29 +1,31 @@
-//! [`Member`]: this broker as one of several: it gives signs of life, comes back when it was fenced, and takes its leave before it stops.
+//! [`Membership`]: this broker as one of several: it gives signs of life, comes back when it was fenced, and takes its leave before it
+//! stops.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock};
 use ottla_controller::RegistrationState;
-use ottla_net::{TaskScope, timer};
+use ottla_net::timer;
 use ottla_peer::Heartbeats;
 use ottla_replica::Replicas;
 use ottla_server::PublishedImage;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-use crate::broker::registration;
+use super::registration;
+use crate::lifecycle::NodeContext;
 use crate::quorum::Quorum;
-use crate::reconcile::publisher::Publisher;
+use crate::reconcile::MetadataPublisher;
 
 /// Time that a stop waits for other brokers to take over. Whatever supervises the node kills it some seconds later.
-const LEAVE_MAX: Duration = Duration::from_secs(5);
+const CONTROLLED_SHUTDOWN_MAX: Duration = Duration::from_secs(5);
 
 /// Time without an answer after which a stop waits for no other broker. It is longer than it takes to elect a controller.
-const ANSWER_MAX: Duration = Duration::from_millis(1500);
+const RESPONSE_MAX: Duration = Duration::from_millis(1500);
 
 /// Time without an answer of an active controller after which the operator should know.
-pub(crate) const SILENCE_MIN: Duration = Duration::from_secs(3);
+pub(crate) const UNREACHABLE_MIN: Duration = Duration::from_secs(3);
 
 /// Pause after an attempt to be unfenced that was refused.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -36,35 +38,35 @@ const UNREGISTERED: &str = "this broker is no longer registered, after `ottla qu
 
 /// The membership of this run of the broker.
 #[derive(Debug)]
-pub(crate) struct Member {
+pub(crate) struct Membership {
     broker_id: BrokerId,
     published: PublishedImage,
     heartbeats: Heartbeats,
     /// `controlled.shutdown.enable`.
-    hands_over: bool,
+    is_shutdown_controlled: bool,
     /// The reason for the operator, once this run is no part of the cluster any more.
     exclusion: watch::Receiver<Option<&'static str>>,
     /// The task that brings the broker back.
-    returning: AbortHandle,
+    rejoin_task: AbortHandle,
 }
 
-impl Member {
-    /// Looks after the membership from now on. `heartbeats` are those of the registration `registered`, which is unfenced.
-    pub(crate) fn new(
+impl Membership {
+    /// Maintains the membership from now on. `heartbeats` are those of the registration with `broker_epoch`, which is unfenced.
+    pub(super) fn start(
+        context: &NodeContext,
+        quorum: &Quorum,
+        publisher: &Arc<MetadataPublisher>,
         heartbeats: Heartbeats,
-        hands_over: bool,
-        quorum: Quorum,
-        published: PublishedImage,
-        publisher: Arc<Publisher>,
-        registered: (BrokerId, BrokerEpoch),
-        scope: &TaskScope,
-    ) -> Member {
-        let (mut answers, images) = (heartbeats.answers(), published.clone());
+        broker_epoch: BrokerEpoch,
+    ) -> Membership {
+        let (quorum, publisher, registered) = (quorum.clone(), publisher.clone(), (context.node_id, broker_epoch));
+        let published = PublishedImage::new(publisher.published());
+        let (mut responses, images) = (heartbeats.answers(), published.clone());
         let (excluded, exclusion) = watch::channel(None);
-        let returning = scope.spawn(async move {
+        let rejoin_task = context.scope.spawn(async move {
             let mut unfenced_at = timer::now();
-            while answers.changed().await.is_ok() {
-                let last = *answers.borrow_and_update();
+            while responses.changed().await.is_ok() {
+                let last = *responses.borrow_and_update();
                 match last.filter(|last| last.sent_at >= unfenced_at).map(|last| last.answer.standing) {
                     None | Some(RegistrationState::Active) => {}
                     Some(RegistrationState::Superseded) => {
@@ -95,42 +97,43 @@ impl Member {
                 }
             }
         });
-        Member {
-            broker_id: registered.0,
+        Membership {
+            broker_id: context.node_id,
             published: images,
             heartbeats,
-            hands_over,
+            is_shutdown_controlled: context.settings.replication.controlled_shutdown_enable,
             exclusion,
-            returning: returning.abort_handle(),
+            rejoin_task: rejoin_task.abort_handle(),
         }
     }
 
     /// Returns a function that tells for how long no active controller has answered, once that is longer than it takes to elect one.
-    pub(crate) fn silence(&self) -> impl Fn() -> Option<Duration> + Send + Sync + use<> {
-        let (answers, begin) = (self.heartbeats.answers(), timer::now());
+    pub(crate) fn unreachable_for(&self) -> impl Fn() -> Option<Duration> + Send + Sync + use<> {
+        let (responses, begin) = (self.heartbeats.answers(), timer::now());
         move || {
-            let heard_at = answers.borrow().as_ref().map_or(begin, |last| last.sent_at);
-            Some(heard_at.elapsed()).filter(|silence| *silence >= SILENCE_MIN)
+            let last_contact = responses.borrow().as_ref().map_or(begin, |last| last.sent_at);
+            Some(last_contact.elapsed()).filter(|elapsed| *elapsed >= UNREACHABLE_MIN)
         }
     }
 
     /// Returns a function that tells if nobody but clients reaches this node: no controller has answered and no other broker has fetched
     /// for a while. Others then lead its partitions by now.
-    pub(crate) fn cut_off(
+    pub(crate) fn isolation_check(
         &self,
         replicas: Arc<Replicas>,
         clock: Arc<dyn Clock>,
     ) -> impl Fn() -> bool + Send + Sync + use<> {
-        let silence = self.silence();
+        let unreachable_for = self.unreachable_for();
         move || {
-            let is_fetched = || replicas.last_follower_fetch().is_some_and(|at| clock.now().since(at) < SILENCE_MIN);
-            silence().is_some() && !is_fetched()
+            let is_fetched =
+                || replicas.last_follower_fetch().is_some_and(|at| clock.now().since(at) < UNREACHABLE_MIN);
+            unreachable_for().is_some() && !is_fetched()
         }
     }
 
     /// Resolves when this run is no part of the cluster any more, with the reason. A run has one broker epoch, so only a new start can
     /// register again.
-    pub(crate) async fn excluded(&self) -> &'static str {
+    pub(super) async fn excluded(&self) -> &'static str {
         let reason = self.exclusion.clone().wait_for(Option::is_some).await.ok().and_then(|reason| *reason);
         match reason {
             Some(reason) => reason,
@@ -139,25 +142,25 @@ impl Member {
     }
 
     /// Has other brokers take over, so that clients find them before this one closes their connections.
-    pub(crate) async fn leave(&self) {
-        self.returning.abort();
+    pub(super) async fn shut_down(&self) {
+        self.rejoin_task.abort();
         let has_others = self.published.get().brokers.unfenced().any(|broker| broker.broker_id != self.broker_id);
-        if !self.hands_over || !has_others {
+        if !self.is_shutdown_controlled || !has_others {
             return;
         }
-        let is_left = tokio::select! {
+        let is_handed_over = tokio::select! {
             biased;
-            left = timer::timeout(LEAVE_MAX, self.heartbeats.prepare_stop()) => left.is_ok(),
-            () = self.answers_end() => false,
+            left = timer::timeout(CONTROLLED_SHUTDOWN_MAX, self.heartbeats.prepare_stop()) => left.is_ok(),
+            () = self.responses_end() => false,
         };
-        if !is_left {
+        if !is_handed_over {
             tracing::info!("controlled shutdown did not complete; some partitions may briefly have no leader");
         }
     }
 
     /// Resolves when the controllers do not answer any more, as when all nodes stop together.
-    async fn answers_end(&self) {
-        let mut answers = self.heartbeats.answers();
-        while timer::timeout(ANSWER_MAX, answers.changed()).await.is_ok_and(|changed| changed.is_ok()) {}
+    async fn responses_end(&self) {
+        let mut responses = self.heartbeats.answers();
+        while timer::timeout(RESPONSE_MAX, responses.changed()).await.is_ok_and(|changed| changed.is_ok()) {}
     }
 }

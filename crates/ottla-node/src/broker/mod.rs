@@ -1,4 +1,87 @@
-//! The broker role.
+//! [`BrokerRole`]: the unit that makes a node a broker of its cluster.
+//!
+//! - `registration.rs`: registers the broker, and has it unfenced.
+//! - `membership.rs`: keeps it in the cluster from then on, and performs the controlled shutdown.
 
-pub(crate) mod membership;
-pub(crate) mod registration;
+mod membership;
+mod registration;
+
+use std::sync::Arc;
+
+use anyhow::anyhow;
+use ottla_base::BrokerEpoch;
+use ottla_server::Coordinators;
+
+use crate::background::ReplicaMover;
+use crate::lifecycle::NodeContext;
+use crate::listeners::BoundSocket;
+use crate::logs::Storage;
+use crate::quorum::Quorum;
+use crate::reconcile::{MetadataPublisher, Reconciler};
+use crate::replication::{ReplicaMonitor, ReplicationService};
+
+pub(crate) use membership::{Membership, UNREACHABLE_MIN};
+
+/// A registered and unfenced broker.
+pub(crate) struct BrokerRole {
+    epoch: BrokerEpoch,
+    /// `None` on a node that no other node can reach.
+    membership: Option<Membership>,
+}
+
+impl BrokerRole {
+    /// Registers the broker and starts the reconciler, which unfencing depends on. Returns when the broker leads every partition that the
+    /// metadata gives it, and consumers can read their records.
+    pub(crate) async fn start(
+        context: &NodeContext,
+        quorum: &Quorum,
+        storage: &Storage,
+        replication: &ReplicationService,
+        coordinators: &Arc<Coordinators>,
+        sockets: &[BoundSocket],
+    ) -> anyhow::Result<(BrokerRole, Reconciler)> {
+        let request = registration::request(context, quorum, &storage.directories, sockets).await;
+        let epoch = registration::register(quorum, request).await?;
+        storage.report_failures(context, quorum, epoch);
+
+        let fetchers = replication.start_fetchers(context, quorum, storage, epoch);
+        let publisher = MetadataPublisher::new(context, quorum, storage, coordinators, fetchers);
+        let heartbeats = quorum.start_heartbeats(context, epoch, publisher.published());
+        let reconciler = Reconciler::start(context, quorum, storage, publisher.clone(), epoch);
+        let published = &reconciler.published;
+        registration::unfence(quorum, published, &publisher, (context.node_id, epoch)).await?;
+        registration::wait_for_high_watermarks(&storage.replicas, &published.get()).await;
+
+        let membership = heartbeats.map(|heartbeats| Membership::start(context, quorum, &publisher, heartbeats, epoch));
+        ReplicaMonitor::start(context, quorum, storage, publisher, epoch);
+        // Every log that the metadata knows has been claimed by now.
+        storage.set_strays_aside(context).await;
+        ReplicaMover::start(context, quorum, storage, epoch).await;
+        Ok((BrokerRole { epoch, membership }, reconciler))
+    }
+
+    /// The epoch of the registration.
+    pub(crate) fn epoch(&self) -> BrokerEpoch {
+        self.epoch
+    }
+
+    /// The broker's membership, unless no other node can reach it.
+    pub(crate) fn membership(&self) -> Option<&Membership> {
+        self.membership.as_ref()
+    }
+
+    /// Resolves with the cause when the cluster no longer accepts this registration.
+    pub(crate) async fn failed(&self) -> anyhow::Error {
+        match &self.membership {
+            Some(membership) => anyhow!(membership.excluded().await),
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Hands leadership over to other brokers.
+    pub(crate) async fn stop(&self) {
+        if let Some(membership) = &self.membership {
+            membership.shut_down().await;
+        }
+    }
+}

@@ -6,42 +6,65 @@ use std::time::Duration;
 use anyhow::Context;
 use futures_util::future::join_all;
 use ottla_base::{BrokerEpoch, BrokerId, Offset};
-use ottla_metadata::{AssignDirectories, Error, FenceBroker, Image, RegisterBroker, UnfenceBroker};
+use ottla_metadata::{AssignDirectories, Error, FenceBroker, Image, RegisterBroker, UnfenceBroker, supported_features};
 use ottla_net::timer;
 use ottla_replica::{Partition, Replicas};
 use ottla_server::PublishedImage;
 
-use crate::quorum::{LEVEL_OF_SEVERAL, Quorum};
-use crate::reconcile::publisher::Publisher;
+use crate::lifecycle::NodeContext;
+use crate::listeners::{BoundSocket, advertise};
+use crate::logs::LogDirectories;
+use crate::quorum::{MULTI_NODE_LEVEL, Quorum};
+use crate::reconcile::MetadataPublisher;
 
 /// Time that a start may take from the node's registration until it is unfenced.
 const UNFENCE_MAX: Duration = Duration::from_secs(60);
 
 /// Time that a start waits for the end of the session of the node's last run. If that run goes on, another node has the same id.
-const PREDECESSOR_MAX: Duration = Duration::from_secs(15);
+const PREVIOUS_SESSION_MAX: Duration = Duration::from_secs(15);
 
 /// Time between two attempts to register.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time after which the log says that the node waits for the active controller, and the time between two such lines.
-const PATIENCE: Duration = Duration::from_secs(4);
+const FIRST_REMINDER: Duration = Duration::from_secs(4);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Time that a start waits for records left behind by an unclean stop to become durable.
-const SETTLE_MAX: Duration = Duration::from_secs(5);
+const HIGH_WATERMARK_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// The registration of this process, whose client listeners are bound to `sockets`.
+pub(super) async fn request(
+    context: &NodeContext,
+    quorum: &Quorum,
+    directories: &LogDirectories,
+    sockets: &[BoundSocket],
+) -> RegisterBroker {
+    RegisterBroker {
+        broker_id: context.node_id,
+        incarnation: quorum.incarnation,
+        start_counter: directories.start_counter(),
+        clean_shutdown: directories.was_clean(),
+        directories: directories.online(),
+        listeners: quorum.advertised(&context.settings).addresses(&advertise::names(sockets)).await,
+        rack: context.settings.node.broker_rack.clone(),
+        features: supported_features(),
+        is_dialable: false,
+    }
+}
 
 /// Registers the broker, which is fenced until [`unfence`]. In a cluster, this waits for the session of the broker's last run to end if the
 /// controller does not recognise this run as its successor, as after the loss of a disk.
-pub(crate) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow::Result<BrokerEpoch> {
+pub(super) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow::Result<BrokerEpoch> {
     if quorum.is_sole_voter() {
-        fence_predecessor(quorum, &request).await?;
+        fence_previous_registration(quorum, &request).await?;
     }
-    let mut refused_at = None;
+    let mut rejected_at = None;
     loop {
         match with_reminders(quorum.submit(request.clone()), "to register this broker").await?.response {
             Ok(registered) => return Ok(registered.broker_epoch),
             Err(error @ Error::DuplicateBroker { .. })
-                if refused_at.get_or_insert_with(timer::now).elapsed() < PREDECESSOR_MAX =>
+                if rejected_at.get_or_insert_with(timer::now).elapsed() < PREVIOUS_SESSION_MAX =>
             {
                 tracing::info!(%error, "waiting for the previous broker registration to expire");
                 timer::sleep(RETRY_INTERVAL).await;
@@ -49,7 +72,7 @@ pub(crate) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow
             Err(error @ Error::LevelTooLow { .. }) => {
                 tracing::info!(%error, "waiting for the cluster to be upgraded");
                 let mut images = quorum.images();
-                images.wait_for(|image| image.metadata_level() >= LEVEL_OF_SEVERAL).await?;
+                images.wait_for(|image| image.metadata_level() >= MULTI_NODE_LEVEL).await?;
             }
             Err(error) => return Err(error.into()),
         }
@@ -59,22 +82,22 @@ pub(crate) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow
 /// Awaits a step that needs the active controller, and says so in the log while it takes long.
 async fn with_reminders<T>(step: impl Future<Output = T>, purpose: &str) -> T {
     let mut step = std::pin::pin!(step);
-    let mut patience = PATIENCE;
+    let mut delay = FIRST_REMINDER;
     loop {
-        match timer::timeout(patience, step.as_mut()).await {
+        match timer::timeout(delay, step.as_mut()).await {
             Ok(outcome) => return outcome,
             Err(_) => tracing::info!(
                 "waiting for the active controller {purpose}: a majority of the voters must be running (see `ottla quorum describe` on \
                  another node)"
             ),
         }
-        patience = REMINDER_INTERVAL;
+        delay = REMINDER_INTERVAL;
     }
 }
 
 /// Fences the node's previous registration if this run shares no log directory with it, as after the loss of a disk: the controller would
 /// not recognise this run as its successor. It is the successor, because the quorum is this node alone and this process has its lock.
-async fn fence_predecessor(quorum: &Quorum, request: &RegisterBroker) -> anyhow::Result<()> {
+async fn fence_previous_registration(quorum: &Quorum, request: &RegisterBroker) -> anyhow::Result<()> {
     let image = quorum.image();
     let Some(before) = image.brokers.get(request.broker_id) else { return Ok(()) };
     let is_known = before.directories.iter().any(|directory| request.directories.contains(directory));
@@ -89,13 +112,13 @@ async fn fence_predecessor(quorum: &Quorum, request: &RegisterBroker) -> anyhow:
 /// that the controller then gives the node are led here.
 ///
 /// In a cluster this takes as long as there is no active controller. Alone, a node that does not get so far has a fault.
-pub(crate) async fn unfence(
+pub(super) async fn unfence(
     quorum: &Quorum,
     published: &PublishedImage,
-    publisher: &Publisher,
+    publisher: &MetadataPublisher,
     registered: (BrokerId, BrokerEpoch),
 ) -> anyhow::Result<()> {
-    let unfenced = ask_to_be_unfenced(quorum, published, publisher, registered);
+    let unfenced = request_unfencing(quorum, published, publisher, registered);
     if !quorum.is_sole_voter() {
         return with_reminders(unfenced, "to unfence this broker").await;
     }
@@ -105,10 +128,10 @@ pub(crate) async fn unfence(
     })?
 }
 
-async fn ask_to_be_unfenced(
+async fn request_unfencing(
     quorum: &Quorum,
     published: &PublishedImage,
-    publisher: &Publisher,
+    publisher: &MetadataPublisher,
     (broker_id, broker_epoch): (BrokerId, BrokerEpoch),
 ) -> anyhow::Result<()> {
     published.reaches(Offset(broker_epoch.0)).await;
@@ -127,18 +150,18 @@ async fn ask_to_be_unfenced(
 }
 
 /// Waits until the records that an unclean stop left behind are durable and below the high watermark, so that a consumer that comes at once
-/// does not find fewer records than it was shown before. Gives up on a slow disk after [`SETTLE_MAX`]: its records become visible once they
-/// are durable.
+/// does not find fewer records than it was shown before. Gives up on a slow disk after [`HIGH_WATERMARK_WAIT_MAX`]: its records become
+/// visible once they are durable.
 ///
 /// A partition with other replicas does not count: its followers are served only after this.
-pub(crate) async fn settle(replicas: &Replicas, image: &Image) {
+pub(super) async fn wait_for_high_watermarks(replicas: &Replicas, image: &Image) {
     let is_alone = |partition: &Arc<Partition>| {
         let index = partition.topic_partition().partition;
         image.partition(partition.topic_id(), index).is_some_and(|assigned| assigned.replicas.len() == 1)
     };
     let led = replicas.all().into_iter().filter(|partition| partition.leader_epoch().is_ok() && is_alone(partition));
     let settled = join_all(led.map(|partition| partition.wait_for_high_watermark(partition.log().log_end_offset())));
-    if timer::timeout(SETTLE_MAX, settled).await.is_err() {
+    if timer::timeout(HIGH_WATERMARK_WAIT_MAX, settled).await.is_err() {
         tracing::warn!(
             code = "slow-disk",
             "timed out flushing recovered logs; consumers see the last records from before the restart once they are on disk"

@@ -1,93 +1,51 @@
-//! [`Node`]: a node's life, from its seams to a running broker and back.
+//! [`Node`]: starts and stops the units of a node, in order.
 //!
-//! ```text
-//! start:  lock directories ► recover logs ► bind ► quorum ► register ► apply the metadata ► unfence ► serve
-//! stop:   stop serving ► close logs ► write checkpoints ► stop quorum ► clean markers, last of all
-//! ```
-//!
-//! The steps before the quorum need no other node, so that nodes that start together find each other.
+//! - `start.rs`, `stop.rs`: the two sequences. They hold the order of the units, and none of their wiring.
+//! - `context.rs`: [`NodeContext`], which every unit gets. `environment.rs`: [`Environment`], the seams in it.
 
+mod context;
+mod environment;
 mod start;
+mod stop;
 
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
-use anyhow::anyhow;
-use futures_util::future::{LocalBoxFuture, join_all};
-use ottla_base::{BrokerEpoch, Clock, Entropy, Lane, Workers};
+use futures_util::future::{LocalBoxFuture, OptionFuture};
 use ottla_controller::Submit;
 use ottla_metadata::Image;
-use ottla_net::transport::Transport;
-use ottla_net::{TaskScope, offload, timer};
-use ottla_server::{Coordinators, Loggers};
+use ottla_net::TaskScope;
+use ottla_server::Coordinators;
 use ottla_settings::Configuration;
-use ottla_storage::CleanShutdown;
-use ottla_storage::disk::Disk;
-use tokio::runtime;
-use tokio::sync::watch;
 
 use crate::audit::AuditLog;
-use crate::background::housekeeping::Housekeeping;
-use crate::broker::membership::Member;
-use crate::lifecycle::start::start;
-use crate::logs::failures::Outage;
+use crate::background::Housekeeping;
+use crate::broker::BrokerRole;
+use crate::listeners::Listeners;
+use crate::logs::Storage;
 use crate::quorum::Quorum;
+use crate::reconcile::Reconciler;
+use crate::replication::ReplicationService;
 
-/// Time that connections get to send their outstanding replies when the node stops.
-const DRAIN_MAX: Duration = Duration::from_secs(2);
-
-/// Time that a log directory gets to close when the node stops. Whatever supervises the node kills it at about this time.
-const CLOSE_MAX: Duration = Duration::from_secs(60);
-
-/// Time that the quorum gets to stop, and each log directory to note that it was closed. By then the disks have little left to write.
-const FINISH_MAX: Duration = Duration::from_secs(10);
-
-/// The seams between a node and the outside world.
-#[derive(Clone, Debug)]
-pub struct Environment {
-    /// Time.
-    pub clock: Arc<dyn Clock>,
-    /// Randomness.
-    pub entropy: Arc<dyn Entropy>,
-    /// Threads for blocking jobs.
-    pub workers: Arc<dyn Workers>,
-    /// Files.
-    pub disk: Arc<dyn Disk>,
-    /// Largest number of files that the process may have open, sockets included.
-    pub open_files_max: u64,
-    /// The levels of the process's log; `None` if the node is not alone in its process.
-    pub loggers: Option<Arc<dyn Loggers>>,
-    /// Sockets.
-    pub transport: Arc<dyn Transport>,
-    /// Runtimes for connections; each connection stays on one of them. They are apart from `control`, so that a disk that stalls a
-    /// connection's runtime does not delay heartbeats.
-    pub data: Arc<[runtime::Handle]>,
-    /// Runtime for the quorum and everything else. The node is started on it.
-    pub control: runtime::Handle,
-}
+pub(crate) use context::NodeContext;
+pub use environment::Environment;
+pub(crate) use stop::DRAIN_MAX;
 
 /// A running node.
 pub struct Node {
-    pub(crate) scope: TaskScope,
-    pub(crate) connections: TaskScope,
-    /// Applies the metadata to partitions.
-    pub(crate) publishing: TaskScope,
-    /// Exchanges records with other brokers.
-    pub(crate) replication: TaskScope,
-    pub(crate) quorum: Quorum,
-    pub(crate) audit_log: Option<AuditLog>,
-    /// `None` on a node without others, and on one that is no broker.
-    pub(crate) member: Option<Member>,
-    pub(crate) coordinators: Arc<Coordinators>,
+    context: NodeContext,
+    audit_log: Option<AuditLog>,
+    coordinators: Arc<Coordinators>,
+    replication: ReplicationService,
+    storage: Arc<Storage>,
+    quorum: Quorum,
+    /// `None` on a controller-only node.
+    broker: Option<BrokerRole>,
+    reconciler: Reconciler,
     /// One for each log directory.
-    pub(crate) housekeeping: Vec<Arc<Housekeeping>>,
-    pub(crate) workers: Arc<dyn Workers>,
-    /// The epoch of the node's registration, if it is a broker.
-    pub(crate) broker_epoch: Option<BrokerEpoch>,
-    pub(crate) addresses: Vec<SocketAddr>,
-    pub(crate) failures: watch::Receiver<Outage>,
+    housekeeping: Vec<Arc<Housekeeping>>,
+    listeners: Listeners,
 }
 
 impl Node {
@@ -98,17 +56,16 @@ impl Node {
         Box::pin(async move {
             let scope = TaskScope::new("node", environment.control.clone(), environment.entropy.clone());
             let mut guard = AbortGuard(Some(scope.clone()));
-            let started = scope.enter(start(&scope, environment, loaded)).await;
-            if started.is_ok() {
-                guard.0 = None;
-            }
-            started
+            let context = NodeContext::new(scope.clone(), environment, loaded)?;
+            let node = scope.enter(start::start(context)).await?;
+            guard.0 = None;
+            Ok(node)
         })
     }
 
-    /// The addresses where clients are served.
+    /// The addresses of the client listeners.
     pub fn addresses(&self) -> &[SocketAddr] {
-        &self.addresses
+        &self.listeners.addresses
     }
 
     /// The newest metadata that the node has. It may not have applied it to its partitions yet.
@@ -116,109 +73,34 @@ impl Node {
         self.quorum.image()
     }
 
-    /// The node's way to the active controller.
+    /// The node's channel to the active controller.
     pub fn submissions(&self) -> Arc<dyn Submit> {
         self.quorum.submissions.clone()
     }
 
-    /// Resolves when the node can no longer go on, with the reason.
+    /// Resolves with the cause when the node has failed and must stop.
     pub async fn failed(&self) -> anyhow::Error {
-        let mut failures = self.failures.clone();
         tokio::select! {
             biased;
             failure = self.quorum.failed() => failure,
-            outage = failures.wait_for(|outage| outage.fatal.is_some()) => match outage {
-                Ok(outage) => anyhow::anyhow!("{}", outage.fatal.as_deref().unwrap_or_default()),
-                Err(_) => std::future::pending().await,
-            },
-            reason = self.excluded() => anyhow!(reason),
+            failure = self.storage.failed() => failure,
+            Some(failure) = OptionFuture::from(self.broker.as_ref().map(BrokerRole::failed)) => failure,
         }
     }
 
-    async fn excluded(&self) -> &'static str {
-        match &self.member {
-            Some(member) => member.excluded().await,
-            None => std::future::pending().await,
-        }
-    }
-
-    /// Stops the node in order. Afterwards every acknowledged record is on disk and the next start has nothing to recover. If the future
-    /// is dropped before that, the node ends as in a crash.
+    /// Shuts the node down cleanly. Afterwards every acknowledged record is on disk and the next start has nothing to recover. If the
+    /// future is dropped before that, the node ends as in a crash.
     pub async fn stop(self) {
-        tracing::info!("shutting down");
-        let _guard = AbortGuard(Some(self.scope.clone()));
-        if let Some(member) = &self.member {
-            member.leave().await;
-        }
-        // No partition may get another role any more once its log is closed.
-        self.publishing.stop(DRAIN_MAX).await;
-        // This comes first: a member that waits for its group to rebalance would keep its connection open.
-        let (workers, coordinators) = (&*self.workers, self.coordinators);
-        let resigning = offload(workers, Lane::Groups, move || coordinators.resign());
-        if timer::timeout(DRAIN_MAX, resigning).await.is_err() {
-            tracing::warn!(
-                code = "slow-disk",
-                "timed out unloading the coordinators because the disk is unresponsive; disconnecting group members"
-            );
-        }
-        self.connections.stop(DRAIN_MAX).await;
-        if let Some(audit_log) = &self.audit_log {
-            audit_log.stop(DRAIN_MAX).await;
-        }
-        self.replication.abort();
-        let close = async |of_directory: Arc<Housekeeping>| {
-            let directory = of_directory.logs.directory().clone();
-            (directory, run_within(CLOSE_MAX, workers, move || of_directory.close()).await)
-        };
-        let closed = join_all(self.housekeeping.into_iter().map(close)).await;
-        let mut is_clean = timer::timeout(FINISH_MAX, self.quorum.stop()).await.is_ok();
-        if !is_clean {
-            tracing::error!(
-                code = "unclean-shutdown",
-                "timed out closing the metadata log because its disk is unresponsive"
-            );
-        }
-        let mark = CleanShutdown { broker_epoch: self.broker_epoch };
-        for (directory, closed) in closed {
-            let marked = match closed {
-                Ok(()) => {
-                    let directory = directory.clone();
-                    run_within(FINISH_MAX, workers, move || Ok(directory.mark_clean_shutdown(mark)?)).await
-                }
-                Err(error) => Err(error),
-            };
-            if let Err(error) = marked {
-                is_clean = false;
-                let (directory, error) = (directory.path().display(), format!("{error:#}"));
-                tracing::error!(
-                    code = "unclean-shutdown",
-                    %directory,
-                    error,
-                    "failed to close log directory; the next startup will recover its logs"
-                );
-            }
-        }
-        if is_clean {
-            tracing::info!("shut down cleanly");
-        }
+        let _guard = AbortGuard(Some(self.context.scope.clone()));
+        stop::stop(&self).await;
     }
 
     /// Ends the node as a crash does: no log is closed and no checkpoint is written.
     pub async fn kill(self) {
-        self.connections.abort();
-        self.scope.abort();
-        self.scope.ended().await;
+        self.listeners.connections.abort();
+        self.context.scope.abort();
+        self.context.scope.ended().await;
     }
-}
-
-/// Runs `work` on a worker, and gives up on it after `time_max`.
-async fn run_within(
-    time_max: Duration,
-    workers: &dyn Workers,
-    work: impl FnOnce() -> anyhow::Result<()> + Send + 'static,
-) -> anyhow::Result<()> {
-    let done = timer::timeout(time_max, offload(workers, Lane::Background, work)).await;
-    done.unwrap_or_else(|_| Err(anyhow!("the disk is unresponsive")))
 }
 
 /// Aborts a node's tasks when it is dropped, so that a start or a stop that does not finish leaves none behind.
@@ -234,6 +116,6 @@ impl Drop for AbortGuard {
 
 impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Node").field("addresses", &self.addresses).finish_non_exhaustive()
+        f.debug_struct("Node").field("addresses", &self.addresses()).finish_non_exhaustive()
     }
 }

@@ -5,23 +5,24 @@ use std::sync::Arc;
 
 use ottla_metadata::{Listener, SecurityProtocol};
 use ottla_peer::Connections;
-pub(crate) use ottla_security::tls::certified_name;
 use ottla_settings::BrokerSettings;
 
-use crate::listeners::Bound;
+use super::BoundSocket;
+
+pub(crate) use ottla_security::tls::certified_name;
 
 /// The registered addresses of listeners.
 #[derive(Clone, Debug)]
 pub(crate) struct Advertised {
     pub(crate) settings: Arc<BrokerSettings>,
-    pub(crate) own_host: OwnHost,
+    pub(crate) default_host: DefaultHost,
 }
 
 /// The host of a listener that is bound to all addresses of the machine and advertises none.
 #[derive(Clone, Debug)]
-pub(crate) enum OwnHost {
+pub(crate) enum DefaultHost {
     /// The node has no others, and its address matters to nobody.
-    Unneeded,
+    Unused,
     /// The node's host in `controller.quorum.voters`. A node that is a quorum by itself must start without reaching another.
     Named(String),
     /// The address from which the node reaches others.
@@ -30,17 +31,17 @@ pub(crate) enum OwnHost {
 
 impl Advertised {
     /// The addresses by which other nodes reach `bound`, or send their clients there: the advertised ones, or else the bound ones. With
-    /// [`OwnHost::Observed`], this may wait until the node has reached another.
+    /// [`DefaultHost::Observed`], this may wait until the node has reached another.
     pub(crate) async fn addresses(&self, bound: &[(Arc<str>, SocketAddr)]) -> Vec<Listener> {
         let mut listeners = Vec::new();
         for (name, address) in bound {
             let advertised = self.settings.advertised(name);
             let host = advertised.map(|endpoint| endpoint.host.clone()).filter(|host| !host.is_empty());
             let port = advertised.map(|endpoint| endpoint.port).filter(|port| *port != 0);
-            let host = match (host.or_else(|| certified_name(&self.settings, name)), &self.own_host) {
+            let host = match (host.or_else(|| certified_name(&self.settings, name)), &self.default_host) {
                 (Some(host), _) => host,
-                (None, OwnHost::Named(host)) if address.ip().is_unspecified() => host.clone(),
-                (None, OwnHost::Observed(others)) if address.ip().is_unspecified() => {
+                (None, DefaultHost::Named(host)) if address.ip().is_unspecified() => host.clone(),
+                (None, DefaultHost::Observed(others)) if address.ip().is_unspecified() => {
                     others.local_ip().await.to_string()
                 }
                 (None, _) => address.ip().to_string(),
@@ -68,6 +69,6 @@ pub(crate) fn protocol(settings: &BrokerSettings, listener: &str) -> SecurityPro
 }
 
 /// The names and addresses of `bound`.
-pub(crate) fn names(bound: &[Bound]) -> Vec<(Arc<str>, SocketAddr)> {
+pub(crate) fn names(bound: &[BoundSocket]) -> Vec<(Arc<str>, SocketAddr)> {
     bound.iter().map(|bound| (bound.name.clone(), bound.address)).collect()
 }

@@ -1,200 +1,68 @@
-//! Binds sockets for `listeners` and the other settings that name addresses.
+//! [`Listeners`]: the unit that accepts client connections.
+//!
+//! - `bind.rs`: binds sockets, also for the controller and admin listeners. `advertise.rs`: the addresses that the node advertises.
+//! - `limits.rs`: the limits on connections. `data_threads.rs`: [`DataThreads`], the threads that serve them.
 
 pub(crate) mod advertise;
-pub(crate) mod data_threads;
+mod bind;
+mod data_threads;
+mod limits;
 
-use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
-use anyhow::Context;
-use ottla_net::transport::{Listener, Transport};
-use ottla_net::{Acceptor, ExemptListener, Limits, ListenerPolicy};
+use ottla_net::{Acceptor, RequestMemory, Service, TaskScope};
 use ottla_server::PublishedImage;
-use ottla_settings::{BrokerSettings, Endpoint, LiveSettings};
-use tokio::runtime;
 
-use crate::logs::open_segments_max;
-use crate::quorum::LEVEL_OF_SEVERAL;
+use crate::Environment;
+use crate::lifecycle::{DRAIN_MAX, NodeContext};
 use crate::security::Security;
 
-/// Share of the process's descriptors that segments and connections may have together, in eighths. The rest is for everything else.
-const SHARED_EIGHTHS: u64 = 7;
+pub use bind::ListenError;
+pub(crate) use bind::{BoundSocket, bind_endpoints, bind_host};
+pub use data_threads::DataThreads;
 
-/// One in so many descriptors, out of that rest, is for the connections of other brokers when clients have taken their share.
-const BROKERS_ONE_IN: u64 = 32;
-
-/// Smallest limit on connections, however few descriptors there are.
-const CONNECTIONS_MIN: usize = 64;
-
-/// A bound socket whose connections are not accepted yet.
-pub(crate) struct Bound {
-    pub(crate) name: Arc<str>,
-    pub(crate) address: SocketAddr,
-    pub(crate) listener: Box<dyn Listener>,
-    pub(crate) policy: ListenerPolicy,
+/// The client listeners of a node. Clones share them.
+#[derive(Clone)]
+pub(crate) struct Listeners {
+    pub(crate) addresses: Vec<SocketAddr>,
+    pub(crate) acceptor: Acceptor,
+    /// The memory that all requests share.
+    pub(crate) memory: RequestMemory,
+    /// The scope of the connections' tasks.
+    pub(crate) connections: TaskScope,
 }
 
-/// A failure to listen at an address.
-#[derive(Debug, thiserror::Error)]
-#[error("listen on {address} ({setting})")]
-pub struct ListenError {
-    /// The address.
-    pub address: SocketAddr,
-    /// The setting that asks for it, with its value: `listeners=PLAINTEXT://localhost:9092`.
-    pub setting: String,
-    /// The system's error.
-    pub source: io::Error,
-}
-
-impl ListenError {
-    /// Returns true if another socket already listens at the address.
-    pub fn is_taken(&self) -> bool {
-        self.source.kind() == io::ErrorKind::AddrInUse
-    }
-}
-
-/// Binds `endpoints`, which are some of `listeners`, on the runtime that will serve them.
-pub(crate) async fn bind(
-    transport: &dyn Transport,
-    endpoints: impl Iterator<Item = &Endpoint>,
-    security: &Security,
-    runtime: &runtime::Handle,
-) -> anyhow::Result<Vec<Bound>> {
-    let mut listening = Vec::new();
-    for endpoint in endpoints {
-        let Endpoint { listener: name, host, port } = endpoint;
-        let policy = security.policy(name)?;
-        let bound = bind_host(transport, host, *port, &format!("listeners={endpoint}"), runtime).await?;
-        listening.extend(bound.into_iter().map(|listener| Bound {
-            name: name.as_str().into(),
-            address: listener.local_address(),
-            listener,
-            policy: policy.clone(),
-        }));
-    }
-    Ok(listening)
-}
-
-/// Binds `port` of `host` on the runtime that will serve it, with a socket for each address of the host. One socket is enough if the
-/// machine lacks the other addresses, as without IPv6. `setting` is the setting that asks for the host, for the error. Errors: an address
-/// is in use, or none can be bound.
-pub(crate) async fn bind_host(
-    transport: &dyn Transport,
-    host: &str,
-    port: u16,
-    setting: &str,
-    runtime: &runtime::Handle,
-) -> anyhow::Result<Vec<Box<dyn Listener>>> {
-    let mut listening = Vec::new();
-    let mut failure = None;
-    for address in addresses(host, port).await.with_context(|| format!("look up the host of {setting}"))? {
-        let _runtime = runtime.enter();
-        match transport.bind(address) {
-            Ok(listener) => listening.push(listener),
-            Err(source) => {
-                let error = ListenError { address, setting: setting.to_owned(), source };
-                if error.is_taken() {
-                    return Err(error.into());
-                }
-                failure = Some(error);
-            }
-        }
-    }
-    match failure {
-        Some(error) if listening.is_empty() => return Err(error.into()),
-        Some(ListenError { address, source, .. }) => {
-            tracing::debug!(%address, error = %source, "skipped an address that cannot be bound");
-        }
-        None => {}
-    }
-    Ok(listening)
-}
-
-/// The addresses of `host`. An empty host stands for every address of the machine.
-async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    let both = |v4: Ipv4Addr, v6: Ipv6Addr| vec![SocketAddr::from((v4, port)), SocketAddr::from((v6, port))];
-    match host {
-        "" => return Ok(both(Ipv4Addr::UNSPECIFIED, Ipv6Addr::UNSPECIFIED)),
-        "localhost" => return Ok(both(Ipv4Addr::LOCALHOST, Ipv6Addr::LOCALHOST)),
-        host => {
-            if let Ok(address) = host.parse::<IpAddr>() {
-                return Ok(vec![SocketAddr::from((address, port))]);
-            }
-        }
-    }
-    Ok(tokio::net::lookup_host((host, port)).await?.collect())
-}
-
-/// The limits on clients from the settings. Whatever number of connections the settings allow, the logs and the quorum keep their part
-/// of the `open_files_max` descriptors, so that clients cannot keep the node from writing.
-pub(crate) fn limits(settings: &BrokerSettings, open_files_max: u64) -> Limits {
-    let network = &settings.network;
-    let defaults = Limits::default();
-    Limits {
-        record_frame_bytes_max: network.socket_request_max_bytes,
-        plain_frame_bytes_max: defaults.plain_frame_bytes_max.min(network.socket_request_max_bytes),
-        idle_max: network.connections_max_idle.unwrap_or(std::time::Duration::MAX),
-        connections_max: network.max_connections.min(connections_share(open_files_max)),
-        connections_per_ip_max: network.max_connections_per_ip,
-        ..defaults
-    }
-}
-
-/// The descriptors that clients' connections may have.
-fn connections_share(open_files_max: u64) -> usize {
-    let share = usize::try_from(open_files_max / 8 * SHARED_EIGHTHS).unwrap_or(usize::MAX);
-    share.saturating_sub(open_segments_max(open_files_max)).max(CONNECTIONS_MIN)
-}
-
-/// The listener for other brokers, to which `max.connections` does not apply. As in Kafka, it does if the node has no other for clients.
-fn exempt_listener(settings: &BrokerSettings, open_files_max: u64) -> Option<ExemptListener> {
-    let name = settings.inter_broker_listener()?.listener.clone();
-    let reserve = usize::try_from(open_files_max / BROKERS_ONE_IN).unwrap_or(usize::MAX);
-    let connections_max = connections_share(open_files_max).saturating_add(reserve);
-    settings.client_listeners().any(|other| other.listener != name).then_some(ExemptListener { name, connections_max })
-}
-
-/// Keeps the acceptor's limits on connections at those of the settings in effect, which change with the metadata.
-pub(crate) async fn follow_limits(
-    acceptor: Acceptor,
-    settings: LiveSettings,
-    mut published: PublishedImage,
-    open_files_max: u64,
-) {
-    loop {
-        // A single node has no followers, and only clients at all its listeners.
-        let (settings, is_in_cluster) = (settings.get(), published.get().metadata_level() >= LEVEL_OF_SEVERAL);
-        let exempt = exempt_listener(&settings, open_files_max).filter(|_| is_in_cluster);
-        acceptor.limit_connections(&Limits { exempt, ..limits(&settings, open_files_max) });
-        if !published.changed().await {
-            return;
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn connections_leave_descriptors_for_the_logs() {
-        let settings = |settings: &[String]| ottla_settings::load(None, settings).unwrap().broker;
-        assert_eq!(limits(&settings(&[]), 1024).connections_max, 384);
-        assert_eq!(limits(&settings(&[]), 16_384).connections_max, 10_240);
-        assert_eq!(limits(&settings(&[]), 24).connections_max, CONNECTIONS_MIN);
-        assert_eq!(limits(&settings(&["max.connections=10".to_owned()]), 1024).connections_max, 10);
+impl Listeners {
+    /// Binds the client listeners, without accepting connections yet.
+    pub(crate) async fn bind(context: &NodeContext, security: &Security) -> anyhow::Result<Vec<BoundSocket>> {
+        let Environment { transport, data, .. } = &context.environment;
+        bind_endpoints(&**transport, context.settings.client_listeners(), security, &data[0]).await
     }
 
-    #[test]
-    fn the_listener_for_brokers_is_exempt_if_clients_have_another() {
-        let exempt = |listeners: &str| {
-            let map = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUTSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT";
-            let overrides = [format!("listeners={listeners}"), map.to_owned(), "max.connections=10".to_owned()];
-            exempt_listener(&ottla_settings::load(None, &overrides).unwrap().broker, 1024)
-        };
-        let expected = ExemptListener { name: "PLAINTEXT".to_owned(), connections_max: 384 + 32 };
-        assert_eq!(exempt("OUTSIDE://:9094,PLAINTEXT://:9092"), Some(expected));
-        assert_eq!(exempt("PLAINTEXT://:9092,CONTROLLER://:9093"), None);
+    /// Accepts connections on `sockets`, and hands their requests to `service`.
+    pub(crate) fn start(
+        context: &NodeContext,
+        sockets: Vec<BoundSocket>,
+        service: Arc<dyn Service>,
+        published: &PublishedImage,
+    ) -> Listeners {
+        let NodeContext { settings, live_settings, scope, .. } = context;
+        let Environment { data, open_files_max, .. } = &context.environment;
+        let connections = scope.child("connections", data[0].clone());
+        let limits = limits::limits(&live_settings.get(), *open_files_max);
+        let memory = RequestMemory::new(settings.network.queued_max_request_bytes.unwrap_or(usize::MAX));
+        let acceptor = Acceptor::new(service, limits, memory.clone(), data.clone());
+        scope.spawn(limits::follow_limits(acceptor.clone(), live_settings.clone(), published.clone(), *open_files_max));
+        let logging = acceptor.clone();
+        scope.spawn(async move { logging.log_refusals().await });
+        let addresses = sockets.iter().map(|socket| socket.address).collect();
+        sockets.into_iter().for_each(|socket| socket.serve(&acceptor, &connections));
+        Listeners { addresses, acceptor, memory, connections }
+    }
+
+    /// Stops accepting, and closes each connection once its outstanding responses are sent.
+    pub(crate) async fn stop(&self) {
+        self.connections.stop(DRAIN_MAX).await;
     }
 }

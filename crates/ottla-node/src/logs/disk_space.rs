@@ -1,4 +1,5 @@
-//! [`RoomWatch`]: watches the disks of the log directories while they are full, tells the operator, and notices when there is room again.
+//! [`DiskSpaceMonitor`]: watches the disks of the log directories while they are full, tells the operator, and notices when there is room
+//! again.
 //!
 //! A refused write, or a measurement that finds too little space, begins the watch over one directory. It looks at the space every second
 //! until the disk is no longer full, and then has the partitions opened that waited for it. While no disk is full, nothing runs here.
@@ -13,8 +14,8 @@ use ottla_replica::Replicas;
 use ottla_storage::{DiskSpace, FullDisk};
 use tokio::sync::{Notify, watch};
 
+use super::{DirectoryLogs, NodeLogs};
 use crate::Environment;
-use crate::logs::{DirectoryLogs, NodeLogs};
 
 /// Interval between looks at the space of a full disk.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -22,14 +23,14 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The least time between two warnings about one full disk, in milliseconds.
 const WARNING_INTERVAL_MS: u64 = 60_000;
 
-/// The longest time that [`RoomWatch::measure`] waits for the disks.
+/// The longest time that [`DiskSpaceMonitor::measure`] waits for the disks.
 const MEASUREMENT_MAX: Duration = Duration::from_millis(500);
 
 /// Number of topics that a warning names, the largest first.
 const TOPICS_SHOWN: usize = 3;
 
 /// The watch over the disks of all log directories.
-pub(crate) struct RoomWatch {
+pub(crate) struct DiskSpaceMonitor {
     logs: Arc<NodeLogs>,
     replicas: Arc<Replicas>,
     clock: Arc<dyn Clock>,
@@ -38,16 +39,16 @@ pub(crate) struct RoomWatch {
     regained: watch::Sender<u64>,
 }
 
-impl RoomWatch {
+impl DiskSpaceMonitor {
     /// Starts the watch, in tasks of `scope`.
-    pub(crate) fn start(
+    pub(super) fn start(
         logs: Arc<NodeLogs>,
         replicas: Arc<Replicas>,
         environment: &Environment,
         scope: &TaskScope,
-    ) -> Arc<RoomWatch> {
+    ) -> Arc<DiskSpaceMonitor> {
         let Environment { clock, workers, .. } = environment.clone();
-        let this = Arc::new(RoomWatch { logs, replicas, clock, workers, regained: watch::Sender::new(0) });
+        let this = Arc::new(DiskSpaceMonitor { logs, replicas, clock, workers, regained: watch::Sender::new(0) });
         for logs in this.logs.all() {
             let full = Arc::new(Notify::new());
             let notified = full.clone();
@@ -82,14 +83,14 @@ impl RoomWatch {
         let mut warned_at: Option<Timestamp> = None;
         loop {
             full.notified().await;
-            let mut is_told = false;
+            let mut has_warned = false;
             while let DiskSpace { full: Some(full), space, .. } = self.measure_one(&logs).await {
                 let now = self.clock.wall();
                 let is_due = warned_at.is_none_or(|at| now.0.abs_diff(at.0) >= WARNING_INTERVAL_MS);
                 // Later warnings are for those whose writes are still refused.
-                if is_due && (!is_told || warned_at.is_some_and(|at| full.refused_at > at)) {
+                if is_due && (!has_warned || warned_at.is_some_and(|at| full.refused_at > at)) {
                     self.warn(&logs, &full, space.map_or(0, |space| space.free));
-                    (warned_at, is_told) = (Some(now), true);
+                    (warned_at, has_warned) = (Some(now), true);
                 }
                 timer::sleep(INTERVAL).await;
                 if logs.directory().health().failure().is_some() {
@@ -97,7 +98,7 @@ impl RoomWatch {
                 }
             }
             self.regained.send_modify(|count| *count += 1);
-            if is_told {
+            if has_warned {
                 let free = logs.directory().health().room().space.map(|space| mebibytes(space.free));
                 tracing::info!(
                     directory = %logs.directory().path().display(),

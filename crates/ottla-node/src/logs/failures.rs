@@ -12,29 +12,29 @@ use ottla_metadata::OfflineDirectories;
 use ottla_net::{TaskScope, timer};
 use tokio::sync::watch;
 
-use crate::logs::LogDirectories;
+use super::LogDirectories;
 
 /// Time between a failed attempt to report to the controller and the next one.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The failures so far.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Outage {
+pub(super) struct FailureState {
     /// The directories that are offline.
     offline: BTreeSet<DirectoryId>,
     /// The reason why the node cannot go on; `None` while it can.
-    pub(crate) fatal: Option<String>,
+    pub(super) fatal: Option<String>,
 }
 
 /// Watches `directories`: the receiver sees every failure from now on.
-pub(crate) fn watch(directories: &LogDirectories) -> watch::Receiver<Outage> {
-    let (outage, failures) = watch::channel(Outage::default());
-    let outage = Arc::new(outage);
+pub(super) fn watch(directories: &LogDirectories) -> watch::Receiver<FailureState> {
+    let (state, failures) = watch::channel(FailureState::default());
+    let state = Arc::new(state);
     let data: Arc<BTreeSet<DirectoryId>> =
         Arc::new(directories.data().iter().map(|directory| directory.id()).collect());
     let metadata = directories.metadata().id();
     for directory in directories.all() {
-        let (id, path, outage, data) = (directory.id(), directory.path().to_owned(), outage.clone(), data.clone());
+        let (id, path, state, data) = (directory.id(), directory.path().to_owned(), state.clone(), data.clone());
         directory.health().on_failure(Box::new(move |failure| {
             tracing::error!(
                 code = "log-dir-offline",
@@ -42,16 +42,16 @@ pub(crate) fn watch(directories: &LogDirectories) -> watch::Receiver<Outage> {
                 %failure,
                 "log directory went offline"
             );
-            outage.send_modify(|outage| {
-                outage.offline.insert(id);
-                let cause = match data.is_subset(&outage.offline) {
+            state.send_modify(|state| {
+                state.offline.insert(id);
+                let cause = match data.is_subset(&state.offline) {
                     true => Some("it was the last one online"),
                     false => (id == metadata).then_some("it holds the metadata log"),
                 };
                 let fatal = cause.map(|cause| {
                     format!("log directory {} has failed and this node must stop ({cause}): {failure}", path.display())
                 });
-                outage.fatal = outage.fatal.take().or(fatal);
+                state.fatal = state.fatal.take().or(fatal);
             });
         }));
     }
@@ -59,15 +59,15 @@ pub(crate) fn watch(directories: &LogDirectories) -> watch::Receiver<Outage> {
 }
 
 /// Reports the offline directories to the controller, again after each further failure, in a task of `scope`.
-pub(crate) fn report(
-    mut failures: watch::Receiver<Outage>,
+pub(super) fn report(
+    mut failures: watch::Receiver<FailureState>,
     submissions: Arc<dyn Submit>,
     (broker_id, broker_epoch): (BrokerId, BrokerEpoch),
     scope: &TaskScope,
 ) {
     scope.spawn(async move {
         loop {
-            let Outage { offline, fatal } = failures.borrow_and_update().clone();
+            let FailureState { offline, fatal } = failures.borrow_and_update().clone();
             if fatal.is_some() {
                 // The node ends, and does not report this: its registration must keep a directory by which the controller recognises the
                 // next start.

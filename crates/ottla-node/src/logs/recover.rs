@@ -14,7 +14,7 @@ use super::removals::Removal;
 /// Opens the log of every partition's folder, in all directories at the same time, and schedules the removal of folders that the last run
 /// had not finished deleting. At most `at_once` logs of a directory are opened at a time, so that a slow disk does not take the workers of
 /// the others.
-pub(crate) async fn recover(logs: &NodeLogs, workers: &dyn Workers, at_once: usize) -> anyhow::Result<()> {
+pub(super) async fn recover(logs: &NodeLogs, workers: &dyn Workers, at_once: usize) -> anyhow::Result<()> {
     let recovered = logs.all().iter().map(|logs| recover_directory(logs, workers, at_once));
     try_join_all(recovered).await.map(drop)
 }

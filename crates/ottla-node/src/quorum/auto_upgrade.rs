@@ -6,18 +6,18 @@ use ottla_metadata::{METADATA_FEATURE, METADATA_LEVELS, UpdateFeatures};
 use ottla_peer::LocalNode;
 use ottla_settings::{BrokerSettings, Endpoint, SecurityProtocol};
 
-use crate::quorum::{LEVEL_OF_SEVERAL, Quorum};
+use super::{MULTI_NODE_LEVEL, Quorum};
 
 /// True if the settings of a single node are ready for others: they name the quorum, and addresses at which brokers reach this one.
 /// Whoever reaches the controller can change the metadata, so its listener must not let in more than those of clients do.
-pub(crate) fn are_expected(settings: &BrokerSettings) -> bool {
+pub(super) fn expects_brokers(settings: &BrokerSettings) -> bool {
     let is_host = |host: &str| !matches!(host, "" | "0.0.0.0" | "::");
     let has_host =
         |own: &Endpoint| is_host(&own.host) || settings.advertised(&own.listener).is_some_and(|it| is_host(&it.host));
     let is_local =
         |own: &Endpoint| own.host == "localhost" || own.host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback());
     let is_plain = |own: &Endpoint| settings.protocol(&own.listener).is_none_or(|it| it == SecurityProtocol::Plaintext);
-    let is_no_back_door = |controller: &Endpoint| {
+    let is_protected = |controller: &Endpoint| {
         let is_as_open = |client: &Endpoint| is_plain(client) && (is_local(controller) || !is_local(client));
         let logs_in = matches!(
             settings.protocol(&controller.listener),
@@ -27,20 +27,20 @@ pub(crate) fn are_expected(settings: &BrokerSettings) -> bool {
     };
     !settings.voters.is_empty()
         && settings.client_listeners().all(has_host)
-        && settings.controller_listeners().all(is_no_back_door)
+        && settings.controller_listeners().all(is_protected)
 }
 
 /// Waits until the cluster is founded. Returns true if an upgrade shuts out no version that could open this node's data.
-pub(crate) async fn may_upgrade(quorum: &Quorum) -> bool {
+pub(super) async fn may_upgrade(quorum: &Quorum) -> bool {
     let mut images = quorum.images();
     let founded = images.wait_for(|image| image.cluster_id.is_some()).await;
-    founded.is_ok_and(|image| image.metadata_level() < LEVEL_OF_SEVERAL && image.record_level() == METADATA_LEVELS.max)
+    founded.is_ok_and(|image| image.metadata_level() < MULTI_NODE_LEVEL && image.record_level() == METADATA_LEVELS.max)
 }
 
 /// Upgrades the metadata once a broker has come.
-pub(crate) async fn upgrade_for_first_broker(quorum: Quorum, node: LocalNode) {
+pub(super) async fn upgrade_for_first_broker(quorum: Quorum, node: LocalNode) {
     node.broker_has_come().await;
-    if quorum.image().metadata_level() >= LEVEL_OF_SEVERAL {
+    if quorum.image().metadata_level() >= MULTI_NODE_LEVEL {
         return;
     }
     let levels = [(METADATA_FEATURE.to_owned(), METADATA_LEVELS.max)].into();
@@ -66,7 +66,7 @@ mod tests {
             let own = ["node.id=1".to_owned(), format!("listeners={listeners}")];
             let settings: Vec<_> = own.into_iter().chain(others.iter().map(|it| (*it).to_owned())).collect();
             let settings = ottla_settings::load(None, &settings).expect("valid settings").broker;
-            assert_eq!(are_expected(&settings), expected, "{listeners} {others:?}");
+            assert_eq!(expects_brokers(&settings), expected, "{listeners} {others:?}");
         };
         let voters = "controller.quorum.voters=1@one:9093";
         check("PLAINTEXT://one:9092,CONTROLLER://:9093", &[voters], true);

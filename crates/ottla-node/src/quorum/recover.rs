@@ -4,8 +4,9 @@ use ottla_controller::Recovered;
 use ottla_net::TaskScope;
 use ottla_settings::Configuration;
 
+use super::config;
+use crate::Environment;
 use crate::logs::LogDirectories;
-use crate::{Environment, quorum};
 
 /// Makes this node, which is stopped, the only voter of its metadata quorum. Blocks. Its next start goes on with the cluster. The caller
 /// knows from the operator that the other voters do not come back as a majority: two clusters would go on from one.
@@ -15,8 +16,8 @@ pub fn recover_quorum(environment: &Environment, loaded: &Configuration) -> anyh
     let scope = TaskScope::new("recovery", environment.control.clone(), environment.entropy.clone());
     let directories = LogDirectories::open(&environment.disk, &loaded.broker, &*environment.entropy)?;
     let directory = directories.metadata();
-    let options = quorum::options(&loaded.broker, &loaded.layers, directory)?;
-    let recovered = ottla_controller::recover(&options, &quorum::seams(&scope, environment, directory));
+    let options = config::options(&loaded.broker, &loaded.layers, directory)?;
+    let recovered = ottla_controller::recover(&options, &config::seams(&scope, environment, directory));
     // The logs of partitions are as the last run left them.
     for directory in directories.all() {
         if let Some(mark) = directory.clean_shutdown() {

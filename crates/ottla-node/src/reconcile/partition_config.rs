@@ -9,7 +9,7 @@ use ottla_settings::{BrokerSettings, CompressionType, TopicSettings};
 use ottla_storage::{CompactionConfig, LogConfig};
 
 /// The configuration of `topic`'s partitions on a node with the settings `broker`.
-pub(crate) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -> PartitionConfig {
+pub(super) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -> PartitionConfig {
     PartitionConfig {
         rules: rules(topic, broker),
         log: log_config(topic, broker),
@@ -86,6 +86,6 @@ fn log_config(topic: &TopicSettings, broker: &BrokerSettings) -> LogConfig {
 }
 
 /// `span` in whole milliseconds, at most `i64::MAX`, the largest value of Kafka's 64-bit settings.
-pub(crate) fn millis(span: std::time::Duration) -> i64 {
+fn millis(span: std::time::Duration) -> i64 {
     i64::try_from(span.as_millis()).unwrap_or(i64::MAX)
 }

@@ -1,4 +1,4 @@
-//! [`Publisher`]: turns the difference between two images into partitions that are created, led, reconfigured or deleted here.
+//! [`MetadataPublisher`]: turns the difference between two images into partitions that are created, led, reconfigured or deleted here.
 //!
 //! It applies one image at a time, in order, and publishes the image afterwards, so that clients only learn of a change once the node acts
 //! on it. Images may be skipped, because only the difference to the last applied one counts.
@@ -15,31 +15,33 @@ use ottla_metadata::{
 };
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, PartitionConfig};
-use ottla_server::{PublishedImage, Unserved, dynamic_configs};
+use ottla_server::{Coordinators, PublishedImage, Unserved, dynamic_configs};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::logs::PlaceError;
+use super::replica_store::{RemovedReplica, ReplicaStore, no_space};
+use super::roles::{Roles, may_change_roles};
+use crate::lifecycle::NodeContext;
+use crate::logs::{PlacementError, Storage};
 use crate::quorum::Quorum;
-use crate::reconcile::replica_store::{Opening, Removed, no_space};
-use crate::reconcile::roles::{Roles, surroundings_differ};
+use crate::replication::Fetchers;
 
 /// Interval between attempts to open or create a partition that failed before. Those that wait for room on a full disk are tried again as
 /// soon as there is some.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Applies images to this node. [`Publisher::apply`] blocks: it is for workers, one call at a time.
+/// Applies images to this node. [`MetadataPublisher::apply`] blocks: it is for workers, one call at a time.
 #[derive(Debug)]
-pub(crate) struct Publisher {
+pub(crate) struct MetadataPublisher {
     roles: Roles,
-    opening: Opening,
+    store: ReplicaStore,
     published: watch::Sender<Arc<Image>>,
     /// Partitions that are assigned to this node and could not be opened or created, with their topic's id.
     unopened: Mutex<BTreeMap<TopicPartition, TopicId>>,
     /// Those of them that this node should lead, for responses to clients.
     unserved: Arc<Unserved>,
     /// Reports of replicas that the controller has not been told.
-    untold: Mutex<Vec<ReplicaReport>>,
+    pending_reports: Mutex<Vec<ReplicaReport>>,
 }
 
 /// A partition that is assigned to this node.
@@ -49,23 +51,37 @@ struct Assigned<'a> {
     name: TopicPartition,
 }
 
-impl Publisher {
-    /// A publisher that has applied nothing.
-    pub(crate) fn new(roles: Roles, opening: Opening) -> Publisher {
+impl MetadataPublisher {
+    /// A publisher that has applied nothing. `fetchers` is `None` on a node that follows no leader.
+    pub(crate) fn new(
+        context: &NodeContext,
+        quorum: &Quorum,
+        storage: &Storage,
+        coordinators: &Arc<Coordinators>,
+        fetchers: Option<Fetchers>,
+    ) -> Arc<MetadataPublisher> {
         let published = watch::Sender::new(Arc::new(Image::empty()));
-        roles.coordinators.follow(PublishedImage::new(published.subscribe()), opening.settings.clone());
-        let (unopened, unserved, untold) = (Mutex::default(), Arc::default(), Mutex::default());
-        Publisher { roles, opening, published, unopened, unserved, untold }
+        coordinators.follow(PublishedImage::new(published.subscribe()), context.live_settings.clone());
+        let roles = Roles {
+            broker_id: context.node_id,
+            defaults: quorum.defaults.clone(),
+            coordinators: coordinators.clone(),
+            clock: context.environment.clock.clone(),
+            fetchers,
+        };
+        Arc::new(MetadataPublisher {
+            roles,
+            store: ReplicaStore::new(context, storage),
+            published,
+            unopened: Mutex::default(),
+            unserved: storage.unserved.clone(),
+            pending_reports: Mutex::default(),
+        })
     }
 
     /// The images that this node has applied.
     pub(crate) fn published(&self) -> watch::Receiver<Arc<Image>> {
         self.published.subscribe()
-    }
-
-    /// The partitions that this node should lead and could not open.
-    pub(crate) fn unserved(&self) -> &Arc<Unserved> {
-        &self.unserved
     }
 
     /// The partitions that are assigned to this node and could not be opened.
@@ -77,14 +93,14 @@ impl Publisher {
         self.roles.broker_id
     }
 
-    /// Applies `image`. A failure concerns one partition and is logged; the other partitions are not affected. With `try_again`, partitions
+    /// Applies `image`. A failure concerns one partition and is logged; the other partitions are not affected. With `retry`, partitions
     /// that could not be opened before are tried again.
     ///
     /// Replicas that are open get their new roles before any other is opened or created, because the clients of a partition that has lost
     /// its leader are waiting.
-    pub(crate) fn apply(&self, image: Arc<Image>, try_again: bool) {
+    fn apply(&self, image: Arc<Image>, retry: bool) {
         let before = self.published.borrow().clone();
-        let are_settings_new = self.opening.settings.update(dynamic_configs(&image, self.broker_id()));
+        let are_settings_new = self.store.settings.update(dynamic_configs(&image, self.broker_id()));
         self.set_throttles();
         let changes = image.changed_topics(&before);
         // After `ottla quorum recover`, the metadata may lack topics that were created last. Their files stay: the next start sets them
@@ -100,17 +116,17 @@ impl Publisher {
             missing.extend(self.change_topic(&image, older, topic));
         }
         if are_settings_new {
-            self.opening.logs.keep_free(self.opening.settings.get().storage.log_dir_min_free_bytes);
+            self.store.logs.keep_free(self.store.settings.get().storage.log_dir_min_free_bytes);
             self.reconfigure_all(&image);
         }
-        if surroundings_differ(&before, &image) {
+        if may_change_roles(&before, &image) {
             self.renew_roles(&image);
         }
         let mut seen: BTreeSet<TopicId> = missing.iter().map(|(assigned, _)| assigned.topic.topic_id).collect();
-        let again: Vec<_> = if try_again { self.unopened.lock().values().copied().collect() } else { Vec::new() };
+        let again: Vec<_> = if retry { self.unopened.lock().values().copied().collect() } else { Vec::new() };
         let again = again.into_iter().filter_map(|topic_id| image.topics.by_id(topic_id));
         for topic in changes.created.iter().chain(again).filter(|topic| seen.insert(topic.topic_id)) {
-            let config = self.opening.config_of(topic);
+            let config = self.store.config_of(topic);
             let is_missing = |assigned: &Assigned<'_>| self.replica_of(assigned).is_none();
             missing.extend(self.assigned(topic).filter(is_missing).map(|assigned| (assigned, config.clone())));
         }
@@ -133,13 +149,13 @@ impl Publisher {
     /// Applies every image of `quorum` that has this registration of the broker, in a task of `scope`, which ends with an image when the
     /// scope stops. Requests to the controller belong to `requests`.
     ///
-    /// While partitions could not be opened, they are tried again every [`RETRY_INTERVAL`] and whenever `room` changes, which says that a
-    /// full disk has room again.
-    pub(crate) fn start(
+    /// While partitions could not be opened, they are tried again every [`RETRY_INTERVAL`] and whenever `space_regained` changes, which
+    /// says that a full disk has room again.
+    pub(super) fn start(
         self: Arc<Self>,
         quorum: Quorum,
         broker_epoch: BrokerEpoch,
-        mut room: watch::Receiver<u64>,
+        mut space_regained: watch::Receiver<u64>,
         workers: Arc<dyn Workers>,
         scope: &TaskScope,
         requests: &TaskScope,
@@ -156,22 +172,22 @@ impl Publisher {
                     return;
                 },
             }
-            let (mut room_seen, mut retry_at) = (0, timer::now() + RETRY_INTERVAL);
+            let (mut regained_seen, mut retry_at) = (0, timer::now() + RETRY_INTERVAL);
             loop {
                 let image = images.borrow_and_update().clone();
-                let room_now = *room.borrow_and_update();
-                let try_again = room_now != room_seen || timer::now() >= retry_at;
-                if try_again {
-                    (room_seen, retry_at) = (room_now, timer::now() + RETRY_INTERVAL);
+                let regained_now = *space_regained.borrow_and_update();
+                let retry = regained_now != regained_seen || timer::now() >= retry_at;
+                if retry {
+                    (regained_seen, retry_at) = (regained_now, timer::now() + RETRY_INTERVAL);
                 }
                 let publisher = self.clone();
-                offload(&*workers, Lane::Roles, move || publisher.apply(image, try_again)).await;
-                let replicas = std::mem::take(&mut *self.opening.misplaced.lock());
+                offload(&*workers, Lane::Roles, move || publisher.apply(image, retry)).await;
+                let replicas = std::mem::take(&mut *self.store.misplaced.lock());
                 if !replicas.is_empty() {
                     let request = AssignDirectories { broker_id: self.broker_id(), broker_epoch, replicas };
                     tasks.spawn(assign_directories(quorum.clone(), request));
                 }
-                let replicas = std::mem::take(&mut *self.untold.lock());
+                let replicas = std::mem::take(&mut *self.pending_reports.lock());
                 if !replicas.is_empty() && self.is_unfenced(broker_epoch) {
                     let request = ReportReplicas { broker_id: self.broker_id(), broker_epoch, replicas };
                     tasks.spawn(report_replicas(quorum.clone(), request));
@@ -183,7 +199,7 @@ impl Publisher {
                     changed = images.changed() => if changed.is_err() {
                         return;
                     },
-                    Ok(()) = room.changed(), if !are_all_open => (),
+                    Ok(()) = space_regained.changed(), if !are_all_open => (),
                     () = timer::sleep_until(retry_at), if !are_all_open => (),
                 }
             }
@@ -215,21 +231,21 @@ impl Publisher {
     }
 
     fn replica_of(&self, assigned: &Assigned<'_>) -> Option<Arc<Partition>> {
-        self.opening.replicas.get(assigned.name.topic.as_str(), assigned.name.partition)
+        self.store.replicas.get(assigned.name.topic.as_str(), assigned.name.partition)
     }
 
     /// Ends replicas that this node has no more, those that could not be opened included. Deletes their files unless `keeps_files`.
     fn remove<'a>(&self, assigned: impl Iterator<Item = Assigned<'a>>, keeps_files: bool) {
         let end = |Assigned { topic, name, .. }: Assigned<'_>| {
             self.roles.coordinators.leave(&name);
-            if let Some(replica) = self.opening.replicas.remove(&name) {
+            if let Some(replica) = self.store.replicas.remove(&name) {
                 self.roles.end(&replica);
             }
-            Removed { name, topic_id: topic.topic_id, delay: self.opening.config_of(topic).log.file_delete_delay }
+            RemovedReplica { name, topic_id: topic.topic_id, delay: self.store.config_of(topic).log.file_delete_delay }
         };
         let removed: Vec<_> = assigned.map(end).collect();
         if !keeps_files {
-            self.opening.remove(&removed);
+            self.store.remove(&removed);
         } else if !removed.is_empty() {
             let partitions = removed.len();
             tracing::warn!(
@@ -242,7 +258,7 @@ impl Publisher {
 
     /// Gives the open replicas of a changed topic their settings and roles. Returns the partitions that have no replica here yet.
     fn change_topic<'a>(&self, image: &Image, older: &Topic, topic: &'a Topic) -> Vec<(Assigned<'a>, PartitionConfig)> {
-        let config = self.opening.config_of(topic);
+        let config = self.store.config_of(topic);
         let is_reconfigured = older.configs != topic.configs;
         let mut missing = Vec::new();
         for assigned in self.assigned(topic) {
@@ -265,7 +281,7 @@ impl Publisher {
 
     /// Gives the throttles of replication the rates that are in effect.
     fn set_throttles(&self) {
-        let (settings, throttles) = (self.opening.settings.get(), self.opening.replicas.throttles());
+        let (settings, throttles) = (self.store.settings.get(), self.store.replicas.throttles());
         let now = self.roles.clock.now();
         throttles.leader.set_rate(settings.replication.leader_replication_throttled_rate, now);
         throttles.follower.set_rate(settings.replication.follower_replication_throttled_rate, now);
@@ -274,7 +290,7 @@ impl Publisher {
     /// Gives all open replicas their settings again, whose defaults are the broker's.
     fn reconfigure_all(&self, image: &Image) {
         for topic in image.topics.iter() {
-            let config = LazyCell::new(|| self.opening.config_of(topic));
+            let config = LazyCell::new(|| self.store.config_of(topic));
             for replica in self.assigned(topic).filter_map(|assigned| self.replica_of(&assigned)) {
                 replica.reconfigure(PartitionConfig::clone(&config));
             }
@@ -299,7 +315,7 @@ impl Publisher {
             let Assigned { topic, partition, name } = &assigned;
             let directory = partition.directory_of(self.broker_id()).expect("a replica has its directory");
             let others_have_it = partition.isr.iter().chain(&partition.elr).any(|id| *id != self.broker_id());
-            match self.opening.open(name, topic.topic_id, &config, directory, others_have_it) {
+            match self.store.open(name, topic.topic_id, &config, directory, others_have_it) {
                 Ok((replica, is_new)) => {
                     self.unopened.lock().remove(name);
                     if partition.replicas.len() > 1 {
@@ -307,7 +323,7 @@ impl Publisher {
                     }
                     opened.push((assigned, replica, is_new));
                 }
-                Err(error) if error.is::<PlaceError>() => {
+                Err(error) if error.is::<PlacementError>() => {
                     tracing::error!(
                         code = "partition-offline",
                         partition = %name,
@@ -329,7 +345,7 @@ impl Publisher {
                 }
             }
         }
-        self.opening.logs.flush_new(opened.iter().filter(|(_, _, is_new)| *is_new).map(|(_, replica, _)| replica));
+        self.store.logs.flush_new(opened.iter().filter(|(_, _, is_new)| *is_new).map(|(_, replica, _)| replica));
         for (assigned, replica, _) in &opened {
             self.take_role(replica, image, assigned);
         }
@@ -338,7 +354,7 @@ impl Publisher {
     fn take_role(&self, replica: &Arc<Partition>, image: &Image, Assigned { topic, partition, .. }: &Assigned<'_>) {
         self.roles.take(replica, image, topic, partition);
         if partition.replicas.len() > 1 {
-            self.untold.lock().extend(needed_report(replica, partition));
+            self.pending_reports.lock().extend(needed_report(replica, partition));
         }
     }
 
@@ -358,7 +374,7 @@ impl Publisher {
             for (index, partition) in topic.indexed_partitions() {
                 let Some(assigned) = partition.directory_of(self.broker_id()) else { continue };
                 let found =
-                    self.opening.logs.directory_of(&TopicPartition::new(topic.name.clone(), index), topic.topic_id);
+                    self.store.logs.directory_of(&TopicPartition::new(topic.name.clone(), index), topic.topic_id);
                 let elsewhere = found.filter(|directory| *directory != assigned);
                 moved_replicas.extend(elsewhere.map(|directory| (topic.topic_id, index, directory)));
             }

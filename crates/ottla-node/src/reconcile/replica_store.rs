@@ -1,4 +1,4 @@
-//! [`Opening`]: opens, creates, reconfigures and deletes the replicas of this node, in whatever log directory they are.
+//! [`ReplicaStore`]: opens, creates, reconfigures and deletes the replicas of this node, in whatever log directory they are.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,33 +11,44 @@ use ottla_settings::{LiveSettings, TopicSettings};
 use ottla_storage::{Checkpoint, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
-use crate::logs::{DirectoryLogs, NodeLogs, PlaceError, RecoveredLog, Removal};
-use crate::reconcile::partition_config::partition_config;
+use super::partition_config::partition_config;
+use crate::lifecycle::NodeContext;
+use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Removal, Storage};
 
 /// Opens, creates and deletes the replicas of this node.
 #[derive(Debug)]
-pub(crate) struct Opening {
-    pub(crate) settings: LiveSettings,
-    pub(crate) logs: Arc<NodeLogs>,
-    pub(crate) replicas: Arc<Replicas>,
-    pub(crate) clock: Arc<dyn Clock>,
+pub(super) struct ReplicaStore {
+    pub(super) settings: LiveSettings,
+    pub(super) logs: Arc<NodeLogs>,
+    pub(super) replicas: Arc<Replicas>,
+    pub(super) clock: Arc<dyn Clock>,
     /// Replicas that were created in another log directory than the metadata says, and that the controller has not been told of.
-    pub(crate) misplaced: Mutex<Vec<(TopicId, PartitionIndex, DirectoryId)>>,
+    pub(super) misplaced: Mutex<Vec<(TopicId, PartitionIndex, DirectoryId)>>,
 }
 
 /// A partition's replica that this node has no more.
-pub(crate) struct Removed {
-    pub(crate) name: TopicPartition,
-    pub(crate) topic_id: TopicId,
-    pub(crate) delay: Duration,
+pub(super) struct RemovedReplica {
+    pub(super) name: TopicPartition,
+    pub(super) topic_id: TopicId,
+    pub(super) delay: Duration,
 }
 
-impl Opening {
+impl ReplicaStore {
+    pub(super) fn new(context: &NodeContext, storage: &Storage) -> ReplicaStore {
+        ReplicaStore {
+            settings: context.live_settings.clone(),
+            logs: storage.logs.clone(),
+            replicas: storage.replicas.clone(),
+            clock: context.environment.clock.clone(),
+            misplaced: Mutex::default(),
+        }
+    }
+
     /// Opens the log of a replica that is not open, or creates it. Returns the replica, without a role, and true if its log is new.
     ///
     /// If the replica's directory is no longer in `log.dirs`, as after a disk was swapped, the replica begins anew in another one, provided
     /// that others have its records.
-    pub(crate) fn open(
+    pub(super) fn open(
         &self,
         name: &TopicPartition,
         topic_id: TopicId,
@@ -47,13 +58,13 @@ impl Opening {
     ) -> anyhow::Result<(Arc<Partition>, bool)> {
         self.logs.resolve_duplicates(name, topic_id, assigned)?;
         let logs = match self.logs.place(name, topic_id, assigned) {
-            Err(error @ PlaceError::NotInLogDirs(_)) if others_have_it => {
+            Err(error @ PlacementError::NotInLogDirs(_)) if others_have_it => {
                 tracing::warn!(
                     code = "log-dir-missing",
                     partition = %name,
                     "log directory of replica is missing; re-replicating from another broker"
                 );
-                self.logs.place_anew().ok_or(error)?
+                self.logs.emptiest_directory().ok_or(error)?
             }
             placed => placed?,
         };
@@ -83,9 +94,9 @@ impl Opening {
 
     /// Removes replicas whose partitions have been given their last role. Their folders are renamed now, so that topics of the same names
     /// can be created, and removed after `file.delete.delay.ms`, so that readers can finish, or at once if the disk is short of room.
-    pub(crate) fn remove(&self, removed: &[Removed]) {
+    pub(super) fn remove(&self, removed: &[RemovedReplica]) {
         let mut moved_folders: Vec<(&Arc<DirectoryLogs>, PathBuf, Duration)> = Vec::new();
-        for Removed { name, topic_id, delay } in removed {
+        for RemovedReplica { name, topic_id, delay } in removed {
             match self.logs.move_to_delete(name, *topic_id) {
                 Ok(Some((logs, folder))) => moved_folders.push((logs, folder, *delay)),
                 Ok(None) => {}
@@ -116,7 +127,7 @@ impl Opening {
     }
 
     /// The configuration of the partitions of `topic`.
-    pub(crate) fn config_of(&self, topic: &Topic) -> PartitionConfig {
+    pub(super) fn config_of(&self, topic: &Topic) -> PartitionConfig {
         // The settings were checked when they were set. An error means that a newer version has set one that this version does not know.
         let (resolved, errors) = TopicSettings::of_existing(&self.settings.layers(), &topic.configs);
         for error in errors {
@@ -132,7 +143,7 @@ impl Opening {
 }
 
 /// The disk's error if a partition could not be opened because the disk is full.
-pub(crate) fn no_space(error: &anyhow::Error) -> Option<&disk::Error> {
+pub(super) fn no_space(error: &anyhow::Error) -> Option<&disk::Error> {
     let cause = match error.downcast_ref() {
         Some(ottla_storage::Error::Disk(cause)) => Some(cause),
         _ => match error.downcast_ref() {

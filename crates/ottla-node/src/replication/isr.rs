@@ -9,10 +9,12 @@ use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock};
 use ottla_metadata::{AlterPartition, IsrMember, LeaderRecoveryState, PartitionAlteration};
-use ottla_net::{TaskScope, timer};
+use ottla_net::timer;
 use ottla_replica::{IsrChange, Partition, Replicas};
 
-use crate::quorum::Quorum;
+use crate::lifecycle::NodeContext;
+use crate::logs::Storage;
+use crate::quorum::{MULTI_NODE_LEVEL, Quorum};
 
 /// Interval between looks at the partitions. Until the next one, the high watermark waits for a replica that is gone.
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -22,31 +24,41 @@ const INTERVAL_ALONE: Duration = Duration::from_secs(5);
 
 /// The leader of some partitions, and its way to the controller.
 #[derive(Debug)]
-pub(crate) struct Proposer {
-    pub(crate) broker_id: BrokerId,
-    pub(crate) broker_epoch: BrokerEpoch,
+pub(crate) struct IsrProposer {
+    broker_id: BrokerId,
+    broker_epoch: BrokerEpoch,
     /// `replica.lag.time.max.ms`.
-    pub(crate) lag_time_max: Duration,
-    pub(crate) replicas: Arc<Replicas>,
-    pub(crate) quorum: Quorum,
-    pub(crate) clock: Arc<dyn Clock>,
+    lag_time_max: Duration,
+    replicas: Arc<Replicas>,
+    quorum: Quorum,
+    clock: Arc<dyn Clock>,
 }
 
 type Proposal = (Arc<Partition>, IsrChange);
 
-impl Proposer {
-    /// Looks after the partitions from now on.
-    pub(crate) fn start(self, scope: &TaskScope) {
-        scope.spawn(async move {
-            loop {
-                let is_alone = self.quorum.is_sole_voter() && self.quorum.image().metadata_level() < 2;
-                timer::sleep(if is_alone { INTERVAL_ALONE } else { INTERVAL }).await;
-                let proposals = self.proposals();
-                if !proposals.is_empty() {
-                    self.propose(&proposals).await;
-                }
+impl IsrProposer {
+    /// Checks the ISR of the partitions that this broker leads from now on.
+    pub(crate) fn start(context: &NodeContext, quorum: &Quorum, storage: &Storage, broker_epoch: BrokerEpoch) {
+        let proposer = IsrProposer {
+            broker_id: context.node_id,
+            broker_epoch,
+            lag_time_max: context.settings.replication.replica_lag_time_max.unwrap_or(Duration::MAX),
+            replicas: storage.replicas.clone(),
+            quorum: quorum.clone(),
+            clock: context.environment.clock.clone(),
+        };
+        context.scope.spawn(proposer.run());
+    }
+
+    async fn run(self) {
+        loop {
+            let is_alone = self.quorum.is_sole_voter() && self.quorum.image().metadata_level() < MULTI_NODE_LEVEL;
+            timer::sleep(if is_alone { INTERVAL_ALONE } else { INTERVAL }).await;
+            let proposals = self.proposals();
+            if !proposals.is_empty() {
+                self.propose(&proposals).await;
             }
-        });
+        }
     }
 
     fn proposals(&self) -> Vec<Proposal> {

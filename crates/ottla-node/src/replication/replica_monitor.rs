@@ -1,4 +1,4 @@
-//! [`ReplicaWatch`]: finds the replicas of this node that cannot do their part, and has other nodes take over.
+//! [`ReplicaMonitor`]: finds the replicas of this node that cannot do their part, and has other nodes take over.
 //!
 //! A replica on a full disk would hold up producers for `replica.lag.time.max.ms` as a follower, and for good as a leader. A damaged one is
 //! copied anew once it is out of the ISR. Nobody reads the log of a follower, so a slow *scrub* reads all replicas while the others are
@@ -10,11 +10,13 @@ use std::time::Duration;
 use ottla_base::{BrokerEpoch, BrokerId, Lane, PartitionIndex, TopicId, Workers};
 use ottla_controller::Answer;
 use ottla_metadata::{ReplicaFault, ResignReplicas, Resignation};
-use ottla_net::{TaskScope, offload, timer};
+use ottla_net::{offload, timer};
 use ottla_replica::{Partition, Replicas};
 
+use crate::lifecycle::NodeContext;
+use crate::logs::Storage;
 use crate::quorum::Quorum;
-use crate::reconcile::publisher::Publisher;
+use crate::reconcile::MetadataPublisher;
 
 /// Interval between looks for replicas that should resign.
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -34,27 +36,43 @@ const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The watch over the replicas of one registration of this broker.
 #[derive(Debug)]
-pub(crate) struct ReplicaWatch {
-    pub(crate) broker_id: BrokerId,
-    pub(crate) broker_epoch: BrokerEpoch,
-    pub(crate) replicas: Arc<Replicas>,
-    pub(crate) publisher: Arc<Publisher>,
-    pub(crate) quorum: Quorum,
-    pub(crate) workers: Arc<dyn Workers>,
+pub(crate) struct ReplicaMonitor {
+    broker_id: BrokerId,
+    broker_epoch: BrokerEpoch,
+    replicas: Arc<Replicas>,
+    publisher: Arc<MetadataPublisher>,
+    quorum: Quorum,
+    workers: Arc<dyn Workers>,
 }
 
-impl ReplicaWatch {
-    /// Watches from the time when the cluster has another broker.
-    pub(crate) fn start(self, scope: &TaskScope) {
-        scope.spawn(async move {
-            let has_others = self.quorum.images().wait_for(|image| image.brokers.iter().count() > 1).await.is_ok();
-            if has_others {
-                tokio::join!(self.resign_where_hindered(), self.age_records(), self.scrub_all());
-            }
-        });
+impl ReplicaMonitor {
+    /// Monitors the replicas once the cluster has another broker.
+    pub(crate) fn start(
+        context: &NodeContext,
+        quorum: &Quorum,
+        storage: &Storage,
+        publisher: Arc<MetadataPublisher>,
+        broker_epoch: BrokerEpoch,
+    ) {
+        let monitor = ReplicaMonitor {
+            broker_id: context.node_id,
+            broker_epoch,
+            replicas: storage.replicas.clone(),
+            publisher,
+            quorum: quorum.clone(),
+            workers: context.environment.workers.clone(),
+        };
+        context.scope.spawn(monitor.run());
     }
 
-    async fn resign_where_hindered(&self) {
+    async fn run(self) {
+        let has_others = self.quorum.images().wait_for(|image| image.brokers.iter().count() > 1).await.is_ok();
+        if has_others {
+            tokio::join!(self.resign_faulty_replicas(), self.age_records(), self.scrub_all());
+        }
+    }
+
+    async fn resign_faulty_replicas(&self) {
         loop {
             timer::sleep(INTERVAL).await;
             let replicas = self.resignations();

@@ -6,9 +6,11 @@ use std::time::Duration;
 use ottla_base::Clock;
 use ottla_metadata::{AddInitialUsers, RemoveExpiredTokens};
 use ottla_net::timer;
+use ottla_security::credentials::TokenKey;
 use ottla_security::initial_users::SETTING;
 use ottla_server::PublishedImage;
 
+use crate::lifecycle::NodeContext;
 use crate::quorum::Quorum;
 
 /// Adds the users that the cluster has never had. Returns when they can log in at this node.
@@ -34,8 +36,16 @@ pub(crate) async fn add_initial_users(
     Ok(())
 }
 
+/// Starts the removal of expired delegation tokens, if tokens are enabled.
+pub(crate) fn start_token_expiry(context: &NodeContext, quorum: &Quorum) {
+    if TokenKey::of(&context.settings).is_some() {
+        let interval = context.settings.credentials.token_expiry_check_interval;
+        context.scope.spawn(remove_expired_tokens(quorum.clone(), context.cluster_clock.clone(), interval));
+    }
+}
+
 /// Has expired tokens removed once in each `interval`. This only frees their memory: a login checks the expiry itself.
-pub(crate) async fn remove_expired_tokens(quorum: Quorum, clock: Arc<dyn Clock>, interval: Duration) {
+async fn remove_expired_tokens(quorum: Quorum, clock: Arc<dyn Clock>, interval: Duration) {
     loop {
         let now = clock.wall();
         let is_due = quorum.image().credentials.tokens().any(|token| token.is_expired(now));

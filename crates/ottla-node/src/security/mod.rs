@@ -1,5 +1,6 @@
 //! [`Security`]: the TLS and SASL of a node's listeners, and its secured ways to other nodes.
 
+mod checks;
 pub(crate) mod credentials;
 
 use std::collections::BTreeMap;
@@ -14,15 +15,20 @@ use ottla_metadata::Image;
 use ottla_net::transport::{BoxFuture, Endpoint, Listener, Stream, Transport};
 use ottla_net::{Handshake, ListenerPolicy, PreAuthLimits, TaskScope, offload, timer};
 use ottla_peer::Route;
+use ottla_security::acl::Authorizer;
 use ottla_security::audit::Audit;
 use ottla_security::client::ClientSecurity;
+use ottla_security::sasl;
 use ottla_security::tls::{self, Expiry, ListenerMetrics, ListenerTls, Usage};
-use ottla_security::{problems, sasl};
-use ottla_settings::{BrokerSettings, Layers, LiveSettings, SecurityProtocol};
+use ottla_settings::{BrokerSettings, LiveSettings, SecurityProtocol};
 use tokio::sync::{Semaphore, watch};
 
 use crate::Environment;
+use crate::audit::AuditLog;
+use crate::lifecycle::NodeContext;
 use crate::listeners::advertise;
+
+pub use checks::{sasl_errors, security_warnings, tls_errors};
 
 /// The time between two looks at the settings and files of TLS.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
@@ -43,46 +49,13 @@ pub(crate) struct Security {
     /// The listeners with TLS. An error counts when the listener is needed: a node that is alone does without that of controllers.
     tls: BTreeMap<String, Result<Arc<ListenerTls>, tls::Error>>,
     pub(crate) sasl: sasl::Server,
+    pub(crate) authorizer: Authorizer,
+    /// Takes the events for the audit log, and drops them if there is none.
+    pub(crate) audit: Audit,
     /// Lets one reload run at a time, so that older settings never replace newer ones.
     reloading: Semaphore,
     /// The metadata, once the node has joined its cluster.
     images: OnceLock<watch::Receiver<Arc<Image>>>,
-}
-
-/// The reasons why a node would not start with the TLS of these settings. Waits for the disk.
-pub fn tls_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
-    let needed = Usage::all(settings)
-        .into_iter()
-        .filter(|usage| !(settings.is_sole_voter() && settings.is_controller_listener(&usage.listener)));
-    needed
-        .filter_map(|usage| Some(format!("TLS of listener {}: {}", usage.listener, usage.check_start(layers).err()?)))
-        .collect()
-}
-
-/// The same for SASL.
-pub fn sasl_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
-    let (seams, has_others) = (sasl::Seams::of_system(), !settings.is_sole_voter());
-    let server = sasl::Server::new(settings, layers, seams.clone(), Audit::default());
-    let own = settings.client_listeners().chain(settings.controller_listeners().filter(|_| has_others));
-    let of_own = own.filter_map(|own| Some(server.check(&own.listener).err()?.to_string()));
-    let dialled =
-        [settings.controller_listener_name(), settings.inter_broker_listener().map(|own| own.listener.clone())];
-    let of_dialled = dialled.into_iter().flatten().filter(|_| has_others).filter_map(|name| {
-        let error = ClientSecurity::of_node(settings, &name, &layers.of_listener(&name), None, seams.clone()).err()?;
-        Some(format!("connections to listener {name} of other nodes: {error}"))
-    });
-    of_own.chain(of_dialled).collect()
-}
-
-/// The faults of TLS and SASL with which a node starts all the same. Waits for the disk.
-pub fn security_warnings(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
-    // Only a warning, because the other nodes may have different trust stores.
-    let between_nodes = |usage: Usage| {
-        let error = usage.check_between_nodes(layers).err().filter(|_| usage.check_start(layers).is_ok())?;
-        Some(format!("TLS of listener {}: if all nodes have settings like these, {error}", usage.listener))
-    };
-    let of_tls = Usage::all(settings).into_iter().filter(|_| !settings.is_sole_voter()).filter_map(between_nodes);
-    of_tls.chain(problems::of_settings(settings, layers)).collect()
 }
 
 fn sasl_seams(environment: &Environment) -> sasl::Seams {
@@ -92,11 +65,9 @@ fn sasl_seams(environment: &Environment) -> sasl::Seams {
 
 impl Security {
     /// Reads keys and certificates. Errors: a listener for clients cannot use its own.
-    pub(crate) fn load(
-        live_settings: LiveSettings,
-        environment: &Environment,
-        audit: &Audit,
-    ) -> anyhow::Result<Arc<Security>> {
+    pub(crate) fn start(context: &NodeContext, audit_log: Option<&AuditLog>) -> anyhow::Result<Arc<Security>> {
+        let NodeContext { live_settings, environment, .. } = context;
+        let audit = audit_log.map(|log| log.audit.clone()).unwrap_or_default();
         let (settings, layers) = (live_settings.get(), live_settings.layers());
         let Environment { clock, workers, .. } = environment;
         let load = |usage: Usage| {
@@ -107,20 +78,23 @@ impl Security {
         };
         let tls = Usage::all(&settings).into_iter().map(load).collect();
         let sasl = sasl::Server::new(&settings, &layers, sasl_seams(environment), audit.clone());
-        let security = Security {
+        let security = Arc::new(Security {
+            authorizer: Authorizer::new(&settings.authorization, audit.clone()),
+            audit,
             settings,
-            live_settings,
+            live_settings: live_settings.clone(),
             environment: environment.clone(),
             tls,
             sasl,
             reloading: Semaphore::new(1),
             images: OnceLock::new(),
-        };
+        });
         security.settings.client_listeners().try_for_each(|own| security.policy(&own.listener).map(drop))?;
         for line in security_warnings(&security.settings, &layers) {
             tracing::warn!(code = "insecure-config", "{line}");
         }
-        Ok(Arc::new(security))
+        security.watch(&context.scope);
+        Ok(security)
     }
 
     /// The conditions for the clients of `listener`.
@@ -128,14 +102,14 @@ impl Security {
         self.sasl.check(listener)?;
         let handshake = self.tls(listener)?.map(|tls| tls as Arc<dyn Handshake>);
         // After TLS alone a client is known, and another node still has to greet.
-        let has_strangers = self.settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl)
+        let needs_authentication = self.settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl)
             || (handshake.is_some() && self.settings.is_controller_listener(listener));
         let mut limits = PreAuthLimits::BEFORE_AUTHENTICATION;
         if self.sasl.takes_tokens(listener) {
             limits.frame_bytes_max =
                 if handshake.is_some() { TOKEN_FRAME_BYTES_MAX_WITH_TLS } else { TOKEN_FRAME_BYTES_MAX };
         }
-        Ok(ListenerPolicy { handshake, pre_auth: has_strangers.then_some(limits) })
+        Ok(ListenerPolicy { handshake, pre_auth: needs_authentication.then_some(limits) })
     }
 
     /// The way to the controllers.
@@ -150,7 +124,7 @@ impl Security {
     pub(crate) fn to_brokers(&self) -> anyhow::Result<Arc<dyn Transport>> {
         match self.settings.inter_broker_listener() {
             Some(own) => self.transport(&own.listener),
-            None => Ok(Arc::new(NoWay("this node is not a broker".to_owned()))),
+            None => Ok(Arc::new(UnavailableTransport("this node is not a broker".to_owned()))),
         }
     }
 
@@ -164,7 +138,7 @@ impl Security {
         match security {
             Ok(security) => Ok(security.wrap(self.environment.transport.clone())),
             // Such a node may never have to reach another.
-            Err(error) if self.settings.is_sole_voter() => Ok(Arc::new(NoWay(format!("{error:#}")))),
+            Err(error) if self.settings.is_sole_voter() => Ok(Arc::new(UnavailableTransport(format!("{error:#}")))),
             Err(error) => Err(error),
         }
     }
@@ -184,7 +158,7 @@ impl Security {
     }
 
     /// Keeps the listeners up with their settings and files, and warns of certificates that expire.
-    pub(crate) fn watch(self: &Arc<Self>, scope: &TaskScope) {
+    fn watch(self: &Arc<Self>, scope: &TaskScope) {
         self.sasl.follow_keys(scope);
         if self.tls.is_empty() {
             return;
@@ -202,6 +176,7 @@ impl Security {
 
     /// Puts the settings of the metadata into effect, and warns of listeners that have no users there either.
     pub(crate) async fn on_joined(&self, images: watch::Receiver<Arc<Image>>) {
+        checks::warn_about_acls(&self.settings, &images.borrow());
         // The metadata's certificates are not tried against those of the start, which the other nodes may have left behind long ago.
         self.reload().await;
         let image = self.images.get_or_init(|| images).borrow().clone();
@@ -263,24 +238,24 @@ impl Security {
 
 /// A transport that opens no connection, for this reason.
 #[derive(Debug)]
-struct NoWay(String);
+struct UnavailableTransport(String);
 
-impl NoWay {
-    fn refuse<T>(&self) -> io::Result<T> {
+impl UnavailableTransport {
+    fn fail<T>(&self) -> io::Result<T> {
         Err(io::Error::new(io::ErrorKind::PermissionDenied, self.0.clone()))
     }
 }
 
-impl Transport for NoWay {
+impl Transport for UnavailableTransport {
     fn bind(&self, _: SocketAddr) -> io::Result<Box<dyn Listener>> {
-        self.refuse()
+        self.fail()
     }
 
     fn connect(&self, _: &Endpoint) -> BoxFuture<io::Result<Box<dyn Stream>>> {
-        Box::pin(std::future::ready(self.refuse()))
+        Box::pin(std::future::ready(self.fail()))
     }
 
     fn resolve(&self, _: &Endpoint) -> BoxFuture<io::Result<Vec<SocketAddr>>> {
-        Box::pin(std::future::ready(self.refuse()))
+        Box::pin(std::future::ready(self.fail()))
     }
 }

@@ -1,10 +1,10 @@
 //! Metrics of the audit log.
 
 use super::exposition::{Exposition, Kind};
-use crate::admin::Observed;
+use crate::admin::NodeView;
 
-pub(super) fn write(text: &mut Exposition, node: &Observed) {
+pub(super) fn write(text: &mut Exposition, node: &NodeView) {
     let help = "Audit log entries dropped because the log could not be written.";
     text.family("ottla_audit_lines_lost_total", Kind::Counter, help)
-        .sample(&[], node.broker.authorization.audit().lines_lost());
+        .sample(&[], node.server.authorization.audit().lines_lost());
 }

@@ -1,10 +1,10 @@
 //! The metrics that clients push of themselves (KIP-714). Their names are labels, so that no client can add a family to the page.
 
 use super::exposition::{Exposition, Kind};
-use crate::admin::Observed;
+use crate::admin::NodeView;
 
-pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let telemetry = &node.broker.telemetry;
+pub(super) fn write(text: &mut Exposition, node: &NodeView) {
+    let telemetry = &node.server.telemetry;
     let reports = telemetry.reports();
     for (name, kind, help) in [
         ("ottla_client_gauge", Kind::Gauge, "Latest value of a gauge pushed by a client."),

@@ -7,16 +7,16 @@ use ottla_server::GroupMetrics;
 
 use super::SERIES_MAX;
 use super::exposition::{Exposition, Kind};
-use crate::admin::Observed;
+use crate::admin::NodeView;
 
 /// Kafka's names of a group's states.
 const STATES: [&str; 7] =
     ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "Dead"];
 
-pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let groups = node.coordinators.metrics(&node.published.get());
+pub(super) fn write(text: &mut Exposition, node: &NodeView) {
+    let groups = node.server.coordinators.metrics(&node.image());
     let high_watermark = |partition: &TopicPartition| {
-        let partition = node.replicas.get(partition.topic.as_str(), partition.partition)?;
+        let partition = node.storage.replicas.get(partition.topic.as_str(), partition.partition)?;
         Some(partition.high_watermark())
     };
     write_states(text, &groups);

@@ -20,7 +20,7 @@ mod transactions;
 use hyper::header::HeaderValue;
 
 use self::exposition::{Exposition, Kind};
-use super::Observed;
+use super::NodeView;
 
 /// The content type of the text from [`render`].
 pub(super) const CONTENT_TYPE: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
@@ -29,9 +29,9 @@ pub(super) const CONTENT_TYPE: HeaderValue = HeaderValue::from_static("text/plai
 const SERIES_MAX: usize = 1_000;
 
 /// The text of `/metrics`.
-pub(super) fn render(node: &Observed) -> String {
+pub(super) fn render(node: &NodeView) -> String {
     let mut text = Exposition::default();
-    let (node_id, version) = (node.broker_id.to_string(), env!("CARGO_PKG_VERSION"));
+    let (node_id, version) = (node.context.node_id.to_string(), env!("CARGO_PKG_VERSION"));
     let info = [("version", version), ("node_id", &node_id), ("cluster_id", &node.cluster_id)];
     text.family("ottla_info", Kind::Gauge, "Version, node id and cluster id of the node. Always 1.").sample(&info, 1);
     network::write(&mut text, node);
@@ -41,10 +41,10 @@ pub(super) fn render(node: &Observed) -> String {
     compaction::write(&mut text, &node.cleaner);
     replication::write(&mut text, node);
     groups::write(&mut text, node);
-    transactions::write(&mut text, node.broker.transaction_metrics());
+    transactions::write(&mut text, node.server.transaction_metrics());
     quotas::write(&mut text, node);
     audit::write(&mut text, node);
     clients::write(&mut text, node);
-    process::write(&mut text, node.open_files_max);
+    process::write(&mut text, node.context.environment.open_files_max);
     text.finish()
 }

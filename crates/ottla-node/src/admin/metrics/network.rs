@@ -3,12 +3,12 @@
 use ottla_net::AcceptorCounts;
 
 use super::exposition::{Exposition, Kind};
-use crate::admin::Observed;
+use crate::admin::NodeView;
 
-pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let counts = node.acceptor.counts();
+pub(super) fn write(text: &mut Exposition, node: &NodeView) {
+    let counts = node.listeners.acceptor.counts();
     write_connections(text, &counts);
-    let (limit, available) = (node.memory.total(), node.memory.available());
+    let (limit, available) = (node.listeners.memory.total(), node.listeners.memory.available());
     text.gauge(
         "ottla_request_memory_held_bytes",
         "Memory held by requests that are being received or processed.",
@@ -21,7 +21,7 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
         counts.held_reply_bytes,
     );
     text.gauge("ottla_response_memory_limit_bytes", "Limit on response memory.", counts.held_reply_bytes_max);
-    let member_memory = node.coordinators.member_memory();
+    let member_memory = node.server.coordinators.member_memory();
     text.gauge(
         "ottla_member_memory_held_bytes",
         "Memory held by group member metadata: names, subscriptions and assignments.",
@@ -31,13 +31,13 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
     let help = "Time from the start of a request's processing to its response, including waits for acks, min.bytes of a Fetch or a \
          rebalance.";
     let mut family = text.family("ottla_request_duration_seconds", Kind::Histogram, help);
-    for (api, durations) in node.broker.request_metrics.times.by_api() {
+    for (api, durations) in node.server.request_metrics.times.by_api() {
         family.durations(&[("api", &api)], &durations);
     }
     let help = "Errors in responses to producers and consumers, by API and Kafka error name: one for each failed partition, topic or \
          group.";
     let mut family = text.family("ottla_request_errors_total", Kind::Counter, help);
-    for (api, error, count) in node.broker.request_metrics.errors.by_api() {
+    for (api, error, count) in node.server.request_metrics.errors.by_api() {
         family.sample(&[("api", api), ("error", error)], count);
     }
 }

@@ -1,18 +1,21 @@
 //! Metrics of partitions, their logs and their traffic.
 
+use std::sync::Arc;
+
 use ottla_base::{BrokerId, TopicName};
 use ottla_metadata::Image;
 use ottla_replica::{Error, Partition, Traffic};
 
 use super::SERIES_MAX;
 use super::exposition::{Exposition, Kind};
-use crate::admin::{Directory, Observed};
+use crate::admin::NodeView;
+use crate::logs::DirectoryLogs;
 
 /// The number of topics that are named for each log directory.
 const LARGEST_TOPICS: usize = 10;
 
 /// Figures of a topic, summed over its partitions on this node.
-struct TopicFigures {
+struct TopicMetrics {
     topic: TopicName,
     traffic: Traffic,
     log_bytes: u64,
@@ -20,7 +23,7 @@ struct TopicFigures {
 
 /// Figures summed over all partitions on this node.
 #[derive(Default)]
-struct Sums {
+struct Totals {
     log_bytes: u64,
     records_not_durable: u64,
     led: usize,
@@ -58,42 +61,42 @@ const TRAFFIC: [TrafficFamily; 4] = [
     ),
 ];
 
-pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let image = node.published.get();
-    let (topics, sums) = gather(node, &image);
-    write_traffic(text, &node.replicas.traffic(), &topics);
-    write_logs(text, &topics, &sums, &node.directories);
+pub(super) fn write(text: &mut Exposition, node: &NodeView) {
+    let image = node.image();
+    let (topics, totals) = gather(node, &image);
+    write_traffic(text, &node.storage.replicas.traffic(), &topics);
+    write_logs(text, &topics, &totals, node.storage.logs.all());
     write_largest_topics(text, node);
     let help = "Replicas assigned to this broker, by state: leader (led), offline, or other.";
     text.family("ottla_partitions", Kind::Gauge, help)
-        .sample(&[("state", "led")], sums.led)
-        .sample(&[("state", "offline")], sums.offline)
-        .sample(&[("state", "other")], sums.other);
+        .sample(&[("state", "led")], totals.led)
+        .sample(&[("state", "offline")], totals.offline)
+        .sample(&[("state", "other")], totals.other);
     let help = "Leader partitions with a transaction that is open for longer than the maximum transaction timeout.";
-    text.gauge("ottla_partitions_with_late_transactions", help, node.broker.partitions_with_late_transactions());
+    text.gauge("ottla_partitions_with_late_transactions", help, node.server.partitions_with_late_transactions());
     text.gauge("ottla_topics", "Topics in the cluster.", image.topics.iter().count());
 }
 
 /// Returns the figures of the topics, ordered by name, and the sums over all partitions.
-fn gather(node: &Observed, image: &Image) -> (Vec<TopicFigures>, Sums) {
-    let mut topics: Vec<TopicFigures> = Vec::new();
-    let mut sums = Sums::default();
-    let partitions = node.replicas.all();
+fn gather(node: &NodeView, image: &Image) -> (Vec<TopicMetrics>, Totals) {
+    let mut topics: Vec<TopicMetrics> = Vec::new();
+    let mut totals = Totals::default();
+    let partitions = node.storage.replicas.all();
     for partition in &partitions {
         let topic = &partition.topic_partition().topic;
         if topics.last().is_none_or(|last| last.topic != *topic) {
-            topics.push(TopicFigures { topic: topic.clone(), traffic: Traffic::default(), log_bytes: 0 });
+            topics.push(TopicMetrics { topic: topic.clone(), traffic: Traffic::default(), log_bytes: 0 });
         }
-        let figures = topics.last_mut().expect("it was just added where it was missing");
+        let metrics = topics.last_mut().expect("it was just added where it was missing");
         let log_bytes = partition.log().size_in_bytes();
-        figures.traffic += partition.traffic();
-        figures.log_bytes += log_bytes;
-        sums.log_bytes += log_bytes;
-        sums.add(partition);
+        metrics.traffic += partition.traffic();
+        metrics.log_bytes += log_bytes;
+        totals.log_bytes += log_bytes;
+        totals.add(partition);
     }
     // Partitions that could not be opened are assigned to this node, and have no replica here.
-    sums.offline += assigned(image, node.broker_id).saturating_sub(partitions.len());
-    (topics, sums)
+    totals.offline += assigned(image, node.context.node_id).saturating_sub(partitions.len());
+    (topics, totals)
 }
 
 fn assigned(image: &Image, broker_id: BrokerId) -> usize {
@@ -101,7 +104,7 @@ fn assigned(image: &Image, broker_id: BrokerId) -> usize {
     partitions.filter(|(_, partition)| partition.replicas.contains(&broker_id)).count()
 }
 
-impl Sums {
+impl Totals {
     fn add(&mut self, partition: &Partition) {
         let log = partition.log();
         // The durable offset is read first, so that it cannot have passed the log end offset.
@@ -116,12 +119,12 @@ impl Sums {
     }
 }
 
-fn write_traffic(text: &mut Exposition, total: &Traffic, topics: &[TopicFigures]) {
+fn write_traffic(text: &mut Exposition, total: &Traffic, topics: &[TopicMetrics]) {
     for (of_all, of_topic, help, value) in TRAFFIC {
         text.counter(of_all, help, value(total));
         let mut family = text.family(of_topic, Kind::Counter, &by_topic(help));
-        for figures in topics.iter().take(SERIES_MAX) {
-            family.sample(&[("topic", figures.topic.as_str())], value(&figures.traffic));
+        for metrics in topics.iter().take(SERIES_MAX) {
+            family.sample(&[("topic", metrics.topic.as_str())], value(&metrics.traffic));
         }
     }
 }
@@ -130,48 +133,50 @@ fn by_topic(help: &str) -> String {
     format!("{help} By topic, for the first {SERIES_MAX} by name.")
 }
 
-fn write_logs(text: &mut Exposition, topics: &[TopicFigures], sums: &Sums, directories: &[Directory]) {
-    text.gauge("ottla_log_size_bytes", "Bytes of all logs on this node.", sums.log_bytes);
+fn write_logs(text: &mut Exposition, topics: &[TopicMetrics], totals: &Totals, directories: &[Arc<DirectoryLogs>]) {
+    text.gauge("ottla_log_size_bytes", "Bytes of all logs on this node.", totals.log_bytes);
     let help = by_topic("Bytes of logs on this node.");
     let mut family = text.family("ottla_topic_log_size_bytes", Kind::Gauge, &help);
-    for figures in topics.iter().take(SERIES_MAX) {
-        family.sample(&[("topic", figures.topic.as_str())], figures.log_bytes);
+    for metrics in topics.iter().take(SERIES_MAX) {
+        family.sample(&[("topic", metrics.topic.as_str())], metrics.log_bytes);
     }
     text.gauge(
         "ottla_records_not_durable",
         "Records written to the page cache and not yet flushed to disk.",
-        sums.records_not_durable,
+        totals.records_not_durable,
     );
     let help = "Duration of the log directory's flushes, each of which covers all dirty logs.";
     let mut family = text.family("ottla_log_sync_duration_seconds", Kind::Histogram, help);
-    for directory in directories {
-        let path = directory.path.display().to_string();
-        family.durations(&[("directory", &path)], &directory.logs.flusher().sync_times());
+    for logs in directories {
+        let path = logs.directory().path().display().to_string();
+        family.durations(&[("directory", &path)], &logs.flusher().sync_times());
     }
     let help = "1 if the log directory is online, 0 if it has failed.";
     let mut family = text.family("ottla_log_directory_online", Kind::Gauge, help);
-    for directory in directories {
-        let path = directory.path.display().to_string();
-        family.sample(&[("directory", &path)], u8::from(directory.health.failure().is_none()));
+    for logs in directories {
+        let path = logs.directory().path().display().to_string();
+        family.sample(&[("directory", &path)], u8::from(logs.directory().health().failure().is_none()));
     }
-    write_room(text, directories);
+    write_disk_space(text, directories);
 }
 
 /// Writes the room on the directories' disks. A directory whose space was never measured, as if its disk hangs, has no bytes.
-fn write_room(text: &mut Exposition, directories: &[Directory]) {
-    let rooms: Vec<_> =
-        directories.iter().map(|directory| (directory.path.display().to_string(), directory.health.room())).collect();
+fn write_disk_space(text: &mut Exposition, directories: &[Arc<DirectoryLogs>]) {
+    let disks: Vec<_> = directories
+        .iter()
+        .map(|logs| (logs.directory().path().display().to_string(), logs.directory().health().room()))
+        .collect();
     let help = "1 if the log directory's disk is full and writes are rejected, else 0.";
     let mut family = text.family("ottla_log_directory_full", Kind::Gauge, help);
-    for (path, room) in &rooms {
+    for (path, room) in &disks {
         family.sample(&[("directory", path)], u8::from(room.full.is_some()));
     }
     let help = "Free disk space below which the log directory rejects writes.";
     let mut family = text.family("ottla_log_directory_min_free_bytes", Kind::Gauge, help);
-    for (path, room) in &rooms {
+    for (path, room) in &disks {
         family.sample(&[("directory", path)], room.kept_free());
     }
-    let spaces = || rooms.iter().filter_map(|(path, room)| Some((path, room.space?)));
+    let spaces = || disks.iter().filter_map(|(path, room)| Some((path, room.space?)));
     let help = "Disk space available to the node in the log directory.";
     let mut family = text.family("ottla_log_directory_free_bytes", Kind::Gauge, help);
     for (path, space) in spaces() {
@@ -184,12 +189,12 @@ fn write_room(text: &mut Exposition, directories: &[Directory]) {
     }
 }
 
-fn write_largest_topics(text: &mut Exposition, node: &Observed) {
+fn write_largest_topics(text: &mut Exposition, node: &NodeView) {
     let help = format!("Bytes of the {LARGEST_TOPICS} largest topics in the log directory.");
     let mut family = text.family("ottla_log_directory_topic_size_bytes", Kind::Gauge, &help);
-    for directory in &node.directories {
-        let path = directory.path.display().to_string();
-        for (bytes, topic) in directory.logs.topic_sizes(&node.replicas).into_iter().take(LARGEST_TOPICS) {
+    for logs in node.storage.logs.all() {
+        let path = logs.directory().path().display().to_string();
+        for (bytes, topic) in logs.topic_sizes(&node.storage.replicas).into_iter().take(LARGEST_TOPICS) {
             family.sample(&[("directory", &path), ("topic", topic.as_str())], bytes);
         }
     }

@@ -6,10 +6,10 @@ use ottla_server::QuotaMetrics;
 
 use super::SERIES_MAX;
 use super::exposition::{Exposition, Kind};
-use crate::admin::Observed;
+use crate::admin::NodeView;
 
-pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let mut accounts = node.broker.quotas.metrics();
+pub(super) fn write(text: &mut Exposition, node: &NodeView) {
+    let mut accounts = node.server.quotas.metrics();
     accounts.sort_by_key(|account| Reverse(account.throttled));
     accounts.truncate(SERIES_MAX);
     let mut write = |name, kind, help, value: fn(&QuotaMetrics) -> f64| {

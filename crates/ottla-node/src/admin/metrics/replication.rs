@@ -6,11 +6,11 @@ use ottla_base::BrokerId;
 use ottla_metadata::{Defaults, Image, effective_min_isr};
 
 use super::exposition::Exposition;
-use crate::admin::Observed;
+use crate::admin::NodeView;
 
 /// The numbers of partitions that lack something.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Lacking {
+struct UnhealthyPartitions {
     /// Those that the node leads and that lack in-sync replicas.
     under_replicated: usize,
     /// Those that the node leads and that refuse acks=all.
@@ -19,23 +19,23 @@ struct Lacking {
     leaderless: usize,
 }
 
-pub(super) fn write(text: &mut Exposition, node: &Observed) {
-    let lacking = Lacking::of(&node.published.get(), node.broker_id);
+pub(super) fn write(text: &mut Exposition, node: &NodeView) {
+    let unhealthy = UnhealthyPartitions::of(&node.image(), node.context.node_id);
     text.gauge(
         "ottla_under_replicated_partitions",
         "Leader partitions whose ISR is smaller than the replication factor.",
-        lacking.under_replicated,
+        unhealthy.under_replicated,
     );
     text.gauge(
         "ottla_under_min_isr_partitions",
         "Leader partitions whose ISR is smaller than min.insync.replicas; they reject acks=all.",
-        lacking.under_min_isr,
+        unhealthy.under_min_isr,
     );
-    text.gauge("ottla_leaderless_partitions", "Partitions in the cluster that have no leader.", lacking.leaderless);
+    text.gauge("ottla_leaderless_partitions", "Partitions in the cluster that have no leader.", unhealthy.leaderless);
     text.gauge(
         "ottla_replication_lag_records",
         "Lag of the slowest follower in records, summed over the leader partitions of this broker.",
-        node.replicas.all().iter().filter_map(|partition| partition.replication_lag()).sum::<u64>(),
+        node.storage.replicas.all().iter().filter_map(|partition| partition.replication_lag()).sum::<u64>(),
     );
     for (name, help, count) in [
         (
@@ -58,25 +58,25 @@ pub(super) fn write(text: &mut Exposition, node: &Observed) {
     }
     let help = "1 if this node is the active controller, else 0.";
     // A controller that has lost its majority keeps its role until it hears of another, but decides nothing.
-    let status = (node.quorum_status)();
-    text.gauge("ottla_active_controller", help, u8::from(status.is_active && status.silent_for.is_none()));
+    let status = node.quorum.status();
+    text.gauge("ottla_active_controller", help, u8::from(status.is_active && status.unreachable_for.is_none()));
 }
 
-impl Lacking {
-    fn of(image: &Image, own_id: BrokerId) -> Lacking {
-        let mut lacking = Lacking::default();
+impl UnhealthyPartitions {
+    fn of(image: &Image, own_id: BrokerId) -> UnhealthyPartitions {
+        let mut unhealthy = UnhealthyPartitions::default();
         for topic in image.topics.iter() {
             for partition in &topic.partitions {
                 let in_sync = partition.isr.len();
                 let is_led = partition.leader == Some(own_id);
                 // The defaults only count at the metadata level of a single node, whose partitions have one replica.
                 let needed = || effective_min_isr(image, &Defaults::default(), topic, partition);
-                lacking.leaderless += usize::from(partition.leader.is_none());
-                lacking.under_replicated += usize::from(is_led && in_sync < partition.replication_factor());
-                lacking.under_min_isr += usize::from(is_led && in_sync < needed());
+                unhealthy.leaderless += usize::from(partition.leader.is_none());
+                unhealthy.under_replicated += usize::from(is_led && in_sync < partition.replication_factor());
+                unhealthy.under_min_isr += usize::from(is_led && in_sync < needed());
             }
         }
-        lacking
+        unhealthy
     }
 }
 
@@ -100,8 +100,8 @@ mod tests {
         let (resource, name) = (ConfigResource::Topic(topic), "min.insync.replicas".to_owned());
         let config = Record::Config(ConfigRecord { resource, name, value: Some("2".to_owned()) });
         let image = image.apply(&[config], image.metadata_offset);
-        let lacking = |id| Lacking::of(&image, BrokerId(id));
-        assert_eq!(lacking(1), Lacking { under_replicated: 2, under_min_isr: 1, leaderless: 1 });
-        assert_eq!(lacking(3), Lacking { under_replicated: 0, under_min_isr: 0, leaderless: 1 });
+        let unhealthy = |id| UnhealthyPartitions::of(&image, BrokerId(id));
+        assert_eq!(unhealthy(1), UnhealthyPartitions { under_replicated: 2, under_min_isr: 1, leaderless: 1 });
+        assert_eq!(unhealthy(3), UnhealthyPartitions { under_replicated: 0, under_min_isr: 0, leaderless: 1 });
     }
 }

@@ -116,7 +116,7 @@ impl LogDirectories {
 
     /// Raises the start counter once the cluster has `accepted` this run, and then every [`COUNT_INTERVAL`]. A copy of the disks that was
     /// made before is then known for an old one. Returns the counter as it is on disk.
-    pub(crate) fn count_on(
+    pub(crate) fn keep_raising_start_counter(
         &self,
         accepted: oneshot::Receiver<()>,
         workers: Arc<dyn Workers>,

@@ -185,7 +185,7 @@ impl DirectoryLogs {
 
     /// Opens a log that the start found, and keeps it until it is claimed.
     pub(crate) fn recover(&self, topic_partition: &TopicPartition) -> ottla_storage::Result<()> {
-        let opening = LogOpenOptions {
+        let options = LogOpenOptions {
             config: self.config_until_claimed.clone(),
             topic_id: None,
             log_start_offset: self.checkpoints.get(Checkpoint::LogStartOffset, topic_partition),
@@ -193,7 +193,7 @@ impl DirectoryLogs {
             was_clean: self.directory.clean_shutdown().is_some(),
             now: self.clock.wall(),
         };
-        let opened = Log::open(&self.environment, &self.directory.partition_path(topic_partition), opening);
+        let opened = Log::open(&self.environment, &self.directory.partition_path(topic_partition), options);
         self.checkpoints.set_unopened(topic_partition, opened.is_err());
         let (log, recovered) = opened?;
         self.unclaimed.lock().insert(topic_partition.clone(), RecoveredLog { log, recovered });
@@ -302,7 +302,7 @@ impl DirectoryLogs {
 
     /// Removes files at `due`, so that readers can finish, or at once if the disk is short of room. Blocks.
     pub(crate) fn remove(&self, removal: Removal, due: Instant) {
-        if self.is_short_of_room() {
+        if self.is_low_on_space() {
             removal.run(&self.directory);
             self.restore_ballast();
         } else {
@@ -316,7 +316,7 @@ impl DirectoryLogs {
     }
 
     /// Returns true if the disk is full, the ballast has been released, or less than its size is free.
-    fn is_short_of_room(&self) -> bool {
+    fn is_low_on_space(&self) -> bool {
         let ballast = self.directory.ballast();
         let space = self.directory.file_system().space();
         self.is_full() || !ballast.is_held() || space.is_ok_and(|space| space.free < ballast.bytes())
@@ -458,7 +458,7 @@ impl DirectoryLogs {
     }
 
     fn create_in(&self, folder: &Path, topic_id: TopicId, config: &LogConfig) -> anyhow::Result<RecoveredLog> {
-        let opening = LogOpenOptions {
+        let options = LogOpenOptions {
             config: config.clone(),
             topic_id: Some(topic_id),
             log_start_offset: Offset::ZERO,
@@ -468,7 +468,7 @@ impl DirectoryLogs {
         };
         // A partition that this run did not create had records before.
         let open = if self.has_started.load(Ordering::Relaxed) { Log::open } else { Log::recreate };
-        let (log, recovered) = open(&self.environment, folder, opening)?;
+        let (log, recovered) = open(&self.environment, folder, options)?;
         Ok(RecoveredLog { log, recovered })
     }
 

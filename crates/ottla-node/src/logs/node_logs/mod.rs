@@ -31,7 +31,7 @@ pub(crate) struct NodeLogs {
 
 /// The reason why no log directory can take a partition's log in this run.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum PlaceError {
+pub(crate) enum PlacementError {
     /// The directory that holds the log, or would hold it, has failed.
     #[error("log directory {} is offline: {failure}", path.display())]
     Offline {
@@ -113,22 +113,22 @@ impl NodeLogs {
         topic_partition: &TopicPartition,
         topic_id: TopicId,
         assigned: DirectoryId,
-    ) -> Result<&Arc<DirectoryLogs>, PlaceError> {
+    ) -> Result<&Arc<DirectoryLogs>, PlacementError> {
         let find = |is_it: &dyn Fn(&DirectoryLogs) -> bool| self.directories.iter().find(|logs| is_it(logs));
         let logs = find(&|logs| logs.holds(topic_partition, topic_id))
             .or_else(|| find(&|logs| logs.checkpoints().is_unopened(topic_partition)))
             .or_else(|| {
                 find(&|logs| logs.directory().id() == assigned).map(|logs| self.with_room(logs, topic_partition))
             })
-            .ok_or(PlaceError::NotInLogDirs(assigned))?;
+            .ok_or(PlacementError::NotInLogDirs(assigned))?;
         match logs.directory().health().failure() {
             None => Ok(logs),
-            Some(failure) => Err(PlaceError::Offline { path: logs.directory().path().to_owned(), failure }),
+            Some(failure) => Err(PlacementError::Offline { path: logs.directory().path().to_owned(), failure }),
         }
     }
 
     /// The logs of the directory with the most free space, for a replica whose directory is gone for good.
-    pub(crate) fn place_anew(&self) -> Option<&Arc<DirectoryLogs>> {
+    pub(crate) fn emptiest_directory(&self) -> Option<&Arc<DirectoryLogs>> {
         let usable = self.directories.iter().filter_map(|logs| Some((free(logs)?, logs)));
         usable.max_by_key(|(free, _)| *free).map(|(_, logs)| logs)
     }
@@ -144,7 +144,7 @@ impl NodeLogs {
         if assigned.directory().health().room().full.is_none() || was_there() {
             return assigned;
         }
-        self.place_anew().unwrap_or(assigned)
+        self.emptiest_directory().unwrap_or(assigned)
     }
 
     /// Makes the logs of new partitions durable, all logs of a directory together.

@@ -78,7 +78,7 @@ fn a_new_log_goes_to_another_directory_if_its_disk_is_full() {
 fn no_empty_log_is_created_if_the_assigned_directory_is_missing() {
     let (node_logs, _) = node_logs(&SimDisk::new(SimOptions::default()));
     let refusal = node_logs.place(&name("t"), TOPIC, NOWHERE).map(drop);
-    assert!(matches!(refusal, Err(PlaceError::NotInLogDirs(NOWHERE))));
+    assert!(matches!(refusal, Err(PlacementError::NotInLogDirs(NOWHERE))));
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn only_the_partitions_of_a_failed_directory_are_offline() {
     claim(&node_logs, &name("kept"), TOPIC, b);
     fail(&node_logs.all()[0], &disk);
     for assigned in [a, b] {
-        assert!(matches!(node_logs.place(&name("lost"), TOPIC, assigned), Err(PlaceError::Offline { .. })));
+        assert!(matches!(node_logs.place(&name("lost"), TOPIC, assigned), Err(PlacementError::Offline { .. })));
         assert_eq!(node_logs.place(&name("kept"), TOPIC, assigned).unwrap().directory().id(), b);
     }
 }

@@ -1,0 +1,33 @@
+//! [`Environment`]: the seams between a node and the outside world.
+
+use std::sync::Arc;
+
+use ottla_base::{Clock, Entropy, Workers};
+use ottla_net::transport::Transport;
+use ottla_server::Loggers;
+use ottla_storage::disk::Disk;
+use tokio::runtime;
+
+/// The seams between a node and the outside world.
+#[derive(Clone, Debug)]
+pub struct Environment {
+    /// Time.
+    pub clock: Arc<dyn Clock>,
+    /// Randomness.
+    pub entropy: Arc<dyn Entropy>,
+    /// Threads for blocking jobs.
+    pub workers: Arc<dyn Workers>,
+    /// Files.
+    pub disk: Arc<dyn Disk>,
+    /// Largest number of files that the process may have open, sockets included.
+    pub open_files_max: u64,
+    /// The levels of the process's log; `None` if the node is not alone in its process.
+    pub loggers: Option<Arc<dyn Loggers>>,
+    /// Sockets.
+    pub transport: Arc<dyn Transport>,
+    /// Runtimes for connections; each connection stays on one of them. They are apart from `control`, so that a disk that stalls a
+    /// connection's runtime does not delay heartbeats.
+    pub data: Arc<[runtime::Handle]>,
+    /// Runtime for the quorum and everything else. The node is started on it.
+    pub control: runtime::Handle,
+}

@@ -1,0 +1,119 @@
+//! Binds sockets for `listeners` and the other settings that name addresses.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+
+use anyhow::Context;
+use ottla_net::transport::{Listener, Transport};
+use ottla_net::{Acceptor, ListenerPolicy, TaskScope};
+use ottla_settings::Endpoint;
+use tokio::runtime;
+
+use crate::security::Security;
+
+/// A bound socket whose connections are not accepted yet.
+pub(crate) struct BoundSocket {
+    pub(crate) name: Arc<str>,
+    pub(crate) address: SocketAddr,
+    listener: Box<dyn Listener>,
+    policy: ListenerPolicy,
+}
+
+impl BoundSocket {
+    /// Makes `acceptor` accept connections on the socket, in tasks of `scope`.
+    pub(crate) fn serve(self, acceptor: &Acceptor, scope: &TaskScope) {
+        acceptor.serve_through(self.policy, self.name, self.listener, scope);
+    }
+}
+
+/// A failure to listen at an address.
+#[derive(Debug, thiserror::Error)]
+#[error("listen on {address} ({setting})")]
+pub struct ListenError {
+    /// The address.
+    pub address: SocketAddr,
+    /// The setting that asks for it, with its value: `listeners=PLAINTEXT://localhost:9092`.
+    pub setting: String,
+    /// The system's error.
+    pub source: io::Error,
+}
+
+impl ListenError {
+    /// Returns true if another socket already listens at the address.
+    pub fn is_taken(&self) -> bool {
+        self.source.kind() == io::ErrorKind::AddrInUse
+    }
+}
+
+/// Binds `endpoints`, which are some of `listeners`, on the runtime that will serve them.
+pub(crate) async fn bind_endpoints(
+    transport: &dyn Transport,
+    endpoints: impl Iterator<Item = &Endpoint>,
+    security: &Security,
+    runtime: &runtime::Handle,
+) -> anyhow::Result<Vec<BoundSocket>> {
+    let mut sockets = Vec::new();
+    for endpoint in endpoints {
+        let Endpoint { listener: name, host, port } = endpoint;
+        let policy = security.policy(name)?;
+        let bound = bind_host(transport, host, *port, &format!("listeners={endpoint}"), runtime).await?;
+        sockets.extend(bound.into_iter().map(|listener| BoundSocket {
+            name: name.as_str().into(),
+            address: listener.local_address(),
+            listener,
+            policy: policy.clone(),
+        }));
+    }
+    Ok(sockets)
+}
+
+/// Binds `port` of `host` on the runtime that will serve it, with a socket for each address of the host. One socket is enough if the
+/// machine lacks the other addresses, as without IPv6. `setting` is the setting that asks for the host, for the error. Errors: an address
+/// is in use, or none can be bound.
+pub(crate) async fn bind_host(
+    transport: &dyn Transport,
+    host: &str,
+    port: u16,
+    setting: &str,
+    runtime: &runtime::Handle,
+) -> anyhow::Result<Vec<Box<dyn Listener>>> {
+    let mut sockets = Vec::new();
+    let mut failure = None;
+    for address in addresses(host, port).await.with_context(|| format!("look up the host of {setting}"))? {
+        let _runtime = runtime.enter();
+        match transport.bind(address) {
+            Ok(listener) => sockets.push(listener),
+            Err(source) => {
+                let error = ListenError { address, setting: setting.to_owned(), source };
+                if error.is_taken() {
+                    return Err(error.into());
+                }
+                failure = Some(error);
+            }
+        }
+    }
+    match failure {
+        Some(error) if sockets.is_empty() => return Err(error.into()),
+        Some(ListenError { address, source, .. }) => {
+            tracing::debug!(%address, error = %source, "skipped an address that cannot be bound");
+        }
+        None => {}
+    }
+    Ok(sockets)
+}
+
+/// The addresses of `host`. An empty host stands for every address of the machine.
+async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    let both = |v4: Ipv4Addr, v6: Ipv6Addr| vec![SocketAddr::from((v4, port)), SocketAddr::from((v6, port))];
+    match host {
+        "" => return Ok(both(Ipv4Addr::UNSPECIFIED, Ipv6Addr::UNSPECIFIED)),
+        "localhost" => return Ok(both(Ipv4Addr::LOCALHOST, Ipv6Addr::LOCALHOST)),
+        host => {
+            if let Ok(address) = host.parse::<IpAddr>() {
+                return Ok(vec![SocketAddr::from((address, port))]);
+            }
+        }
+    }
+    Ok(tokio::net::lookup_host((host, port)).await?.collect())
+}

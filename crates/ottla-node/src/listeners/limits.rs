@@ -1,0 +1,90 @@
+//! The limits on client connections, from the settings and the limit on open files.
+
+use ottla_net::{Acceptor, ExemptListener, Limits};
+use ottla_server::PublishedImage;
+use ottla_settings::{BrokerSettings, LiveSettings};
+
+use crate::logs::open_segments_max;
+use crate::quorum::MULTI_NODE_LEVEL;
+
+/// Share of the process's descriptors that segments and connections may have together, in eighths. The rest is for everything else.
+const SHARED_EIGHTHS: u64 = 7;
+
+/// One in so many descriptors, out of that rest, is for the connections of other brokers when clients have taken their share.
+const BROKERS_ONE_IN: u64 = 32;
+
+/// Smallest limit on connections, however few descriptors there are.
+const CONNECTIONS_MIN: usize = 64;
+
+/// The limits on clients from the settings. Whatever number of connections the settings allow, the logs and the quorum keep their part
+/// of the `open_files_max` descriptors, so that clients cannot keep the node from writing.
+pub(super) fn limits(settings: &BrokerSettings, open_files_max: u64) -> Limits {
+    let network = &settings.network;
+    let defaults = Limits::default();
+    Limits {
+        record_frame_bytes_max: network.socket_request_max_bytes,
+        plain_frame_bytes_max: defaults.plain_frame_bytes_max.min(network.socket_request_max_bytes),
+        idle_max: network.connections_max_idle.unwrap_or(std::time::Duration::MAX),
+        connections_max: network.max_connections.min(connections_share(open_files_max)),
+        connections_per_ip_max: network.max_connections_per_ip,
+        ..defaults
+    }
+}
+
+/// The descriptors that clients' connections may have.
+fn connections_share(open_files_max: u64) -> usize {
+    let share = usize::try_from(open_files_max / 8 * SHARED_EIGHTHS).unwrap_or(usize::MAX);
+    share.saturating_sub(open_segments_max(open_files_max)).max(CONNECTIONS_MIN)
+}
+
+/// The listener for other brokers, to which `max.connections` does not apply. As in Kafka, it does if the node has no other for clients.
+fn exempt_listener(settings: &BrokerSettings, open_files_max: u64) -> Option<ExemptListener> {
+    let name = settings.inter_broker_listener()?.listener.clone();
+    let reserve = usize::try_from(open_files_max / BROKERS_ONE_IN).unwrap_or(usize::MAX);
+    let connections_max = connections_share(open_files_max).saturating_add(reserve);
+    settings.client_listeners().any(|other| other.listener != name).then_some(ExemptListener { name, connections_max })
+}
+
+/// Keeps the acceptor's limits on connections at those of the settings in effect, which change with the metadata.
+pub(super) async fn follow_limits(
+    acceptor: Acceptor,
+    settings: LiveSettings,
+    mut published: PublishedImage,
+    open_files_max: u64,
+) {
+    loop {
+        // A single node has no followers, and only clients at all its listeners.
+        let (settings, is_in_cluster) = (settings.get(), published.get().metadata_level() >= MULTI_NODE_LEVEL);
+        let exempt = exempt_listener(&settings, open_files_max).filter(|_| is_in_cluster);
+        acceptor.limit_connections(&Limits { exempt, ..limits(&settings, open_files_max) });
+        if !published.changed().await {
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn connections_leave_descriptors_for_the_logs() {
+        let settings = |settings: &[String]| ottla_settings::load(None, settings).unwrap().broker;
+        assert_eq!(limits(&settings(&[]), 1024).connections_max, 384);
+        assert_eq!(limits(&settings(&[]), 16_384).connections_max, 10_240);
+        assert_eq!(limits(&settings(&[]), 24).connections_max, CONNECTIONS_MIN);
+        assert_eq!(limits(&settings(&["max.connections=10".to_owned()]), 1024).connections_max, 10);
+    }
+
+    #[test]
+    fn the_listener_for_brokers_is_exempt_if_clients_have_another() {
+        let exempt = |listeners: &str| {
+            let map = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUTSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT";
+            let overrides = [format!("listeners={listeners}"), map.to_owned(), "max.connections=10".to_owned()];
+            exempt_listener(&ottla_settings::load(None, &overrides).unwrap().broker, 1024)
+        };
+        let expected = ExemptListener { name: "PLAINTEXT".to_owned(), connections_max: 384 + 32 };
+        assert_eq!(exempt("OUTSIDE://:9094,PLAINTEXT://:9092"), Some(expected));
+        assert_eq!(exempt("PLAINTEXT://:9092,CONTROLLER://:9093"), None);
+    }
+}

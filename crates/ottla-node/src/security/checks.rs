@@ -1,0 +1,62 @@
+//! Checks of the security settings, for startup and for `ottla config check`.
+
+use ottla_metadata::Image;
+use ottla_security::audit::Audit;
+use ottla_security::client::ClientSecurity;
+use ottla_security::tls::Usage;
+use ottla_security::{problems, sasl};
+use ottla_settings::{BrokerSettings, Layers};
+
+/// The reasons why a node would not start with the TLS of these settings. Waits for the disk.
+pub fn tls_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
+    let needed = Usage::all(settings)
+        .into_iter()
+        .filter(|usage| !(settings.is_sole_voter() && settings.is_controller_listener(&usage.listener)));
+    needed
+        .filter_map(|usage| Some(format!("TLS of listener {}: {}", usage.listener, usage.check_start(layers).err()?)))
+        .collect()
+}
+
+/// The same for SASL.
+pub fn sasl_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
+    let (seams, has_others) = (sasl::Seams::of_system(), !settings.is_sole_voter());
+    let server = sasl::Server::new(settings, layers, seams.clone(), Audit::default());
+    let own = settings.client_listeners().chain(settings.controller_listeners().filter(|_| has_others));
+    let of_own = own.filter_map(|own| Some(server.check(&own.listener).err()?.to_string()));
+    let dialled =
+        [settings.controller_listener_name(), settings.inter_broker_listener().map(|own| own.listener.clone())];
+    let of_dialled = dialled.into_iter().flatten().filter(|_| has_others).filter_map(|name| {
+        let error = ClientSecurity::of_node(settings, &name, &layers.of_listener(&name), None, seams.clone()).err()?;
+        Some(format!("connections to listener {name} of other nodes: {error}"))
+    });
+    of_own.chain(of_dialled).collect()
+}
+
+/// The faults of TLS and SASL with which a node starts all the same. Waits for the disk.
+pub fn security_warnings(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
+    // Only a warning, because the other nodes may have different trust stores.
+    let between_nodes = |usage: Usage| {
+        let error = usage.check_between_nodes(layers).err().filter(|_| usage.check_start(layers).is_ok())?;
+        Some(format!("TLS of listener {}: if all nodes have settings like these, {error}", usage.listener))
+    };
+    let of_tls = Usage::all(settings).into_iter().filter(|_| !settings.is_sole_voter()).filter_map(between_nodes);
+    of_tls.chain(problems::of_settings(settings, layers)).collect()
+}
+
+/// Warns if the settings leave the cluster's ACLs without effect, or let nobody create the first one.
+pub(super) fn warn_about_acls(BrokerSettings { authorization, .. }: &BrokerSettings, image: &Image) {
+    let is_closed = authorization.super_users().next().is_none() && !authorization.allow_everyone_if_no_acl_found;
+    match (authorization.has_authorizer(), image.acls.is_empty()) {
+        (false, false) => tracing::warn!(
+            code = "acls-not-enforced",
+            "the cluster has ACLs, but this node has no authorizer and allows all requests: set authorizer.class.name"
+        ),
+        (true, true) if is_closed => {
+            tracing::warn!(
+                code = "no-super-users",
+                "the authorizer denies all requests because there are no ACLs and no super users: set super.users"
+            )
+        }
+        _ => {}
+    }
+}

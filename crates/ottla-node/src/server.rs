@@ -1,0 +1,79 @@
+//! The unit that handles Kafka requests. It assembles the state of `ottla-server` from the other units, and stops with the listeners.
+
+use std::sync::Arc;
+
+use ottla_net::Service;
+use ottla_peer::PeerService;
+use ottla_server::{
+    Authorization, Broker, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Coordinators, Dispatcher,
+    LogDirs, Partitions, PublishedImage,
+};
+
+use crate::Environment;
+use crate::broker::BrokerRole;
+use crate::lifecycle::NodeContext;
+use crate::logs::Storage;
+use crate::quorum::Quorum;
+use crate::replication::ReplicationService;
+use crate::security::Security;
+
+/// The cluster as the request handlers see it.
+pub(crate) fn cluster_view(
+    context: &NodeContext,
+    storage: &Storage,
+    published: &PublishedImage,
+    broker: Option<&BrokerRole>,
+) -> ClusterView {
+    let cluster = ClusterView::new(context.node_id, &context.settings, published.clone());
+    match broker.and_then(BrokerRole::membership) {
+        Some(membership) => cluster.with_isolation_check(
+            membership.isolation_check(storage.replicas.clone(), context.environment.clock.clone()),
+        ),
+        None => cluster,
+    }
+}
+
+/// Creates the state that the request handlers share, and starts its tasks.
+pub(crate) fn start(
+    context: &NodeContext,
+    security: &Security,
+    storage: &Storage,
+    quorum: &Quorum,
+    replication: &ReplicationService,
+    coordinators: &Arc<Coordinators>,
+    cluster: ClusterView,
+) -> Arc<Broker> {
+    let Environment { clock, workers, loggers, .. } = context.environment.clone();
+    let broker = Arc::new(Broker::new(BrokerParts {
+        config: BrokerConfig::new(context.settings.clone(), context.live_settings.clone(), loggers),
+        authorization: Authorization::new(security.authorizer.clone(), security.audit.clone(), &cluster),
+        partitions: Partitions::new(storage.replicas.clone(), storage.unserved.clone(), &cluster),
+        log_dirs: LogDirs::new(
+            storage.directories.data().to_vec(),
+            storage.moves.clone(),
+            clock.clone(),
+            workers.clone(),
+        ),
+        controller: ControllerChannel::new(quorum.submissions.clone(), &cluster),
+        cluster,
+        coordinators: coordinators.clone(),
+        lost_leaders: replication.lost_leaders(),
+        clock,
+        workers,
+        to_brokers: replication.transport.clone(),
+        scope: replication.scope.clone(),
+    }));
+    context.scope.spawn(broker.quotas.follow_metadata());
+    replication.scope.spawn(ottla_server::end_transactions(broker.clone()));
+    broker
+}
+
+/// The service of the client listeners: SASL, then the requests of other nodes and of clients.
+pub(crate) fn service(broker: &Arc<Broker>, security: &Security, quorum: &Quorum) -> Arc<dyn Service> {
+    let dispatcher = Arc::new(Dispatcher::new(broker.clone()));
+    let service: Arc<dyn Service> = match &quorum.peers {
+        Some(peers) => Arc::new(PeerService::new(peers.node.clone(), security.authorizer.clone()).beside(dispatcher)),
+        None => dispatcher,
+    };
+    security.sasl.guard(service, quorum.images())
+}

@@ -21,7 +21,8 @@ pub(super) enum Health {
         node_id: i32,
         /// The cluster's id.
         cluster_id: String,
-        /// What an operator should look at, though the node serves: full and failed disks, partitions that are not served, a lost quorum.
+        /// The problems that need an operator, though the node serves: full and failed disks, partitions that are not served, a lost
+        /// quorum.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         problems: Vec<String>,
     },
@@ -74,8 +75,8 @@ fn unhealthy_reason(node: &NodeView) -> Option<String> {
     }
 }
 
-/// The problems of a node that serves. They do not make it unhealthy: a supervisor that restarts the node cures none of them, and would end
-/// the reads that go on.
+/// The problems of a node that serves. They do not make it unhealthy: a restart by a supervisor fixes none of them, and would interrupt the
+/// reads that still work.
 fn problems(node: &NodeView) -> Vec<String> {
     let of_directory = |logs: &Arc<DirectoryLogs>| {
         let path = logs.directory().path().display();
@@ -94,7 +95,7 @@ fn problems(node: &NodeView) -> Vec<String> {
     problems
 }
 
-/// The problem of a node that cannot reach the quorum. It goes on with the partitions that it leads.
+/// The problem of a node that cannot reach the quorum. It continues to serve the partitions that it leads.
 fn quorum_problem(status: &QuorumStatus) -> Option<String> {
     let seconds = status.unreachable_for?.as_secs();
     Some(format!(

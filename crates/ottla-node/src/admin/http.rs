@@ -22,8 +22,7 @@ pub(super) const CONNECTIONS_MAX: usize = 16;
 /// Time that a connection may take from its first byte to its last.
 const CONNECTION_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// Time that a connection may take to send its request's head. A few silent connections must not take the places of those that ask for the
-/// node's health.
+/// The timeout for a request's head. A few idle connections must not take the slots that health checks need.
 const HEAD_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Largest size of a request's head; a body is not read.

@@ -1,10 +1,12 @@
-//! The admin listener: `/metrics` for Prometheus, `/healthz` for load balancers and supervisors, and `/readyz` for rolling updates.
+//! [`AdminEndpoint`]: the unit that serves `/metrics` for Prometheus, `/healthz` for load balancers and supervisors, and `/readyz` for
+//! rolling updates.
 //!
-//! - `http.rs`: HTTP over the transport's sockets, within bounds. `pages.rs`: the response for each path.
-//! - `health.rs`, `readiness.rs`: the node's state. `metrics/`: the node's counters, in Prometheus' text format.
-//! - `node_view.rs`: the parts of the node that the pages look at. `role_changes.rs`: counts of elections and changes of the ISR.
+//! - `http.rs`: HTTP over the transport's sockets, within limits. `pages.rs`: the response for each path.
+//! - `health.rs`, `readiness.rs`: the node's state. `metrics/`: its metrics, in Prometheus' text format.
+//! - `node_view.rs`: the units that the pages read.
+//! - `role_changes.rs`: counts elections and ISR changes. `quorum_monitor.rs`: tracks whether the quorum is reachable.
 //!
-//! All of it runs on the control runtime and waits for no lock that a disk can hold up, so that a node whose disk hangs can still report
+//! All of it runs on the control runtime and waits for no lock that a disk can block, so that a node whose disk hangs can still report
 //! it.
 
 mod health;
@@ -44,8 +46,8 @@ pub(crate) struct AdminEndpoint {
 }
 
 impl AdminEndpoint {
-    /// Listens on `endpoints`, the value of `admin.listeners`, and responds that the node is starting. If the setting is absent, it listens
-    /// on the default port if that is free. A taken default port is no error, so that two nodes can run on one machine.
+    /// Listens on `admin.listeners`, and responds that the node is starting. If the setting is absent, it listens on the default port if
+    /// that is free. A default port in use is no error, so that two nodes can run on one machine.
     ///
     /// Errors: an endpoint of `admin.listeners` cannot be bound.
     pub(crate) async fn start(context: &NodeContext) -> anyhow::Result<AdminEndpoint> {
@@ -171,12 +173,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_with_a_large_head_is_refused() {
+    async fn a_request_with_a_large_head_is_rejected() {
         let scope = scope();
         let admin = admin(&scope).await;
         let request = [b"GET /healthz HTTP/1.1\r\nA: ".as_slice(), &[b'x'; 100_000]].concat();
         let mut stream = connect(&admin).await;
-        // The request may be refused while it is still being sent.
+        // The request may be rejected while it is still being sent.
         let _ = stream.write_all(&request).await;
         let mut response = Vec::new();
         let _ = stream.read_to_end(&mut response).await;

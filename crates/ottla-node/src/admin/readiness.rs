@@ -1,4 +1,4 @@
-//! [`Readiness`]: tells a rolling update when it may go on to the next node.
+//! [`Readiness`]: signals to a rolling update that it may proceed to the next node.
 //!
 //! A node is ready once it has joined, has its vote if it is to have one, and its replicas have caught up. Later lag does not revoke that:
 //! a load balancer would take a node away from clients for which it still leads.
@@ -14,7 +14,7 @@ use crate::quorum::Quorum;
 /// Remembers that the node has been ready.
 #[derive(Debug)]
 pub(crate) struct Readiness {
-    /// This run of the node, if it is one of several controllers.
+    /// The incarnation of the node, if it is one of several controllers.
     controller: Option<Incarnation>,
     was_ready: AtomicBool,
 }
@@ -29,7 +29,7 @@ impl Readiness {
         Readiness { controller, was_ready: AtomicBool::new(false) }
     }
 
-    /// Looks at each image until the node is ready.
+    /// Checks each image until the node is ready.
     pub(super) async fn follow(&self, published: &PublishedImage, node_id: BrokerId) {
         loop {
             let image = published.get();

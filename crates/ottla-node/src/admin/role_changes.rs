@@ -1,4 +1,4 @@
-//! [`RoleChanges`]: counts what the metadata changes about the partitions that this node leads.
+//! [`RoleChanges`]: counts the elections and ISR changes of the partitions that this node leads.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -60,7 +60,7 @@ impl AuditLog {
         Ok(Some(log))
     }
 
-    /// Starts to write to the topic, if there is one. The connections to other brokers belong to `scope`.
+    /// Starts to write to `audit.log.topic`, if that is set.
     pub(crate) fn start_topic(&self, broker: &Arc<Broker>, replication: &ReplicationService) {
         let ReplicationService { transport, scope, .. } = replication;
         for stream in STREAMS {
@@ -70,7 +70,7 @@ impl AuditLog {
         }
     }
 
-    /// Writes what is left, for `time_max` at the most.
+    /// Writes the pending lines, within [`DRAIN_MAX`].
     pub(crate) async fn stop(&self) {
         self.audit.sum_up();
         if self.writers.stop(DRAIN_MAX).await > 0 {
@@ -84,7 +84,7 @@ impl AuditLog {
     fn write(&self, stream: Stream, mut sink: Sink) {
         let (audit, scope) = (self.audit.clone(), self.writers.clone());
         self.writers.spawn(async move {
-            // This creates a topic before a reader does, with other settings.
+            // This creates the topic before a consumer can auto-create it with other configs.
             sink.append_with_retries(&[]).await;
             loop {
                 tokio::select! {

@@ -1,7 +1,7 @@
 //! [`LogCleaner`]: compacts the logs whose `cleanup.policy` asks for it.
 //!
-//! Each log directory has a loop of its own, so that a disk that hangs holds up no other. The loops share the memory for keys and the rate.
-//! A compaction is many short jobs on the workers, between which other upkeep has its turn and the node can stop.
+//! Each log directory has a loop of its own, so that a disk that hangs delays no other. The loops share the memory for keys and the rate. A
+//! compaction is many short jobs on the workers, between which other background work can run and the node can stop.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use super::ClusterClock;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, Storage};
 
-/// The shortest pause between two looks for work.
+/// The shortest backoff between two checks for work.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 
 /// The longest sleep, after which a changed pause or rate takes effect.
@@ -48,7 +48,7 @@ pub(crate) struct LogCleaner {
     metrics: Arc<CleanerMetrics>,
 }
 
-/// The counts of the cleaner.
+/// The metrics of the cleaner.
 #[derive(Debug, Default)]
 pub(crate) struct CleanerMetrics {
     /// The compactions that have ended.
@@ -88,7 +88,8 @@ impl LogCleaner {
         this.metrics.clone()
     }
 
-    /// False also while the clock may be wrong: tombstones and replaced records would go too early.
+    /// Returns true if the cleaner is enabled and the clock is trusted. With a wrong clock, tombstones and replaced records would be
+    /// removed too early.
     fn is_on(&self) -> bool {
         let storage = &self.settings.get().storage;
         storage.log_cleaner_enable && storage.log_cleaner_threads > 0 && self.cluster_clock.is_own_trusted()
@@ -120,7 +121,7 @@ impl LogCleaner {
 
     fn skip_uncleanable(&self, partitions: &mut Vec<Arc<Partition>>) {
         let (mut uncleanable, now) = (self.metrics.uncleanable.lock(), timer::now());
-        // A partition that was not tried again is gone, or no longer compacted.
+        // A partition that was not retried is gone, or no longer compacted.
         uncleanable.retain(|_, retry_at| now < *retry_at + RETRY_AFTER);
         partitions.retain(|partition| uncleanable.get(&key_of(partition)).is_none_or(|retry_at| *retry_at <= now));
     }
@@ -128,7 +129,7 @@ impl LogCleaner {
     /// Closes the active segments that should be compacted in this round, and gives the next checkpoint time to cover them.
     async fn roll(&self, partitions: Vec<Arc<Partition>>) {
         let now = self.clock.wall();
-        // Whatever keeps a log from rolling also keeps it from appending, and is reported there.
+        // An error that keeps a log from rolling also keeps it from appending, and is reported there.
         let roll = move |partition: &&Arc<Partition>| {
             partition.roll_for_compaction(stays_small(partition), now).unwrap_or(false)
         };

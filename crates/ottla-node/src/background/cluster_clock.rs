@@ -1,7 +1,7 @@
 //! [`ClusterClock`]: this node's wall clock, compared with those of other brokers. A clock that is days ahead would delete every record.
 //!
-//! Brokers tell their time in the response to DescribeCluster. Each reading is carried forward by the monotonic clock, so that a jump of
-//! the own wall clock shows at once.
+//! Brokers report their time in the response to DescribeCluster. Each reading is carried forward by the monotonic clock, so that a jump of
+//! the local wall clock shows at once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,27 +22,27 @@ use crate::replication::ReplicationService;
 /// The largest difference between two clocks that agree, in milliseconds.
 const DIFFERENCE_MAX_MS: u64 = 60_000;
 
-/// The most brokers that are asked.
+/// The most brokers whose clocks are read.
 const BROKERS_MAX: usize = 6;
 
-/// The time between two comparisons, and the same while the clocks differ or no broker answers.
+/// The interval between two comparisons, and the same while the clocks differ or no broker responds.
 const INTERVAL: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The time to connect, and again for the response.
+/// The timeout for connecting, and again for the response.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The time for which readings count if no broker answers any more. Afterwards the node has only its own clock to go by.
+/// The time for which readings stay valid if no broker responds. Afterwards the node trusts its own clock.
 const READING_AGE_MAX: Duration = Duration::from_secs(60 * 60);
 
 /// The time between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
-/// A clock for whatever expires. Its wall time is the node's own, unless most clocks agree on another one.
+/// The clock for expiry decisions. Its wall time is the node's own, unless a majority of the clocks agree on another one.
 #[derive(Debug)]
 pub(crate) struct ClusterClock {
     own: Arc<dyn Clock>,
-    /// `None` until the other brokers have been asked.
+    /// `None` until the first comparison.
     readings: Mutex<Option<Vec<Reading>>>,
 }
 
@@ -53,12 +53,12 @@ struct Reading {
     at: Instant,
 }
 
-/// The task that asks other brokers for their time.
+/// The task that reads the clocks of other brokers.
 pub(crate) struct ClockMonitor {
     clock: Arc<ClusterClock>,
     broker_id: BrokerId,
     published: PublishedImage,
-    /// The name of the listener that brokers use among themselves; `None` on a node that is no broker.
+    /// The name of the inter-broker listener; `None` on a controller-only node.
     listener: Option<String>,
     transport: Arc<dyn Transport>,
     scope: TaskScope,
@@ -84,7 +84,7 @@ impl ClusterClock {
         Some([self.own.wall()].into_iter().chain(others).collect())
     }
 
-    /// Takes the result of a comparison. If no broker has answered, the last readings stay.
+    /// Stores the result of a comparison. If no broker has responded, the previous readings stay.
     fn update(&self, new: Vec<Reading>) {
         let mut readings = self.readings.lock();
         if readings.is_none() || !new.is_empty() {
@@ -189,7 +189,7 @@ mod tests {
 
     const DAY_MS: i64 = 86_400_000;
 
-    /// A clock at time 0, after other brokers have told these times.
+    /// A clock at time 0, after other brokers have reported these times.
     fn compared_with(others: &[i64]) -> (Arc<HandClock>, Arc<ClusterClock>) {
         let own = Arc::new(HandClock::default());
         let clock = ClusterClock::new(own.clone());
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn readings_count_for_an_hour_if_nobody_answers() {
+    fn readings_count_for_an_hour_if_no_broker_responds() {
         let (own, clock) = compared_with(&[DAY_MS, DAY_MS]);
         own.advance(READING_AGE_MAX);
         clock.update(Vec::new());

@@ -37,7 +37,7 @@ const SYNC_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Largest interval between checks while no sync is running: a node at rest should not wake often.
 const SYNC_CHECK_AT_REST_MAX: Duration = Duration::from_secs(5);
 
-/// The time that a sync gets to come back after the whole process was paused.
+/// The time that a sync gets to finish after the whole process was paused.
 const SYNC_GRACE: Duration = Duration::from_secs(5);
 
 /// The longest interval of retention while the disk is full. Producers wait, and an operator may just have shortened `retention.ms`.
@@ -146,12 +146,13 @@ impl Housekeeping {
         this
     }
 
-    /// Spends `span` on log starts that move: DeleteRecords waits until they are in the checkpoint, and its caller for the room.
+    /// Checkpoints log start offsets as they move, for the time `span`. DeleteRecords waits for that checkpoint, and its caller for the
+    /// disk space.
     async fn save_log_starts_for(self: &Arc<Self>, span: Duration, workers: &dyn Workers) {
         let until = timer::now() + span;
         while timer::now() < until && timer::timeout(until - timer::now(), self.logs.log_start_moved()).await.is_ok() {
             let this = self.clone();
-            // The next tick tries again after an error, and reports it.
+            // The next tick retries after an error, and reports it.
             let _ = offload(workers, Lane::Background, move || this.save_log_starts()).await;
             timer::sleep(LOG_START_PAUSE).await;
         }
@@ -237,7 +238,7 @@ impl Housekeeping {
         for partition in partitions {
             let mut retained = rule(&partition, self.clock.wall());
             if retained.as_ref().is_err_and(ottla_replica::Error::is_no_space) && self.logs.release_ballast() {
-                // A segment may have to be closed before it can be deleted, which takes a little room.
+                // A segment may have to be closed before it can be deleted, which takes a little disk space.
                 retained = rule(&partition, self.clock.wall());
             }
             match retained {
@@ -267,7 +268,7 @@ impl Housekeeping {
         }
     }
 
-    /// Writes the recovery points if any has changed, then tells the logs that theirs is on disk.
+    /// Writes the recovery points if any has changed, and notifies the logs.
     fn write_recovery_points(&self) -> Result<(), ReplaceError> {
         let mut points = Vec::new();
         self.logs.checkpoints().replace(Checkpoint::RecoveryPoint, || {
@@ -292,7 +293,7 @@ impl Housekeeping {
         Ok(())
     }
 
-    /// Writes the log starts if any has changed, and tells the partitions. Returns those whose log start has moved.
+    /// Writes the log start offsets if any has changed, and notifies the partitions. Returns those whose log start offset has moved.
     fn write_log_start_offsets(&self) -> Result<Vec<Arc<Partition>>, ReplaceError> {
         let mut starts = Vec::new();
         self.logs.checkpoints().replace(Checkpoint::LogStartOffset, || {

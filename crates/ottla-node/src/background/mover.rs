@@ -1,4 +1,4 @@
-//! [`ReplicaMover`]: copies replicas to other log directories of this node, one after the other, so that each frees its old room soon.
+//! [`ReplicaMover`]: copies replicas to other log directories of this node, one after the other, so that each frees its disk space soon.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ pub(crate) struct ReplicaMover {
 }
 
 impl ReplicaMover {
-    /// Takes up the moves of the last run, and works off the queue in a task of `scope`.
+    /// Resumes the moves that were unfinished at shutdown, and then works through the queue.
     pub(crate) async fn start(context: &NodeContext, quorum: &Quorum, storage: &Storage, broker_epoch: BrokerEpoch) {
         let mover = Arc::new(ReplicaMover {
             broker_id: context.node_id,

@@ -1,5 +1,5 @@
-//! [`Membership`]: this broker as one of several: it gives signs of life, comes back when it was fenced, and takes its leave before it
-//! stops.
+//! [`Membership`]: keeps a broker in its cluster. It owns the heartbeats, rejoins after the broker was fenced, and performs the controlled
+//! shutdown.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,16 +18,16 @@ use crate::lifecycle::NodeContext;
 use crate::quorum::Quorum;
 use crate::reconcile::MetadataPublisher;
 
-/// Time that a stop waits for other brokers to take over. Whatever supervises the node kills it some seconds later.
+/// The timeout of a controlled shutdown. A supervisor kills the process some seconds later.
 const CONTROLLED_SHUTDOWN_MAX: Duration = Duration::from_secs(5);
 
-/// Time without an answer after which a stop waits for no other broker. It is longer than it takes to elect a controller.
+/// The time without a heartbeat response after which a controlled shutdown is abandoned. It is longer than a controller election.
 const RESPONSE_MAX: Duration = Duration::from_millis(1500);
 
-/// Time without an answer of an active controller after which the operator should know.
+/// The time without a response from an active controller after which the quorum counts as unreachable.
 pub(crate) const UNREACHABLE_MIN: Duration = Duration::from_secs(3);
 
-/// Pause after an attempt to be unfenced that was refused.
+/// The backoff after a rejected request for unfencing.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 const SUPERSEDED: &str =
@@ -36,7 +36,7 @@ const SUPERSEDED: &str =
 const UNREGISTERED: &str = "this broker is no longer registered, after `ottla quorum recover` or `ottla broker unregister`: restart it, \
      and it rejoins with its data";
 
-/// The membership of this run of the broker.
+/// The membership of one registration of the broker.
 #[derive(Debug)]
 pub(crate) struct Membership {
     broker_id: BrokerId,
@@ -44,9 +44,9 @@ pub(crate) struct Membership {
     heartbeats: Heartbeats,
     /// `controlled.shutdown.enable`.
     is_shutdown_controlled: bool,
-    /// The reason for the operator, once this run is no part of the cluster any more.
+    /// The message for the operator, once the cluster no longer accepts this registration.
     exclusion: watch::Receiver<Option<&'static str>>,
-    /// The task that brings the broker back.
+    /// The task that rejoins the cluster after a fencing.
     rejoin_task: AbortHandle,
 }
 
@@ -107,7 +107,7 @@ impl Membership {
         }
     }
 
-    /// Returns a function that tells for how long no active controller has answered, once that is longer than it takes to elect one.
+    /// Returns a function that gives the time since the last response from an active controller, once that is longer than an election.
     pub(crate) fn unreachable_for(&self) -> impl Fn() -> Option<Duration> + Send + Sync + use<> {
         let (responses, begin) = (self.heartbeats.answers(), timer::now());
         move || {
@@ -116,8 +116,8 @@ impl Membership {
         }
     }
 
-    /// Returns a function that tells if nobody but clients reaches this node: no controller has answered and no other broker has fetched
-    /// for a while. Others then lead its partitions by now.
+    /// Returns a function that is true while only clients reach this broker: no controller has responded and no follower has fetched for a
+    /// while. Other brokers lead its partitions by then.
     pub(crate) fn isolation_check(
         &self,
         replicas: Arc<Replicas>,
@@ -131,7 +131,7 @@ impl Membership {
         }
     }
 
-    /// Resolves when this run is no part of the cluster any more, with the reason. A run has one broker epoch, so only a new start can
+    /// Resolves with the cause when the cluster no longer accepts this registration. A process has one broker epoch, so only a restart can
     /// register again.
     pub(super) async fn excluded(&self) -> &'static str {
         let reason = self.exclusion.clone().wait_for(Option::is_some).await.ok().and_then(|reason| *reason);
@@ -141,7 +141,7 @@ impl Membership {
         }
     }
 
-    /// Has other brokers take over, so that clients find them before this one closes their connections.
+    /// Hands leadership over to other brokers, so that clients find them before this one closes its connections.
     pub(super) async fn shut_down(&self) {
         self.rejoin_task.abort();
         let has_others = self.published.get().brokers.unfenced().any(|broker| broker.broker_id != self.broker_id);
@@ -158,7 +158,7 @@ impl Membership {
         }
     }
 
-    /// Resolves when the controllers do not answer any more, as when all nodes stop together.
+    /// Resolves when the controllers stop responding, as when all nodes shut down together.
     async fn responses_end(&self) {
         let mut responses = self.heartbeats.answers();
         while timer::timeout(RESPONSE_MAX, responses.changed()).await.is_ok_and(|changed| changed.is_ok()) {}

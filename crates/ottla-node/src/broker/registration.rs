@@ -17,20 +17,20 @@ use crate::logs::LogDirectories;
 use crate::quorum::{MULTI_NODE_LEVEL, Quorum};
 use crate::reconcile::MetadataPublisher;
 
-/// Time that a start may take from the node's registration until it is unfenced.
+/// The timeout from the registration of a single node until it is unfenced.
 const UNFENCE_MAX: Duration = Duration::from_secs(60);
 
-/// Time that a start waits for the end of the session of the node's last run. If that run goes on, another node has the same id.
+/// The time to wait for the previous registration to expire. If it is still alive then, another node has the same id.
 const PREVIOUS_SESSION_MAX: Duration = Duration::from_secs(15);
 
-/// Time between two attempts to register.
+/// The backoff between attempts to register.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Time after which the log says that the node waits for the active controller, and the time between two such lines.
+/// The time after which a wait for the active controller is logged, and the interval at which that is repeated.
 const FIRST_REMINDER: Duration = Duration::from_secs(4);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(20);
 
-/// Time that a start waits for records left behind by an unclean stop to become durable.
+/// The time to wait for the records of an unclean shutdown to become durable.
 const HIGH_WATERMARK_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The registration of this process, whose client listeners are bound to `sockets`.
@@ -53,8 +53,8 @@ pub(super) async fn request(
     }
 }
 
-/// Registers the broker, which is fenced until [`unfence`]. In a cluster, this waits for the session of the broker's last run to end if the
-/// controller does not recognise this run as its successor, as after the loss of a disk.
+/// Registers the broker, which is fenced until [`unfence`]. In a cluster, this waits for the previous registration to expire if the
+/// controller does not recognise this process as a restart of the same broker, as after the loss of a disk.
 pub(super) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow::Result<BrokerEpoch> {
     if quorum.is_sole_voter() {
         fence_previous_registration(quorum, &request).await?;
@@ -79,7 +79,7 @@ pub(super) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow
     }
 }
 
-/// Awaits a step that needs the active controller, and says so in the log while it takes long.
+/// Awaits a step that needs the active controller, and logs the wait if it is long.
 async fn with_reminders<T>(step: impl Future<Output = T>, purpose: &str) -> T {
     let mut step = std::pin::pin!(step);
     let mut delay = FIRST_REMINDER;
@@ -95,8 +95,8 @@ async fn with_reminders<T>(step: impl Future<Output = T>, purpose: &str) -> T {
     }
 }
 
-/// Fences the node's previous registration if this run shares no log directory with it, as after the loss of a disk: the controller would
-/// not recognise this run as its successor. It is the successor, because the quorum is this node alone and this process has its lock.
+/// Fences the previous registration if this process shares no log directory with it, as after the loss of a disk. The controller would not
+/// recognise the restart. But the previous process is gone, because this node is the only voter and this process holds its lock.
 async fn fence_previous_registration(quorum: &Quorum, request: &RegisterBroker) -> anyhow::Result<()> {
     let image = quorum.image();
     let Some(before) = image.brokers.get(request.broker_id) else { return Ok(()) };
@@ -108,10 +108,10 @@ async fn fence_previous_registration(quorum: &Quorum, request: &RegisterBroker) 
     Ok(())
 }
 
-/// Waits until the node's own registration is applied here, then has the active controller unfence the node. Returns when the partitions
-/// that the controller then gives the node are led here.
+/// Waits until the broker's registration is applied here, then requests unfencing. Returns when the broker leads the partitions that the
+/// controller then gives it.
 ///
-/// In a cluster this takes as long as there is no active controller. Alone, a node that does not get so far has a fault.
+/// In a cluster this waits for as long as there is no active controller. A single node times out.
 pub(super) async fn unfence(
     quorum: &Quorum,
     published: &PublishedImage,
@@ -149,11 +149,11 @@ async fn request_unfencing(
     Ok(())
 }
 
-/// Waits until the records that an unclean stop left behind are durable and below the high watermark, so that a consumer that comes at once
-/// does not find fewer records than it was shown before. Gives up on a slow disk after [`HIGH_WATERMARK_WAIT_MAX`]: its records become
-/// visible once they are durable.
+/// Waits until the records from before an unclean shutdown are durable and below the high watermark, so that a consumer that connects at
+/// once does not find fewer records than before. Times out on a slow disk after [`HIGH_WATERMARK_WAIT_MAX`]: the records become visible
+/// once they are durable.
 ///
-/// A partition with other replicas does not count: its followers are served only after this.
+/// Replicated partitions are skipped: their followers are served only after this.
 pub(super) async fn wait_for_high_watermarks(replicas: &Replicas, image: &Image) {
     let is_alone = |partition: &Arc<Partition>| {
         let index = partition.topic_partition().partition;

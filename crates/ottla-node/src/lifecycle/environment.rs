@@ -21,7 +21,7 @@ pub struct Environment {
     pub disk: Arc<dyn Disk>,
     /// Largest number of files that the process may have open, sockets included.
     pub open_files_max: u64,
-    /// The levels of the process's log; `None` if the node is not alone in its process.
+    /// The log levels of the process; `None` if the node is not alone in its process.
     pub loggers: Option<Arc<dyn Loggers>>,
     /// Sockets.
     pub transport: Arc<dyn Transport>,

@@ -1,4 +1,4 @@
-//! The addresses that this node registers for its listeners, so that others find it there.
+//! The addresses that this node advertises for its listeners.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::BoundSocket;
 
 pub(crate) use ottla_security::tls::certified_name;
 
-/// The registered addresses of listeners.
+/// The source of a node's advertised addresses.
 #[derive(Clone, Debug)]
 pub(crate) struct Advertised {
     pub(crate) settings: Arc<BrokerSettings>,
@@ -21,17 +21,17 @@ pub(crate) struct Advertised {
 /// The host of a listener that is bound to all addresses of the machine and advertises none.
 #[derive(Clone, Debug)]
 pub(crate) enum DefaultHost {
-    /// The node has no others, and its address matters to nobody.
+    /// No other node needs the address.
     Unused,
     /// The node's host in `controller.quorum.voters`. A node that is a quorum by itself must start without reaching another.
     Named(String),
-    /// The address from which the node reaches others.
+    /// The local address of the node's connections to other nodes.
     Observed(Connections),
 }
 
 impl Advertised {
-    /// The addresses by which other nodes reach `bound`, or send their clients there: the advertised ones, or else the bound ones. With
-    /// [`DefaultHost::Observed`], this may wait until the node has reached another.
+    /// The addresses to register for `bound`: those in `advertised.listeners`, or else the bound ones. With [`DefaultHost::Observed`], this
+    /// may wait until the node has connected to another.
     pub(crate) async fn addresses(&self, bound: &[(Arc<str>, SocketAddr)]) -> Vec<Listener> {
         let mut listeners = Vec::new();
         for (name, address) in bound {

@@ -33,7 +33,7 @@ impl BoundSocket {
 pub struct ListenError {
     /// The address.
     pub address: SocketAddr,
-    /// The setting that asks for it, with its value: `listeners=PLAINTEXT://localhost:9092`.
+    /// The setting that names it, with its value: `listeners=PLAINTEXT://localhost:9092`.
     pub setting: String,
     /// The system's error.
     pub source: io::Error,

@@ -10,7 +10,7 @@ use crate::quorum::MULTI_NODE_LEVEL;
 /// Share of the process's descriptors that segments and connections may have together, in eighths. The rest is for everything else.
 const SHARED_EIGHTHS: u64 = 7;
 
-/// One in so many descriptors, out of that rest, is for the connections of other brokers when clients have taken their share.
+/// One in so many descriptors, out of that rest, is reserved for connections from other brokers.
 const BROKERS_ONE_IN: u64 = 32;
 
 /// Smallest limit on connections, however few descriptors there are.
@@ -37,7 +37,7 @@ fn connections_share(open_files_max: u64) -> usize {
     share.saturating_sub(open_segments_max(open_files_max)).max(CONNECTIONS_MIN)
 }
 
-/// The listener for other brokers, to which `max.connections` does not apply. As in Kafka, it does if the node has no other for clients.
+/// The inter-broker listener, which is exempt from `max.connections`. As in Kafka, it is not exempt if it is the only client listener.
 fn exempt_listener(settings: &BrokerSettings, open_files_max: u64) -> Option<ExemptListener> {
     let name = settings.inter_broker_listener()?.listener.clone();
     let reserve = usize::try_from(open_files_max / BROKERS_ONE_IN).unwrap_or(usize::MAX);
@@ -45,7 +45,7 @@ fn exempt_listener(settings: &BrokerSettings, open_files_max: u64) -> Option<Exe
     settings.client_listeners().any(|other| other.listener != name).then_some(ExemptListener { name, connections_max })
 }
 
-/// Keeps the acceptor's limits on connections at those of the settings in effect, which change with the metadata.
+/// Updates the acceptor's connection limits whenever the dynamic settings change.
 pub(super) async fn follow_limits(
     acceptor: Acceptor,
     settings: LiveSettings,

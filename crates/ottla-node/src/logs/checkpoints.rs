@@ -52,7 +52,7 @@ impl Wake for LogStartSignal {
 }
 
 impl Checkpoints {
-    /// Reads the checkpoints of the last run. A file that cannot be read only makes recovery take longer.
+    /// Reads the checkpoint files. A file that cannot be read only makes recovery take longer.
     pub(crate) fn read(directory: Arc<LogDirectory>) -> Checkpoints {
         let read = |checkpoint| {
             let offsets = directory.read_checkpoint(checkpoint).unwrap_or_else(|error| {

@@ -1,8 +1,8 @@
-//! [`DiskSpaceMonitor`]: watches the disks of the log directories while they are full, tells the operator, and notices when there is room
-//! again.
+//! [`DiskSpaceMonitor`]: monitors the disks of the log directories while they are full, warns about them, and notices when space is freed.
 //!
-//! A refused write, or a measurement that finds too little space, begins the watch over one directory. It looks at the space every second
-//! until the disk is no longer full, and then has the partitions opened that waited for it. While no disk is full, nothing runs here.
+//! A failed write, or a measurement that finds too little space, starts the monitoring of one directory. Its space is measured every second
+//! until the disk is no longer full; then the reconciler retries the partitions that it could not open. While no disk is full, nothing runs
+//! here.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use tokio::sync::{Notify, watch};
 use super::{DirectoryLogs, NodeLogs};
 use crate::Environment;
 
-/// Interval between looks at the space of a full disk.
+/// The interval between measurements of a full disk.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The least time between two warnings about one full disk, in milliseconds.
@@ -29,18 +29,18 @@ const MEASUREMENT_MAX: Duration = Duration::from_millis(500);
 /// Number of topics that a warning names, the largest first.
 const TOPICS_SHOWN: usize = 3;
 
-/// The watch over the disks of all log directories.
+/// The monitor of the disks of all log directories.
 pub(crate) struct DiskSpaceMonitor {
     logs: Arc<NodeLogs>,
     replicas: Arc<Replicas>,
     clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
-    /// The number of times that a full disk had room again.
+    /// The number of times that a full disk has regained space.
     regained: watch::Sender<u64>,
 }
 
 impl DiskSpaceMonitor {
-    /// Starts the watch, in tasks of `scope`.
+    /// Starts the monitor, in tasks of `scope`.
     pub(super) fn start(
         logs: Arc<NodeLogs>,
         replicas: Arc<Replicas>,
@@ -58,12 +58,12 @@ impl DiskSpaceMonitor {
         this
     }
 
-    /// Changes each time that a full disk has room again.
+    /// Changes each time that a full disk regains space.
     pub(crate) fn regained(&self) -> watch::Receiver<u64> {
         self.regained.subscribe()
     }
 
-    /// Measures the space of all disks, for those who read it afterwards. Gives up on a disk that does not answer soon.
+    /// Updates the measurements of all disks. Does not wait for a disk that hangs.
     pub(crate) async fn measure(&self) {
         let all = join_all(self.logs.all().iter().map(|logs| self.measure_one(logs)));
         let _ = timer::timeout(MEASUREMENT_MAX, all).await;
@@ -74,11 +74,11 @@ impl DiskSpaceMonitor {
         let measured = offload(&*self.workers, Lane::Background, move || {
             directory.health().measure_disk_space(&**directory.file_system(), now)
         });
-        // If the space cannot be told, the last state stands.
+        // If the measurement fails, the previous one stands.
         measured.await.unwrap_or_else(|_| logs.directory().health().room())
     }
 
-    /// Watches one directory's disk each time that `full` says that it is full. Ends when the directory is offline.
+    /// Monitors one directory's disk each time that `full` is notified. Ends when the directory is offline.
     async fn watch(self: Arc<Self>, logs: Arc<DirectoryLogs>, full: Arc<Notify>) {
         let mut warned_at: Option<Timestamp> = None;
         loop {
@@ -87,7 +87,7 @@ impl DiskSpaceMonitor {
             while let DiskSpace { full: Some(full), space, .. } = self.measure_one(&logs).await {
                 let now = self.clock.wall();
                 let is_due = warned_at.is_none_or(|at| now.0.abs_diff(at.0) >= WARNING_INTERVAL_MS);
-                // Later warnings are for those whose writes are still refused.
+                // The warning is repeated only while writes are still being rejected.
                 if is_due && (!has_warned || warned_at.is_some_and(|at| full.refused_at > at)) {
                     self.warn(&logs, &full, space.map_or(0, |space| space.free));
                     (warned_at, has_warned) = (Some(now), true);

@@ -1,6 +1,6 @@
-//! Handles the failure of a log directory. The node goes on without the directory's partitions and reports the failure to the controller,
-//! so that other replicas lead those partitions if there are any, and new partitions go to other directories. The node ends when no
-//! directory is left, or when the one with the metadata log has failed.
+//! Handles the failure of a log directory. The node continues without the directory's partitions and reports the failure to the controller,
+//! so that other replicas lead those partitions and new partitions go to other directories. The node stops when no directory is left, or
+//! when the one with the metadata log has failed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use super::LogDirectories;
 
-/// Time between a failed attempt to report to the controller and the next one.
+/// The backoff after a failed report to the controller.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The failures so far.
@@ -22,7 +22,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct FailureState {
     /// The directories that are offline.
     offline: BTreeSet<DirectoryId>,
-    /// The reason why the node cannot go on; `None` while it can.
+    /// The reason why the node must stop; `None` while it can continue.
     pub(super) fatal: Option<String>,
 }
 

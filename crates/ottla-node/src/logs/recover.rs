@@ -11,9 +11,9 @@ use super::directory_logs::DirectoryLogs;
 use super::node_logs::NodeLogs;
 use super::removals::Removal;
 
-/// Opens the log of every partition's folder, in all directories at the same time, and schedules the removal of folders that the last run
-/// had not finished deleting. At most `at_once` logs of a directory are opened at a time, so that a slow disk does not take the workers of
-/// the others.
+/// Opens the log of every partition's directory, in all directories at the same time, and schedules the removal of partition directories
+/// that the previous process had not finished deleting. At most `at_once` logs of a directory are opened at a time, so that a slow disk
+/// does not take the workers of the others.
 pub(super) async fn recover(logs: &NodeLogs, workers: &dyn Workers, at_once: usize) -> anyhow::Result<()> {
     let recovered = logs.all().iter().map(|logs| recover_directory(logs, workers, at_once));
     try_join_all(recovered).await.map(drop)
@@ -37,7 +37,7 @@ async fn recover_directory(logs: &Arc<DirectoryLogs>, workers: &dyn Workers, at_
     Ok(())
 }
 
-/// Opens one log. If that fails, only this partition is not served: claiming the log returns the error, and its folder stays as it is.
+/// Opens one log. If that fails, only this partition is not served: claiming the log returns the error, and its directory stays as it is.
 async fn recover_one(logs: Arc<DirectoryLogs>, workers: &dyn Workers, topic_partition: TopicPartition) {
     offload(workers, Lane::Background, move || {
         if let Err(error) = logs.recover(&topic_partition) {

@@ -10,13 +10,14 @@ use parking_lot::Mutex;
 /// Deleted files that stay for a while, so that readers can finish.
 #[derive(Debug)]
 pub(crate) enum Removal {
-    /// The folder of a deleted partition.
+    /// The directory of a deleted partition.
     Folder(PathBuf),
     /// Segments that retention took out of their log.
     Segments(Deletion),
 }
 
-/// The deleted files of one log directory, each with the time when it is to be removed. A start adds the folders that it finds.
+/// The deleted files of one log directory, each with the time when it is to be removed. A start adds the partition directories that it
+/// finds.
 #[derive(Debug, Default)]
 pub(crate) struct Removals {
     waiting: Mutex<Vec<(Instant, Removal)>>,
@@ -42,10 +43,10 @@ impl Removals {
 }
 
 impl Removal {
-    /// Removes the files now. Blocks. An error is logged only: files that are left behind do no harm, and the next start tries again.
+    /// Removes the files now. Blocks. An error is logged only: files that are left behind do no harm, and the next start retries.
     pub(crate) fn run(self, directory: &LogDirectory) {
         let removed: anyhow::Result<()> = match self {
-            // The removal is not synced: if a crash undoes it, the next start finds the folder again.
+            // The removal is not synced: if a crash undoes it, the next start finds the directory again.
             Removal::Folder(folder) => remove_tree(&**directory.disk(), &folder).map_err(Into::into),
             Removal::Segments(deletion) => deletion.remove().map_err(Into::into),
         };

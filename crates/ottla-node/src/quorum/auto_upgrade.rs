@@ -1,6 +1,7 @@
-//! A single node takes in the first broker that comes, without `ottla cluster upgrade`.
+//! Upgrades a single node when the first broker joins, without `ottla cluster upgrade`.
 //!
-//! A single node keeps metadata level 1, at which its own file decides all settings. So it is upgraded only when a broker needs that.
+//! A single node stays at metadata level 1, at which its own configuration decides all settings. It is upgraded only when a broker needs
+//! that.
 
 use ottla_metadata::{METADATA_FEATURE, METADATA_LEVELS, UpdateFeatures};
 use ottla_peer::LocalNode;
@@ -8,8 +9,8 @@ use ottla_settings::{BrokerSettings, Endpoint, SecurityProtocol};
 
 use super::{MULTI_NODE_LEVEL, Quorum};
 
-/// True if the settings of a single node are ready for others: they name the quorum, and addresses at which brokers reach this one.
-/// Whoever reaches the controller can change the metadata, so its listener must not let in more than those of clients do.
+/// Returns true if the settings of a single node expect brokers: they name the quorum, and addresses at which brokers can reach this node.
+/// Anyone who reaches the controller can change the metadata, so its listener must be at least as restricted as the client listeners.
 pub(super) fn expects_brokers(settings: &BrokerSettings) -> bool {
     let is_host = |host: &str| !matches!(host, "" | "0.0.0.0" | "::");
     let has_host =
@@ -30,14 +31,14 @@ pub(super) fn expects_brokers(settings: &BrokerSettings) -> bool {
         && settings.controller_listeners().all(is_protected)
 }
 
-/// Waits until the cluster is founded. Returns true if an upgrade shuts out no version that could open this node's data.
+/// Waits until the cluster is bootstrapped. Returns true if an upgrade excludes no version that could open this node's data.
 pub(super) async fn may_upgrade(quorum: &Quorum) -> bool {
     let mut images = quorum.images();
     let founded = images.wait_for(|image| image.cluster_id.is_some()).await;
     founded.is_ok_and(|image| image.metadata_level() < MULTI_NODE_LEVEL && image.record_level() == METADATA_LEVELS.max)
 }
 
-/// Upgrades the metadata once a broker has come.
+/// Upgrades the metadata once a broker has connected.
 pub(super) async fn upgrade_for_first_broker(quorum: Quorum, node: LocalNode) {
     node.broker_has_come().await;
     if quorum.image().metadata_level() >= MULTI_NODE_LEVEL {
@@ -61,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_node_whose_controller_is_no_back_door_expects_brokers() {
+    fn only_a_node_whose_controller_is_protected_expects_brokers() {
         let check = |listeners: &str, others: &[&str], expected: bool| {
             let own = ["node.id=1".to_owned(), format!("listeners={listeners}")];
             let settings: Vec<_> = own.into_iter().chain(others.iter().map(|it| (*it).to_owned())).collect();

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cluster_gets_the_settings_that_its_founder_names_and_no_others() {
+    fn a_cluster_gets_the_settings_that_its_first_controller_names_and_no_others() {
         let named =
             [("log.write.caching", "true"), ("min.insync.replicas", "1"), ("unclean.leader.election.enable", "true")];
         let overrides = named.map(|(name, value)| format!("{name}={value}"));

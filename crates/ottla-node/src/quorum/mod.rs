@@ -76,7 +76,7 @@ impl Quorum {
                     tracing::info!("waiting for the quorum to elect an active controller");
                     timer::sleep(UNKNOWN_OUTCOME_BACKOFF).await;
                 }
-                // If it is this node that stops, nobody waits for the outcome.
+                // If this node is the one that stops, no caller waits for the outcome.
                 Err(error @ (Error::DiskFull | Error::Stopped)) if !self.is_sole_voter() => {
                     tracing::warn!(
                         code = "controller-unavailable",

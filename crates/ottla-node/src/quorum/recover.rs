@@ -1,4 +1,4 @@
-//! [`recover_quorum`]: goes on from the metadata of this node alone.
+//! [`recover_quorum`]: rebuilds the quorum from the metadata of this node alone.
 
 use ottla_controller::Recovered;
 use ottla_net::TaskScope;
@@ -8,17 +8,17 @@ use super::config;
 use crate::Environment;
 use crate::logs::LogDirectories;
 
-/// Makes this node, which is stopped, the only voter of its metadata quorum. Blocks. Its next start goes on with the cluster. The caller
-/// knows from the operator that the other voters do not come back as a majority: two clusters would go on from one.
+/// Makes this node, which is stopped, the only voter of its metadata quorum. Blocks. The cluster continues with the node's next start. The
+/// operator must have confirmed that a majority of the other voters will not return: that would split the cluster in two.
 ///
-/// Errors: the node is running, or has no metadata to go on from.
+/// Errors: the node is running, or has no metadata.
 pub fn recover_quorum(environment: &Environment, loaded: &Configuration) -> anyhow::Result<Recovered> {
     let scope = TaskScope::new("recovery", environment.control.clone(), environment.entropy.clone());
     let directories = LogDirectories::open(&environment.disk, &loaded.broker, &*environment.entropy)?;
     let directory = directories.metadata();
     let options = config::options(&loaded.broker, &loaded.layers, directory)?;
     let recovered = ottla_controller::recover(&options, &config::seams(&scope, environment, directory));
-    // The logs of partitions are as the last run left them.
+    // The logs of partitions are untouched, so their clean shutdown markers are restored.
     for directory in directories.all() {
         if let Some(mark) = directory.clean_shutdown() {
             directory.mark_clean_shutdown(mark)?;

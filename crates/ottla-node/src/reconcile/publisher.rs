@@ -26,8 +26,8 @@ use crate::logs::{PlacementError, Storage};
 use crate::quorum::Quorum;
 use crate::replication::Fetchers;
 
-/// Interval between attempts to open or create a partition that failed before. Those that wait for room on a full disk are tried again as
-/// soon as there is some.
+/// The interval between attempts to open or create a partition that failed before. Those that wait for disk space are retried as soon as
+/// there is some.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Applies images to this node. [`MetadataPublisher::apply`] blocks: it is for workers, one call at a time.
@@ -40,7 +40,7 @@ pub(crate) struct MetadataPublisher {
     unopened: Mutex<BTreeMap<TopicPartition, TopicId>>,
     /// Those of them that this node should lead, for responses to clients.
     unserved: Arc<Unserved>,
-    /// Reports of replicas that the controller has not been told.
+    /// Reports of replicas that have not been sent to the controller yet.
     pending_reports: Mutex<Vec<ReplicaReport>>,
 }
 
@@ -94,7 +94,7 @@ impl MetadataPublisher {
     }
 
     /// Applies `image`. A failure concerns one partition and is logged; the other partitions are not affected. With `retry`, partitions
-    /// that could not be opened before are tried again.
+    /// that could not be opened before are retried.
     ///
     /// Replicas that are open get their new roles before any other is opened or created, because the clients of a partition that has lost
     /// its leader are waiting.
@@ -149,8 +149,7 @@ impl MetadataPublisher {
     /// Applies every image of `quorum` that has this registration of the broker, in a task of `scope`, which ends with an image when the
     /// scope stops. Requests to the controller belong to `requests`.
     ///
-    /// While partitions could not be opened, they are tried again every [`RETRY_INTERVAL`] and whenever `space_regained` changes, which
-    /// says that a full disk has room again.
+    /// Partitions that could not be opened are retried every [`RETRY_INTERVAL`], and whenever `space_regained` changes.
     pub(super) fn start(
         self: Arc<Self>,
         quorum: Quorum,
@@ -206,7 +205,7 @@ impl MetadataPublisher {
         });
     }
 
-    /// True if the cluster counts on this registration of the broker.
+    /// Returns true if this registration of the broker is current and unfenced.
     fn is_unfenced(&self, broker_epoch: BrokerEpoch) -> bool {
         let image = self.published.borrow();
         image.brokers.get(self.broker_id()).is_some_and(|own| own.broker_epoch == broker_epoch && !own.fenced)
@@ -234,7 +233,8 @@ impl MetadataPublisher {
         self.store.replicas.get(assigned.name.topic.as_str(), assigned.name.partition)
     }
 
-    /// Ends replicas that this node has no more, those that could not be opened included. Deletes their files unless `keeps_files`.
+    /// Removes replicas that are no longer assigned to this node, including those that could not be opened. Deletes their files unless
+    /// `keeps_files`.
     fn remove<'a>(&self, assigned: impl Iterator<Item = Assigned<'a>>, keeps_files: bool) {
         let end = |Assigned { topic, name, .. }: Assigned<'_>| {
             self.roles.coordinators.leave(&name);
@@ -279,7 +279,7 @@ impl MetadataPublisher {
         missing
     }
 
-    /// Gives the throttles of replication the rates that are in effect.
+    /// Applies the current rates to the replication throttles.
     fn set_throttles(&self) {
         let (settings, throttles) = (self.store.settings.get(), self.store.replicas.throttles());
         let now = self.roles.clock.now();
@@ -287,7 +287,7 @@ impl MetadataPublisher {
         throttles.follower.set_rate(settings.replication.follower_replication_throttled_rate, now);
     }
 
-    /// Gives all open replicas their settings again, whose defaults are the broker's.
+    /// Reconfigures all open replicas, because the broker's settings are the defaults of topic configs.
     fn reconfigure_all(&self, image: &Image) {
         for topic in image.topics.iter() {
             let config = LazyCell::new(|| self.store.config_of(topic));
@@ -297,7 +297,7 @@ impl MetadataPublisher {
         }
     }
 
-    /// Gives all replicated partitions their roles again.
+    /// Recomputes the roles of all replicated partitions.
     fn renew_roles(&self, image: &Image) {
         for topic in image.topics.iter() {
             for assigned in self.assigned(topic).filter(|assigned| assigned.partition.replicas.len() > 1) {
@@ -390,14 +390,14 @@ fn needed_report(replica: &Partition, partition: &PartitionImage) -> Option<Repl
     is_needed.then_some(report)
 }
 
-/// Tells the controller the state of replicas that it may have to choose a leader from.
+/// Reports the state of replicas among which the controller may have to elect a leader.
 async fn report_replicas(quorum: Quorum, request: ReportReplicas) {
-    // A refusal means that the broker has been fenced: it reports everything when it comes back.
+    // A rejection means that the broker has been fenced: it reports all replicas when it rejoins.
     let reported = quorum.submit(request).await;
     tracing::debug!(outcome = ?reported, "reported replicas of leaderless partitions to the controller");
 }
 
-/// Tells the controller in which log directories replicas are.
+/// Reports the log directories of replicas to the controller.
 async fn assign_directories(quorum: Quorum, request: AssignDirectories) {
     let partitions = request.replicas.len();
     tracing::info!(partitions, "created logs in a different log directory because the assigned one is full or missing");

@@ -22,11 +22,11 @@ pub(super) struct ReplicaStore {
     pub(super) logs: Arc<NodeLogs>,
     pub(super) replicas: Arc<Replicas>,
     pub(super) clock: Arc<dyn Clock>,
-    /// Replicas that were created in another log directory than the metadata says, and that the controller has not been told of.
+    /// Replicas that were created in another log directory than the metadata says, and are not reported to the controller yet.
     pub(super) misplaced: Mutex<Vec<(TopicId, PartitionIndex, DirectoryId)>>,
 }
 
-/// A partition's replica that this node has no more.
+/// A replica that is no longer assigned to this node.
 pub(super) struct RemovedReplica {
     pub(super) name: TopicPartition,
     pub(super) topic_id: TopicId,
@@ -46,8 +46,8 @@ impl ReplicaStore {
 
     /// Opens the log of a replica that is not open, or creates it. Returns the replica, without a role, and true if its log is new.
     ///
-    /// If the replica's directory is no longer in `log.dirs`, as after a disk was swapped, the replica begins anew in another one, provided
-    /// that others have its records.
+    /// If the replica's directory is no longer in `log.dirs`, as after a disk was replaced, the replica is created empty in another one,
+    /// provided that other brokers have its records.
     pub(super) fn open(
         &self,
         name: &TopicPartition,
@@ -92,8 +92,8 @@ impl ReplicaStore {
         Ok((replica, recovered.created))
     }
 
-    /// Removes replicas whose partitions have been given their last role. Their folders are renamed now, so that topics of the same names
-    /// can be created, and removed after `file.delete.delay.ms`, so that readers can finish, or at once if the disk is short of room.
+    /// Removes replicas that have been stopped. Their directories are renamed now, so that topics of the same names can be created. They
+    /// are deleted after `file.delete.delay.ms`, so that readers can finish, or at once if disk space is low.
     pub(super) fn remove(&self, removed: &[RemovedReplica]) {
         let mut moved_folders: Vec<(&Arc<DirectoryLogs>, PathBuf, Duration)> = Vec::new();
         for RemovedReplica { name, topic_id, delay } in removed {
@@ -154,7 +154,7 @@ pub(super) fn no_space(error: &anyhow::Error) -> Option<&disk::Error> {
     cause.filter(|cause| cause.is_no_space())
 }
 
-/// Logs the damage that recovery found in a log.
+/// Logs the corruption that recovery found in a log.
 fn report(name: &TopicPartition, recovered: &RecoveryReport, others_have_it: bool) {
     if let Some(cut) = &recovered.cut {
         let kept_in = cut.kept_in.as_ref().map(|path| tracing::field::display(path.display()));

@@ -16,12 +16,12 @@ pub(super) struct Roles {
     pub(super) defaults: Defaults,
     pub(super) coordinators: Arc<Coordinators>,
     pub(super) clock: Arc<dyn Clock>,
-    /// `None` on a node that is the whole cluster.
+    /// `None` on a node that follows no leader.
     pub(super) fetchers: Option<Fetchers>,
 }
 
 impl Roles {
-    /// Makes `replica` what `image` says of its `partition`: a leader, a follower, or neither. It may have that role already.
+    /// Makes `replica` a leader, a follower or neither, as `partition` in `image` says. It may have that role already.
     pub(super) fn take(&self, replica: &Arc<Partition>, image: &Image, topic: &Topic, partition: &PartitionImage) {
         let assignment = assignment(image, &self.defaults, topic, partition, self.broker_id);
         let is_counted_on = partition.isr.iter().chain(&partition.elr).any(|id| *id == self.broker_id);
@@ -41,7 +41,7 @@ impl Roles {
         }
     }
 
-    /// Ends whatever `replica` does, because its partition is deleted or assigned to others.
+    /// Stops `replica`, because its partition is deleted or reassigned.
     pub(super) fn end(&self, replica: &Partition) {
         self.unfollow(replica);
         replica.delete();

@@ -1,4 +1,4 @@
-//! Proposes changes of partitions that this node leads to the controller: other in-sync replicas, and durable acks.
+//! [`IsrProposer`]: proposes changes of the ISR, and of durable acks, for the partitions that this broker leads.
 //!
 //! A replica that falls behind leaves the ISR, so that producers do not wait for it, and joins again once it has caught up. The metadata
 //! also has a flag for what a partition's acks promise (`durable_acks`), apart from the setting `write.caching`. It may say "on disk" only
@@ -16,13 +16,13 @@ use crate::lifecycle::NodeContext;
 use crate::logs::Storage;
 use crate::quorum::{MULTI_NODE_LEVEL, Quorum};
 
-/// Interval between looks at the partitions. Until the next one, the high watermark waits for a replica that is gone.
+/// The interval between checks of the partitions. Until the next one, the high watermark waits for a replica that is gone.
 const INTERVAL: Duration = Duration::from_millis(250);
 
-/// Interval on a node that is the whole cluster, where only the acks can change.
+/// The interval on a single node, where only the acks can change.
 const INTERVAL_ALONE: Duration = Duration::from_secs(5);
 
-/// The leader of some partitions, and its way to the controller.
+/// The task that proposes the changes, for one registration of this broker.
 #[derive(Debug)]
 pub(crate) struct IsrProposer {
     broker_id: BrokerId,
@@ -71,7 +71,7 @@ impl IsrProposer {
         .collect()
     }
 
-    /// Has the active controller decide. What it accepts reaches the partitions with the metadata.
+    /// Submits the proposals. The accepted ones reach the partitions with the metadata.
     async fn propose(&self, proposals: &[Proposal]) {
         let partitions = proposals.iter().map(|(partition, change)| alteration(partition, change)).collect();
         let request = AlterPartition { broker_id: self.broker_id, broker_epoch: self.broker_epoch, partitions };

@@ -1,8 +1,8 @@
-//! [`ReplicaMonitor`]: finds the replicas of this node that cannot do their part, and has other nodes take over.
+//! [`ReplicaMonitor`]: takes the faulty replicas of this broker out of the ISR, so that other brokers take over.
 //!
-//! A replica on a full disk would hold up producers for `replica.lag.time.max.ms` as a follower, and for good as a leader. A damaged one is
-//! copied anew once it is out of the ISR. Nobody reads the log of a follower, so a slow *scrub* reads all replicas while the others are
-//! still whole.
+//! A replica on a full disk would delay producers for `replica.lag.time.max.ms` as a follower, and indefinitely as a leader. A corrupt one
+//! is replicated again once it is out of the ISR. No client reads the log of a follower, so a slow *scrub* reads all replicas while the
+//! others are still intact.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::logs::Storage;
 use crate::quorum::Quorum;
 use crate::reconcile::MetadataPublisher;
 
-/// Interval between looks for replicas that should resign.
+/// The interval between checks for faulty replicas.
 const INTERVAL: Duration = Duration::from_millis(250);
 
 /// The least time for which appended records are read without a check. After twice this time they are checked.
@@ -34,7 +34,7 @@ const SCRUB_PAUSE_MIN: Duration = Duration::from_millis(20);
 /// The time from the end of one scrub to the next.
 const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The watch over the replicas of one registration of this broker.
+/// The monitor of the replicas of one registration of this broker.
 #[derive(Debug)]
 pub(crate) struct ReplicaMonitor {
     broker_id: BrokerId,

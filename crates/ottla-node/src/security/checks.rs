@@ -7,7 +7,7 @@ use ottla_security::tls::Usage;
 use ottla_security::{problems, sasl};
 use ottla_settings::{BrokerSettings, Layers};
 
-/// The reasons why a node would not start with the TLS of these settings. Waits for the disk.
+/// The TLS errors that would keep a node with these settings from starting. Blocks on the disk.
 pub fn tls_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
     let needed = Usage::all(settings)
         .into_iter()
@@ -17,7 +17,7 @@ pub fn tls_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
         .collect()
 }
 
-/// The same for SASL.
+/// The SASL errors that would keep a node with these settings from starting.
 pub fn sasl_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
     let (seams, has_others) = (sasl::Seams::of_system(), !settings.is_sole_voter());
     let server = sasl::Server::new(settings, layers, seams.clone(), Audit::default());
@@ -32,7 +32,7 @@ pub fn sasl_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
     of_own.chain(of_dialled).collect()
 }
 
-/// The faults of TLS and SASL with which a node starts all the same. Waits for the disk.
+/// The TLS and SASL problems that do not keep a node from starting. Blocks on the disk.
 pub fn security_warnings(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
     // Only a warning, because the other nodes may have different trust stores.
     let between_nodes = |usage: Usage| {
@@ -43,7 +43,7 @@ pub fn security_warnings(settings: &BrokerSettings, layers: &Layers) -> Vec<Stri
     of_tls.chain(problems::of_settings(settings, layers)).collect()
 }
 
-/// Warns if the settings leave the cluster's ACLs without effect, or let nobody create the first one.
+/// Warns if the settings leave the cluster's ACLs without effect, or allow no principal to create the first one.
 pub(super) fn warn_about_acls(BrokerSettings { authorization, .. }: &BrokerSettings, image: &Image) {
     let is_closed = authorization.super_users().next().is_none() && !authorization.allow_everyone_if_no_acl_found;
     match (authorization.has_authorizer(), image.acls.is_empty()) {

@@ -1,4 +1,4 @@
-//! A node's part in the cluster's credentials: it adds the initial users of its settings, and has expired delegation tokens removed.
+//! Adds the initial users of the settings to the cluster, and removes expired delegation tokens.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +44,7 @@ pub(crate) fn start_token_expiry(context: &NodeContext, quorum: &Quorum) {
     }
 }
 
-/// Has expired tokens removed once in each `interval`. This only frees their memory: a login checks the expiry itself.
+/// Submits the removal of expired tokens once in each `interval`. This only frees their memory: a login checks the expiry itself.
 async fn remove_expired_tokens(quorum: Quorum, clock: Arc<dyn Clock>, interval: Duration) {
     loop {
         let now = clock.wall();

@@ -1,4 +1,7 @@
-//! [`Security`]: the TLS and SASL of a node's listeners, and its secured ways to other nodes.
+//! [`Security`]: the unit for TLS, SASL and the authorizer, on a node's listeners and on its connections to other nodes.
+//!
+//! - `checks.rs`: finds faults in the security settings.
+//! - `credentials.rs`: adds the initial users, and removes expired delegation tokens.
 
 mod checks;
 pub(crate) mod credentials;
@@ -30,14 +33,14 @@ use crate::listeners::advertise;
 
 pub use checks::{sasl_errors, security_warnings, tls_errors};
 
-/// The time between two looks at the settings and files of TLS.
+/// The interval between checks of the TLS settings and files for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The number of days before a certificate's end from which on the log has a warning each day.
+/// The number of days before a certificate expires from which a warning is logged each day.
 const WARNING_DAYS: i64 = 30;
 
-/// The longest frame of a stranger, in bytes, at a listener that takes the tokens of an identity provider. It is as much as the rest of the
-/// connection leaves of 64 KiB, where TLS takes 32 KiB for a record. With the four bytes of its length it fills a size of the allocator.
+/// The longest frame before authentication, in bytes, at a listener that accepts OAuth tokens. It is what the rest of the connection leaves
+/// of 64 KiB, where TLS takes 32 KiB for a record. With its four length bytes it fills a size class of the allocator.
 const TOKEN_FRAME_BYTES_MAX: usize = 48 * 1024 - 4;
 const TOKEN_FRAME_BYTES_MAX_WITH_TLS: usize = 24 * 1024 - 4;
 
@@ -46,7 +49,7 @@ pub(crate) struct Security {
     settings: Arc<BrokerSettings>,
     live_settings: LiveSettings,
     environment: Environment,
-    /// The listeners with TLS. An error counts when the listener is needed: a node that is alone does without that of controllers.
+    /// The listeners with TLS. An error is returned only when the listener is needed: a single node runs without its controller listener.
     tls: BTreeMap<String, Result<Arc<ListenerTls>, tls::Error>>,
     pub(crate) sasl: sasl::Server,
     pub(crate) authorizer: Authorizer,
@@ -64,7 +67,7 @@ fn sasl_seams(environment: &Environment) -> sasl::Seams {
 }
 
 impl Security {
-    /// Reads keys and certificates. Errors: a listener for clients cannot use its own.
+    /// Loads keys and certificates, and reloads them when they change. Errors: those of a client listener are unusable.
     pub(crate) fn start(context: &NodeContext, audit_log: Option<&AuditLog>) -> anyhow::Result<Arc<Security>> {
         let NodeContext { live_settings, environment, .. } = context;
         let audit = audit_log.map(|log| log.audit.clone()).unwrap_or_default();
@@ -97,11 +100,11 @@ impl Security {
         Ok(security)
     }
 
-    /// The conditions for the clients of `listener`.
+    /// The TLS handshake and the pre-authentication limits of `listener`.
     pub(crate) fn policy(&self, listener: &str) -> anyhow::Result<ListenerPolicy> {
         self.sasl.check(listener)?;
         let handshake = self.tls(listener)?.map(|tls| tls as Arc<dyn Handshake>);
-        // After TLS alone a client is known, and another node still has to greet.
+        // TLS alone authenticates a client, but another node must still complete the peer handshake.
         let needs_authentication = self.settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl)
             || (handshake.is_some() && self.settings.is_controller_listener(listener));
         let mut limits = PreAuthLimits::BEFORE_AUTHENTICATION;
@@ -112,7 +115,7 @@ impl Security {
         Ok(ListenerPolicy { handshake, pre_auth: needs_authentication.then_some(limits) })
     }
 
-    /// The way to the controllers.
+    /// The route to the controller listener of other nodes.
     pub(crate) fn to_controllers(&self) -> anyhow::Result<Route> {
         let bare = self.environment.transport.clone();
         let Some(listener) = self.settings.controller_listener_name() else { return Ok(Route::plain(bare)) };
@@ -120,7 +123,7 @@ impl Security {
         Ok(Route { transport: self.transport(&listener)?, listener, protocol, bare })
     }
 
-    /// The way to other brokers.
+    /// The transport to the inter-broker listener of other brokers.
     pub(crate) fn to_brokers(&self) -> anyhow::Result<Arc<dyn Transport>> {
         match self.settings.inter_broker_listener() {
             Some(own) => self.transport(&own.listener),
@@ -137,7 +140,7 @@ impl Security {
         });
         match security {
             Ok(security) => Ok(security.wrap(self.environment.transport.clone())),
-            // Such a node may never have to reach another.
+            // A sole voter may never have to connect to another node.
             Err(error) if self.settings.is_sole_voter() => Ok(Arc::new(UnavailableTransport(format!("{error:#}")))),
             Err(error) => Err(error),
         }
@@ -147,7 +150,7 @@ impl Security {
         self.tls.get(listener).cloned().transpose().map_err(|error| anyhow!("TLS of listener {listener}: {error}"))
     }
 
-    /// The figures of each listener with TLS.
+    /// The metrics of each listener with TLS.
     pub(crate) fn figures(&self) -> Vec<(&str, ListenerMetrics)> {
         self.tls.iter().filter_map(|(name, tls)| Some((name.as_str(), tls.as_ref().ok()?.metrics()))).collect()
     }
@@ -157,7 +160,7 @@ impl Security {
         expiry.days_left(self.environment.clock.wall())
     }
 
-    /// Keeps the listeners up with their settings and files, and warns of certificates that expire.
+    /// Reloads changed settings and files from now on, and warns about certificates that expire.
     fn watch(self: &Arc<Self>, scope: &TaskScope) {
         self.sasl.follow_keys(scope);
         if self.tls.is_empty() {
@@ -174,10 +177,10 @@ impl Security {
         });
     }
 
-    /// Puts the settings of the metadata into effect, and warns of listeners that have no users there either.
+    /// Applies the dynamic TLS settings, and warns about missing users and ineffective ACLs.
     pub(crate) async fn on_joined(&self, images: watch::Receiver<Arc<Image>>) {
         checks::warn_about_acls(&self.settings, &images.borrow());
-        // The metadata's certificates are not tried against those of the start, which the other nodes may have left behind long ago.
+        // The dynamic certificates are not tested against the static ones, which the other nodes may have replaced long ago.
         self.reload().await;
         let image = self.images.get_or_init(|| images).borrow().clone();
         let listeners = self.settings.client_listeners().map(|own| &own.listener);
@@ -195,7 +198,7 @@ impl Security {
         }
     }
 
-    /// Puts the present settings and files into effect.
+    /// Applies the current settings and files.
     async fn reload(&self) {
         let _turn = self.reloading.acquire().await;
         let has_others = self.images.get().is_some_and(|images| tls::has_other_nodes(&self.settings, &images.borrow()));
@@ -205,7 +208,7 @@ impl Security {
         }
     }
 
-    /// Logs the certificates near their end, unless they are among `warned` with the same number of days. Returns them all.
+    /// Logs the certificates that expire soon, unless they are among `warned` with the same number of days. Returns them all.
     fn warn_of_expiries(&self, warned: &[(Expiry, i64)]) -> Vec<(Expiry, i64)> {
         let mut near = Vec::new();
         for (listener, figures) in self.figures() {
@@ -236,7 +239,7 @@ impl Security {
     }
 }
 
-/// A transport that opens no connection, for this reason.
+/// A transport that fails every operation with this reason.
 #[derive(Debug)]
 struct UnavailableTransport(String);
 

@@ -14,14 +14,14 @@ use crate::logs::DirectoryLogs;
 /// The number of topics that are named for each log directory.
 const LARGEST_TOPICS: usize = 10;
 
-/// Figures of a topic, summed over its partitions on this node.
+/// Metrics of a topic, summed over its partitions on this node.
 struct TopicMetrics {
     topic: TopicName,
     traffic: Traffic,
     log_bytes: u64,
 }
 
-/// Figures summed over all partitions on this node.
+/// Metrics summed over all partitions on this node.
 #[derive(Default)]
 struct Totals {
     log_bytes: u64,
@@ -77,7 +77,7 @@ pub(super) fn write(text: &mut Exposition, node: &NodeView) {
     text.gauge("ottla_topics", "Topics in the cluster.", image.topics.iter().count());
 }
 
-/// Returns the figures of the topics, ordered by name, and the sums over all partitions.
+/// Returns the metrics of the topics, ordered by name, and the sums over all partitions.
 fn gather(node: &NodeView, image: &Image) -> (Vec<TopicMetrics>, Totals) {
     let mut topics: Vec<TopicMetrics> = Vec::new();
     let mut totals = Totals::default();
@@ -160,7 +160,7 @@ fn write_logs(text: &mut Exposition, topics: &[TopicMetrics], totals: &Totals, d
     write_disk_space(text, directories);
 }
 
-/// Writes the room on the directories' disks. A directory whose space was never measured, as if its disk hangs, has no bytes.
+/// Writes the space on the directories' disks. A directory whose space was never measured, as if its disk hangs, has no bytes.
 fn write_disk_space(text: &mut Exposition, directories: &[Arc<DirectoryLogs>]) {
     let disks: Vec<_> = directories
         .iter()

@@ -1,4 +1,4 @@
-//! Metrics of the process, under the names that Prometheus' own clients use. They come from Linux's `/proc`; figures that it does not have
+//! Metrics of the process, under the names that Prometheus' own clients use. They come from Linux's `/proc`; metrics that it does not have
 //! are left out.
 #![expect(clippy::disallowed_methods, reason = "reads the kernel's own words under /proc, no file of a log")]
 
@@ -6,7 +6,7 @@ use std::fs;
 
 use super::exposition::Exposition;
 
-/// The kernel's figures of this process.
+/// The kernel's metrics of this process.
 #[derive(Debug, PartialEq)]
 struct Figures {
     cpu_seconds: f64,

@@ -8,12 +8,12 @@ use ottla_metadata::{Defaults, Image, effective_min_isr};
 use super::exposition::Exposition;
 use crate::admin::NodeView;
 
-/// The numbers of partitions that lack something.
+/// The numbers of partitions that lack replicas or a leader.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct UnhealthyPartitions {
     /// Those that the node leads and that lack in-sync replicas.
     under_replicated: usize,
-    /// Those that the node leads and that refuse acks=all.
+    /// Those that the node leads and that reject acks=all.
     under_min_isr: usize,
     /// Those of the whole cluster that have no leader.
     leaderless: usize,
@@ -57,7 +57,7 @@ pub(super) fn write(text: &mut Exposition, node: &NodeView) {
         text.counter(name, help, count.load(Ordering::Relaxed));
     }
     let help = "1 if this node is the active controller, else 0.";
-    // A controller that has lost its majority keeps its role until it hears of another, but decides nothing.
+    // A controller that has lost its majority keeps its role until it learns of another, but decides nothing.
     let status = node.quorum.status();
     text.gauge("ottla_active_controller", help, u8::from(status.is_active && status.unreachable_for.is_none()));
 }

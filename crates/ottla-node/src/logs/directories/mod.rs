@@ -1,7 +1,7 @@
 //! [`LogDirectories`]: all log directories of this node, opened together or not at all.
 //!
-//! They are locked and compared before a run begins in any of them: if they do not fit together, the start ends with every directory as the
-//! last run left it. The metadata log is in one of `log.dirs` or in a directory of its own, which then holds no partitions.
+//! They are locked and compared before any of them is changed: if they are inconsistent, startup fails and leaves every directory as it
+//! was. The metadata log is in one of `log.dirs` or in a directory of its own, which then holds no partitions.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,14 +16,14 @@ use ottla_storage::disk::Disk;
 use ottla_storage::{LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, settle_moves};
 use tokio::sync::{oneshot, watch};
 
-/// Room that is set aside on each disk, in bytes, for when the disk is full.
+/// The disk space that is reserved on each disk for when it is full, in bytes.
 const BALLAST_BYTES: u64 = 16 << 20;
 
-/// Time after which a run raises the start counter again.
+/// The interval at which a running node raises the start counter.
 const COUNT_INTERVAL: Duration = Duration::from_secs(600);
 
-/// The step by which a run that the cluster has accepted raises the start counter. A refused start adds one, so an old copy of the disks
-/// does not catch up by being started again and again.
+/// The step by which a registered node raises the start counter. A rejected start adds only one, so an old copy of the disks does not catch
+/// up by being restarted again and again.
 const COUNT_STEP: u64 = 1_000_000;
 
 /// The log directories of a node, locked for as long as they live.
@@ -37,8 +37,8 @@ pub(crate) struct LogDirectories {
 
 impl LogDirectories {
     /// Opens the log directories, and creates those that are missing. Errors: a directory cannot be read, written or locked or belongs to
-    /// another node, or the directories do not fit together. The message names the directories, and each is as the last run left it, but
-    /// for the number of starts.
+    /// another node, or the directories are inconsistent. The message names the directories, which are unchanged except for the start
+    /// counter.
     pub(crate) fn open(
         disk: &Arc<dyn Disk>,
         settings: &BrokerSettings,
@@ -73,7 +73,7 @@ impl LogDirectories {
         }
         check_ids_differ(&locked)?;
         if let Some(cluster_id) = cluster_id.as_deref().filter(|_| settings.node.process_roles.controller) {
-            // A voter among others founds no cluster without them: it gets the metadata anew.
+            // One of several voters never bootstraps a cluster alone: it replicates the metadata again.
             let may_be_missing = !settings.is_sole_voter();
             check_metadata_log(&**disk, &locked, metadata_at, cluster_id, may_be_missing)?;
         }
@@ -102,7 +102,7 @@ impl LogDirectories {
         self.data.iter().chain(is_apart.then_some(&self.metadata))
     }
 
-    /// The ids of the directories that hold partitions and are in service, in the order of `log.dirs`. New partitions go to the one with
+    /// The ids of the directories that hold partitions and are online, in the order of `log.dirs`. New partitions go to the one with
     /// the fewest partitions first.
     pub(crate) fn online(&self) -> Vec<DirectoryId> {
         let online = self.data.iter().filter(|directory| directory.health().failure().is_none());
@@ -114,8 +114,8 @@ impl LogDirectories {
         self.metadata.start_counter()
     }
 
-    /// Raises the start counter once the cluster has `accepted` this run, and then every [`COUNT_INTERVAL`]. A copy of the disks that was
-    /// made before is then known for an old one. Returns the counter as it is on disk.
+    /// Raises the start counter once the cluster has `accepted` this process, and then every [`COUNT_INTERVAL`]. An earlier copy of the
+    /// disks is then recognised as stale. Returns the counter as it is on disk.
     pub(crate) fn keep_raising_start_counter(
         &self,
         accepted: oneshot::Receiver<()>,
@@ -143,8 +143,7 @@ impl LogDirectories {
         start_counter
     }
 
-    /// Returns true if the last run stopped cleanly in all directories that it had. Marks of different runs do not count, as they are not
-    /// from one stop.
+    /// Returns true if the previous shutdown was clean in all directories that it had. Markers of different shutdowns do not count.
     pub(crate) fn was_clean(&self) -> bool {
         let mut marks = self.data.iter().filter(|directory| !directory.is_new()).map(|dir| dir.clean_shutdown());
         let Some(Some(first)) = marks.next() else { return false };
@@ -162,8 +161,8 @@ impl LogDirectories {
     }
 }
 
-/// Begins a run in each directory, with one number for the start. Errors: a directory cannot be written. The marks of the last run's clean
-/// stop are then put back, so that a later start has as little to recover as this one.
+/// Opens each directory, with one start counter for all. Errors: a directory cannot be written. The clean shutdown markers are then
+/// restored, so that a later start has as little to recover as this one.
 fn open_all(
     locked: Vec<LockedDirectory>,
     cluster_id: Option<&str>,
@@ -222,8 +221,8 @@ fn check_ids_differ(locked: &[LockedDirectory]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Checks that a controller that belongs to a cluster has its metadata log where it looks for it. Without the log, a sole voter would found
-/// a second cluster.
+/// Checks that a controller that belongs to a cluster has its metadata log in the expected directory. Without the log, a sole voter would
+/// bootstrap a second cluster.
 fn check_metadata_log(
     disk: &dyn Disk,
     locked: &[LockedDirectory],

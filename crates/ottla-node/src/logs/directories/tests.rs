@@ -1,4 +1,4 @@
-//! Tests of log directories on a simulated disk: those that fit together, and those that are refused.
+//! Tests of log directories on a simulated disk: those that fit together, and those that are rejected.
 
 use ottla_base::{BrokerEpoch, SeededEntropy};
 use ottla_settings::load;
@@ -30,7 +30,7 @@ fn refusal(disk: &Arc<SimDisk>, settings: &[&str]) -> String {
     try_open(disk, settings).unwrap_err().to_string()
 }
 
-/// A run that founded its cluster, with its metadata log in the first of `log_dirs`, and stopped in order.
+/// A node that bootstrapped its cluster, with its metadata log in the first of `log_dirs`, and stopped in order.
 fn run(disk: &Arc<SimDisk>, log_dirs: &str) -> Vec<DirectoryId> {
     let directories = open(disk, log_dirs);
     ensure_dir(&**disk, &directories.metadata().path().join(QUORUM_FOLDER)).unwrap();
@@ -103,7 +103,7 @@ fn a_metadata_directory_of_its_own_is_locked_and_holds_no_partitions() {
 }
 
 #[test]
-fn a_directory_that_was_copied_is_refused() {
+fn a_directory_that_was_copied_is_rejected() {
     let disk = disk();
     run(&disk, "/a");
     ensure_dir(&*disk, Path::new("/b")).unwrap();
@@ -115,12 +115,12 @@ fn a_directory_that_was_copied_is_refused() {
 }
 
 #[test]
-fn a_directory_that_is_named_twice_is_refused() {
+fn a_directory_that_is_named_twice_is_rejected() {
     assert_eq!(refusal(&disk(), &["log.dirs=/a,/b,/a/"]), "log.dirs names /a/ twice");
 }
 
 #[test]
-fn directories_of_two_clusters_are_refused() {
+fn directories_of_two_clusters_are_rejected() {
     let disk = disk();
     run(&disk, "/a");
     let other = open(&disk, "/b");
@@ -131,7 +131,7 @@ fn directories_of_two_clusters_are_refused() {
 }
 
 #[test]
-fn a_missing_metadata_log_is_refused_and_founds_no_second_cluster() {
+fn a_missing_metadata_log_is_rejected_and_founds_no_second_cluster() {
     let disk = disk();
     run(&disk, "/a,/b");
     for elsewhere in ["log.dirs=/b,/a", "log.dirs=/c,/a"] {

@@ -47,7 +47,7 @@ pub(crate) struct DirectoryLogs {
     unclaimed: Mutex<BTreeMap<TopicPartition, RecoveredLog>>,
     /// The partitions whose log is in this directory, with their topic's id.
     claimed: Mutex<BTreeMap<TopicPartition, TopicId>>,
-    /// True once every partition that the last run knew has been claimed.
+    /// True once every partition that existed before the restart has been claimed.
     has_started: AtomicBool,
 }
 
@@ -101,7 +101,7 @@ impl DirectoryLogs {
         &self.flusher
     }
 
-    /// The parts of the directory that a partition in it needs. The node's own topics may use the room that is kept free.
+    /// The parts of the log directory that a partition in it needs. Internal topics may use the space that is kept free.
     pub(crate) fn durability(&self, name: &TopicPartition) -> Durability {
         let (flusher, health) = (self.flusher.clone(), self.directory.health().clone());
         let space_guard = (!is_internal(name.topic.as_str())).then(|| self.directory.space_guard().clone());
@@ -129,27 +129,29 @@ impl DirectoryLogs {
         self.claimed.lock().get(topic_partition) == Some(&topic_id) || unclaimed_id() == Some(topic_id)
     }
 
-    /// Returns true if the start has found a folder here that is unclaimed, and is or may be of this partition.
+    /// Returns true if the start has found a directory here that is unclaimed, and is or may be of this partition.
     pub(super) fn has_found(&self, topic_partition: &TopicPartition, topic_id: TopicId) -> bool {
         let may_be_it = |found: &RecoveredLog| found.log.topic_id().is_none_or(|id| id == topic_id);
         self.unclaimed.lock().get(topic_partition).is_some_and(may_be_it)
             || self.checkpoints.is_unopened(topic_partition)
     }
 
-    /// Returns true if the unclaimed folder of this partition names its topic and lacks nothing. A move by hand can leave another behind.
+    /// Returns true if the unclaimed directory of this partition names its topic and is complete. A manual move can leave an incomplete one
+    /// behind.
     pub(super) fn has_found_whole(&self, topic_partition: &TopicPartition) -> bool {
         self.unclaimed.lock().get(topic_partition).is_some_and(|RecoveredLog { log, recovered }| {
             log.topic_id().is_some() && recovered.missing.is_empty() && recovered.rot.is_none()
         })
     }
 
-    /// Closes a log that the start has found. It counts as one that could not be opened, so that its folder stays as it is.
+    /// Closes a log that the start has found. It counts as one that could not be opened, so that its directory stays as it is.
     pub(super) fn leave_unopened(&self, topic_partition: &TopicPartition) {
         self.checkpoints.set_unopened(topic_partition, true);
         self.unclaimed.lock().remove(topic_partition);
     }
 
-    /// Moves aside the unopened folder of a partition that goes on in another directory. If this one is offline, the next start does.
+    /// Moves aside the unopened duplicate of a partition that is served from another log directory. If this one is offline, the next start
+    /// does.
     pub(super) fn set_duplicate_aside(&self, topic_partition: &TopicPartition) -> disk::Result<()> {
         if self.directory.health().failure().is_none() {
             let aside = self.directory.move_to_stray(topic_partition, &*self.entropy)?;
@@ -236,8 +238,8 @@ impl DirectoryLogs {
                 let end = self.checkpoints.get(Checkpoint::RecoveryPoint, topic_partition);
                 let mut created = self.create(topic_partition, topic_id, config)?;
                 if end > Offset::ZERO && !self.has_started.load(Ordering::Relaxed) {
-                    // The partition's folder has disappeared since the last run. After the start this means nothing: the entry is then that
-                    // of a deleted partition of the same name.
+                    // The partition's directory has disappeared since the shutdown. After the start this means nothing: the entry is then
+                    // that of a deleted partition of the same name.
                     created.recovered.missing.push(Offset::ZERO..end);
                 }
                 created
@@ -252,7 +254,7 @@ impl DirectoryLogs {
         Ok(claimed)
     }
 
-    /// Deletes the folder of a partition that goes on in a copy elsewhere, durably, and returns its new path.
+    /// Marks the directory of a partition that has moved to another log directory as deleted, durably, and returns its new path.
     pub(super) fn retire(&self, topic_partition: &TopicPartition) -> disk::Result<PathBuf> {
         let folder =
             self.directory.ballast().with_room(|| self.directory.move_to_delete(topic_partition, &*self.entropy))?;
@@ -263,7 +265,7 @@ impl DirectoryLogs {
         Ok(folder)
     }
 
-    /// Makes the copy of a retired folder the partition's own, durably.
+    /// Makes the copy of a retired directory the partition's own, durably.
     pub(super) fn adopt(&self, partition: &Partition) -> disk::Result<()> {
         self.claimed.lock().insert(partition.topic_partition().clone(), partition.topic_id());
         self.checkpoints.end_arrival(partition.topic_partition());
@@ -300,7 +302,7 @@ impl DirectoryLogs {
         }
     }
 
-    /// Removes files at `due`, so that readers can finish, or at once if the disk is short of room. Blocks.
+    /// Removes files at `due`, so that readers can finish, or at once if disk space is low. Blocks.
     pub(crate) fn remove(&self, removal: Removal, due: Instant) {
         if self.is_low_on_space() {
             removal.run(&self.directory);
@@ -322,21 +324,21 @@ impl DirectoryLogs {
         self.is_full() || !ballast.is_held() || space.is_ok_and(|space| space.free < ballast.bytes())
     }
 
-    /// Releases the ballast, to make room for an operation that frees more. Returns false if there was none to release.
+    /// Releases the ballast, to make space for an operation that frees more. Returns false if there was none to release.
     pub(crate) fn release_ballast(&self) -> bool {
         self.directory.ballast().release().unwrap_or(false)
     }
 
-    /// Sets the ballast's room aside again if it was released and there is enough.
+    /// Restores the ballast if it was released and there is enough space.
     pub(crate) fn restore_ballast(&self) {
         if let Err(error) = self.directory.ballast().restore() {
             tracing::debug!(%error, "failed to restore the ballast file; retrying");
         }
     }
 
-    /// Closes every log, so that the next start has nothing to recover. On a full disk the ballast makes room for that. If some logs cannot
-    /// be closed, the others are closed all the same. A failed sync ends the closing, because the system reports it only once: a later sync
-    /// would vouch for data that is lost. The first error is returned.
+    /// Closes every log, so that the next start has nothing to recover. On a full disk the ballast makes space for that. If some logs
+    /// cannot be closed, the others are closed all the same. A failed sync ends the closing, because the system reports it only once: a
+    /// later sync would vouch for data that is lost. The first error is returned.
     pub(crate) fn close(&self, replicas: &Replicas) -> anyhow::Result<()> {
         if let Some(failure) = self.directory.health().failure() {
             return Err(failure.into());
@@ -363,7 +365,7 @@ impl DirectoryLogs {
         }
     }
 
-    /// [`Log::closing_flush`], with the ballast's room if the disk is full.
+    /// [`Log::closing_flush`], with the ballast's space if the disk is full.
     fn closing_flush(&self, partition: &Partition) -> ottla_storage::Result<Option<FlushPlan>> {
         let plan = self.directory.ballast().with_room(|| match partition.with_log(Log::closing_flush) {
             Err(ottla_storage::Error::Disk(error)) => Err(error),
@@ -396,8 +398,8 @@ impl DirectoryLogs {
         Ok(plans.into_iter().map(flushed).collect())
     }
 
-    /// Checks that this run has opened every log and could read it to its end. If not, this stop must not count as a clean one: the next
-    /// start would trust data that nobody has checked.
+    /// Checks that every log was opened and is readable to its end. If not, this shutdown must not count as clean: the next start would
+    /// trust unchecked data.
     pub(crate) fn check_all_are_whole(&self, replicas: &Replicas) -> anyhow::Result<()> {
         let unopened = self.checkpoints.unopened_count();
         ensure!(unopened == 0, "{unopened} partitions could not be opened");
@@ -408,8 +410,8 @@ impl DirectoryLogs {
         Ok(())
     }
 
-    /// Renames the folder of a deleted partition, so that its files can be removed later, and returns its new path. Returns `None` if there
-    /// is no folder of this topic, or if the directory is offline: the folder then stays, and the next start moves it aside.
+    /// Renames the directory of a deleted partition, so that its files can be removed later, and returns its new path. Returns `None` if
+    /// there is no directory of this topic, or if the directory is offline: the directory then stays, and the next start moves it aside.
     pub(crate) fn move_to_delete(
         &self,
         topic_partition: &TopicPartition,
@@ -451,7 +453,7 @@ impl DirectoryLogs {
         let forgotten = self.checkpoints.forget(topic_partition).map_err(Into::into);
         let created = forgotten.and_then(|()| self.create_in(&folder, topic_id, config));
         if created.is_err() {
-            // A half-created folder would be in the way of the next attempt. An error here is dropped in favour of the first one.
+            // A half-created directory would be in the way of the next attempt. An error here is dropped in favour of the first one.
             let _ = remove_tree(&**disk, &folder);
         }
         created
@@ -466,7 +468,7 @@ impl DirectoryLogs {
             was_clean: false,
             now: self.clock.wall(),
         };
-        // A partition that this run did not create had records before.
+        // A partition that was assigned before the restart may have had records.
         let open = if self.has_started.load(Ordering::Relaxed) { Log::open } else { Log::recreate };
         let (log, recovered) = open(&self.environment, folder, options)?;
         Ok(RecoveredLog { log, recovered })

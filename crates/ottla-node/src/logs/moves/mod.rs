@@ -1,4 +1,5 @@
-//! The directories' part in the move of a replica: the handover at its end, and its new beginning after a restart. Everything here blocks.
+//! The log directories' part in the move of a replica: the handover at its end, and its restart after a node's restart. Everything here
+//! blocks.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,8 +14,8 @@ use ottla_storage::{DirectoryFailure, PartitionFolder, read_topic_id};
 use super::{DirectoryLogs, NodeLogs, Removal};
 
 impl NodeLogs {
-    /// Has a replica whose copy has caught up go on in that copy. Returns its new directory; `None` if it cannot switch now. After an
-    /// error the caller cancels the move.
+    /// Switches a replica to its copy, which has caught up. Returns its new directory; `None` if it cannot switch now. After an error the
+    /// caller cancels the move.
     pub(crate) fn finish_move(
         &self,
         partition: &Arc<Partition>,
@@ -30,7 +31,7 @@ impl NodeLogs {
         let arriving = to.checkpoints().begin_arrival(partition).map_err(anyhow::Error::from);
         let committed = arriving.and_then(|()| Ok(switch.commit(to.durability(name), now)?));
         committed.inspect_err(|_| to.checkpoints().end_arrival(name))?;
-        // After an error from here on, only the next start can tell which folder counts. Both have all records, if no more are appended.
+        // After an error from here on, only the next start can tell which directory counts. Both have all records, if no more are appended.
         let original = from.retire(name).inspect_err(|error| fail(from, partition, error))?;
         if let Err(error) = to.adopt(partition) {
             fail(to, partition, &error);
@@ -38,7 +39,7 @@ impl NodeLogs {
         }
         match to.directory().health().failure() {
             Some(failure) => partition.go_offline(&failure),
-            // If the old directory has just taken the replica offline, the controller must go on counting it as one of that directory.
+            // If the old directory has just taken the replica offline, the controller must keep counting it as one of that directory.
             None => ensure!(
                 !matches!(partition.leader_epoch(), Err(Error::DirectoryOffline(_))),
                 "its directory has failed"
@@ -54,7 +55,7 @@ impl NodeLogs {
         Ok(Some(target))
     }
 
-    /// Begins the moves anew that the last run has not finished. Their old copies are removed: the originals may have been cut or
+    /// Restarts the moves that were unfinished at shutdown. Their old copies are removed: the originals may have been truncated or
     /// compacted since.
     pub(crate) fn resume_moves(&self, replicas: &Replicas, image: &Image, clock: &dyn Clock) {
         for logs in self.all() {

@@ -29,7 +29,7 @@ pub(crate) struct NodeLogs {
     directories: Vec<Arc<DirectoryLogs>>,
 }
 
-/// The reason why no log directory can take a partition's log in this run.
+/// The reason why no log directory can take a partition's log until the next restart.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PlacementError {
     /// The directory that holds the log, or would hold it, has failed.
@@ -69,10 +69,10 @@ impl NodeLogs {
         &self.directories
     }
 
-    /// Keeps the folder in `assigned` if the start has found the partition in several directories, and moves the others aside. A folder
-    /// stays behind when its replica is removed or copied anew while its disk is offline or missing.
+    /// Keeps the partition directory in `assigned` if startup has found the partition in several log directories, and moves the others
+    /// aside. A duplicate stays behind when its replica is removed or replicated again while its disk is offline or missing.
     ///
-    /// Errors: `assigned` has no folder or an incomplete one, so that only the operator can choose; a folder cannot be renamed.
+    /// Errors: `assigned` has no directory or an incomplete one, so that only the operator can choose; a directory cannot be renamed.
     pub(crate) fn resolve_duplicates(
         &self,
         topic_partition: &TopicPartition,
@@ -84,7 +84,7 @@ impl NodeLogs {
         if holders.len() < 2 {
             return Ok(());
         }
-        // A link may lead to the other folder, which must then keep its name.
+        // A link may lead to the other directory, which must then keep its name.
         let is_link = |logs: &DirectoryLogs| {
             logs.directory().disk().is_link(&logs.directory().partition_path(topic_partition)).unwrap_or(true)
         };
@@ -107,7 +107,7 @@ impl NodeLogs {
     }
 
     /// The logs of the directory that holds the partition's log. If none does, those of the directory where the log is to be created:
-    /// `assigned`, or another one if only that has room.
+    /// `assigned`, or another one if only that has disk space.
     pub(crate) fn place(
         &self,
         topic_partition: &TopicPartition,
@@ -162,8 +162,8 @@ impl NodeLogs {
         Some(logs.directory().id())
     }
 
-    /// Renames the folder of a deleted partition, so that its files can be removed later. Returns the logs of the directory and the
-    /// folder's new path, or `None` if there is no folder of this topic.
+    /// Renames the directory of a deleted partition, so that its files can be removed later. Returns the logs of the directory and the
+    /// partition's new path, or `None` if there is no directory of this topic.
     pub(crate) fn move_to_delete(
         &self,
         topic_partition: &TopicPartition,

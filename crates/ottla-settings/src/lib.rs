@@ -3,7 +3,7 @@
 //! A setting is one entry in [`table`](crate::table): its name, type, default, range, where else it may be written, and
 //! what it means. Everything else derives from the entry: reading a properties file, the environment and `--override`s
 //! ([`Examination`]), typed values ([`BrokerSettings`], [`TopicSettings`]), the response to DescribeConfigs
-//! ([`describe_broker`], [`describe_topic`]) and `config/reference.md` ([`reference`]). To add a setting, add its entry
+//! ([`describe_broker`], [`describe_topic`]) and the pages in `config/` ([`reference`]). To add a setting, add its entry
 //! to the file of `table` whose subject it belongs to.
 //!
 //! - `examination.rs`: reads and checks a configuration. `sources.rs` lays its sources over each other, `properties.rs` and `text.rs` read
@@ -79,7 +79,7 @@ pub use live::{DynamicConfigs, LiveSettings};
 pub use load::{Configuration, PropertiesFile, load, load_with_environment};
 pub use pattern::Pattern;
 pub use properties::{Property, SyntaxError, parse_properties};
-pub use reference::reference;
+pub use reference::{ignored_reference, reference};
 pub use security_properties::Properties;
 pub use spec::Kind;
 pub use subscription::Subscription;

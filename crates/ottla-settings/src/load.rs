@@ -102,7 +102,7 @@ mod tests {
         let loaded = load_variables("", &variables, &[]).unwrap();
         let expected = [
             "KAFKA_LISTENER_NAME_INTERNAL_SSL_CLIENT_AUTH has no effect: no listener has TLS",
-            "KAFKA_NUM_IO_THREADS has no effect: threads, buffers and queues are sized by the machine's cores and kernel",
+            "KAFKA_NUM_IO_THREADS has no effect: threads, buffers and queues are sized automatically",
             "KAFKA_PORT_9092_TCP_ADDR has no effect: Apache Kafka's brokers have no such setting",
         ];
         assert_eq!(texts(&loaded.warnings), expected);
@@ -161,7 +161,8 @@ mod tests {
     #[test]
     fn a_setting_without_effect_warns_with_its_reason() {
         let warnings = load_file("log.cleaner.io.buffer.load.factor=0.5", &[]).unwrap().warnings;
-        let expected = "server.properties:1: log.cleaner.io.buffer.load.factor has no effect: the memory for keys is filled to four fifths";
+        let expected =
+            "server.properties:1: log.cleaner.io.buffer.load.factor has no effect: the load factor is fixed at 0.8";
         assert_eq!(texts(&warnings), [expected]);
     }
 

@@ -13,8 +13,8 @@ const ACCEPTED: &str = "accepted";
 /// The page that lists the settings whose range differs from Kafka's, each with its reason.
 const DOCUMENTED: &str = include_str!("../../../docs/differences.md");
 
-/// The page that marks the settings without effect.
-const REFERENCE: &str = include_str!("../../../config/reference.md");
+/// The page that lists the settings without effect.
+const IGNORED: &str = include_str!("../../../config/ignored.md");
 
 /// What Ottla accepts although Kafka refuses it: a part of Kafka's message, and the reason. Accepted are also values that contradict a
 /// setting without effect.
@@ -90,8 +90,8 @@ fn cases() -> impl Iterator<Item = Case> {
 
 /// The names of the settings that have no effect in Ottla.
 fn without_effect() -> BTreeSet<&'static str> {
-    let entries = REFERENCE.split("\n### `").skip(1).filter(|entry| entry.contains("\n- *No effect*"));
-    entries.filter_map(|entry| Some(entry.split_once('`')?.0)).collect()
+    let cells = IGNORED.lines().filter_map(|row| Some(row.strip_prefix("| `")?.split_once("` | ")?.0));
+    cells.flat_map(|names| names.split("`, `")).collect()
 }
 
 impl Case {

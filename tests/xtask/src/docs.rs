@@ -6,9 +6,12 @@ use crate::command::{cargo, execute};
 use crate::{prove, workspace};
 
 pub(crate) fn run() -> anyhow::Result<()> {
-    let path = workspace::root().join("config/reference.md");
-    workspace::write(&path, &ottla_settings::reference()).with_context(|| format!("write {}", path.display()))?;
-    println!("wrote {}", path.display());
+    let pages = [("reference.md", ottla_settings::reference()), ("ignored.md", ottla_settings::ignored_reference())];
+    for (name, text) in pages {
+        let path = workspace::root().join("config").join(name);
+        workspace::write(&path, &text).with_context(|| format!("write {}", path.display()))?;
+        println!("wrote {}", path.display());
+    }
     prove::write_page()?;
     // Tests of the server write the tables of APIs: this binary does not depend on the server, so that it is built quickly.
     let apis = "api::tests::docs::the_table_of_served_apis_is_fresh";

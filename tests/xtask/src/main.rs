@@ -38,7 +38,7 @@ enum Chore {
     Parity(parity::Options),
     /// Runs a benchmark against the release binary
     Bench(bench::Options),
-    /// Writes what is generated: config/reference.md
+    /// Regenerates the settings pages and the tables of APIs, permissions and proofs
     Docs,
     /// Checks licences, sources and advisories of the dependencies with cargo-deny
     Deny,

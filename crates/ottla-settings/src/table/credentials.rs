@@ -9,14 +9,15 @@ use crate::typed::Password;
 settings! {
     /// SCRAM users and delegation tokens.
     pub struct Credentials {
-        /// Users that a start adds to the cluster, each name only once in the cluster's life. They are written as for Kafka's
-        /// `--add-scram`, with commas between: `SCRAM-SHA-512=[name=admin,password=secret]`.
+        /// SCRAM users to create at startup, each only once in the lifetime of the cluster. The comma-separated entries have the syntax of
+        /// Kafka's `--add-scram`: `SCRAM-SHA-512=[name=admin,password=secret]`.
         initial_users: Password = Setting::password("sasl.scram.initial.users").ours();
 
-        /// Secret that delegation tokens are signed with, the same on all brokers; without it there are none. A new secret ends all tokens.
+        /// Secret for signing delegation tokens, identical on all brokers. If unset, tokens are disabled. Changing it invalidates all
+        /// tokens.
         token_secret_key: Password = Setting::password("delegation.token.secret.key");
 
-        /// Longest life of a token, however often it is renewed.
+        /// Maximum lifetime of a token, including renewals.
         token_max_lifetime_ms: i64 = Setting::long("delegation.token.max.lifetime.ms").default("604800000").at_least(1);
 
         /// Time after which a token must be renewed.

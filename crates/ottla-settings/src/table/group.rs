@@ -7,16 +7,16 @@ use crate::spec::{Setting, same};
 
 settings! {
     names {
-        /// Time without a heartbeat after which a member leaves the consumer group.
+        /// Time without a heartbeat after which a member is removed from the consumer group.
         _ = Setting::int("consumer.session.timeout.ms").at_least(1).of_group(&[same("group.consumer.session.timeout.ms")]);
 
         /// Time between the heartbeats of a member of the consumer group.
         _ = Setting::int("consumer.heartbeat.interval.ms").at_least(1).of_group(&[same("group.consumer.heartbeat.interval.ms")]);
 
-        /// Shortest time between two assignments of the consumer group.
+        /// Minimum time between two assignments of the consumer group.
         _ = Setting::int("consumer.assignment.interval.ms").at_least(0).of_group(&[same("group.consumer.assignment.interval.ms")]);
 
-        /// Time without a heartbeat after which a member leaves the share group.
+        /// Time without a heartbeat after which a member is removed from the share group.
         _ = Setting::int("share.session.timeout.ms").at_least(1).of_group(&[same("group.share.session.timeout.ms")])
             .without_effect(NO_SHARE_GROUPS);
 
@@ -24,7 +24,7 @@ settings! {
         _ = Setting::int("share.heartbeat.interval.ms").at_least(1).of_group(&[same("group.share.heartbeat.interval.ms")])
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Shortest time between two assignments of the share group.
+        /// Minimum time between two assignments of the share group.
         _ = Setting::int("share.assignment.interval.ms").at_least(0).of_group(&[same("group.share.assignment.interval.ms")])
             .without_effect(NO_SHARE_GROUPS);
 
@@ -32,11 +32,11 @@ settings! {
         _ = Setting::int("share.record.lock.duration.ms").at_least(1000).of_group(&[same("group.share.record.lock.duration.ms")])
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Number of times that a record is delivered before it is given up.
+        /// Maximum number of delivery attempts for a record.
         _ = Setting::int("share.delivery.count.limit").at_least(2).of_group(&[same("group.share.delivery.count.limit")])
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Most records of a partition that members hold at a time.
+        /// Maximum records of a partition that members hold at a time.
         _ = Setting::int("share.partition.max.record.locks").at_least(100).of_group(&[same("group.share.partition.max.record.locks")])
             .without_effect(NO_SHARE_GROUPS);
 
@@ -53,7 +53,7 @@ settings! {
         _ = Setting::boolean("share.renew.acknowledge.enable").default("true").of_group(&[])
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Time without a heartbeat after which a member leaves the streams group.
+        /// Time without a heartbeat after which a member is removed from the streams group.
         _ = Setting::int("streams.session.timeout.ms").at_least(1).of_group(&[same("group.streams.session.timeout.ms")])
             .without_effect(NO_STREAMS_GROUPS);
 
@@ -61,7 +61,7 @@ settings! {
         _ = Setting::int("streams.heartbeat.interval.ms").at_least(1).of_group(&[same("group.streams.heartbeat.interval.ms")])
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Shortest time between two assignments of the streams group.
+        /// Minimum time between two assignments of the streams group.
         _ = Setting::int("streams.assignment.interval.ms").at_least(0).of_group(&[same("group.streams.assignment.interval.ms")])
             .without_effect(NO_STREAMS_GROUPS);
 

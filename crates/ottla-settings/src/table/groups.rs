@@ -9,49 +9,48 @@ use crate::spec::Setting;
 settings! {
     /// Groups and their committed offsets.
     pub struct Groups {
-        /// Partitions of `__consumer_offsets`.
+        /// Number of partitions of `__consumer_offsets`.
         offsets_topic_num_partitions: i32 = Setting::int("offsets.topic.num.partitions").default("50").at_least(1);
 
-        /// Least number of replicas of `__consumer_offsets`. It gets three if this is less, but never more than there are
-        /// brokers.
+        /// Minimum replication factor of `__consumer_offsets`. It is raised to 3 if lower, and capped at the number of brokers.
         offsets_topic_replication_factor: i32 =
             Setting::short("offsets.topic.replication.factor").default("3").at_least(1);
 
-        /// Size at which a segment of `__consumer_offsets` is closed.
+        /// Size at which a segment of `__consumer_offsets` is rolled.
         offsets_topic_segment_bytes: i32 =
             Setting::int("offsets.topic.segment.bytes").default("104857600").at_least(1);
 
         /// Time that the offsets of an empty group are kept.
         offsets_retention_minutes: u32 = Setting::int("offsets.retention.minutes").default("10080").at_least(1);
 
-        /// Interval at which offsets that have outlived their retention are removed.
+        /// Interval at which expired offsets are removed.
         offsets_retention_check_interval: Duration =
             Setting::long("offsets.retention.check.interval.ms").default("600000").at_least(1);
 
-        /// Bytes that are read at once when a coordinator loads `__consumer_offsets`.
+        /// Size of the read buffer for loading `__consumer_offsets`.
         offsets_load_buffer_size: usize = Setting::int("offsets.load.buffer.size").default("5242880").at_least(1);
 
-        /// Longest time that a write to `__consumer_offsets` waits for the replicas.
+        /// Maximum time that a write to `__consumer_offsets` waits for replication.
         offsets_commit_timeout: Duration = Setting::int("offsets.commit.timeout.ms").default("5000").at_least(1);
 
-        /// Longest text that a client may commit beside an offset.
+        /// Maximum size of the metadata in an offset commit.
         offset_metadata_max_bytes: usize = Setting::int("offset.metadata.max.bytes").default("4096").at_least(0);
 
-        /// Time that a new group waits for further members before its first rebalance.
+        /// Time that a new group waits for more members before its first rebalance.
         group_initial_rebalance_delay: Duration = Setting::int("group.initial.rebalance.delay.ms").default("100").at_least(0)
-            .kafka_has(Some("3000"), "a lone consumer need not wait, and members that come later are taken in by a rebalance");
+            .kafka_has(Some("3000"), "a single consumer should not wait, and later members join through a rebalance");
 
-        /// Shortest session timeout that a member may ask for.
+        /// Minimum session timeout that a member may request.
         group_min_session_timeout: Duration = Setting::int("group.min.session.timeout.ms").default("6000").at_least(0);
 
-        /// Longest session timeout that a member may ask for.
+        /// Maximum session timeout that a member may request.
         group_max_session_timeout: Duration =
             Setting::int("group.max.session.timeout.ms").default("1800000").at_least(0);
 
-        /// Largest number of members in a group.
+        /// Maximum number of members in a group.
         group_max_size: usize = Setting::int("group.max.size").default("2147483647").at_least(1);
 
-        /// Group protocols that are served. Only `consumer` can be left out to any effect.
+        /// Enabled group protocols. Only `consumer` can be disabled.
         group_coordinator_rebalance_protocols: Vec<String> = Setting::list("group.coordinator.rebalance.protocols")
             .default("classic,consumer,streams").one_of(&["consumer", "classic", "share", "streams"]);
     }
@@ -69,7 +68,7 @@ settings! {
         /// Time that the coordinator gathers records before it appends them; -1 adapts the time to the load.
         _ = Setting::int("group.coordinator.append.linger.ms").default("-1").at_least(-1).without_effect(NO_GATHERING);
 
-        /// Largest buffer that the coordinator keeps for its next batch.
+        /// Maximum buffer that the coordinator keeps for its next batch.
         _ = Setting::int("group.coordinator.cached.buffer.max.bytes").default("1048588").at_least(524_288)
             .cluster_wide().without_effect(NO_GATHERING);
     }

@@ -8,26 +8,26 @@ settings! {
     names {
         /// Serves versions of requests that are not released yet.
         _ = Setting::boolean("unstable.api.versions.enable").default("false").hidden()
-            .without_effect("only versions that Kafka has released are served");
+            .without_effect("only released API versions are supported");
 
         /// Serves versions of features that are not released yet.
         _ = Setting::boolean("unstable.feature.versions.enable").default("false").hidden()
-            .without_effect("only features that Kafka has released are served");
+            .without_effect("only released features are supported");
 
-        /// Longest time that a start may take.
+        /// Maximum time that a start may take.
         _ = Setting::long("server.max.startup.time.ms").default("9223372036854775807").at_least(0).hidden()
             .without_effect(INTERNAL);
 
         /// Time between the start of a node and the first tasks of its logs.
         _ = Setting::long("log.initial.task.delay.ms").default("30000").at_least(0).hidden().without_effect(INTERNAL);
 
-        /// Interval at which the state of silent producers is removed.
+        /// Interval at which the state of idle producers is removed.
         _ = Setting::int("producer.id.expiration.check.interval.ms").default("600000").at_least(1).hidden()
             .without_effect(INTERNAL);
 
         /// Interval at which the controller elects unclean leaders for partitions that have none.
         _ = Setting::long("unclean.leader.election.interval.ms").default("300000").at_least(1).hidden()
-            .without_effect("a partition gets a leader as soon as one may be elected");
+            .without_effect("a leader is elected as soon as a replica is eligible");
 
         /// Interval at which the controller logs the time that its events take.
         _ = Setting::long("controller.performance.sample.period.ms").default("60000").at_least(100).hidden()
@@ -40,16 +40,16 @@ settings! {
         /// Size of a segment of the metadata log, without its lower bound.
         _ = Setting::int("internal.metadata.log.segment.bytes").hidden().without_effect(INTERNAL);
 
-        /// Largest batch of the metadata log.
+        /// Maximum batch of the metadata log.
         _ = Setting::int("internal.metadata.max.batch.size.in.bytes").default("8388608").hidden()
             .without_effect(INTERNAL);
 
         /// Time in milliseconds that a deleted file of the metadata log stays on disk.
         _ = Setting::long("internal.metadata.delete.delay.millis").default("60000").hidden().without_effect(INTERNAL);
 
-        /// Interval at which a group's pattern is matched against the topics anew.
+        /// Interval at which a group's pattern is matched against the topics again.
         _ = Setting::int("group.consumer.regex.refresh.interval.ms").default("600000").at_least(10_000).hidden()
-            .without_effect("expressions are matched again whenever topics or rights have changed");
+            .without_effect("patterns are re-evaluated whenever topics or ACLs change");
 
         /// Time between two requests for a share group's state.
         _ = Setting::int("group.share.initialize.retry.interval.ms").default("30000").at_least(1).hidden()
@@ -60,7 +60,7 @@ settings! {
             .default("org.apache.kafka.server.share.persister.DefaultStatePersister").hidden()
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Interval at which the state of partitions that do not change is written anew.
+        /// Interval at which the state of partitions that do not change is rewritten.
         _ = Setting::int("share.coordinator.cold.partition.snapshot.interval.ms").default("300000").at_least(1)
             .hidden().without_effect(NO_SHARE_GROUPS);
 
@@ -68,19 +68,19 @@ settings! {
         _ = Setting::int("share.coordinator.state.topic.prune.interval.ms").default("300000").at_least(1).hidden()
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Time that an unused copy of a remote index file is kept; -1 is no limit.
+        /// Time that an unused copy of a remote index file is kept; -1 means no limit.
         _ = Setting::long("remote.log.index.file.cache.ttl.ms").default("900000").at_least(-1).hidden()
             .without_effect(NOT_REMOTE);
 
-        /// Pause after the first failure of a task.
+        /// Backoff after the first failure of a task.
         _ = Setting::long("remote.log.manager.task.retry.backoff.ms").default("500").at_least(1).hidden()
             .without_effect(NOT_REMOTE);
 
-        /// Longest pause after failures of a task.
+        /// Maximum backoff after failures of a task.
         _ = Setting::long("remote.log.manager.task.retry.backoff.max.ms").default("30000").at_least(1).hidden()
             .without_effect(NOT_REMOTE);
 
-        /// Largest random share of a pause that is added to it or taken off.
+        /// Maximum random fraction of a pause that is added to it or taken off.
         _ = Setting::double("remote.log.manager.task.retry.jitter").default("0.2").between_decimals(0.0, 0.5).hidden()
             .without_effect(NOT_REMOTE);
     }

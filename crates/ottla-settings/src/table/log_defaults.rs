@@ -8,11 +8,11 @@ use crate::typed::{CompressionType, TimestampType};
 
 settings! {
     names {
-        /// Removal of old records: `delete` drops whole segments by age and size, `compact` keeps the last record of
-        /// each key.
+        /// Cleanup policy: `delete` removes whole segments by age and size, and `compact` keeps the latest record of each key. Both can be
+        /// combined.
         _ = Setting::list("log.cleanup.policy").default("delete").one_of(&["compact", "delete"]).cluster_wide();
 
-        /// Compression of batches on disk; `producer` keeps the compression that the producer chose.
+        /// Compression codec for stored batches; `producer` keeps the producer's codec.
         _ = Setting::string("compression.type").default("producer").one_of(CompressionType::NAMES).cluster_wide();
 
         /// Level for `compression.type=gzip`; -1 is the codec's own.
@@ -27,10 +27,10 @@ settings! {
         _ = Setting::int("compression.zstd.level").default("3").between(-131_072, 22).cluster_wide()
             .without_effect(OWN_LEVEL);
 
-        /// Time that a tombstone is kept in a compacted log, so that a reader who began before it can see it.
+        /// Time that a tombstone is retained in a compacted log. A consumer must read to the end within this time to see every deletion.
         _ = Setting::long("log.cleaner.delete.retention.ms").default("86400000").at_least(0).cluster_wide();
 
-        /// Time that the files of a deleted segment stay on disk.
+        /// Delay before the files of a deleted segment are removed from disk.
         _ = Setting::long("log.segment.delete.delay.ms").default("60000").at_least(0).cluster_wide();
 
         /// Number of appended records after which a log is flushed to disk. Independent of it, acks=all waits for the
@@ -38,19 +38,18 @@ settings! {
         _ = Setting::long("log.flush.interval.messages").default("9223372036854775807").at_least(1).cluster_wide()
             .without_effect(FLUSHED_BY_ITSELF);
 
-        /// Longest time that an appended record waits for a flush to disk. Without it,
-        /// `log.flush.scheduler.interval.ms` counts.
+        /// Maximum time that an appended record waits for a flush to disk. Without it, `log.flush.scheduler.interval.ms` counts.
         _ = Setting::long("log.flush.interval.ms").cluster_wide()
             .without_effect(FLUSHED_BY_ITSELF);
 
-        /// Older name of `log.flush.interval.ms`.
+        /// Former name of `log.flush.interval.ms`.
         _ = Setting::long("log.flush.scheduler.interval.ms").default("9223372036854775807")
             .without_effect(FLUSHED_BY_ITSELF);
 
-        /// Bytes of a log between two entries of its offset index.
+        /// Number of log bytes between two entries of the offset index.
         _ = Setting::int("log.index.interval.bytes").default("4096").at_least(0).cluster_wide();
 
-        /// Largest size of an index file; a segment whose index is full is rolled.
+        /// Maximum size of an index file. A segment is rolled when its index is full.
         _ = Setting::int("log.index.size.max.bytes").default("10485760").at_least(4).cluster_wide();
 
         /// Bytes of a log that are kept on the broker's own disk if older segments are kept remotely.
@@ -61,71 +60,69 @@ settings! {
         _ = Setting::long("log.local.retention.ms").default("-2").at_least(-2).cluster_wide()
             .without_effect(NOT_REMOTE);
 
-        /// Longest time that a record waits for compaction.
+        /// Maximum time that a record stays uncompacted.
         _ = Setting::long("log.cleaner.max.compaction.lag.ms").default("9223372036854775807").at_least(1)
             .cluster_wide();
 
-        /// Shortest time that a record is kept before compaction may drop it.
+        /// Minimum time that a record stays uncompacted.
         _ = Setting::long("log.cleaner.min.compaction.lag.ms").default("0").at_least(0).cluster_wide();
 
-        /// Share of a log that must be uncompacted for compaction to begin.
+        /// Fraction of a log that must be uncompacted before compaction starts.
         _ = Setting::double("log.cleaner.min.cleanable.ratio").default("0.5").between_decimals(0.0, 1.0).cluster_wide();
 
-        /// Largest batch that is accepted, compressed as it arrives.
+        /// Maximum size of a record batch, after compression.
         _ = Setting::int("message.max.bytes").default("1048588").at_least(0).cluster_wide();
 
-        /// Largest time by which a record's timestamp may be ahead of the broker's clock.
+        /// Maximum time by which a record's timestamp may be ahead of the broker's clock.
         _ = Setting::long("log.message.timestamp.after.max.ms").default("3600000").at_least(0).cluster_wide();
 
-        /// Largest time by which a record's timestamp may be behind the broker's clock.
+        /// Maximum time by which a record's timestamp may be behind the broker's clock.
         _ = Setting::long("log.message.timestamp.before.max.ms").default("9223372036854775807").at_least(0)
             .cluster_wide();
 
-        /// Clock that a record's timestamp comes from: the producer's, or the broker's at the append.
+        /// Source of a record's timestamp: the producer (`CreateTime`) or the broker (`LogAppendTime`).
         _ = Setting::string("log.message.timestamp.type").default("CreateTime").one_of(TimestampType::NAMES)
             .cluster_wide();
 
-        /// Number of replicas that must be in sync for a write with acks=all to be accepted. Without the setting it is 2 for a
-        /// partition of three or more replicas.
+        /// Minimum ISR size for a write with acks=all. If unset, it is 2 for a replication factor of 3 or more.
         _ = Setting::int("min.insync.replicas").default("1").at_least(1).cluster_wide().shared();
 
         /// Creates the file of a new segment at its full size.
         _ = Setting::boolean("log.preallocate").default("false").cluster_wide()
             .without_effect(GROWS);
 
-        /// Size of a partition above which its oldest segments are deleted; -1 is no limit.
+        /// Maximum size of a partition before its oldest segments are deleted; -1 means no limit.
         _ = Setting::long("log.retention.bytes").default("-1").cluster_wide();
 
-        /// Age above which segments are deleted; -1 is no limit. Wins over `log.retention.minutes` and
-        /// `log.retention.hours`.
+        /// Age after which segments are deleted; -1 means no limit. Overrides `log.retention.minutes` and `log.retention.hours`.
         _ = Setting::long("log.retention.ms").cluster_wide();
 
-        /// Age above which segments are deleted; -1 is no limit. Wins over `log.retention.hours`.
+        /// Age after which segments are deleted; -1 means no limit. Overrides `log.retention.hours`.
         _ = Setting::int("log.retention.minutes");
 
-        /// Age above which segments are deleted; -1 is no limit.
+        /// Age after which segments are deleted; -1 means no limit.
         _ = Setting::int("log.retention.hours").default("168");
 
-        /// Size at which a segment is closed and the next begun.
+        /// Size at which a segment is rolled.
         _ = Setting::int("log.segment.bytes").default("1073741824").at_least(1_048_576).cluster_wide();
 
-        /// Age at which a segment is closed and the next begun. Wins over `log.roll.hours`.
+        /// Age at which a segment is rolled. Overrides `log.roll.hours`.
         _ = Setting::long("log.roll.ms").cluster_wide();
 
-        /// Age at which a segment is closed and the next begun.
+        /// Age at which a segment is rolled.
         _ = Setting::int("log.roll.hours").default("168").at_least(1);
 
-        /// Largest random time that is taken off a segment's age limit, so that many segments are not closed at once.
-        /// Wins over `log.roll.jitter.hours`.
+        /// Maximum random jitter subtracted from a segment's roll time, so that segments do not all roll at once. Overrides
+        /// `log.roll.jitter.hours`.
         _ = Setting::long("log.roll.jitter.ms").cluster_wide();
 
-        /// Largest random time that is taken off a segment's age limit, so that many segments are not closed at once.
+        /// Maximum random jitter subtracted from a segment's roll time, so that segments do not all roll at once.
         _ = Setting::int("log.roll.jitter.hours").default("0").at_least(0);
 
-        /// Lets a replica that is not in sync lead if no other can, which loses acknowledged records.
+        /// Allows an out-of-sync replica to become leader as a last resort, which loses acknowledged records.
         _ = Setting::boolean("unclean.leader.election.enable").default("false").cluster_wide().shared();
 
-        /// Answers acks=all once the records are in the page cache, as Kafka does, and not only once they are on disk.
+        /// Acknowledges acks=all when the records are in the page cache, as Kafka does, instead of waiting for the disk.
         _ = Setting::boolean("log.write.caching").default("false").cluster_wide().ours().shared();
     }
 }

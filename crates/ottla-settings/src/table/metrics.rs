@@ -7,7 +7,7 @@ use crate::spec::Setting;
 settings! {
     /// The metrics of clients.
     pub struct Metrics {
-        /// Largest amount of its own metrics that a client may push at a time (KIP-714), before and after decompression.
+        /// Maximum size of one push of client metrics (KIP-714), both before and after decompression.
         telemetry_max_bytes: usize = Setting::int("telemetry.max.bytes").default("1048576").at_least(1);
     }
 

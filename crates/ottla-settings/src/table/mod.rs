@@ -3,7 +3,7 @@
 //! An entry has its documentation, the typed field that reads it if there is one, and its [`Setting`]:
 //!
 //! ```text
-//! /// Partitions of a topic that is created without saying how many.
+//! /// Default number of partitions per topic.
 //! num_partitions: i32 = Setting::int("num.partitions").default("1").at_least(1);
 //! ```
 //!
@@ -102,40 +102,39 @@ impl Subject {
 
 /// The settings of brokers, by subject.
 pub(crate) const BROKER: &[Subject] = &[
-    Subject { title: "The node", fields: node::FIELDS, names: node::NAMES },
+    Subject { title: "Node", fields: node::FIELDS, names: node::NAMES },
     Subject { title: "Connections and requests", fields: network::FIELDS, names: network::NAMES },
-    Subject { title: "Topics", fields: topics::FIELDS, names: topics::NAMES },
-    Subject { title: "Defaults for topics", fields: &[], names: log_defaults::NAMES },
+    Subject { title: "Topic creation and deletion", fields: topics::FIELDS, names: topics::NAMES },
+    Subject { title: "Topic defaults", fields: &[], names: log_defaults::NAMES },
     Subject { title: "Storage", fields: storage::FIELDS, names: storage::NAMES },
     Subject { title: "Replication", fields: replication::FIELDS, names: replication::NAMES },
-    Subject { title: "The metadata quorum", fields: quorum::FIELDS, names: quorum::NAMES },
+    Subject { title: "Metadata quorum", fields: quorum::FIELDS, names: quorum::NAMES },
     Subject { title: "Groups", fields: groups::FIELDS, names: groups::NAMES },
-    Subject { title: "Consumer groups", fields: consumer_groups::FIELDS, names: consumer_groups::NAMES },
+    Subject { title: "Consumer group protocol", fields: consumer_groups::FIELDS, names: consumer_groups::NAMES },
     Subject { title: "Share groups", fields: &[], names: share_groups::NAMES },
     Subject { title: "Streams groups", fields: &[], names: streams_groups::NAMES },
     Subject { title: "Transactions", fields: transactions::FIELDS, names: transactions::NAMES },
     Subject { title: "Authorization", fields: authorization::FIELDS, names: authorization::NAMES },
-    Subject { title: "Plug-ins for security", fields: &[], names: security::NAMES },
-    Subject { title: "Authentication by SASL", fields: &[], names: sasl::NAMES },
-    Subject { title: "Authentication by OAuth tokens", fields: &[], names: oauthbearer::NAMES },
+    Subject { title: "Security plug-ins", fields: &[], names: security::NAMES },
+    Subject { title: "SASL", fields: &[], names: sasl::NAMES },
+    Subject { title: "OAuth", fields: &[], names: oauthbearer::NAMES },
     Subject { title: "TLS", fields: &[], names: tls::NAMES },
     Subject { title: "Users and delegation tokens", fields: credentials::FIELDS, names: credentials::NAMES },
     Subject { title: "Quotas", fields: quotas::FIELDS, names: quotas::NAMES },
-    Subject { title: "Remote storage", fields: &[], names: remote::NAMES },
+    Subject { title: "Tiered storage", fields: &[], names: remote::NAMES },
     Subject { title: "Metrics", fields: metrics::FIELDS, names: metrics::NAMES },
-    Subject { title: "Settings of Kafka's own tests", fields: &[], names: internal::NAMES },
+    Subject { title: "Kafka internals", fields: &[], names: internal::NAMES },
 ];
 
 /// The settings of topics.
-pub(crate) const TOPIC: &Subject =
-    &Subject { title: "Settings of a topic", fields: topic::FIELDS, names: topic::NAMES };
+pub(crate) const TOPIC: &Subject = &Subject { title: "Topic settings", fields: topic::FIELDS, names: topic::NAMES };
 
 /// The settings of groups.
-pub(crate) const GROUP: &Subject = &Subject { title: "Settings of a group", fields: &[], names: group::NAMES };
+pub(crate) const GROUP: &Subject = &Subject { title: "Group settings", fields: &[], names: group::NAMES };
 
 /// The settings of subscriptions to clients' metrics.
 pub(crate) const SUBSCRIPTION: &Subject =
-    &Subject { title: "Settings of a subscription to clients' metrics", fields: &[], names: subscription::NAMES };
+    &Subject { title: "Client metrics subscriptions", fields: &[], names: subscription::NAMES };
 
 /// The length of the longest name that may be a setting's, with the prefix of a listener or a plug-in.
 pub(crate) const NAME_BYTES_MAX: usize = 255;

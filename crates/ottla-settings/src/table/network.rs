@@ -11,74 +11,68 @@ use crate::typed::{Endpoint, HttpEndpoint, SecurityProtocol};
 settings! {
     /// Listeners, connections and the limits of requests.
     pub struct Network {
-        /// Addresses that the node listens on, as NAME://host:port. An empty host is every address of the machine, and
-        /// `localhost` is both 127.0.0.1 and [::1].
+        /// Addresses to listen on, as NAME://host:port. An empty host binds to all addresses, and `localhost` to both 127.0.0.1 and [::1].
         listeners: Vec<Endpoint> = Setting::list("listeners").default("PLAINTEXT://localhost:9092")
-            .kafka_has(Some("PLAINTEXT://:9092"), "without authentication a new node serves its own machine, until told otherwise");
+            .kafka_has(Some("PLAINTEXT://:9092"), "a node without authentication should not be reachable from other machines by default");
 
-        /// Addresses that clients are told to connect to. Without it, or with an empty host, each client is told the
-        /// address that it came to.
+        /// Addresses advertised to clients. If unset, or if the host is empty, the broker advertises the address that the client connected
+        /// to.
         advertised_listeners: Option<Vec<Endpoint>> = Setting::list("advertised.listeners");
 
-        /// Addresses that serve `/metrics` and `/healthz`, as http://host:port; an empty value serves them nowhere.
-        /// Everybody who reaches them can read the names of topics and groups. Without the setting they are served on
-        /// `http://localhost:9644`, or not at all if another process has that port.
+        /// Addresses that serve `/metrics`, `/healthz` and `/readyz`, as http://host:port; an empty value disables them. They expose topic
+        /// and group names without authentication. If unset, `http://localhost:9644` is used, unless that port is taken.
         admin_listeners: Option<Vec<HttpEndpoint>> = Setting::list("admin.listeners").ours();
 
-        /// Security protocol of each listener, as NAME:PROTOCOL. A listener that is not named here speaks the protocol
-        /// that its name is.
+        /// Security protocol of each listener, as NAME:PROTOCOL. A listener that is not listed uses the protocol that matches its name.
         listener_security_protocol_map: BTreeMap<String, SecurityProtocol> =
             Setting::string("listener.security.protocol.map")
             .default("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT");
 
-        /// Listener on which brokers talk to each other. Without it, it is the one that is named like
-        /// `security.inter.broker.protocol`.
+        /// Listener for traffic between brokers. If unset, the listener named like `security.inter.broker.protocol` is used.
         inter_broker_listener_name: Option<String> = Setting::string("inter.broker.listener.name");
 
-        /// Protocol that brokers speak to each other if `inter.broker.listener.name` does not choose a listener.
+        /// Security protocol for traffic between brokers, if `inter.broker.listener.name` is unset.
         security_inter_broker_protocol: String = Setting::string("security.inter.broker.protocol")
             .default("PLAINTEXT")
             .one_of(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]);
 
-        /// Largest request that is read; a larger one closes its connection.
+        /// Maximum size of a request. A larger request closes the connection.
         socket_request_max_bytes: usize = Setting::int("socket.request.max.bytes").default("104857600").at_least(1);
 
-        /// Memory that requests may hold together from their arrival until they are done; while it is used up, no
-        /// connection is read from. -1 and 0 are no bound. Unless it is set, it grows with `socket.request.max.bytes`.
+        /// Maximum memory for all in-flight requests. At the limit, the node stops reading from connections. -1 and 0 mean no limit. If
+        /// unset, it is at least `socket.request.max.bytes`.
         queued_max_request_bytes: Option<usize> = Setting::long("queued.max.request.bytes").default("134217728")
             .at_least(-1)
-            .kafka_has(Some("-1"), "memory has a bound, whatever clients send");
+            .kafka_has(Some("-1"), "memory must stay bounded whatever clients send");
 
-        /// Time after which a silent connection is closed; -1 keeps it.
+        /// Time after which an idle connection is closed; -1 means never.
         connections_max_idle: Option<Duration> = Setting::long("connections.max.idle.ms").default("600000");
 
-        /// Largest number of connections to the node; further ones are closed at once. In a cluster, the listener for
-        /// other brokers is exempt if clients have another.
+        /// Maximum number of connections; further ones are closed immediately. In a cluster, the inter-broker listener is exempt if clients
+        /// use a different one.
         max_connections: usize = Setting::int("max.connections").default("2147483647").at_least(0).cluster_wide();
 
-        /// Largest number of connections from one address; further ones are closed at once.
+        /// Maximum number of connections from one IP address; further ones are closed immediately.
         max_connections_per_ip: usize = Setting::int("max.connections.per.ip").default("2147483647").at_least(0)
             .cluster_wide();
 
-        /// Number of clients' new connections that the node serves in a second; further ones wait. With the prefix
-        /// `listener.name.NAME.` it is a limit of that listener besides.
+        /// Maximum number of new client connections per second; further ones are delayed. With the prefix `listener.name.NAME.`, it sets an
+        /// additional limit for that listener.
         max_connection_creation_rate: u32 = Setting::int("max.connection.creation.rate").default("2147483647")
             .at_least(0).cluster_wide();
 
-        /// Largest number of bytes in the response to one Fetch, whatever it asks for; a larger first batch is sent
-        /// whole.
+        /// Maximum size of a Fetch response, whatever the client requests. A first batch that is larger is still returned.
         fetch_max_bytes: usize = Setting::int("fetch.max.bytes").default("57671680").at_least(1024);
 
-        /// Number of incremental fetch sessions (KIP-227) that are kept.
+        /// Maximum number of incremental fetch sessions (KIP-227).
         max_incremental_fetch_session_cache_slots: usize = Setting::int("max.incremental.fetch.session.cache.slots")
             .default("1000").at_least(0);
 
-        /// Largest number of partitions in one response to DescribeTopicPartitions.
+        /// Maximum number of partitions in one response to DescribeTopicPartitions.
         max_request_partition_size_limit: usize = Setting::int("max.request.partition.size.limit").default("2000")
             .at_least(1);
 
-        /// Longest time that the node waits for the metadata quorum: when it starts, and for each change of the metadata,
-        /// such as a new topic.
+        /// Maximum time that the node waits for the metadata quorum, at startup and for each metadata change such as a new topic.
         request_timeout: Duration = Setting::int("request.timeout.ms").default("30000").at_least(0);
     }
 
@@ -108,9 +102,9 @@ settings! {
 
         /// Number of requests that may wait for a thread.
         _ = Setting::int("queued.max.requests").default("500").at_least(1)
-            .without_effect("requests are bounded by their bytes, queued.max.request.bytes");
+            .without_effect("queued.max.request.bytes limits requests by size instead");
 
-        /// Time after which a failed authentication is answered and its connection closed. It hides how long the check took.
+        /// Delay before the node responds to a failed authentication and closes the connection. It hides how long the check took.
         _ = Setting::int("connection.failed.authentication.delay.ms").default("100").at_least(0);
 
         /// Number of waiting Produce requests after which completed ones are removed.
@@ -123,15 +117,15 @@ settings! {
 
         /// Listeners that open before the authorizer is ready; without it, the controllers'.
         _ = Setting::list("early.start.listeners")
-            .without_effect("the controllers' listeners open early, and all others once the node has the ACLs");
+            .without_effect("controller listeners open early, and all others once the ACLs are loaded");
 
-        /// Longest session before its client must authenticate again; 0 is no limit.
+        /// Maximum session lifetime before a client must re-authenticate; 0 means no limit.
         _ = Setting::long("connections.max.reauth.ms").default("0");
 
         /// Time that a first attempt to connect to another node may take.
         _ = Setting::long("socket.connection.setup.timeout.ms").default("10000").without_effect(PROBED);
 
-        /// Longest time that an attempt to connect to another node may take after others have failed.
+        /// Maximum time that an attempt to connect to another node may take after others have failed.
         _ = Setting::long("socket.connection.setup.timeout.max.ms").default("30000").without_effect(PROBED);
 
         /// Number of waiting DeleteRecords requests after which completed ones are removed.

@@ -4,25 +4,25 @@ use super::reasons::NO_JVM;
 use super::settings;
 use crate::spec::Setting;
 
-const NO_ASSERTIONS: &str = "a node asks for tokens with a secret, or reads them from a file";
-const RETRIED: &str = "the keys are asked for every three seconds until they come";
+const NO_ASSERTIONS: &str = "a node requests tokens with a client secret, or reads them from a file";
+const RETRIED: &str = "fetching the keys is retried every three seconds";
 
 settings! {
     names {
-        /// Address at which the identity provider issues this node's tokens, or `file:` and the path of a token.
+        /// URL at which the identity provider issues this node's tokens, or a `file:` URL of a token.
         _ = Setting::string("sasl.oauthbearer.token.endpoint.url");
 
-        /// Address of the identity provider's keys, with which tokens are checked. It begins with `https://`, `http://` or `file:`.
+        /// URL of the identity provider's signing keys: `https://`, `http://` or `file:`.
         _ = Setting::string("sasl.oauthbearer.jwks.endpoint.url");
 
-        /// Interval at which the identity provider's keys are fetched anew.
+        /// Interval at which the identity provider's keys are refreshed.
         _ = Setting::long("sasl.oauthbearer.jwks.endpoint.refresh.ms").default("3600000");
 
-        /// Pause after the first failure to fetch the keys.
+        /// Backoff after the first failure to fetch the keys.
         _ = Setting::long("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms").default("100")
             .without_effect(RETRIED);
 
-        /// Longest pause after failures to fetch the keys.
+        /// Maximum backoff after failures to fetch the keys.
         _ = Setting::long("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms").default("10000")
             .without_effect(RETRIED);
 
@@ -30,30 +30,29 @@ settings! {
         _ = Setting::class("sasl.oauthbearer.jwt.retriever.class")
             .default("org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever").without_effect(NO_JVM);
 
-        /// Java class that checks tokens. The checks of Kafka's own classes are built in. A listener with SASL does not open with any
-        /// other.
+        /// Java class that validates tokens. Kafka's own classes are built in; any other class prevents a SASL listener from starting.
         _ = Setting::class("sasl.oauthbearer.jwt.validator.class")
             .default("org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator");
 
-        /// Largest difference between the identity provider's clock and the broker's.
+        /// Maximum difference between the identity provider's clock and the broker's.
         _ = Setting::int("sasl.oauthbearer.clock.skew.seconds").default("30");
 
-        /// Audiences of which a token must name one. Without any, a token must name none.
+        /// Accepted audiences; a token must list one of them. If unset, a token must list no audience.
         _ = Setting::list("sasl.oauthbearer.expected.audience").default("");
 
-        /// Issuer that a token must name.
+        /// Issuer that a token must have.
         _ = Setting::string("sasl.oauthbearer.expected.issuer");
 
-        /// Admits tokens for any audience while `sasl.oauthbearer.expected.audience` is not set, and ends the warning about that.
+        /// Accepts any audience if `sasl.oauthbearer.expected.audience` is unset, and suppresses the warning about it.
         _ = Setting::boolean("sasl.oauthbearer.allow.unverified.audience").default("false").hidden();
 
-        /// Ends the warning that `sasl.oauthbearer.expected.issuer` is not set.
+        /// Suppresses the warning that `sasl.oauthbearer.expected.issuer` is unset.
         _ = Setting::boolean("sasl.oauthbearer.allow.unverified.issuer").default("false").hidden();
 
-        /// Scopes of which a token must have all.
+        /// Required scopes; a token must have all of them.
         _ = Setting::list("sasl.oauthbearer.expected.scope").default("").ours();
 
-        /// Scope of the tokens that the node asks for.
+        /// Scope of the tokens that the node requests.
         _ = Setting::string("sasl.oauthbearer.scope");
 
         /// Claim of a token that holds its scope.
@@ -62,13 +61,13 @@ settings! {
         /// Claim of a token that holds its subject.
         _ = Setting::string("sasl.oauthbearer.sub.claim.name").default("sub");
 
-        /// Id with which the node asks for tokens.
+        /// OAuth client id with which the node requests tokens.
         _ = Setting::string("sasl.oauthbearer.client.credentials.client.id");
 
         /// Secret of `sasl.oauthbearer.client.credentials.client.id`.
         _ = Setting::password("sasl.oauthbearer.client.credentials.client.secret");
 
-        /// Algorithm that signs an assertion, with which the node asks for tokens.
+        /// Algorithm that signs an assertion, with which the node requests tokens.
         _ = Setting::string("sasl.oauthbearer.assertion.algorithm").default("RS256")
             .one_of_any_case(&["ES256", "RS256"]).without_effect(NO_ASSERTIONS);
 

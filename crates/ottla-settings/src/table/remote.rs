@@ -34,7 +34,7 @@ settings! {
         /// Listener on which that class talks to its broker.
         _ = Setting::string("remote.log.metadata.manager.listener.name").non_empty().without_effect(NOT_REMOTE);
 
-        /// Largest size of the metadata that the remote storage adds to a segment.
+        /// Maximum size of the metadata that the remote storage adds to a segment.
         _ = Setting::int("remote.log.metadata.custom.metadata.max.bytes").default("128").at_least(0)
             .without_effect(NOT_REMOTE);
 
@@ -54,14 +54,14 @@ settings! {
         _ = Setting::int("remote.log.manager.follower.thread.pool.size").default("2").at_least(1).cluster_wide()
             .without_effect(NOT_REMOTE);
 
-        /// Older name of `remote.log.manager.follower.thread.pool.size`.
+        /// Former name of `remote.log.manager.follower.thread.pool.size`.
         _ = Setting::int("remote.log.manager.thread.pool.size").default("2").at_least(1).without_effect(NOT_REMOTE);
 
         /// Bytes that are copied in a second.
         _ = Setting::long("remote.log.manager.copy.max.bytes.per.second").default("9223372036854775807").at_least(1)
             .cluster_wide().without_effect(NOT_REMOTE);
 
-        /// Number of windows of time over which copied bytes are counted.
+        /// Number of time windows over which copied bytes are counted.
         _ = Setting::int("remote.log.manager.copy.quota.window.num").default("11").at_least(1)
             .without_effect(NOT_REMOTE);
 
@@ -73,7 +73,7 @@ settings! {
         _ = Setting::long("remote.log.manager.fetch.max.bytes.per.second").default("9223372036854775807").at_least(1)
             .cluster_wide().without_effect(NOT_REMOTE);
 
-        /// Number of windows of time over which fetched bytes are counted.
+        /// Number of time windows over which fetched bytes are counted.
         _ = Setting::int("remote.log.manager.fetch.quota.window.num").default("11").at_least(1)
             .without_effect(NOT_REMOTE);
 
@@ -92,11 +92,11 @@ settings! {
         /// Number of reads that may wait for a thread.
         _ = Setting::int("remote.log.reader.max.pending.tasks").default("100").at_least(1).without_effect(NOT_REMOTE);
 
-        /// Longest time that a Fetch waits for remote records.
+        /// Maximum time that a Fetch waits for remote records.
         _ = Setting::int("remote.fetch.max.wait.ms").default("500").at_least(1).cluster_wide()
             .without_effect(NOT_REMOTE);
 
-        /// Longest time that a ListOffsets waits for remote offsets.
+        /// Maximum time that a ListOffsets waits for remote offsets.
         _ = Setting::long("remote.list.offsets.request.timeout.ms").default("30000").at_least(1).cluster_wide()
             .without_effect(NOT_REMOTE);
     }

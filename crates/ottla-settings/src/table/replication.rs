@@ -9,33 +9,33 @@ use crate::spec::Setting;
 settings! {
     /// Replication.
     pub struct Replication {
-        /// Interval at which the high watermarks of partitions are written to disk.
+        /// Interval at which high watermarks are checkpointed.
         replica_high_watermark_checkpoint_interval: Duration =
             Setting::long("replica.high.watermark.checkpoint.interval.ms")
             .default("5000").at_least(1);
 
-        /// Time after which a replica that has not caught up with its leader is no longer in sync; -1 is no limit.
+        /// Time after which a follower that has not caught up is removed from the ISR; -1 means no limit.
         replica_lag_time_max: Option<Duration> = Setting::long("replica.lag.time.max.ms").default("30000");
 
-        /// Returns leadership to the preferred replicas by itself.
+        /// Returns leadership to the preferred replicas automatically.
         auto_leader_rebalance_enable: bool = Setting::boolean("auto.leader.rebalance.enable").default("true");
 
-        /// Interval at which leadership may return to the preferred replicas.
+        /// Interval between automatic preferred leader elections.
         leader_imbalance_check_interval_seconds: u64 =
             Setting::long("leader.imbalance.check.interval.seconds").default("300").at_least(1);
 
-        /// Makes a broker that stops hand over its partitions to other leaders first.
+        /// Makes a broker transfer its leadership before it shuts down.
         controlled_shutdown_enable: bool = Setting::boolean("controlled.shutdown.enable").default("true");
 
-        /// Lets consumers read from the replica in their rack, if it is
-        /// `org.apache.kafka.common.replica.RackAwareReplicaSelector`; other classes have no effect.
+        /// Set to `org.apache.kafka.common.replica.RackAwareReplicaSelector` to let consumers fetch from a replica in their rack. Other
+        /// classes are ignored.
         replica_selector_class: Option<String> = Setting::string("replica.selector.class");
 
-        /// Bytes per second that the broker's throttled leaders together send to replicas that are not in sync.
+        /// Maximum total rate, in bytes per second, at which the broker's throttled leaders send to out-of-sync followers.
         leader_replication_throttled_rate: u64 = Setting::long("leader.replication.throttled.rate")
             .default("9223372036854775807").at_least(0).per_broker().hidden();
 
-        /// Bytes per second that the broker's throttled followers together receive while they are not in sync.
+        /// Maximum total rate, in bytes per second, at which the broker's throttled followers fetch while they are out of sync.
         follower_replication_throttled_rate: u64 = Setting::long("follower.replication.throttled.rate")
             .default("9223372036854775807").at_least(0).per_broker().hidden();
     }
@@ -43,29 +43,29 @@ settings! {
     names {
         /// Fetchers for each broker that replicas are read from.
         _ = Setting::int("num.replica.fetchers").default("1").at_least(1).cluster_wide()
-            .without_effect("one connection reads all partitions of a leader");
+            .without_effect("one connection fetches all partitions from a leader");
 
-        /// Longest time that a replica's Fetch waits for records.
+        /// Maximum time that a replica's Fetch waits for records.
         _ = Setting::int("replica.fetch.wait.max.ms").default("500")
-            .without_effect("a replica's Fetch waits for half a second at most");
+            .without_effect("a follower's Fetch waits for at most 500 ms");
 
         /// Bytes that a replica asks for of one partition.
         _ = Setting::int("replica.fetch.max.bytes").default("1048576").at_least(0)
-            .without_effect("a replica asks for 1 MiB of each partition, and a larger batch is sent whole");
+            .without_effect("followers fetch 1 MiB per partition, or one larger batch");
 
         /// Bytes that a replica asks for in one Fetch.
         _ = Setting::int("replica.fetch.response.max.bytes").default("10485760").at_least(0)
-            .without_effect("a replica asks for 10 MiB at once");
+            .without_effect("followers fetch up to 10 MiB per request");
 
-        /// Pause of a replica after a failed Fetch.
+        /// Backoff of a replica after a failed Fetch.
         _ = Setting::int("replica.fetch.backoff.ms").default("1000").at_least(0)
-            .without_effect("pauses grow from 20 ms to a second");
+            .without_effect("the backoff grows from 20 ms to 1 s");
 
         /// Bytes that a replica's Fetch waits for.
         _ = Setting::int("replica.fetch.min.bytes").default("1")
-            .without_effect("a replica gets records as soon as there are any");
+            .without_effect("followers receive records as soon as there are any");
 
-        /// Longest time that a replica waits for its leader's socket.
+        /// Maximum time that a replica waits for its leader's socket.
         _ = Setting::int("replica.socket.timeout.ms").default("30000").without_effect(PROBED);
 
         /// Size of a replica's receive buffer in the kernel.

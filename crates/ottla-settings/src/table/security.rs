@@ -14,7 +14,7 @@ settings! {
         /// Java classes that bring further cryptographic algorithms.
         _ = Setting::string("security.providers").without_effect(NO_JVM);
 
-        /// Names of the providers that fill in placeholders in the node's own configuration (KIP-421). Altering it has no effect.
+        /// Names of the providers that resolve placeholders in the node's static configuration (KIP-421). Altering it has no effect.
         _ = Setting::list("config.providers").default("").cluster_wide();
     }
 }

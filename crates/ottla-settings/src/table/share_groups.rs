@@ -6,42 +6,42 @@ use crate::spec::Setting;
 
 settings! {
     names {
-        /// Time after which a silent member leaves its group.
+        /// Time without a heartbeat after which a member is removed from its group.
         _ = Setting::int("group.share.session.timeout.ms").default("45000").at_least(1).without_effect(NO_SHARE_GROUPS);
 
-        /// Smallest value of a group's own `share.session.timeout.ms`.
+        /// Minimum value of a group's `share.session.timeout.ms`.
         _ = Setting::int("group.share.min.session.timeout.ms").default("45000").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Largest value of a group's own `share.session.timeout.ms`.
+        /// Maximum value of a group's `share.session.timeout.ms`.
         _ = Setting::int("group.share.max.session.timeout.ms").default("60000").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Interval at which members are told to send heartbeats.
+        /// Heartbeat interval of members.
         _ = Setting::int("group.share.heartbeat.interval.ms").default("5000").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Smallest value of a group's own `share.heartbeat.interval.ms`.
+        /// Minimum value of a group's `share.heartbeat.interval.ms`.
         _ = Setting::int("group.share.min.heartbeat.interval.ms").default("5000").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Largest value of a group's own `share.heartbeat.interval.ms`.
+        /// Maximum value of a group's `share.heartbeat.interval.ms`.
         _ = Setting::int("group.share.max.heartbeat.interval.ms").default("15000").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Shortest time between two assignments of a group.
+        /// Minimum time between two assignments of a group.
         _ = Setting::int("group.share.assignment.interval.ms").default("1000").at_least(0).cluster_wide()
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Smallest value of a group's own `share.assignment.interval.ms`.
+        /// Minimum value of a group's `share.assignment.interval.ms`.
         _ = Setting::int("group.share.min.assignment.interval.ms").default("0").at_least(0)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Largest value of a group's own `share.assignment.interval.ms`.
+        /// Maximum value of a group's `share.assignment.interval.ms`.
         _ = Setting::int("group.share.max.assignment.interval.ms").default("15000").at_least(0)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Largest number of members in a group.
+        /// Maximum number of members in a group.
         _ = Setting::int("group.share.max.size").default("200").between(1, 1000).without_effect(NO_SHARE_GROUPS);
 
         /// Name of the assignor, which assigns partitions to members: exactly one.
@@ -51,15 +51,15 @@ settings! {
         /// Number of share sessions that the broker keeps.
         _ = Setting::int("group.share.max.share.sessions").default("2000").at_least(1).without_effect(NO_SHARE_GROUPS);
 
-        /// Largest number of times that a record is delivered.
+        /// Maximum number of times that a record is delivered.
         _ = Setting::int("group.share.delivery.count.limit").default("5").between(2, 10)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Smallest value of a group's own `share.delivery.count.limit`.
+        /// Minimum value of a group's `share.delivery.count.limit`.
         _ = Setting::int("group.share.min.delivery.count.limit").default("2").between(2, 5)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Largest value of a group's own `share.delivery.count.limit`.
+        /// Maximum value of a group's `share.delivery.count.limit`.
         _ = Setting::int("group.share.max.delivery.count.limit").default("10").between(5, 25)
             .without_effect(NO_SHARE_GROUPS);
 
@@ -67,31 +67,31 @@ settings! {
         _ = Setting::int("group.share.record.lock.duration.ms").default("30000").between(1000, 3_600_000)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Smallest value of a group's own `share.record.lock.duration.ms`.
+        /// Minimum value of a group's `share.record.lock.duration.ms`.
         _ = Setting::int("group.share.min.record.lock.duration.ms").default("15000").between(1000, 30_000)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Largest value of a group's own `share.record.lock.duration.ms`.
+        /// Maximum value of a group's `share.record.lock.duration.ms`.
         _ = Setting::int("group.share.max.record.lock.duration.ms").default("60000").between(30_000, 3_600_000)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Largest number of records of a partition that members may have at a time.
+        /// Maximum number of records of a partition that members may have at a time.
         _ = Setting::int("group.share.partition.max.record.locks").default("2000").between(100, 10_000)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Smallest value of a group's own `share.partition.max.record.locks`.
+        /// Minimum value of a group's `share.partition.max.record.locks`.
         _ = Setting::int("group.share.min.partition.max.record.locks").default("100").between(100, 2000)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Largest value of a group's own `share.partition.max.record.locks`.
+        /// Maximum value of a group's `share.partition.max.record.locks`.
         _ = Setting::int("group.share.max.partition.max.record.locks").default("4000").between(2000, 10_000)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Partitions of `__share_group_state`.
+        /// Number of partitions of `__share_group_state`.
         _ = Setting::int("share.coordinator.state.topic.num.partitions").default("50").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Replicas of `__share_group_state`.
+        /// Replication factor of `__share_group_state`.
         _ = Setting::short("share.coordinator.state.topic.replication.factor").default("3").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
@@ -99,7 +99,7 @@ settings! {
         _ = Setting::short("share.coordinator.state.topic.min.isr").default("2").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Size at which a segment of `__share_group_state` is closed.
+        /// Size at which a segment of `__share_group_state` is rolled.
         _ = Setting::int("share.coordinator.state.topic.segment.bytes").default("104857600").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
@@ -107,7 +107,7 @@ settings! {
         _ = Setting::int("share.coordinator.state.topic.compression.codec").default("0")
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Bytes that are read at once when a coordinator loads `__share_group_state`.
+        /// Size of the read buffer for loading `__share_group_state`.
         _ = Setting::int("share.coordinator.load.buffer.size").default("5242880").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
@@ -118,7 +118,7 @@ settings! {
         /// Threads that handle the requests of the share coordinator.
         _ = Setting::int("share.coordinator.threads").default("1").at_least(1).without_effect(NO_SHARE_GROUPS);
 
-        /// Longest time that a write to `__share_group_state` waits for the replicas.
+        /// Maximum time that a write to `__share_group_state` waits for the replicas.
         _ = Setting::int("share.coordinator.write.timeout.ms").default("5000").at_least(1)
             .without_effect(NO_SHARE_GROUPS);
 
@@ -126,7 +126,7 @@ settings! {
         _ = Setting::int("share.coordinator.append.linger.ms").default("-1").at_least(-1)
             .without_effect(NO_SHARE_GROUPS);
 
-        /// Largest buffer that the coordinator keeps for its next batch.
+        /// Maximum buffer that the coordinator keeps for its next batch.
         _ = Setting::int("share.coordinator.cached.buffer.max.bytes").default("1048588").at_least(524_288)
             .cluster_wide().without_effect(NO_SHARE_GROUPS);
     }

@@ -9,62 +9,60 @@ use crate::spec::{Setting, same};
 settings! {
     /// Log directories and their upkeep.
     pub struct Storage {
-        /// Directories for partitions, separated by commas; without it, `log.dir`. A new partition is created in the
-        /// directory that has the fewest.
+        /// Comma-separated log directories. If unset, `log.dir` is used. A new partition goes to the directory with the fewest partitions.
         log_dirs: Vec<PathBuf> = Setting::list("log.dirs").or(&[same("log.dir")]);
 
-        /// Free space below which a log directory takes no records. The rest serves metadata, committed offsets, deletion and
-        /// retention. Without it, a hundredth of the disk, and 32 MiB at most; 0 lets records fill the disk.
+        /// Free disk space below which a log directory rejects records. The remainder is reserved for metadata, offset commits, deletion
+        /// and retention. If unset, it is 1 % of the disk, up to 32 MiB; 0 lets records fill the disk.
         log_dir_min_free_bytes: Option<u64> = Setting::long("log.dir.min.free.bytes").at_least(0).cluster_wide().ours();
-        /// Bytes per second that move from one of `log.dirs` to another. Kafka takes it only while a broker runs.
+        /// Maximum rate at which replicas move between log directories. Kafka accepts it only as a dynamic setting.
         replica_alter_log_dirs_io_max_bytes_per_second: u64 = Setting::long("replica.alter.log.dirs.io.max.bytes.per.second")
             .default("9223372036854775807").at_least(0).per_broker().hidden();
-        /// Time after which a write or flush that has not ended makes its directory count as failed.
+        /// Time after which a hanging write or sync takes its log directory offline.
         log_dir_failure_timeout: Duration = Setting::long("log.dir.failure.timeout.ms").default("30000").at_least(1);
 
-        /// Threads for work that blocks: recovery after an unclean stop, cold reads, retention, deletion.
+        /// Threads for blocking work: log recovery, cold reads, retention and deletion.
         num_recovery_threads_per_data_dir: usize = Setting::int("num.recovery.threads.per.data.dir").default("2")
             .at_least(1);
 
-        /// Interval at which each partition's old segments are deleted.
+        /// Interval between retention checks.
         log_retention_check_interval: Duration = Setting::long("log.retention.check.interval.ms").default("300000")
             .at_least(1);
 
-        /// Interval at which the offset up to which each log is on disk is written down.
+        /// Interval at which each log's recovery point is checkpointed.
         log_flush_offset_checkpoint_interval: Duration = Setting::int("log.flush.offset.checkpoint.interval.ms")
             .default("1000")
             .at_least(1)
-            .kafka_has(Some("60000"), "a restart reads only what was written since, and the point stands for what was acknowledged");
+            .kafka_has(Some("60000"), "frequent checkpoints keep recovery short, and record which data was acknowledged");
 
-        /// Compacts the logs whose cleanup policy asks for it.
+        /// Enables log compaction.
         log_cleaner_enable: bool = Setting::boolean("log.cleaner.enable").default("true");
 
-        /// With 0, nothing is compacted. With any other number, one log at a time is compacted in each log directory.
+        /// 0 disables compaction. With any other value, each log directory compacts one log at a time.
         log_cleaner_threads: u32 = Setting::int("log.cleaner.threads").default("1").at_least(0).cluster_wide();
 
-        /// Pause between two looks for logs to compact.
+        /// Interval between checks for logs to compact.
         log_cleaner_backoff: Duration = Setting::long("log.cleaner.backoff.ms").default("15000").at_least(0)
             .cluster_wide();
 
-        /// Most memory for the keys of the logs under compaction, with 25 bytes for each. It is taken only while they are
-        /// compacted.
+        /// Maximum memory for compaction's key map, at 25 bytes per key. It is allocated only while compaction runs.
         log_cleaner_dedupe_buffer_size: i64 = Setting::long("log.cleaner.dedupe.buffer.size").default("134217728")
             .cluster_wide();
 
-        /// Bytes that compaction reads at once.
+        /// Size of compaction's read buffer.
         log_cleaner_io_buffer_size: usize = Setting::int("log.cleaner.io.buffer.size").default("524288").at_least(0)
             .cluster_wide();
 
-        /// Bytes that compaction reads and writes in a second, in all log directories together.
+        /// Maximum rate of compaction's reads and writes, across all log directories.
         log_cleaner_io_max_bytes_per_second: f64 = Setting::double("log.cleaner.io.max.bytes.per.second")
             .default("1.7976931348623157E308").cluster_wide();
 
-        /// Time that the state of a silent producer is kept, so that its retries are recognised.
+        /// Time that an idle producer's state is retained for detecting duplicates.
         producer_id_expiration: Duration = Setting::int("producer.id.expiration.ms").default("86400000").at_least(1)
             .cluster_wide();
 
-        /// Largest size of one batch after decompression; a larger one is refused like one that is too large. Unless it is
-        /// set, it grows with `message.max.bytes`.
+        /// Maximum size of a batch after decompression; a larger one is rejected with MESSAGE_TOO_LARGE. If unset, it is at least
+        /// `message.max.bytes`.
         max_decompressed_message_bytes: usize = Setting::int("max.decompressed.message.bytes").default("134217728")
             .at_least(1024).ours();
     }
@@ -72,28 +70,28 @@ settings! {
     names {
         /// Threads for work that is not urgent: cold reads, retention, deletion.
         _ = Setting::int("background.threads").default("10").at_least(1).cluster_wide()
-            .without_effect("what blocks shares the threads of num.recovery.threads.per.data.dir");
+            .without_effect("blocking work uses the threads of num.recovery.threads.per.data.dir");
 
-        /// Interval at which the first offset of each log is written down.
+        /// Interval at which the first offset of each log is checkpointed.
         _ = Setting::int("log.flush.start.offset.checkpoint.interval.ms")
             .default("60000").at_least(0)
-            .without_effect("first offsets are written down with the high watermarks");
+            .without_effect("log start offsets are checkpointed with the high watermarks");
 
-        /// Directory for partitions if `log.dirs` is not set.
+        /// Log directory, if `log.dirs` is unset.
         _ = Setting::list("log.dir").default("./data")
-            .kafka_has(Some("/tmp/kafka-logs"), "data in /tmp is gone after a restart of the machine");
+            .kafka_has(Some("/tmp/kafka-logs"), "data in /tmp does not survive a reboot");
 
-        /// Directories that get no new partitions. A broker for which it is altered to `*` gets no new replicas;
-        /// `ottla broker drain` does that.
+        /// Log directories that get no new partitions. Altering it to `*` excludes the broker from new assignments, as `ottla broker drain`
+        /// does.
         _ = Setting::list("cordoned.log.dirs").default("").per_broker()
-            .without_effect("single directories are not cordoned, and * counts only as an altered value");
+            .without_effect("only the value * has an effect, and only as a dynamic setting");
 
-        /// Share of the memory for keys that compaction fills.
+        /// Fraction of the memory for keys that compaction fills.
         _ = Setting::double("log.cleaner.io.buffer.load.factor").default("0.9").cluster_wide()
-            .without_effect("the memory for keys is filled to four fifths");
+            .without_effect("the load factor is fixed at 0.8");
 
         /// Threads that move replicas from one of `log.dirs` to another; without it, one for each.
         _ = Setting::int("num.replica.alter.log.dirs.threads")
-            .without_effect("replicas move one after the other");
+            .without_effect("replicas move one at a time");
     }
 }

@@ -6,54 +6,54 @@ use crate::spec::Setting;
 
 settings! {
     names {
-        /// Time after which a silent member leaves its group.
+        /// Time without a heartbeat after which a member is removed from its group.
         _ = Setting::int("group.streams.session.timeout.ms").default("45000").at_least(1)
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Smallest value of a group's own `streams.session.timeout.ms`.
+        /// Minimum value of a group's `streams.session.timeout.ms`.
         _ = Setting::int("group.streams.min.session.timeout.ms").default("45000").at_least(1)
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Largest value of a group's own `streams.session.timeout.ms`.
+        /// Maximum value of a group's `streams.session.timeout.ms`.
         _ = Setting::int("group.streams.max.session.timeout.ms").default("60000").at_least(1)
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Interval at which members are told to send heartbeats.
+        /// Heartbeat interval of members.
         _ = Setting::int("group.streams.heartbeat.interval.ms").default("5000").at_least(1)
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Smallest value of a group's own `streams.heartbeat.interval.ms`.
+        /// Minimum value of a group's `streams.heartbeat.interval.ms`.
         _ = Setting::int("group.streams.min.heartbeat.interval.ms").default("5000").at_least(1)
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Largest value of a group's own `streams.heartbeat.interval.ms`.
+        /// Maximum value of a group's `streams.heartbeat.interval.ms`.
         _ = Setting::int("group.streams.max.heartbeat.interval.ms").default("15000").at_least(1)
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Shortest time between two assignments of a group.
+        /// Minimum time between two assignments of a group.
         _ = Setting::int("group.streams.assignment.interval.ms").default("1000").at_least(0).cluster_wide()
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Smallest value of a group's own `streams.assignment.interval.ms`.
+        /// Minimum value of a group's `streams.assignment.interval.ms`.
         _ = Setting::int("group.streams.min.assignment.interval.ms").default("0").at_least(0)
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Largest value of a group's own `streams.assignment.interval.ms`.
+        /// Maximum value of a group's `streams.assignment.interval.ms`.
         _ = Setting::int("group.streams.max.assignment.interval.ms").default("15000").at_least(0)
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Time that a new group waits for further members before its first assignment.
+        /// Time that a new group waits for more members before its first assignment.
         _ = Setting::int("group.streams.initial.rebalance.delay.ms").default("3000").at_least(0)
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Largest number of members in a group.
+        /// Maximum number of members in a group.
         _ = Setting::int("group.streams.max.size").default("2147483647").at_least(1).without_effect(NO_STREAMS_GROUPS);
 
         /// Number of further members that keep a copy of a task's state.
         _ = Setting::int("group.streams.num.standby.replicas").default("0").at_least(0)
             .without_effect(NO_STREAMS_GROUPS);
 
-        /// Largest value of a group's own `streams.num.standby.replicas`.
+        /// Maximum value of a group's `streams.num.standby.replicas`.
         _ = Setting::int("group.streams.max.standby.replicas").default("2").at_least(0)
             .without_effect(NO_STREAMS_GROUPS);
     }

@@ -5,15 +5,15 @@ use crate::spec::Setting;
 
 settings! {
     names {
-        /// Time between two reports of a client, from 100 to 3600000.
+        /// Push interval of client metrics, from 100 to 3600000.
         _ = Setting::int("interval.ms").default("300000").of_subscription();
 
-        /// Conditions that a client must all meet, each a property and a regular expression for its whole value, as in
-        /// `client_id=billing-.*`. The properties are `client_id`, `client_instance_id`, `client_software_name`,
-        /// `client_software_version`, `client_source_address` and `client_source_port`.
+        /// Client selectors, all of which must match. Each is a property and a regular expression for its whole value, as in
+        /// `client_id=billing-.*`. The properties are `client_id`, `client_instance_id`, `client_software_name`, `client_software_version`,
+        /// `client_source_address` and `client_source_port`.
         _ = Setting::list("match").default("").of_subscription();
 
-        /// Beginnings of the names of the metrics that clients report; `*` is all.
+        /// Name prefixes of the metrics that clients push; `*` means all.
         _ = Setting::list("metrics").default("").of_subscription();
     }
 }

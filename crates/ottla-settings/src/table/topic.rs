@@ -10,88 +10,88 @@ use crate::typed::{CleanupPolicy, CompressionType, TimestampType};
 settings! {
     /// The settings of one topic: from its own configs, or else from the broker's settings.
     pub struct TopicSettings {
-        /// Removal of old records: `delete` drops whole segments by age and size, `compact` keeps the last record of
-        /// each key; both may be on.
+        /// Cleanup policy: `delete` removes whole segments by age and size, and `compact` keeps the latest record of each key. Both can be
+        /// combined.
         cleanup_policy: CleanupPolicy = Setting::list("cleanup.policy").one_of(&["compact", "delete"])
             .of_topic(&[same("log.cleanup.policy")]);
 
-        /// Compression of batches on disk; `producer` keeps the compression that the producer chose.
+        /// Compression codec for stored batches; `producer` keeps the producer's codec.
         compression_type: CompressionType = Setting::string("compression.type").one_of(CompressionType::NAMES)
             .of_topic(&[same("compression.type")]);
 
-        /// Time that the files of a deleted segment stay on disk.
+        /// Delay before the files of a deleted segment are removed from disk.
         file_delete_delay: Duration = Setting::long("file.delete.delay.ms").at_least(0)
             .of_topic(&[same("log.segment.delete.delay.ms")]);
 
-        /// Bytes of the log between two entries of its offset index.
+        /// Number of log bytes between two entries of the offset index.
         index_interval_bytes: u32 = Setting::int("index.interval.bytes").at_least(0)
             .of_topic(&[same("log.index.interval.bytes")]);
 
-        /// Largest batch that is accepted, compressed as it arrives.
+        /// Maximum size of a record batch, after compression.
         max_message_bytes: usize = Setting::int("max.message.bytes").at_least(0).of_topic(&[same("message.max.bytes")]);
 
-        /// Largest time by which a record's timestamp may be ahead of the broker's clock.
+        /// Maximum time by which a record's timestamp may be ahead of the broker's clock.
         message_timestamp_after_max: Duration = Setting::long("message.timestamp.after.max.ms").at_least(0)
             .of_topic(&[same("log.message.timestamp.after.max.ms")]);
 
-        /// Largest time by which a record's timestamp may be behind the broker's clock.
+        /// Maximum time by which a record's timestamp may be behind the broker's clock.
         message_timestamp_before_max: Duration = Setting::long("message.timestamp.before.max.ms").at_least(0)
             .of_topic(&[same("log.message.timestamp.before.max.ms")]);
 
-        /// Clock that a record's timestamp comes from: the producer's, or the broker's at the append.
+        /// Source of a record's timestamp: the producer (`CreateTime`) or the broker (`LogAppendTime`).
         message_timestamp_type: TimestampType = Setting::string("message.timestamp.type").one_of(TimestampType::NAMES)
             .of_topic(&[same("log.message.timestamp.type")]);
 
-        /// Number of replicas that must be in sync for a write with acks=all to be accepted.
+        /// Minimum ISR size for a write with acks=all.
         min_insync_replicas: i32 = Setting::int("min.insync.replicas").at_least(1)
             .of_topic(&[same("min.insync.replicas")]);
 
-        /// Size of a partition above which its oldest segments are deleted; -1 is no limit.
+        /// Maximum size of a partition before its oldest segments are deleted; -1 means no limit.
         retention_bytes: Option<u64> = Setting::long("retention.bytes").of_topic(&[same("log.retention.bytes")]);
 
-        /// Age above which segments are deleted; -1 is no limit.
+        /// Age after which segments are deleted; -1 means no limit.
         retention: Option<Duration> = Setting::long("retention.ms").at_least(-1)
             .of_topic(&[same("log.retention.ms"), minutes("log.retention.minutes"), hours("log.retention.hours")]);
 
-        /// Size at which a segment is closed and the next begun.
+        /// Size at which a segment is rolled.
         segment_bytes: u32 = Setting::int("segment.bytes").at_least(1_048_576).of_topic(&[same("log.segment.bytes")]);
 
-        /// Largest size of an index file; a segment whose index is full is rolled.
+        /// Maximum size of an index file. A segment is rolled when its index is full.
         segment_index_bytes: u32 = Setting::int("segment.index.bytes").at_least(4)
             .of_topic(&[same("log.index.size.max.bytes")]);
 
-        /// Largest random time that is taken off `segment.ms`, so that many segments are not closed at once.
+        /// Maximum random jitter subtracted from a segment's roll time, so that segments do not all roll at once.
         segment_jitter: Duration = Setting::long("segment.jitter.ms").at_least(0)
             .of_topic(&[same("log.roll.jitter.ms"), hours("log.roll.jitter.hours")]);
 
-        /// Age at which a segment is closed and the next begun.
+        /// Age at which a segment is rolled.
         segment_ms: Duration = Setting::long("segment.ms").at_least(1)
             .of_topic(&[same("log.roll.ms"), hours("log.roll.hours")]);
 
-        /// Replicas, as partition:broker, that send at `leader.replication.throttled.rate` while they lead; `*` is all.
+        /// Replicas, as partition:broker, that `leader.replication.throttled.rate` applies to; `*` means all.
         leader_replication_throttled_replicas: Vec<String> = Setting::list("leader.replication.throttled.replicas")
             .default("").throttled_replicas().of_topic(&[]);
 
-        /// Replicas, as partition:broker, that catch up at `follower.replication.throttled.rate`; `*` is all.
+        /// Replicas, as partition:broker, that `follower.replication.throttled.rate` applies to; `*` means all.
         follower_replication_throttled_replicas: Vec<String> = Setting::list("follower.replication.throttled.replicas")
             .default("").throttled_replicas().of_topic(&[]);
 
-        /// Answers acks=all once the records are in the page cache, as Kafka does, and not only once they are on disk.
+        /// Acknowledges acks=all when the records are in the page cache, as Kafka does, instead of waiting for the disk.
         write_caching: bool = Setting::boolean("write.caching").of_topic(&[same("log.write.caching")]).ours();
 
-        /// Time that a tombstone is kept in a compacted log, so that a reader who began before it can see it.
+        /// Time that a tombstone is retained in a compacted log. A consumer must read to the end within this time to see every deletion.
         delete_retention: Duration = Setting::long("delete.retention.ms").at_least(0)
             .of_topic(&[same("log.cleaner.delete.retention.ms")]);
 
-        /// Longest time that a record waits for compaction.
+        /// Maximum time that a record stays uncompacted.
         max_compaction_lag: Duration = Setting::long("max.compaction.lag.ms").at_least(1)
             .of_topic(&[same("log.cleaner.max.compaction.lag.ms")]);
 
-        /// Shortest time that a record is kept before compaction may drop it.
+        /// Minimum time that a record stays uncompacted.
         min_compaction_lag: Duration = Setting::long("min.compaction.lag.ms").at_least(0)
             .of_topic(&[same("log.cleaner.min.compaction.lag.ms")]);
 
-        /// Share of the log that must be uncompacted for compaction to begin.
+        /// Fraction of a log that must be uncompacted before compaction starts.
         min_cleanable_dirty_ratio: f64 = Setting::double("min.cleanable.dirty.ratio").between_decimals(0.0, 1.0)
             .of_topic(&[same("log.cleaner.min.cleanable.ratio")]);
     }
@@ -118,7 +118,7 @@ settings! {
             .of_topic(&[same("log.flush.interval.messages")])
             .without_effect(FLUSHED_BY_ITSELF);
 
-        /// Longest time that an appended record waits for a flush to disk.
+        /// Maximum time that an appended record waits for a flush to disk.
         _ = Setting::long("flush.ms").at_least(0)
             .of_topic(&[same("log.flush.interval.ms"), same("log.flush.scheduler.interval.ms")])
             .without_effect(FLUSHED_BY_ITSELF);
@@ -127,7 +127,7 @@ settings! {
         _ = Setting::boolean("preallocate").of_topic(&[same("log.preallocate")])
             .without_effect(GROWS);
 
-        /// Lets a replica that is not in sync lead if no other can, which loses acknowledged records.
+        /// Allows an out-of-sync replica to become leader as a last resort, which loses acknowledged records.
         _ = Setting::boolean("unclean.leader.election.enable")
             .of_topic(&[same("unclean.leader.election.enable")]);
 

@@ -7,10 +7,10 @@ use crate::spec::Setting;
 settings! {
     /// Creation and deletion of topics.
     pub struct Topics {
-        /// Partitions of a topic that is created without a number of partitions.
+        /// Default number of partitions per topic.
         num_partitions: i32 = Setting::int("num.partitions").default("1").at_least(1).shared();
 
-        /// Creates a missing topic when a client asks for its metadata or produces to it.
+        /// Creates a missing topic when a client requests its metadata or produces to it.
         auto_create_topics_enable: bool = Setting::boolean("auto.create.topics.enable").default("true");
 
         /// Allows topics to be deleted.
@@ -18,8 +18,7 @@ settings! {
     }
 
     names {
-        /// Replicas of each partition of a topic that is created without a replication factor. Without the setting there are
-        /// as many as nodes, three at most.
+        /// Default replication factor of new topics. If unset, it is the number of nodes, up to 3.
         _ = Setting::int("default.replication.factor").default("1").between(1, 32_767).shared();
 
         /// A Java class that decides which topics may be created.

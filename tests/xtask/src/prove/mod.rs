@@ -60,7 +60,7 @@ fn list() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes the tables on the page of proofs from the totals.
+/// Writes the table on the page of proofs from the totals.
 pub(crate) fn write_page() -> anyhow::Result<()> {
     page::write(&Totals::read()?)
 }

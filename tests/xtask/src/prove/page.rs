@@ -1,22 +1,21 @@
-//! The two tables of `docs/proof.md`, between markers. The rest of the page is written by hand.
+//! The table of `docs/proof.md`, between markers. The text around it is not generated.
 
 use std::path::PathBuf;
 
 use anyhow::Context;
 
 use super::registry::{PROOFS, Proof};
-use super::totals::{Total, Totals};
+use super::totals::Totals;
 use crate::workspace;
 
 const BEGIN: &str = "<!-- proofs -->\n";
 const END: &str = "<!-- /proofs -->";
-const PROOFS_HEAD: &str = "| claim | shown so far | command | hardware |\n|---|---|---|---|\n";
-const FIGURES_HEAD: &str = "\nFigures of the last run:\n\n| command | figure | |\n|---|--:|---|\n";
+const HEAD: &str = "| name | claim | held in |\n|---|---|---|\n";
 
-/// Replaces the tables on the page.
+/// Replaces the table on the page.
 pub(crate) fn write(totals: &Totals) -> anyhow::Result<()> {
     let page = read()?;
-    let fresh = with_tables(&page, totals).with_context(|| format!("{} has no marks", path().display()))?;
+    let fresh = with_table(&page, totals).with_context(|| format!("{} has no marks", path().display()))?;
     workspace::write(&path(), &fresh).with_context(|| format!("write {}", path().display()))
 }
 
@@ -26,41 +25,21 @@ fn read() -> anyhow::Result<String> {
         .with_context(|| format!("read {}", path().display()))
 }
 
-/// Returns `page` with new tables, or `None` if the markers are missing.
-fn with_tables(page: &str, totals: &Totals) -> Option<String> {
+/// Returns `page` with a new table, or `None` if the markers are missing.
+fn with_table(page: &str, totals: &Totals) -> Option<String> {
     let (before, rest) = page.split_once(BEGIN)?;
     let (_, after) = rest.split_once(END)?;
-    let rows = |row: fn(&Proof, &Total) -> String| -> String {
-        PROOFS.iter().map(|proof| row(proof, &totals.of(proof))).collect()
+    let rows: String = PROOFS.iter().filter_map(|proof| row(proof, totals.of(proof).count(proof.counted))).collect();
+    Some([before, BEGIN, HEAD, &rows, END, after].concat())
+}
+
+/// The row of a proof that has held `count` times. A proof that has never passed has none.
+fn row(proof: &Proof, count: u64) -> Option<String> {
+    let unit = match proof.counted {
+        "cases" if count == 1 => "case",
+        unit => unit,
     };
-    Some([before, BEGIN, PROOFS_HEAD, &rows(proof_row), FIGURES_HEAD, &rows(figure_rows), END, after].concat())
-}
-
-fn proof_row(proof: &Proof, total: &Total) -> String {
-    let hardware = total.hardware.iter().map(String::as_str).collect::<Vec<_>>().join("; ");
-    format!("| {} | {} | `cargo xtask prove {}` | {hardware} |\n", proof.shows, shown(proof, total), proof.name)
-}
-
-/// Formats the count that the goal refers to, followed by the others.
-fn shown(proof: &Proof, total: &Total) -> String {
-    let counted = with_commas(total.count(proof.counted));
-    if proof.measures() {
-        return format!("{counted} runs");
-    }
-    let others = other_counts(proof, total).map(|(name, number)| format!("; {} {name}", with_commas(number)));
-    format!("{counted} {}{}", proof.counted, others.collect::<String>())
-}
-
-/// The rows with the figures of a proof that measures something; empty for other proofs.
-fn figure_rows(proof: &Proof, total: &Total) -> String {
-    let figures = other_counts(proof, total).filter(|_| proof.measures());
-    figures.map(|(name, number)| format!("| `{}` | {} | {name} |\n", proof.name, with_commas(number))).collect()
-}
-
-/// All counts except the one that the goal refers to, and except `cases`, which only determines where the next run begins.
-fn other_counts<'a>(proof: &Proof, total: &'a Total) -> impl Iterator<Item = (&'a str, u64)> {
-    let is_other = |name: &str| name != proof.counted && name != "cases";
-    total.counts.iter().filter(move |(name, _)| is_other(name)).map(|(name, number)| (name.as_str(), *number))
+    (count > 0).then(|| format!("| `{}` | {} | {} {unit} |\n", proof.name, proof.shows, with_commas(count)))
 }
 
 /// Formats `1234567` as `1,234,567`.
@@ -85,10 +64,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pages_tables_are_fresh() {
+    fn the_table_is_fresh() {
         let page = read().unwrap();
-        let fresh = with_tables(&page, &Totals::read().unwrap()).expect("the page has the marks");
+        let fresh = with_table(&page, &Totals::read().unwrap()).expect("the page has the marks");
         assert!(page == fresh, "docs/proof.md is stale: run `cargo xtask docs`");
+    }
+
+    #[test]
+    fn only_a_proof_that_has_passed_has_a_row() {
+        assert_eq!(row(&PROOFS[0], 0), None);
+        assert!(row(&PROOFS[0], 1_200).is_some_and(|row| row.ends_with(" | 1,200 images |\n")));
     }
 
     #[test]

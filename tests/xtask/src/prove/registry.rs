@@ -5,7 +5,7 @@ use super::method::Method;
 /// One proof.
 pub(crate) struct Proof {
     pub(crate) name: &'static str,
-    /// The claim that holds in every case, in one sentence.
+    /// The claim that holds in every case.
     pub(crate) shows: &'static str,
     pub(crate) method: Method,
     /// The count that the goal refers to: `cases`, or a name that the test prints as `proved: NAME NUMBER`.
@@ -25,8 +25,7 @@ impl Proof {
 pub(crate) const PROOFS: &[Proof] = &[
     Proof {
         name: "crash-images",
-        shows: "A crash at any disk operation leaves a log that opens with every record that was durable, and with nothing that had been \
-                deleted.",
+        shows: "After a crash at any disk operation, a log recovers every durable record and no deleted one.",
         method: Method::Unit {
             package: "ottla-storage",
             test: "log::tests::crashes::every_crash_leaves_a_log_that_keeps_its_promises",
@@ -37,8 +36,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "crash-images-compaction",
-        shows: "A crash at any disk operation of a compaction leaves the newest record of each key, and brings back no deleted or aborted \
-                one.",
+        shows: "After a crash at any disk operation during compaction, the latest record of each key is present, and no deleted or \
+                aborted record reappears.",
         method: Method::Unit {
             package: "ottla-storage",
             test: "log::tests::compaction_crashes::every_crash_leaves_the_table_of_the_model",
@@ -49,8 +48,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "crash-images-controller",
-        shows: "A crash at any disk operation leaves a metadata log that has its vote and every acknowledged entry, and none that was \
-                cut off.",
+        shows: "After a crash at any disk operation, the metadata log has its vote and every acknowledged entry, and no truncated entry \
+                reappears.",
         method: Method::Unit {
             package: "ottla-controller",
             test: "raft::tests::log_store::no_crash_loses_an_acknowledged_entry_or_takes_a_vote_back",
@@ -61,8 +60,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "replication",
-        shows: "Up to five replicas of a partition, whose brokers lose power or files, and whose calls are lost, late or repeated, lose and \
-                change no record that was committed; a case is one seed.",
+        shows: "A partition with up to five replicas never loses or changes a committed record, despite power failures, lost files, and \
+                lost, delayed or duplicated requests. A case is one seed.",
         method: Method::Unit {
             package: "ottla-replica",
             test: "tests::no_sequence_of_failures_loses_or_changes_a_committed_record",
@@ -73,8 +72,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "world",
-        shows: "A simulated node under idempotent producers, with crashes, disk faults and a failing network, loses no record that a \
-                client was promised or has read, and invents none; a case is one seed.",
+        shows: "A simulated node with idempotent producers neither loses an acknowledged or consumed record nor invents one, despite \
+                crashes, disk faults and network faults. A case is one seed.",
         method: Method::World { name: "node_records" },
         counted: "cases",
         goal: 2_000,
@@ -82,8 +81,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "world-groups",
-        shows: "Consumer groups whose members stall, leave and die, on a simulated node that crashes, lose no committed offset and no \
-                live member, and replace each dead member in time; a case is one seed.",
+        shows: "On a simulated node that crashes, consumer groups whose members stall, leave and die lose no committed offset, evict no \
+                live member, and replace each dead member in time. A case is one seed.",
         method: Method::World { name: "node_groups" },
         counted: "cases",
         goal: 2_000,
@@ -91,9 +90,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "world-cluster",
-        shows: "Three simulated nodes whose leaders and controllers die, whose disks fail and whose network falls apart lose no record that a \
-                client was promised or has read, and end with equal replicas, also if one of them never returns from a power cut; a case is \
-                one seed.",
+        shows: "Three simulated nodes lose no acknowledged or consumed record and end with identical replicas, despite leader and \
+                controller crashes, disk failures, network partitions and the permanent loss of one node. A case is one seed.",
         method: Method::World { name: "cluster_records" },
         counted: "cases",
         goal: 1_000,
@@ -101,7 +99,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "world-cluster-groups",
-        shows: "Consumer groups on three simulated nodes, whose coordinators move as nodes die, lose no committed offset; a case is one seed.",
+        shows: "Consumer groups on three simulated nodes lose no committed offset when coordinators fail over. A case is one seed.",
         method: Method::World { name: "cluster_groups" },
         counted: "cases",
         goal: 1_000,
@@ -109,8 +107,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "world-moves",
-        shows: "Four simulated nodes under the same faults, whose partitions move between nodes and disks at changing rates, lose no record, \
-                and bring back none whose deletion was confirmed; a case is one seed.",
+        shows: "Four simulated nodes lose no record and resurrect no deleted record while partitions move between nodes and disks, \
+                despite crashes, disk faults and network faults. A case is one seed.",
         method: Method::World { name: "cluster_moves" },
         counted: "cases",
         goal: 1_000,
@@ -118,9 +116,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "world-transactions",
-        shows: "Transactions on three simulated nodes under the same faults, with zombies and with requests that arrive late or twice, are \
-                whole, seen once if committed and never if aborted, and end within their timeout. The only exception is KAFKA-17754 in the \
-                older protocol, where the history shows the stray request; a case is one seed.",
+        shows: "On three simulated nodes with faults, zombie producers and delayed or duplicated requests, transactions are atomic, \
+                visible exactly once if committed and never if aborted, and end within their timeout. The only exception is KAFKA-17754 \
+                in protocol version 1, where the history shows the stray request. A case is one seed.",
         method: Method::World { name: "cluster_transactions" },
         counted: "cases",
         goal: 500,
@@ -128,9 +126,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "power-cut",
-        shows: "Three simulated nodes that lose power at once lose no acknowledged record and have a leader for every partition again, \
-                also if one never returns. With `write.caching=true` they have leaders and equal replicas once all are back; a case is \
-                one seed.",
+        shows: "After a simultaneous power failure, three simulated nodes have lost no acknowledged record and elect a leader for every \
+                partition, even if one node never returns. With `write.caching=true`, they have leaders and identical replicas once all \
+                are back. A case is one seed.",
         method: Method::World { name: "power_cut" },
         counted: "cases",
         goal: 300,
@@ -138,9 +136,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "kill",
-        shows: "After `kill -9`, under idempotent producers and committing groups of librdkafka and of Java, every acknowledged record \
-                and committed offset is there, once and in order; the node serves again within a second, and groups go on within \
-                their session timeout of 6 s.",
+        shows: "After `kill -9` under librdkafka and Java load, every acknowledged record is present exactly once and in order, and no \
+                committed offset is lost. The node serves again within a second, and groups resume within their 6 s session timeout.",
         method: Method::RealBinary { module: "kill" },
         counted: "kills with groups",
         goal: 200,
@@ -148,8 +145,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-kill",
-        shows: "Whichever leader `kill -9` ends in a cluster of three, under idempotent producers and committing groups of librdkafka and of \
-                Java, every acknowledged record is there, once and in order, on every replica, and no committed offset goes back.",
+        shows: "After `kill -9` of any leader in a three-node cluster under librdkafka and Java load, every acknowledged record is on \
+                every replica exactly once and in order, and no committed offset regresses.",
         method: Method::RealBinary { module: "cluster::kill" },
         counted: "kills of a leader",
         goal: 100,
@@ -157,8 +154,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-transactions",
-        shows: "While coordinators and leaders of three nodes are killed and cut off, the transactions of librdkafka and of Java are whole \
-                with their offsets, seen once if committed and never if aborted, and none hangs; a case is one kill and one cut.",
+        shows: "While coordinators and leaders are killed and partitioned from the network, librdkafka and Java transactions and their \
+                offsets are atomic, visible exactly once if committed and never if aborted, and never hang. A case is one kill and one \
+                network partition.",
         method: Method::RealBinary { module: "cluster::transactions" },
         counted: "cases",
         goal: 20,
@@ -166,8 +164,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-restart",
-        shows: "While the nodes of a cluster restart one after the other under the same load, no delivery fails and no commit is lost; a case \
-                is one round.",
+        shows: "During a rolling restart under load, no delivery fails and no offset commit is lost. A case is one rolling restart.",
         method: Method::RealBinary { module: "cluster::restart" },
         counted: "cases",
         goal: 10,
@@ -175,9 +172,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-quorum",
-        shows: "Under the same load, records and commits flow without a quorum of controllers, topics can be created within 3 s of its \
-                return, and producers leave a leader that no controller reaches within 10 s. In one case of ten, the quorum is away for a \
-                minute.",
+        shows: "Producers and offset commits continue without a controller quorum, and topics can be created within 3 s of its return. \
+                Producers leave a leader that no controller can reach within 10 s. In one case of ten, the quorum is down for a minute.",
         method: Method::RealBinary { module: "cluster::quorum" },
         counted: "cases",
         goal: 10,
@@ -185,9 +181,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-faults",
-        shows: "Under the same load, producers go on within 10 s when a leader falls silent, or when the network loses its packets in one \
-                direction or in both, after all nodes were separated, and while a disk is full; groups take up to a session more. Leaders take records \
-                within 3 s after a pause of all nodes, which lasts a minute in one case of ten; a case has each of these once.",
+        shows: "Producers resume within 10 s after a leader hangs, after packet loss in one or both directions, after all nodes were \
+                isolated, and while a disk is full; groups take up to one session timeout longer. Leaders accept records within 3 s after \
+                a pause of all nodes, which lasts a minute in one case of ten. A case has each fault once.",
         method: Method::RealBinary { module: "cluster::faults" },
         counted: "cases",
         goal: 10,
@@ -195,8 +191,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-membership",
-        shows: "Under the same load, one controller becomes three, a node whose disk was replaced gets everything back, and a cluster goes on \
-                from one of three nodes; a case is all of that.",
+        shows: "Under load, the quorum grows from one controller to three, a node with a replaced disk recovers all its data, and a \
+                cluster is recovered from one of its three nodes. A case covers all three.",
         method: Method::RealBinary { module: "cluster::membership" },
         counted: "cases",
         goal: 10,
@@ -204,7 +200,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "slow-disks",
-        shows: "With 250 ms a sync and default settings, a killed active controller is replaced and a record is acknowledged within 10 s.",
+        shows: "With 250 ms syncs and default settings, a record is acknowledged within 10 s after the active controller is killed.",
         method: Method::RealBinary { module: "cluster::slow_disks" },
         counted: "cases",
         goal: 3,
@@ -212,7 +208,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "distance",
-        shows: "With a round trip of 150 ms between the controllers and default settings, there is no election.",
+        shows: "With 150 ms round trips between the controllers and default settings, there are no spurious elections.",
         method: Method::RealBinary { module: "cluster::distance" },
         counted: "cases",
         goal: 1,
@@ -220,8 +216,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "wide-topic",
-        shows: "A topic of 10,000 partitions with three replicas is in sync within 15 s of a node's restart, without an election, beside \
-                two busy loops.",
+        shows: "A topic with 10,000 partitions and three replicas is back in sync within 15 s of a node's restart, without a controller \
+                election, while two busy loops compete for the CPU.",
         method: Method::RealBinary { module: "cluster::wide_topic" },
         counted: "cases",
         goal: 1,
@@ -229,8 +225,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "upgrade",
-        shows: "A cluster of the last release is upgraded node by node under idempotent producers, groups and transactions, and no \
-                delivery fails.",
+        shows: "During a rolling upgrade from the previous release, under idempotent producers, groups and transactions, no delivery \
+                fails.",
         method: Method::RealBinary { module: "cluster::upgrade" },
         counted: "cases",
         goal: 3,
@@ -238,9 +234,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "moving-partitions",
-        shows: "While a broker with 300 partitions is drained and filled again, under idempotent producers and committing groups and \
-                with nodes killed, no record is lost, doubled or moved. The throttles of a leader and of a follower are within 10 % of \
-                their rate; a case is all of that.",
+        shows: "While a broker with 300 partitions is drained and refilled under load, with nodes being killed, no record is lost, \
+                duplicated or reordered. Leader and follower throttles stay within 10 % of their rate. A case covers all of this.",
         method: Method::RealBinary { module: "moving::partitions" },
         counted: "cases",
         goal: 4,
@@ -248,8 +243,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "moving-in",
-        shows: "MirrorMaker 2, Kafka Connect with a file sink and a file source, and a word count on Kafka Streams run against three \
-                nodes for five minutes without an error in their logs, and the count equals a recount.",
+        shows: "MirrorMaker 2, Kafka Connect's file sink and source, and a Kafka Streams word count run against three nodes for five \
+                minutes without logging an error, and the counts are correct.",
         method: Method::RealBinary { module: "moving::applications" },
         counted: "cases",
         goal: 1,
@@ -257,9 +252,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "exactly-once",
-        shows: "Workers of librdkafka and of Java that abort by chance write one output for each of a million inputs, while they, their \
-                coordinators and the leaders are killed. No last stable offset stands for longer than a transaction's timeout and a \
-                change of coordinators.",
+        shows: "librdkafka and Java workers that abort at random write exactly one output for each of a million inputs, while workers, \
+                coordinators and leaders are killed. No last stable offset stalls for longer than the transaction timeout plus a \
+                coordinator failover.",
         method: Method::RealBinary { module: "exactly_once::pipeline" },
         counted: "cases",
         goal: 1,
@@ -267,9 +262,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "consumer-groups",
-        shows: "Among 50 members of librdkafka and Java that join, leave and are killed, none of 200 partitions ever has two owners. The \
-                group goes from the classic protocol to that of KIP-848 and back without a fenced member. With a heartbeat interval of \
-                300 ms and no assignment interval, a rolling restart stops no partition for more than a second.",
+        shows: "With 50 librdkafka and Java members that join, leave and are killed, none of 200 partitions ever has two owners. The \
+                group migrates from the classic protocol to KIP-848 and back without fencing a member. With a 300 ms heartbeat interval \
+                and no assignment interval, a rolling restart pauses no partition for more than a second.",
         method: Method::RealBinary { module: "every_client::consumer_groups" },
         counted: "cases",
         goal: 1,
@@ -277,7 +272,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "slow-groups",
-        shows: "On three nodes with default settings and 400 ms a sync, librdkafka's groups of both protocols consume, rebalance and commit.",
+        shows: "With 400 ms syncs and default settings on three nodes, librdkafka groups of both protocols consume, rebalance and commit.",
         method: Method::RealBinary { module: "slow_groups" },
         counted: "cases",
         goal: 1,
@@ -285,7 +280,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "streams",
-        shows: "A word count on Kafka Streams with `exactly_once_v2` equals a recount, after two of three brokers were killed in turn.",
+        shows: "A Kafka Streams word count with `exactly_once_v2` is correct after two of three brokers are killed in turn.",
         method: Method::RealBinary { module: "exactly_once::streams" },
         counted: "cases",
         goal: 1,
@@ -293,8 +288,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "transaction-cost",
-        shows: "In librdkafka's transactions of 100 records, a second of the node's CPU serves at least 3 times the records that it does \
-                in Apache Kafka, with one producer and with 32.",
+        shows: "With librdkafka transactions of 100 records, a node handles at least 3 times as many records per CPU second as Apache \
+                Kafka, with 1 and with 32 producers.",
         method: Method::RealBinary { module: "exactly_once::cost" },
         counted: "cases",
         goal: 1,
@@ -302,9 +297,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-times",
-        shows: "A lone record that all three replicas have on disk takes at most 3 times (p99: 5 times) what three syncs at once take. After \
-                `kill -9` of a leader, a librdkafka producer with default settings has its next record acknowledged within 0.5 s (p99: 1.5 s), \
-                within 1.5 s if it had no connection to another broker, and within 3 s if the active controller dies too.",
+        shows: "Acknowledging one record on three disks takes at most 3 times as long as three concurrent syncs (p99: 5 times). After \
+                `kill -9` of a leader, a default librdkafka producer gets its next acknowledgement within 0.5 s (p99: 1.5 s); within 1.5 \
+                s if it had no other broker connection, and within 3 s if the active controller died too.",
         method: Method::RealBinary { module: "cluster::times" },
         counted: "cases",
         goal: 100,
@@ -312,8 +307,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-damage",
-        shows: "A flipped bit on one of three nodes, in a segment, an index, a checkpoint or the metadata log, reaches no consumer and \
-                loses nothing; a case is one seed.",
+        shows: "A flipped bit in a segment, an index, a checkpoint or the metadata log on one of three nodes reaches no consumer and \
+                loses no data. A case is one seed.",
         method: Method::RealBinary { module: "cluster::damage" },
         counted: "cases",
         goal: 100,
@@ -321,9 +316,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-size",
-        shows: "Three nodes with 3,000 partitions of three replicas take less than 5 % of a core each at rest. The 1,000 leaders of a \
-                killed node without the active controller are replaced within 1 s, and all leaders are back within 10 s of a restart of \
-                all nodes.",
+        shows: "Three idle nodes with 3,000 partitions of three replicas use less than 5 % of a core each. When a node other than the \
+                active controller is killed, its 1,000 partitions have new leaders within 1 s. After a restart of all nodes, every \
+                partition has a leader within 10 s.",
         method: Method::RealBinary { module: "cluster::size" },
         counted: "cases",
         goal: 1,
@@ -331,8 +326,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cluster-cost",
-        shows: "With three replicas and `acks=all`, from the page cache or on disk, three nodes take at most 1/3 of Apache Kafka's CPU \
-                time for a lone record of 100 bytes, 1/2 for batches of 16 KB, and 2/3 for batches of 1 MB.",
+        shows: "With three replicas and `acks=all`, in the page cache or on disk, three nodes use at most 1/3 of Apache Kafka's CPU time \
+                for a single 100-byte record, 1/2 for 16 KB batches, and 2/3 for 1 MB batches.",
         method: Method::RealBinary { module: "cluster::cost" },
         counted: "cases",
         goal: 1,
@@ -340,8 +335,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "start",
-        shows: "A node acknowledges its first record within 30 ms of exec. With a thousand partitions it serves all of them within 2 s \
-                after a clean stop, and 5 s after `kill -9`. At rest it takes less than 6 MB of anonymous memory and wakes up at most 5 times a second.",
+        shows: "A node acknowledges its first record within 30 ms of process start. It serves 1,000 partitions within 2 s after a clean \
+                shutdown, and within 5 s after `kill -9`. When idle, it uses less than 6 MB of anonymous memory and wakes up at most 5 \
+                times a second.",
         method: Method::RealBinary { module: "start" },
         counted: "cases",
         goal: 1,
@@ -349,8 +345,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "fetch-cost",
-        shows: "A consumer that reads a log of one replica once, in slices of 4 MB, costs the node at most 0.6 of Apache Kafka's CPU time, \
-                and its resident memory does not follow what is read.",
+        shows: "A consumer that reads an unreplicated log once, in 4 MB fetches, costs at most 0.6 times Apache Kafka's CPU time, and the \
+                node's resident memory does not grow with the data read.",
         method: Method::RealBinary { module: "fetch_cost" },
         counted: "cases",
         goal: 1,
@@ -358,8 +354,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "tls-cost",
-        shows: "Over TLS, a GB that is produced in batches of 1 MB, or fetched in slices of 4 MB, costs the node at most 0.7 of Apache \
-                Kafka's CPU time.",
+        shows: "Over TLS, producing 1 MB batches or consuming 4 MB fetches costs at most 0.7 times Apache Kafka's CPU time.",
         method: Method::RealBinary { module: "security::tls::cost" },
         counted: "cases",
         goal: 1,
@@ -367,8 +362,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "strangers",
-        shows: "A connection that has not authenticated holds at most 64 KiB and ten seconds. 5,000 new connections a second, or 300 \
-                with TLS, at most double the p99 of a producer with `acks=all`.",
+        shows: "An unauthenticated connection holds at most 64 KiB, for at most ten seconds. 5,000 new connections per second, or 300 \
+                with TLS, at most double the p99 latency of a producer with `acks=all`.",
         method: Method::RealBinary { module: "security::tls::strangers" },
         counted: "cases",
         goal: 1,
@@ -376,8 +371,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "rolling-security",
-        shows: "Three nodes under load change from plaintext to TLS with SASL, between brokers and controllers too, without a failed \
-                delivery; a case is the whole change.",
+        shows: "Three nodes under load migrate all listeners from plaintext to TLS with SASL without a failed delivery. A case is one \
+                whole migration.",
         method: Method::RealBinary { module: "security::tls::rolling" },
         counted: "cases",
         goal: 5,
@@ -385,8 +380,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "compaction-cost",
-        shows: "5 GB of records of 1 KiB over a million keys are compacted with less than 200 MB of memory and less CPU time than Apache \
-                Kafka takes. Ten million commits of a thousand groups leave no more in `__consumer_offsets` than five million.",
+        shows: "Compacting 5 GB of 1 KiB records with a million keys takes less than 200 MB of memory and less CPU time than in Apache \
+                Kafka. With 1,000 groups, `__consumer_offsets` is no larger after ten million commits than after five million.",
         method: Method::RealBinary { module: "compaction_cost" },
         counted: "cases",
         goal: 1,
@@ -394,8 +389,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "cost",
-        shows: "A million records of 100 bytes through librdkafka cost the node at most 100 ms of CPU to produce and 80 ms to consume, \
-                and a lone consumer has its first record within 500 ms.",
+        shows: "A million 100-byte records from librdkafka cost the node at most 100 ms of CPU time to produce and 80 ms to consume. A \
+                single consumer in a new group gets its first record within 500 ms.",
         method: Method::RealBinary { module: "cost" },
         counted: "cases",
         goal: 1,
@@ -403,8 +398,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "quotas",
-        shows: "A producer and a consumer of librdkafka that take all they can get stay within 5 % of their quotas of 2 MB/s, and the p99 of \
-                a neighbour's writes with `acks=1` is at most 1.5 times what it is without them.",
+        shows: "A librdkafka producer and consumer running at full speed stay within 5 % of their 2 MB/s quotas, and raise the p99 \
+                latency of another client's `acks=1` writes by at most 50 %.",
         method: Method::RealBinary { module: "neighbours::quotas" },
         counted: "cases",
         goal: 1,
@@ -412,8 +407,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "hurting-load",
-        shows: "10,000 idle connections take less than 20 KiB each, also after large requests. 1,000 clients that fetch and never read take no \
-                more memory than ARCHITECTURE.md allows, and at most double the p99 of a neighbour's writes with `acks=1`.",
+        shows: "10,000 idle connections use less than 20 KiB each, even after large requests. 1,000 clients that fetch but never read \
+                stay within the documented memory limits, and at most double the p99 latency of another client's `acks=1` writes.",
         method: Method::RealBinary { module: "neighbours::load" },
         counted: "cases",
         goal: 1,
@@ -421,8 +416,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "scale",
-        shows: "A thousand groups of five members commit once a second, and a hundred thousand committed offsets are served within 2 s \
-                of a start.",
+        shows: "A node sustains 1,000 groups of five members that commit once a second, and serves 100,000 committed offsets within 2 s \
+                of startup.",
         method: Method::RealBinary { module: "scale" },
         counted: "cases",
         goal: 1,
@@ -430,8 +425,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "suites",
-        shows: "The tests that client libraries carry in their packages pass, except those that tests/suites/expected lists with a reason; \
-                a case is one run of all suites.",
+        shows: "The client libraries' own test suites pass, except for the tests that `tests/suites/expected` lists with a reason. A case \
+                is one run of all suites.",
         method: Method::RealBinary { module: "suites" },
         counted: "cases",
         goal: 1,
@@ -439,7 +434,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "fuzz-batch-validation",
-        shows: "Any bytes are either a valid record batch or refused, within a limit on memory; a case is one second of fuzzing.",
+        shows: "Any input is either accepted as a valid record batch or rejected, within a memory limit. A case is one second of fuzzing.",
         method: Method::Fuzz { target: "batch_validation" },
         counted: "cases",
         goal: 600,
@@ -447,7 +442,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "fuzz-frame",
-        shows: "Any bytes from a client are either decoded as requests or refused; a case is one second of fuzzing.",
+        shows: "Any input from a client is either decoded as requests or rejected. A case is one second of fuzzing.",
         method: Method::Fuzz { target: "frame" },
         counted: "cases",
         goal: 600,
@@ -455,8 +450,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "fuzz-recovery",
-        shows: "A log whose files are damaged in any way opens without a panic, and either keeps the records below the damage or reports \
-                what is gone; a case is one second of fuzzing.",
+        shows: "A log with arbitrarily corrupted files opens without a panic, and either keeps the records before the corruption or \
+                reports the loss. A case is one second of fuzzing.",
         method: Method::Fuzz { target: "recovery" },
         counted: "cases",
         goal: 600,

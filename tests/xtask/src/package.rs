@@ -10,8 +10,7 @@ use crate::{static_binary, workspace};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The line of `config/server.properties` that the package changes, and the new one.
-const DATA: (&str, &str) =
-    ("# Relative to the folder that the node is started in.\nlog.dirs=./data\n", "log.dirs=/var/lib/ottla\n");
+const DATA: (&str, &str) = ("# Relative to the working directory.\nlog.dirs=./data\n", "log.dirs=/var/lib/ottla\n");
 
 /// Files of the project and their places in the package.
 const FILES: &[(&str, &str)] = &[

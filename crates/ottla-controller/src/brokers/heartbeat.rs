@@ -40,8 +40,8 @@ pub enum RegistrationState {
     Fenced,
     /// Another start of the broker has registered. This one is no part of the cluster any more.
     Superseded,
-    /// The metadata does not have this registration: an operator has removed it, or the quorum was [recovered](crate::recovery::recover) from a
-    /// controller that had not heard of it.
+    /// The metadata does not have this registration: an operator has removed it, or the quorum was [recovered](crate::recovery::recover)
+    /// from a controller that had not heard of it.
     Unregistered,
 }
 

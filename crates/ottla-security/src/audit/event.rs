@@ -40,7 +40,7 @@ impl Actor {
 /// Something that a client was not let do.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-#[expect(missing_docs, reason = "docs/operating/acls.md describes the fields")]
+#[expect(missing_docs, reason = "docs/operating/audit-log.md describes the fields")]
 pub enum Refusal {
     /// The client has not proven who it is. `user` is the name that it has claimed.
     AuthenticationFailed { mechanism: String, user: Option<String>, reason: String },
@@ -77,7 +77,7 @@ impl Refusal {
 /// A change to users, tokens, ACLs or settings. It never has a secret.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-#[expect(missing_docs, reason = "docs/operating/acls.md describes the events and their fields")]
+#[expect(missing_docs, reason = "docs/operating/audit-log.md describes the events and their fields")]
 pub enum Change {
     AclCreated {
         #[serde(serialize_with = "readable")]

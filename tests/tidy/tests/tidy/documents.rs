@@ -20,12 +20,13 @@ fn the_readme_installs_the_tested_versions_and_continuous_integration_runs_its_t
 }
 
 #[test]
-fn the_readme_lists_every_page() {
-    let readme = read("README.md");
-    let is_page = |path: &str| path.starts_with("docs/") && path.matches('/').count() == 1;
-    let pages = sources().into_iter().map(|source| source.path).filter(|path| is_page(path));
-    let missing: Vec<String> = pages.filter(|path| !readme.contains(&format!("({path})"))).collect();
-    assert_none(&missing, "README.md has a table of the pages under docs");
+fn the_index_lists_every_page() {
+    let index = read("docs/README.md");
+    // Decisions have their own index.
+    let is_page = |path: &String| path.ends_with(".md") && path != "README.md" && !path.starts_with("adr/0");
+    let pages = sources().into_iter().filter_map(|source| Some(source.path.strip_prefix("docs/")?.to_owned()));
+    let missing: Vec<String> = pages.filter(is_page).filter(|path| !index.contains(&format!("({path})"))).collect();
+    assert_none(&missing, "docs/README.md links to every page under docs");
 }
 
 #[test]
@@ -57,11 +58,11 @@ fn metrics_in(text: &str, quote: char) -> BTreeSet<&str> {
 fn exactly_the_metrics_that_exist_are_documented() {
     let is_code = |source: &Source| source.path.starts_with("crates/ottla-node/src/admin/metrics/");
     let code: String = sources().into_iter().filter(is_code).map(|source| source.text).collect();
-    let page = read("docs/operating/monitoring.md");
+    let page = read("docs/reference/metrics.md");
     assert_eq!(
         metrics_in(&page, '`'),
         metrics_in(&code, '"'),
-        "docs/operating/monitoring.md on the left, the code on the right"
+        "docs/reference/metrics.md on the left, the code on the right"
     );
 }
 

@@ -1,4 +1,4 @@
-//! A request of each API, with the rights that it needs. `tests/table.rs` tries them, and writes them into `docs/operating/acls.md`.
+//! A request of each API, with the rights that it needs. `tests/table.rs` runs them, and generates `docs/reference/permissions.md`.
 
 use futures_util::future::LocalBoxFuture;
 use ottla_metadata::AclOperation::*;

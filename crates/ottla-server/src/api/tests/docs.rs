@@ -19,7 +19,7 @@ fn table() -> String {
 
 #[test]
 fn the_table_of_served_apis_is_fresh() {
-    assert_fresh("apis.md", "served", &table());
+    assert_fresh("reference/apis.md", "served", &table());
 }
 
 /// Asserts that a page in `docs` has `table` between its two comments with `mark`, or writes it there.

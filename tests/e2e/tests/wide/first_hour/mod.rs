@@ -1,5 +1,5 @@
-//! `docs/using/first-hour.md`, executed word for word in an empty folder: the test saves its files, runs its commands in a shell, and looks for
-//! the output that it shows.
+//! `docs/using/first-hour.md`, executed word for word in an empty folder: the test saves its files, runs its commands in a shell, and looks
+//! for the output that it shows.
 #![expect(clippy::disallowed_methods, reason = "saves and reads files as a newcomer does, outside of any simulation")]
 
 mod script;

@@ -1,7 +1,7 @@
 //! Memory of a real broker process: every holder of memory that clients can fill has a bound.
 //!
-//! Each test fills one holder, and asserts the bound that the table "Memory limits" in `ARCHITECTURE.md` has for it. The rows
-//! without a test here are tried where they are kept: in `ottla-net/tests`, `bad_input/memory.rs`, and beside the code of the crates.
+//! Each test fills one holder, and asserts the bound that the table "Memory limits" in `docs/operating/sizing.md` has for it. The rows
+//! without a test here are tested in `ottla-net/tests`, `bad_input/memory.rs`, and beside the code of the crates.
 
 mod clients;
 mod groups;

@@ -1,4 +1,5 @@
-//! The way to a safe cluster in `docs/operating/security.md`, executed word for word, and then used by real clients with the files that it wrote.
+//! The way to a safe cluster in `docs/operating/security.md`, executed word for word, and then used by real clients with the files that it
+//! wrote.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Every API in every version, as an anonymous, a wrong, a denied, an allowed and a super user. `docs/operating/acls.md` has the same cases.
+//! Every API in every version, as an anonymous, a wrong, a denied, an allowed and a super user. `docs/reference/permissions.md` lists them.
 
 use ottla_metadata::AclOperation::{
     self, All, Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, Read, Write,
@@ -135,12 +135,16 @@ fn the_table_of_rights_is_fresh() {
         let case = &alternatives[0];
         let answers = case.needs.iter().map(|right| match refusal(case, *right) {
             Denial::Error(code) => code.name(),
-            Denial::LeftOut(_) => "left out",
+            Denial::LeftOut(_) => "omitted from the response",
         });
         let (request, needs) =
             (format!("{} {}", case.api, case.remark), wire::distinct(alternatives.iter().map(needs)));
         format!("| {} | {} | {} |\n", request.trim(), needs.join(", or "), wire::distinct(answers).join(", "))
     };
     let rows: String = cases().chunk_by(|a, b| (a.api, a.remark) == (b.api, b.remark)).map(row).collect();
-    assert_fresh("acls.md", "rights", &format!("| request | needs | answer without |\n|---|---|---|\n{rows}"));
+    assert_fresh(
+        "reference/permissions.md",
+        "rights",
+        &format!("| request | needs | response if denied |\n|---|---|---|\n{rows}"),
+    );
 }

@@ -3,5 +3,6 @@
 
 mod cluster;
 mod node;
+mod released;
 mod security;
 mod transactions;

@@ -1,0 +1,83 @@
+//! [`Facts`]: the parts of the binary's output that programs depend on, as lines of text.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+#[derive(Default)]
+pub(super) struct Facts(BTreeSet<String>);
+
+impl Facts {
+    pub(super) fn add(&mut self, fact: String) {
+        self.0.insert(fact);
+    }
+
+    pub(super) fn contains(&self, fact: &str) -> bool {
+        self.0.contains(fact)
+    }
+
+    pub(super) fn to_text(&self) -> String {
+        self.0.iter().flat_map(|fact| [fact, "\n"]).collect()
+    }
+
+    /// Adds each option in the short help of a command, with its letter and the values that it takes.
+    pub(super) fn add_options(&mut self, command: &str, help: &str) {
+        let mut option = String::new();
+        for line in help.lines().filter(|line| line.starts_with(' ')).map(str::trim_start) {
+            if line.starts_with('-') {
+                let syntax = line.split("  ").next().unwrap_or_default();
+                let (names, takes_value) = syntax.split_once(" <").map_or((syntax, ""), |(names, _)| (names, " VALUE"));
+                option = format!("option of ottla {command}: {names}{takes_value}");
+                self.add(option.clone());
+            } else if line.starts_with('<') {
+                option = format!("argument of ottla {command}");
+            }
+            let values = line.split_once("[possible values: ").and_then(|(_, rest)| rest.split(']').next());
+            values
+                .into_iter()
+                .flat_map(|values| values.split(", "))
+                .for_each(|value| self.add(format!("{option} = {value}")));
+        }
+    }
+
+    /// Adds the path and type of everything in `value`. A null has no type: the next run may have a value there.
+    pub(super) fn add_json(&mut self, command: &str, path: &str, value: &Value) {
+        let kind = match value {
+            Value::Null => None,
+            Value::Bool(_) => Some("boolean"),
+            Value::Number(_) => Some("number"),
+            Value::String(_) => Some("string"),
+            Value::Array(_) => Some("array"),
+            Value::Object(_) => Some("object"),
+        };
+        self.add(format!("ottla {command}: ${path}"));
+        self.0.extend(kind.map(|kind| format!("ottla {command}: ${path} is {kind}")));
+        for item in value.as_array().into_iter().flatten() {
+            self.add_json(command, &format!("{path}[]"), item);
+        }
+        for (key, item) in value.as_object().into_iter().flatten() {
+            self.add_json(command, &format!("{path}.{key}"), item);
+        }
+    }
+
+    /// Adds the names in the output of `ottla config describe --json`.
+    pub(super) fn add_settings(&mut self, described: &Value) {
+        self.0.extend(described["name"].as_str().map(|name| format!("setting {name}")));
+        let items = described.as_array().into_iter().flatten();
+        items
+            .chain(described.as_object().into_iter().flat_map(|object| object.values()))
+            .for_each(|item| self.add_settings(item));
+    }
+
+    /// Adds the type and the labels of each metric on the page.
+    pub(super) fn add_metrics(&mut self, page: &str) {
+        for line in page.lines() {
+            if let Some(declaration) = line.strip_prefix("# TYPE ") {
+                self.add(format!("metric {}", declaration.replace(' ', " is ")));
+            } else if let Some((name, labels)) = line.split_once('{').filter(|_| !line.starts_with('#')) {
+                let names: Vec<&str> = labels.split("\",").filter_map(|label| label.split('=').next()).collect();
+                self.add(format!("metric {name} by {}", names.join(", ")));
+            }
+        }
+    }
+}

@@ -75,21 +75,15 @@ impl Partition {
     /// Like [`Partition::read`], from the leader or from a follower, for consumers that may read from the replica in their rack (KIP-392).
     /// A follower knows the high watermark a little later than its leader.
     ///
-    /// A follower outside the ISR that has not reached the reader's position answers `NotLeader`. It may be copying its log anew, and a
-    /// consumer that was told of an offset out of range, or of a divergence, would give up its place. Both errors are the truth where the
-    /// follower is in sync, and so is an offset below its log start.
+    /// An offset beyond a follower's log is out of range, as in Kafka: consumers then go back to the leader. But a follower outside the ISR
+    /// reports no divergence and returns `NotLeader`. It may be copying its log anew, and the consumer would give up a valid position.
     pub fn read_from_replica(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
         compare_epochs(request.leader_epoch, self.replica_epoch()?)?;
-        let read = self.read_visible(request);
-        let lacks_position = matches!(
-            read,
-            Ok(ReadResult { diverging: Some(_), .. })
-                | Err(Error::OffsetOutOfRange { .. } | Error::Log(ottla_storage::Error::OffsetOutOfRange { .. }))
-        );
-        if lacks_position && !self.is_in_sync.load(Ordering::Relaxed) && request.from >= self.log().log_start_offset() {
+        let read = self.read_visible(request)?;
+        if read.diverging.is_some() && !self.is_in_sync.load(Ordering::Relaxed) {
             self.leader_epoch()?;
         }
-        read
+        Ok(read)
     }
 
     /// The producers that this replica knows, as leader or as follower. Errors: `NotLeader`, `Deleted`, `DirectoryOffline`.

@@ -507,6 +507,12 @@ fn a_follower_serves_consumers_up_to_its_high_watermark_and_deletes_only_what_it
     let beyond = ReadRequest { from: Offset(4), ..request };
     assert!(matches!(fixture.partition.read_from_replica(&beyond), Err(Error::Log(_))), "it is out of range");
 
+    let replicas = vec![AssignedReplica { is_in_sync: false, ..replica(1) }, replica(2)];
+    fixture.partition.apply_role(&Assignment { replicas, ..follower }, Instant::default());
+    assert!(matches!(fixture.partition.read_from_replica(&beyond), Err(Error::Log(_))), "also outside the ISR");
+    let diverging = ReadRequest { last_fetched_epoch: Some(LeaderEpoch(1)), ..beyond };
+    assert!(matches!(fixture.partition.read_from_replica(&diverging), Err(Error::NotLeader)));
+
     let later = Timestamp(NOW.0 + 1_000);
     assert!(fixture.partition.retain(later).unwrap().is_empty());
     fixture.lead(3, AckLevel::Appended);

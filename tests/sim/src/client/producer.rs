@@ -243,10 +243,14 @@ impl Producer {
 
     /// The number of requests that may be in flight together. A broker accepts any first sequence from a producer that it does not know
     /// (KIP-360). Until a batch of each partition is acknowledged, requests are sent one by one; otherwise a batch could be appended
-    /// although the one before it was refused.
+    /// although the one before it was rejected. Where records are deleted that never ends: as in Kafka, a new replica does not know the
+    /// producers whose batches lie before its log start offset.
     fn pipelined(&self, requests: &[Vec<Outgoing>]) -> usize {
         let is_known = |batch: &Outgoing| {
-            self.identity.as_ref().is_some_and(|identity| identity.acknowledged_in.contains(&batch.partition))
+            let may_be_forgotten = self.context.journal.promise(batch.partition) == Promise::Trimmed
+                && self.context.topics[batch.partition.topic].is_replicated;
+            !may_be_forgotten
+                && self.identity.as_ref().is_some_and(|identity| identity.acknowledged_in.contains(&batch.partition))
         };
         match requests.iter().flatten().all(is_known) {
             true => requests.len(),

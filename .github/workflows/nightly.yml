@@ -12,8 +12,6 @@ jobs:
   fresh-seeds:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
-    # This world has not been proved at full size yet.
-    continue-on-error: ${{ contains(matrix.world, 'moves') }}
     strategy:
       fail-fast: false
       matrix:

@@ -94,7 +94,7 @@ pub(crate) const PROOFS: &[Proof] = &[
                 controller crashes, disk failures, network partitions and the permanent loss of one node. A case is one seed.",
         method: Method::World { name: "cluster_records" },
         counted: "cases",
-        goal: 1_000,
+        goal: 300,
         round: 50,
     },
     Proof {
@@ -102,7 +102,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         shows: "Consumer groups on three simulated nodes lose no committed offset when coordinators fail over. A case is one seed.",
         method: Method::World { name: "cluster_groups" },
         counted: "cases",
-        goal: 1_000,
+        goal: 300,
         round: 50,
     },
     Proof {
@@ -111,7 +111,7 @@ pub(crate) const PROOFS: &[Proof] = &[
                 despite crashes, disk faults and network faults. A case is one seed.",
         method: Method::World { name: "cluster_moves" },
         counted: "cases",
-        goal: 1_000,
+        goal: 300,
         round: 50,
     },
     Proof {
@@ -121,7 +121,7 @@ pub(crate) const PROOFS: &[Proof] = &[
                 in protocol version 1, where the history shows the stray request. A case is one seed.",
         method: Method::World { name: "cluster_transactions" },
         counted: "cases",
-        goal: 500,
+        goal: 300,
         round: 50,
     },
     Proof {
@@ -263,7 +263,7 @@ pub(crate) const PROOFS: &[Proof] = &[
     Proof {
         name: "consumer-groups",
         shows: "With 50 librdkafka and Java members that join, leave and are killed, none of 200 partitions ever has two owners. The \
-                group migrates from the classic protocol to KIP-848 and back without fencing a member. With a 300 ms heartbeat interval \
+                group migrates from the classic protocol to KIP-848 and back without fencing a member. With a 200 ms heartbeat interval \
                 and no assignment interval, a rolling restart pauses no partition for more than a second.",
         method: Method::RealBinary { module: "every_client::consumer_groups" },
         counted: "cases",

@@ -59,7 +59,7 @@ fn message(event: &Value) -> &str {
 #[test]
 fn a_json_log_has_only_json_lines_from_startup_to_shutdown() {
     let directory = tempfile::tempdir().unwrap();
-    let child = node(directory.path(), "json").env("KAFKA_NUM_IO_THREADS", "8").stderr(Stdio::piped()).spawn();
+    let child = node(directory.path(), "json").env("KAFKA_ZOOKEEPER_CONNECT", "a").stderr(Stdio::piped()).spawn();
     let mut running = Running(child.unwrap());
     let mut events = Vec::new();
     for line in BufReader::new(running.0.stderr.take().unwrap()).lines() {
@@ -73,7 +73,7 @@ fn a_json_log_has_only_json_lines_from_startup_to_shutdown() {
 
     let find = |part: &str| events.iter().find(|event| message(event).contains(part));
     assert_eq!(find("listening on").unwrap()["fields"]["node_id"], 1);
-    let warning = find("KAFKA_NUM_IO_THREADS has no effect").unwrap();
+    let warning = find("KAFKA_ZOOKEEPER_CONNECT has no effect").unwrap();
     assert_eq!([&warning["level"], &warning["code"]], ["WARN", "config-warning"]);
     assert_eq!(find("OTTLA_LOG_FORMAT"), None, "the variable is not a setting");
     assert!(find("shut down cleanly").is_some(), "{events:#?}");

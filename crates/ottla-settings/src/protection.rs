@@ -197,13 +197,13 @@ mod tests {
 
     #[test]
     fn a_demand_for_security_under_a_wrong_name_stops_the_start() {
-        let of_outside = "write listener.name.outside.ssl.client.auth";
+        let of_outside = "use listener.name.outside.ssl.client.auth";
         for (line, right) in [
             ("listener.name.outside.ssl.client.aut=required", of_outside),
             ("listener.name.outsde.ssl.client.auth=required", of_outside),
             ("listener.name.outside.plain.ssl.client.auth=required", of_outside),
-            ("ssl.client.authentication=REQUIRED", "write ssl.client.auth"),
-            ("listener.name.outside.authorizer.class.name=x", "write authorizer.class.name"),
+            ("ssl.client.authentication=REQUIRED", "use ssl.client.auth"),
+            ("listener.name.outside.authorizer.class.name=x", "use authorizer.class.name"),
             ("listener.name.sasl_ssl.oauthbearer.sasl.oauthbearer.expected.isuer=x", ".expected.issuer"),
         ] {
             let examination = examine_with(&format!("{LISTENERS}{line}"), &[], &[]);

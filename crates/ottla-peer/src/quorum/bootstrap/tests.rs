@@ -46,7 +46,7 @@ fn the_voter_with_the_lowest_id_founds_once_all_are_empty() {
 
 #[test]
 fn a_voter_says_for_whom_it_waits_and_where() {
-    let reason = "it waits for voter 2 at node-2:9093 (no address of node 2 is known)";
+    let reason = "cannot reach voter 2 at node-2:9093 (no address of node 2 is known)";
     waits(1, reason, |answers| answers[1] = Err(DialError::NoAddress { node_id: BrokerId(2) }));
 }
 

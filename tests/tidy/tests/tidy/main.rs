@@ -3,6 +3,7 @@
 mod conventions;
 mod dependencies;
 mod documents;
+mod glossary;
 mod layering;
 mod log_codes;
 mod seams;

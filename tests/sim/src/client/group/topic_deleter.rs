@@ -70,18 +70,23 @@ impl TopicDeleter {
     /// Waits until the offsets are deleted, and returns true if they are. Returns false if the coordinator's run is no longer `run`: if
     /// that ended before it had deleted the offsets, they stay until they expire, as in Kafka.
     async fn wait_until_gone(&mut self, topic_partition: &[TopicPartition], run: Option<u32>) -> bool {
-        let begin = timer::now();
-        while !matches!(self.coordinator.fetch(topic_partition, true).await.as_deref(), Ok([None])) {
+        let mut first_seen = None;
+        loop {
+            // Only a response shows that the offsets are still there: faults can keep the coordinator away for longer than the limit.
+            let seen_for = match self.coordinator.fetch(topic_partition, true).await.as_deref() {
+                Ok([None]) => return true,
+                Ok(_) => first_seen.get_or_insert_with(timer::now).elapsed(),
+                Err(_) => Duration::ZERO,
+            };
             if self.coordinator.run_number().await.is_some_and(|now| Some(now) != run) {
                 return false;
             }
-            if begin.elapsed() > GONE_WITHIN {
+            if seen_for > GONE_WITHIN {
                 let journal = &self.coordinator.context.journal;
                 journal.violation(format_args!("offsets of {} are still there after its deletion", self.topic));
                 return false;
             }
             self.coordinator.back_off().await;
         }
-        true
     }
 }

@@ -12,10 +12,10 @@ use ottla_protocol::{ApiKey, Request};
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{CallError, Client, ClientOptions, TaskScope};
 
-/// The version in which ApiVersions is sent. Every broker answers the oldest one, and later ones tell nothing that is needed here.
+/// The version in which ApiVersions is sent. Every broker supports the oldest one, and later ones add nothing that is needed here.
 const API_VERSIONS_VERSION: i16 = 0;
 
-/// The reason that a broker has not answered.
+/// The reason that a broker did not respond.
 #[derive(Debug, thiserror::Error)]
 pub enum BrokerError {
     /// No connection to the broker could be opened.
@@ -54,7 +54,7 @@ impl BrokerError {
     /// Returns true if the same request may succeed in a moment, at this broker or at the next leader.
     pub fn is_retriable(&self) -> bool {
         match self {
-            // A certificate or a password that was refused would be refused again.
+            // A certificate or a password that was rejected would be rejected again.
             BrokerError::Unreachable { source, .. } => source.kind() != io::ErrorKind::PermissionDenied,
             BrokerError::NotServed { .. } => false,
             BrokerError::Call { source, .. } => match source {

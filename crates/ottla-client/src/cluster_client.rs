@@ -8,16 +8,17 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_net::transport::{Endpoint, Transport};
+use ottla_net::{ClientOptions, TaskScope};
 use ottla_protocol::Request;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
-use ottla_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, StrBytes, TopicName};
+use ottla_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, TopicName};
 use parking_lot::Mutex;
 
 use crate::broker_client::{BrokerClient, BrokerError};
-use ottla_net::transport::{Endpoint, Transport};
-use ottla_net::{ClientOptions, TaskScope};
+use crate::topic_name;
 
-/// The versions of Metadata that are spoken: from the first that can decline auto-creation to the last without an error for the whole
+/// The versions of Metadata that are used: from the first that can decline auto-creation to the last without an error for the whole
 /// response.
 const METADATA_VERSIONS: RangeInclusive<i16> = 4..=12;
 
@@ -32,13 +33,13 @@ pub struct ClusterClientOptions {
     pub request_max: Duration,
 }
 
-/// The reason that a cluster has not answered.
+/// The reason that no broker of a cluster responded.
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
-    /// No known broker takes a connection. Holds the error of each, in the order in which they were tried; at least one.
+    /// No known broker accepts a connection. Holds the error of each, in the order in which they were tried; at least one.
     #[error("no broker can be reached")]
     NoBroker(Vec<BrokerError>),
-    /// The broker that was asked has failed.
+    /// The request failed at the chosen broker.
     #[error(transparent)]
     Broker(#[from] BrokerError),
 }
@@ -89,6 +90,16 @@ impl ClusterClient {
     pub fn new(transport: Arc<dyn Transport>, options: ClusterClientOptions, scope: TaskScope) -> ClusterClient {
         assert!(!options.bootstrap.is_empty(), "a client needs a bootstrap broker");
         ClusterClient { transport, scope, options, routes: Mutex::default() }
+    }
+
+    /// The timeout of a request. Producers and consumers retry for as long.
+    pub fn timeout(&self) -> Duration {
+        self.options.request_max
+    }
+
+    /// The timeout in milliseconds, as requests carry it.
+    pub fn timeout_ms(&self) -> i32 {
+        i32::try_from(self.timeout().as_millis()).unwrap_or(i32::MAX)
     }
 
     /// A connection to any broker. One that is open is preferred. Otherwise brokers are tried in the order of the bootstrap list, then
@@ -171,7 +182,7 @@ impl ClusterClient {
         Ok(client)
     }
 
-    /// Opens a connection to `endpoint` that the caller does not share. Brokers answer a connection's requests in order, so requests that
+    /// Opens a connection to `endpoint` that the caller does not share. Brokers respond to a connection's requests in order, so requests that
     /// may wait long, such as JoinGroup and Fetch, would hold up all others.
     pub async fn dedicated_connection(&self, endpoint: &Endpoint) -> Result<BrokerClient, BrokerError> {
         let options = &self.options;
@@ -213,8 +224,4 @@ impl Routes {
     fn controller(&self) -> Option<Endpoint> {
         self.brokers.get(&self.controller?).cloned()
     }
-}
-
-fn topic_name(name: &str) -> TopicName {
-    TopicName(StrBytes::from_string(name.to_owned()))
 }

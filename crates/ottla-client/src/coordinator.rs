@@ -20,10 +20,10 @@ const TRANSACTION: i8 = 1;
 /// The reason that a coordinator was not found.
 #[derive(Debug, thiserror::Error)]
 pub enum CoordinatorError {
-    /// No broker has answered.
+    /// No broker responded.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
-    /// A broker has answered with an error, which is either not retriable or has not passed in time.
+    /// A broker responded with an error that is not retriable, or that lasted until the deadline.
     #[error("find the coordinator: error {code}")]
     Refused {
         /// Kafka's error code.

@@ -1,18 +1,38 @@
 //! A Kafka client, for the command line and for the parts of a node that act as one.
 //!
 //! - `broker_client.rs`: [`BrokerClient`], a connection that negotiates API versions with its broker.
-//! - `cluster_client.rs`: [`ClusterClient`], which routes a request to the right broker. `coordinator.rs`: finds coordinators.
-//! - `retry.rs`: [`Retry`], backoff within a deadline.
+//! - `cluster_client.rs`: [`ClusterClient`], which routes a request to the right broker. `topics.rs` finds partitions and their leaders,
+//!   `coordinator.rs` finds coordinators.
+//! - `producer/`: [`Producer`], which batches, retries and deduplicates.
+//! - `consumer/`: [`Fetcher`], which reads chosen partitions, and [`GroupConsumer`], which reads as a member of a group.
+//! - [`offsets`] looks up offsets in partitions, [`group_offsets`] fetches and commits those of groups.
+//! - `error.rs` and `rejection.rs`: [`Error`], and [`Rejection`] for a broker's error code. `retry.rs`: [`Retry`], backoff with a deadline.
+//!
+//! Producers and consumers borrow a [`ClusterClient`] and spawn no task of their own. Their futures are `Send`.
 //!
 //! **Architecture invariant:** the client speaks only Kafka's public protocol, so it works with any Kafka cluster. It is handed a
-//! [`Transport`](ottla_net::transport::Transport), and knows nothing of TLS or SASL. It never prints.
+//! [`Transport`](ottla_net::transport::Transport), and knows nothing of TLS or SASL. It returns typed results and errors, and never prints.
 
 mod broker_client;
 mod cluster_client;
+mod consumer;
+pub mod consumer_protocol;
 mod coordinator;
+mod error;
+pub mod group_offsets;
+mod names;
+pub mod offsets;
+mod producer;
+mod rejection;
 mod retry;
+mod topics;
 
 pub use broker_client::{BrokerClient, BrokerError};
 pub use cluster_client::{ClusterClient, ClusterClientOptions, ClusterError, Topics};
+pub use consumer::{ConsumerEvent, ConsumerOptions, Fetcher, GroupConsumer, Isolation, StartOffset};
 pub use coordinator::CoordinatorError;
+pub use error::{Error, Result};
+pub use names::{group_id, topic_name};
+pub use producer::{Acks, DeliveryFailure, DeliveryReport, FailedBatch, Producer, ProducerOptions, ProducerRecord};
+pub use rejection::Rejection;
 pub use retry::Retry;

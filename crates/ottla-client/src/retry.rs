@@ -1,4 +1,4 @@
-//! [`Retry`]: the pauses between the attempts of something that is tried again.
+//! [`Retry`]: exponential backoff within a deadline.
 
 use std::time::Duration;
 
@@ -38,6 +38,22 @@ impl Retry {
     pub fn remaining(&self) -> Duration {
         let remaining = self.deadline.saturating_duration_since(timer::now());
         Duration::from_millis(u64::try_from(remaining.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX))
+    }
+}
+
+/// Repeats `attempt` until it succeeds, fails permanently, or `within` is over.
+///
+/// The bound is not `AsyncFnMut`, whose futures the compiler cannot prove to be `Send`.
+pub(crate) async fn retrying<T, F>(within: Duration, mut attempt: impl FnMut() -> F) -> crate::Result<T>
+where
+    F: Future<Output = crate::Result<T>>,
+{
+    let mut retry = Retry::within(within);
+    loop {
+        match attempt().await {
+            Err(error) if error.is_transient() && retry.pause().await => {}
+            outcome => return outcome,
+        }
     }
 }
 

@@ -7,10 +7,8 @@ use std::time::Duration;
 
 use ottla_base::SeededEntropy;
 use ottla_client::{BrokerError, ClusterClient, ClusterClientOptions, ClusterError, CoordinatorError, Topics};
-use ottla_net::transport::{Endpoint, SimNetwork, SimOptions, SimTransport, Transport};
-use ottla_net::{
-    Acceptor, ClientOptions, ConnectionInfo, Frame, Limits, RequestMemory, Service, ServiceOutcome, TaskScope,
-};
+use ottla_net::transport::{Endpoint, SimNetwork, SimTransport, Transport};
+use ottla_net::{Acceptor, ClientOptions, Frame, Limits, RequestMemory, ServiceOutcome, TaskScope};
 use ottla_protocol::messages::api_versions_response::ApiVersion;
 use ottla_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
@@ -22,21 +20,7 @@ use ottla_protocol::messages::{
 use ottla_protocol::{ApiKey, ErrorCode, Request, RequestHeader, Response};
 use tokio::runtime::Handle;
 
-const PORT: u16 = 9092;
-
-/// A broker that is one function.
-struct FnService<F>(F);
-
-impl<F: Fn(Frame) -> ServiceOutcome + Send + Sync> Service for FnService<F> {
-    fn call(&self, _: &ConnectionInfo, frame: Frame) -> ServiceOutcome {
-        (self.0)(frame)
-    }
-}
-
-/// A network with a constant latency.
-fn steady() -> SimOptions {
-    SimOptions { latency_ms_min: 1, latency_ms_max: 1, torn_one_in: 0, ..SimOptions::default() }
-}
+use crate::testing::{FnService, PORT, steady};
 
 const SOON: Duration = Duration::from_secs(5);
 

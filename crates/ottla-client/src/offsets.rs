@@ -1,0 +1,113 @@
+//! Looks up offsets with ListOffsets: the start and end of partitions, and the offset for a timestamp.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use futures_util::future::join_all;
+use ottla_base::Timestamp;
+use ottla_protocol::ApiKey;
+use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use ottla_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
+use ottla_protocol::messages::{BrokerId, ListOffsetsRequest};
+
+use crate::retry::retrying;
+use crate::{ClusterClient, Error, Rejection, Result, Topics, topic_name};
+
+/// Begins with the first version that has an isolation level.
+const VERSIONS: RangeInclusive<i16> = 2..=11;
+
+/// An offset for each of some partitions of one topic.
+pub type Offsets = BTreeMap<i32, i64>;
+
+/// A position in a partition whose offset the leader can look up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Position {
+    /// The log start offset.
+    Beginning,
+    /// The high watermark.
+    End,
+    /// The last stable offset: the first record of an open transaction, or else the high watermark.
+    StableEnd,
+    /// The first record with this timestamp or a later one; the high watermark if there is none.
+    Time(Timestamp),
+}
+
+impl Position {
+    /// The timestamp that stands for the position in a request. Source: Kafka `ListOffsetsRequest`.
+    fn timestamp(self) -> i64 {
+        match self {
+            Position::Beginning => -2,
+            Position::End | Position::StableEnd => -1,
+            Position::Time(timestamp) => timestamp.0,
+        }
+    }
+
+    /// Source: Kafka `IsolationLevel`.
+    fn isolation_level(self) -> i8 {
+        match self {
+            Position::StableEnd => 1,
+            Position::Beginning | Position::End | Position::Time(_) => 0,
+        }
+    }
+}
+
+/// The offset of `position` in each of `partitions`. Errors: a leader rejects the request, or a partition has no reachable leader until the
+/// client's timeout.
+pub async fn find(cluster: &ClusterClient, topic: &str, partitions: &[i32], position: Position) -> Result<Offsets> {
+    let mut offsets = list_all(cluster, topic, partitions, position).await?;
+    // A negative offset means that no record has such a timestamp.
+    let missing: Vec<i32> = offsets.iter().filter(|(_, offset)| **offset < 0).map(|(index, _)| *index).collect();
+    if !missing.is_empty() && position != Position::End {
+        offsets.extend(list_all(cluster, topic, &missing, Position::End).await?);
+    }
+    Ok(offsets)
+}
+
+/// Like [`find`], in a single attempt with the last metadata. Partitions whose leader returns no offset are left out.
+pub async fn known(cluster: &ClusterClient, topic: &str, partitions: &[i32], position: Position) -> Offsets {
+    list(cluster, topic, partitions, position).await.into_iter().flatten().collect()
+}
+
+async fn list_all(cluster: &ClusterClient, topic: &str, partitions: &[i32], position: Position) -> Result<Offsets> {
+    let attempt = || async move {
+        cluster.metadata(Topics::Named(&[topic])).await?;
+        list(cluster, topic, partitions, position).await.into_iter().collect()
+    };
+    retrying(cluster.timeout(), attempt).await
+}
+
+async fn list(cluster: &ClusterClient, topic: &str, partitions: &[i32], position: Position) -> Vec<Result<(i32, i64)>> {
+    let by_leader = cluster.by_leader(topic, partitions.iter().copied());
+    let requests = by_leader.into_iter().map(|(leader, led)| list_at_leader(cluster, topic, leader, led, position));
+    join_all(requests).await.into_iter().flat_map(|listed| listed.unwrap_or_else(|error| vec![Err(error)])).collect()
+}
+
+async fn list_at_leader(
+    cluster: &ClusterClient,
+    topic: &str,
+    leader: Option<BrokerId>,
+    partitions: Vec<i32>,
+    position: Position,
+) -> Result<Vec<Result<(i32, i64)>>> {
+    let broker = cluster.leader_connection(leader).await?;
+    let partition = |index| {
+        ListOffsetsPartition::default()
+            .with_partition_index(index)
+            .with_current_leader_epoch(-1)
+            .with_timestamp(position.timestamp())
+    };
+    let requested = ListOffsetsTopic::default()
+        .with_name(topic_name(topic))
+        .with_partitions(partitions.into_iter().map(partition).collect());
+    let request = ListOffsetsRequest::default()
+        .with_replica_id(BrokerId(-1))
+        .with_isolation_level(position.isolation_level())
+        .with_topics(vec![requested]);
+    let response = broker.call(VERSIONS, &request).await?;
+    let listed = response.topics.first().ok_or(Error::IncompleteResponse { api: ApiKey::ListOffsets })?;
+    let offset = |found: &ListOffsetsPartitionResponse| match Rejection::of(found.error_code, None) {
+        None => Ok((found.partition_index, found.offset)),
+        Some(source) => Err(Error::Partition { topic: topic.to_owned(), partition: found.partition_index, source }),
+    };
+    Ok(listed.partitions.iter().map(offset).collect())
+}

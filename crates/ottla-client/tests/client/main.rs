@@ -1,0 +1,5 @@
+//! The client against scripted brokers on a simulated network.
+
+mod cluster;
+mod records;
+mod testing;

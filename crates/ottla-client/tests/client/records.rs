@@ -1,0 +1,295 @@
+//! The producer and the consumers, against one broker with one partition.
+
+use std::collections::VecDeque;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_base::{LeaderEpoch, Offset, SeededEntropy, Timestamp};
+use ottla_client::consumer_protocol::Assignment;
+use ottla_client::offsets::Offsets;
+use ottla_client::{
+    ClusterClient, ClusterClientOptions, ConsumerOptions, Error, FailedBatch, Fetcher, GroupConsumer, Producer,
+    ProducerOptions, ProducerRecord, StartOffset, topic_name,
+};
+use ottla_net::transport::{Endpoint, SimNetwork, Transport};
+use ottla_net::{Acceptor, ClientOptions, Frame, Limits, RequestMemory, ServiceOutcome, TaskScope};
+use ottla_protocol::messages::*;
+use ottla_protocol::{ApiKey, ErrorCode, Request, RequestHeader, Response};
+use ottla_records::{Batch, Record};
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+
+use crate::testing::{FnService, PORT, steady};
+
+const TOPIC: &str = "orders";
+
+/// The APIs that the broker serves, each in one version.
+const APIS: &[(ApiKey, i16)] = &[
+    (ApiKey::Metadata, 9),
+    (ApiKey::InitProducerId, 4),
+    (ApiKey::Produce, 9),
+    (ApiKey::Fetch, 12),
+    (ApiKey::ListOffsets, 6),
+    (ApiKey::FindCoordinator, 3),
+    (ApiKey::JoinGroup, 5),
+    (ApiKey::SyncGroup, 3),
+    (ApiKey::Heartbeat, 3),
+    (ApiKey::LeaveGroup, 3),
+    (ApiKey::OffsetFetch, 7),
+    (ApiKey::OffsetCommit, 8),
+];
+
+#[derive(Default)]
+struct Broker {
+    log: Vec<Batch>,
+    /// The errors for the next Produce requests.
+    produce_errors: VecDeque<ErrorCode>,
+    /// The producer id, base sequence and record count of each batch that was received.
+    received: Vec<(i64, i32, i32)>,
+    producer_ids: i64,
+    committed: Option<i64>,
+    /// True if the next heartbeat announces a rebalance.
+    is_rebalancing: bool,
+}
+
+impl Broker {
+    fn respond(&mut self, frame: Frame) -> ServiceOutcome {
+        let mut body = frame.bytes.clone();
+        let header = RequestHeader::decode(&mut body).expect("a request");
+        let (version, id) = (header.api_version, header.correlation_id);
+        let encoded = match header.api_key {
+            ApiKey::ApiVersions => api_versions().encode(version, id),
+            ApiKey::Metadata => metadata().encode(version, id),
+            ApiKey::InitProducerId => {
+                self.producer_ids += 1;
+                InitProducerIdResponse::default().with_producer_id(self.producer_ids.into()).encode(version, id)
+            }
+            ApiKey::Produce => self.produce(&decode(version, body)).encode(version, id),
+            ApiKey::Fetch => self.fetch(&decode(version, body)).encode(version, id),
+            ApiKey::ListOffsets => self.list_offsets(&decode(version, body)).encode(version, id),
+            ApiKey::FindCoordinator => {
+                FindCoordinatorResponse::default().with_host("broker".into()).with_port(PORT.into()).encode(version, id)
+            }
+            ApiKey::JoinGroup => {
+                let joined = JoinGroupResponse::default().with_protocol_name(Some("range".into()));
+                joined.with_leader("other".into()).with_member_id("me".into()).encode(version, id)
+            }
+            ApiKey::SyncGroup => {
+                let assignment = Assignment::encode(0, &[(TOPIC.into(), vec![0])]);
+                SyncGroupResponse::default().with_assignment(assignment).encode(version, id)
+            }
+            ApiKey::Heartbeat => {
+                let is_rebalancing = std::mem::take(&mut self.is_rebalancing);
+                let code = if is_rebalancing { ErrorCode::RebalanceInProgress } else { ErrorCode::None };
+                HeartbeatResponse::default().with_error_code(code.code()).encode(version, id)
+            }
+            ApiKey::LeaveGroup => LeaveGroupResponse::default().encode(version, id),
+            ApiKey::OffsetFetch => self.offset_fetch().encode(version, id),
+            ApiKey::OffsetCommit => {
+                self.committed =
+                    Some(decode::<OffsetCommitRequest>(version, body).topics[0].partitions[0].committed_offset);
+                OffsetCommitResponse::default().encode(version, id)
+            }
+            other => panic!("{other} was not offered"),
+        };
+        ServiceOutcome::Done(encoded.expect("the version exists"))
+    }
+
+    fn end(&self) -> i64 {
+        self.log.last().map_or(0, |batch| batch.header().next_offset().0)
+    }
+
+    fn produce(&mut self, request: &ProduceRequest) -> ProduceResponse {
+        let records = request.topic_data[0].partition_data[0].records.clone().expect("records");
+        let batch = Batch::parse(records).expect("a batch");
+        let header = batch.header();
+        self.received.push((header.producer_id.0, header.base_sequence, header.record_count));
+        let code = self.produce_errors.pop_front().unwrap_or(ErrorCode::None);
+        if code == ErrorCode::None {
+            self.log.push(batch.with_position(Offset(self.end()), LeaderEpoch(0)));
+        }
+        let partition =
+            produce_response::PartitionProduceResponse::default().with_error_code(code.code()).with_base_offset(-1);
+        let topic = produce_response::TopicProduceResponse::default().with_partition_responses(vec![partition]);
+        ProduceResponse::default().with_responses(vec![topic])
+    }
+
+    /// Returns the whole log for any offset in it, as if it were one batch.
+    fn fetch(&self, request: &FetchRequest) -> FetchResponse {
+        let is_in_range = request.topics[0].partitions[0].fetch_offset <= self.end();
+        let records: Vec<Bytes> = self.log.iter().map(|batch| batch.clone().bytes()).collect();
+        let partition = match is_in_range {
+            true => fetch_response::PartitionData::default().with_records(Some(records.concat().into())),
+            false => fetch_response::PartitionData::default().with_error_code(ErrorCode::OffsetOutOfRange.code()),
+        };
+        let topic = fetch_response::FetchableTopicResponse::default().with_partitions(vec![partition]);
+        FetchResponse::default().with_responses(vec![topic])
+    }
+
+    fn list_offsets(&self, request: &ListOffsetsRequest) -> ListOffsetsResponse {
+        let offset = if request.topics[0].partitions[0].timestamp == -2 { 0 } else { self.end() };
+        let partition = list_offsets_response::ListOffsetsPartitionResponse::default().with_offset(offset);
+        let topic = list_offsets_response::ListOffsetsTopicResponse::default().with_partitions(vec![partition]);
+        ListOffsetsResponse::default().with_topics(vec![topic])
+    }
+
+    fn offset_fetch(&self) -> OffsetFetchResponse {
+        let offset = self.committed.unwrap_or(-1);
+        let partition = offset_fetch_response::OffsetFetchResponsePartition::default().with_committed_offset(offset);
+        let topic = offset_fetch_response::OffsetFetchResponseTopic::default().with_partitions(vec![partition]);
+        OffsetFetchResponse::default().with_topics(vec![topic])
+    }
+}
+
+fn decode<R: Request>(version: i16, body: Bytes) -> R {
+    R::decode(version, body).expect("a request")
+}
+
+fn api_versions() -> ApiVersionsResponse {
+    let api = |(api, version): &(ApiKey, i16)| {
+        api_versions_response::ApiVersion::default()
+            .with_api_key(api.code())
+            .with_min_version(*version)
+            .with_max_version(*version)
+    };
+    ApiVersionsResponse::default().with_api_keys(APIS.iter().map(api).collect())
+}
+
+fn metadata() -> MetadataResponse {
+    let broker = metadata_response::MetadataResponseBroker::default().with_host("broker".into()).with_port(PORT.into());
+    let topic = metadata_response::MetadataResponseTopic::default()
+        .with_name(Some(topic_name(TOPIC)))
+        .with_partitions(vec![metadata_response::MetadataResponsePartition::default()]);
+    MetadataResponse::default().with_brokers(vec![broker]).with_topics(vec![topic])
+}
+
+/// Starts a broker that responds to its first Produce requests with `produce_errors`, and returns it with a client.
+fn start(produce_errors: &[ErrorCode]) -> (Arc<Mutex<Broker>>, ClusterClient) {
+    let entropy = Arc::new(SeededEntropy::new(1));
+    let network = SimNetwork::new(steady(), entropy.clone());
+    let scope = TaskScope::new("records", Handle::current(), entropy);
+    let broker = Arc::new(Mutex::new(Broker { produce_errors: produce_errors.to_vec().into(), ..Broker::default() }));
+    let (serving, address) = (broker.clone(), IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1)));
+    let service = Arc::new(FnService(move |frame| serving.lock().respond(frame)));
+    let acceptor =
+        Acceptor::new(service, Limits::default(), RequestMemory::new(1 << 20), Arc::new([Handle::current()]));
+    acceptor.serve(
+        "PLAINTEXT",
+        network.host("broker", address).bind(SocketAddr::new(address, PORT)).expect("free"),
+        &scope,
+    );
+    let options = ClusterClientOptions {
+        bootstrap: vec![Endpoint::new("broker", PORT)],
+        client: ClientOptions::default(),
+        request_max: Duration::from_secs(5),
+    };
+    (broker, ClusterClient::new(Arc::new(network.host("client", Ipv4Addr::new(10, 0, 0, 2).into())), options, scope))
+}
+
+/// Compiles only for a future that can be spawned.
+fn spawnable<F: Future + Send>(future: F) -> F {
+    future
+}
+
+async fn producer(cluster: &ClusterClient) -> Producer<'_> {
+    spawnable(Producer::new(cluster, TOPIC, ProducerOptions::default())).await.expect("the topic exists")
+}
+
+fn records(ids: std::ops::Range<u64>) -> Vec<ProducerRecord> {
+    let value = Some(Bytes::from_static(b"x"));
+    let record =
+        ProducerRecord { id: 0, partition: None, timestamp: Timestamp(1), key: None, value, headers: [].into() };
+    ids.map(|id| ProducerRecord { id, ..record.clone() }).collect()
+}
+
+/// A callback that collects the offsets of records, and breaks after `last`.
+fn collect(offsets: &mut Vec<i64>, last: i64) -> impl FnMut(i32, &Record) -> Result<ControlFlow<()>, Error> {
+    move |_, record| {
+        offsets.push(record.offset.0);
+        Ok(if record.offset.0 == last { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_is_retried_with_the_same_sequence() {
+    let (broker, cluster) = start(&[ErrorCode::RequestTimedOut, ErrorCode::NotLeaderOrFollower]);
+    let mut producer = producer(&cluster).await;
+    let report = spawnable(producer.send(records(0..3))).await;
+    assert_eq!((report.written, report.failures.len()), (3, 0));
+    assert_eq!(producer.send(records(3..4)).await.written, 1);
+    spawnable(producer.flush()).await.unwrap();
+    assert_eq!(broker.lock().received, [(1, 0, 3), (1, 0, 3), (1, 0, 3), (1, 3, 1)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_is_too_large_is_split_until_one_record_fails() {
+    let (broker, cluster) = start(&[ErrorCode::MessageTooLarge, ErrorCode::MessageTooLarge]);
+    let report = producer(&cluster).await.send(records(7..10)).await;
+    let [failure] = &report.failures[..] else { panic!("{report:?}") };
+    assert_eq!((report.written, failure.error.code(), failure.timed_out), (2, Some(ErrorCode::MessageTooLarge), false));
+    assert_eq!(
+        failure.batches,
+        [FailedBatch { partition: 0, record_ids: vec![7], invalid_record_id: None, in_doubt: false }]
+    );
+    assert_eq!(broker.lock().received, [(1, 0, 3), (1, 0, 1), (1, 0, 2)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_expires_in_doubt_is_followed_by_a_new_producer_id() {
+    let (broker, cluster) = start(&[ErrorCode::RequestTimedOut; 100]);
+    let mut producer = producer(&cluster).await;
+    let report = producer.send(records(0..2)).await;
+    let [failure] = &report.failures[..] else { panic!("{report:?}") };
+    assert!(failure.timed_out && failure.batches[0].in_doubt, "{failure:?}");
+    broker.lock().produce_errors.clear();
+    assert_eq!(producer.send(records(2..3)).await.written, 1);
+    assert_eq!(broker.lock().received.last(), Some(&(2, 0, 1)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fetcher_reads_from_its_start_offset_to_the_end_that_it_found() {
+    let (_, cluster) = start(&[]);
+    let mut producer = producer(&cluster).await;
+    assert_eq!(producer.send(records(0..4)).await.written, 4);
+    let options = ConsumerOptions { start: StartOffset::Offset(1), stop_at_end: true, ..ConsumerOptions::default() };
+    let mut fetcher = spawnable(Fetcher::new(&cluster, TOPIC, &[0], options)).await.unwrap();
+    assert_eq!(producer.send(records(4..6)).await.written, 2);
+    let mut offsets = Vec::new();
+    spawnable(fetcher.fetch(collect(&mut offsets, -1))).await.unwrap();
+    assert_eq!((offsets, fetcher.is_finished()), (vec![1, 2, 3], true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_position_beyond_the_log_is_reset_to_its_end() {
+    let (_, cluster) = start(&[]);
+    assert_eq!(producer(&cluster).await.send(records(0..4)).await.written, 4);
+    let options = ConsumerOptions { start: StartOffset::Offset(99), ..ConsumerOptions::default() };
+    let mut fetcher = Fetcher::new(&cluster, TOPIC, &[0], options).await.unwrap();
+    fetcher.fetch(collect(&mut Vec::new(), -1)).await.unwrap();
+    assert_eq!(fetcher.positions(), Offsets::from([(0, 4)]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_consumer_resumes_at_its_stored_offsets_after_a_rebalance() {
+    let (broker, cluster) = start(&[]);
+    assert_eq!(producer(&cluster).await.send(records(0..4)).await.written, 4);
+    let (mut consumer, mut offsets) =
+        (GroupConsumer::new(&cluster, "g", TOPIC, ConsumerOptions::default()), Vec::new());
+    spawnable(consumer.join()).await.unwrap();
+    let positions = spawnable(consumer.fetch(collect(&mut offsets, 1))).await.unwrap().unwrap();
+    consumer.store_offsets(positions);
+    // This record is delivered, but its offset is not stored.
+    consumer.fetch(collect(&mut offsets, 2)).await.unwrap();
+
+    broker.lock().is_rebalancing = true;
+    assert_eq!(spawnable(consumer.keep_alive(std::future::pending::<()>())).await.unwrap(), None);
+    assert!(!consumer.is_assigned() && !spawnable(consumer.is_finished()).await.unwrap());
+    consumer.join().await.unwrap();
+    let positions = consumer.fetch(collect(&mut offsets, 3)).await.unwrap().unwrap();
+    consumer.store_offsets(positions);
+    spawnable(consumer.close()).await.unwrap();
+    assert_eq!((offsets, broker.lock().committed), (vec![0, 1, 2, 2, 3], Some(4)));
+}

@@ -1,28 +1,73 @@
-//! Turns errors of the network into advice for the user.
+//! Adds advice to the errors of a cluster: the flag, setting or command that helps.
 
 use std::io;
 
 use anyhow::{Error, anyhow};
+use ottla_admin::Error as AdminError;
+use ottla_admin::reassignments::Error as ReassignmentError;
 use ottla_client::{BrokerError, ClusterError};
 use ottla_net::CallError;
 use ottla_net::transport::Endpoint;
 use ottla_protocol::ApiKey;
 
-/// Turns an error of the client into one line that says what to do. Others stay as they are. `bootstrap` are the addresses that the user
-/// gave; all others came from a broker.
-pub(super) fn advise(error: Error, bootstrap: &[Endpoint]) -> Error {
-    let error = match error.downcast::<ClusterError>() {
-        Ok(ClusterError::Broker(failure)) => return broker_advice(failure, bootstrap),
-        Ok(ClusterError::NoBroker(failures)) => return advice_for_all(failures, bootstrap),
+/// Turns an error of the cluster into one line that says what to do. Other errors stay as they are. `bootstrap` holds the addresses that the
+/// user gave; all others were advertised by a broker. `protocol` is the client's `security.protocol`.
+pub(super) fn advise(error: Error, bootstrap: &[Endpoint], protocol: &str) -> Error {
+    let error = normalize(error);
+    if let Some(remedy) = error.downcast_ref().and_then(|cause| remedy(cause, protocol)) {
+        return anyhow!("{error:#}: {remedy}");
+    }
+    if !matches!(error.downcast_ref(), Some(AdminError::Network(_))) {
+        return error;
+    }
+    match error.downcast() {
+        Ok(AdminError::Network(ClusterError::Broker(failure))) => broker_advice(failure, bootstrap),
+        Ok(AdminError::Network(ClusterError::NoBroker(failures))) => advice_for_all(failures, bootstrap),
+        Ok(other) => other.into(),
         Err(other) => other,
-    };
-    error.downcast::<BrokerError>().map_or_else(|other| other, |failure| broker_advice(failure, bootstrap))
+    }
+}
+
+/// Converts the network failure of a producer or consumer to that of an admin operation, so that one type carries them all.
+pub(super) fn normalize(error: Error) -> Error {
+    if !matches!(error.downcast_ref(), Some(ottla_client::Error::Cluster(_))) {
+        return error;
+    }
+    error.downcast::<ottla_client::Error>().map_or_else(|other| other, |failure| AdminError::from(failure).into())
+}
+
+/// The remedy for an error whose message already states the cause.
+fn remedy(error: &AdminError, protocol: &str) -> Option<String> {
+    Some(match error {
+        AdminError::AuthenticationRequired { mechanisms, .. } => format!(
+            "pass a --command-config with security.protocol=SASL_{protocol}, sasl.mechanism ({}) and sasl.jaas.config",
+            mechanisms.join(" or ")
+        ),
+        AdminError::UnknownTopic(topic) => format!("create it with `ottla topic create {topic}`"),
+        AdminError::OnlyVoter(_) => "first add another with `ottla quorum add`".to_owned(),
+        AdminError::NotAdvertised(entries) => {
+            format!(
+                "add {} to its advertised.listeners, with a HOST that they can reach, and restart it",
+                entries.join(",")
+            )
+        }
+        AdminError::Reassignment(ReassignmentError::BrokerDown(id)) => {
+            format!("start it, or move its replicas with `ottla broker drain {id}`")
+        }
+        AdminError::Reassignment(ReassignmentError::NotEnoughBrokers { .. }) => "start another broker".to_owned(),
+        AdminError::Reassignment(ReassignmentError::NotDrained(_)) => "run the command again".to_owned(),
+        AdminError::UnknownGroup(_) => "see `ottla group list`".to_owned(),
+        AdminError::ActiveGroup(_) => "stop them first".to_owned(),
+        AdminError::UnknownTransactionalId(_) => "see `ottla transaction list`".to_owned(),
+        AdminError::NotHanging { transactional_id: id } => format!("`ottla transaction abort {id}` aborts all of it"),
+        _ => return None,
+    })
 }
 
 fn advice_for_all(mut failures: Vec<BrokerError>, bootstrap: &[Endpoint]) -> Error {
-    // The other brokers would refuse the same certificate or password.
-    if let Some(refused) = failures.iter().position(is_denied) {
-        return broker_advice(failures.remove(refused), bootstrap);
+    // The other brokers would reject the same certificate or password.
+    if let Some(denied) = failures.iter().position(is_denied) {
+        return broker_advice(failures.remove(denied), bootstrap);
     }
     let is_closed = |failure: &BrokerError| matches!(failure, BrokerError::Call { source: CallError::Closed, .. });
     if failures.len() == 1 || (!failures.is_empty() && failures.iter().all(is_closed)) {
@@ -48,7 +93,7 @@ fn broker_advice(failure: BrokerError, bootstrap: &[Endpoint]) -> Error {
         BrokerError::Unreachable { endpoint, source } => unreachable(&endpoint, &source),
         BrokerError::Call { endpoint, api: ApiKey::ApiVersions, source } => no_broker_there(&endpoint, &source),
         BrokerError::Call { endpoint, api, source: CallError::Closed } => {
-            anyhow!("{endpoint} closed the connection while {api} waited for its answer: its log may say why")
+            anyhow!("{endpoint} closed the connection before it responded to {api}: see the broker's log")
         }
         other @ (BrokerError::Call { .. } | BrokerError::NotServed { .. }) => other.into(),
     }
@@ -62,7 +107,7 @@ fn is_denied(failure: &BrokerError) -> bool {
 fn unreachable(endpoint: &Endpoint, source: &io::Error) -> Error {
     match source.kind() {
         io::ErrorKind::ConnectionRefused => nothing_listens(&endpoint.to_string()),
-        io::ErrorKind::TimedOut => anyhow!("{endpoint} takes no connection in time: check --bootstrap-server"),
+        io::ErrorKind::TimedOut => anyhow!("{endpoint}: the connection attempt timed out: check --bootstrap-server"),
         _ => anyhow!("{endpoint} cannot be reached ({source}): check --bootstrap-server"),
     }
 }
@@ -83,18 +128,18 @@ fn refusing_address(failure: &BrokerError) -> Option<String> {
 /// The advice for a first request that failed: there may be no broker at this address.
 fn no_broker_there(endpoint: &Endpoint, source: &CallError) -> Error {
     match source {
-        // A node binds its ports before it joins its cluster, and answers afterwards.
+        // A node binds its ports before it joins its cluster, and responds only afterwards.
         CallError::TimedOut { .. } => anyhow!(
-            "{endpoint} takes connections but does not answer: the node may be starting or waiting for its controllers, and its log \
-             names what it waits for"
+            "{endpoint} accepts connections but does not respond: the node may be starting or waiting for the controller quorum; \
+             see its log"
         ),
         CallError::Closed => anyhow!(
-            "{endpoint} closes the connection at the first request: it is no broker, it has reached max.connections, or its \
-             listener wants TLS or a certificate, which are set in the file of --command-config"
+            "{endpoint} closed the connection at the first request: it is not a broker, it has reached max.connections, or its \
+             listener requires TLS or a client certificate (see --command-config)"
         ),
         CallError::Malformed(_) | CallError::Unencodable(_) => {
             anyhow!(
-                "{endpoint} does not speak Kafka's protocol ({source}): check --bootstrap-server, or --command-config if it wants TLS"
+                "{endpoint} does not speak Kafka's protocol ({source}): check --bootstrap-server, or --command-config if it requires TLS"
             )
         }
     }
@@ -109,7 +154,7 @@ mod tests {
     }
 
     fn advice(error: ClusterError) -> String {
-        format!("{:#}", advise(error.into(), &[Endpoint::new("localhost", 9092)]))
+        format!("{:#}", advise(AdminError::from(error).into(), &[Endpoint::new("localhost", 9092)], "PLAINTEXT"))
     }
 
     #[test]
@@ -133,7 +178,7 @@ mod tests {
         let all = vec![unreachable(io::ErrorKind::ConnectionRefused), unreachable(io::ErrorKind::TimedOut)];
         let text = advice(ClusterError::NoBroker(all));
         assert!(text.contains("nothing listens on localhost:9092"), "{text}");
-        assert!(text.contains("localhost:9092 takes no connection in time"), "{text}");
+        assert!(text.contains("localhost:9092: the connection attempt timed out"), "{text}");
     }
 
     #[test]
@@ -147,14 +192,14 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_is_no_broker_is_recognised() {
+    fn a_server_that_is_not_a_broker_is_recognised() {
         let endpoint = Endpoint::new("localhost", 22);
         let closed = BrokerError::Call { endpoint, api: ApiKey::ApiVersions, source: CallError::Closed };
-        assert!(advice(closed.into()).contains("it is no broker"));
+        assert!(advice(closed.into()).contains("it is not a broker"));
     }
 
     #[test]
-    fn a_node_that_does_not_answer_may_be_waiting_for_its_controllers() {
+    fn a_node_that_does_not_respond_may_be_waiting_for_its_controllers() {
         let silent = || BrokerError::Call {
             endpoint: Endpoint::new("localhost", 9092),
             api: ApiKey::ApiVersions,
@@ -162,12 +207,12 @@ mod tests {
         };
         for failures in [vec![silent()], vec![silent(), silent()]] {
             let text = advice(ClusterError::NoBroker(failures));
-            assert!(text.contains("starting or waiting for its controllers, and its log names"), "{text}");
+            assert!(text.contains("starting or waiting for the controller quorum; see its log"), "{text}");
         }
     }
 
     #[test]
     fn other_errors_stay_as_they_are() {
-        assert_eq!(advise(anyhow!("other"), &[]).to_string(), "other");
+        assert_eq!(advise(anyhow!("other"), &[], "PLAINTEXT").to_string(), "other");
     }
 }

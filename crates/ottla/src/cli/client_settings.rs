@@ -25,7 +25,7 @@ pub(super) struct ClientSettings(Properties);
 pub(super) fn read_text(path: &Path) -> anyhow::Result<String> {
     let name = path.display();
     let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
-    decode_text(&content).with_context(|| format!("{name} is no text"))
+    decode_text(&content).with_context(|| format!("{name} is not a text file"))
 }
 
 /// The names and values in a properties file, for a request. Errors: it has lines of PEM, which would be logged and stored as names.
@@ -33,7 +33,7 @@ pub(super) fn read_properties(path: &Path) -> anyhow::Result<BTreeMap<String, St
     let properties = read_all_properties(path)?;
     anyhow::ensure!(
         !properties.keys().any(|name| name.contains("-----")),
-        "{}: a value in PEM needs \\n\\ at the end of each line but its last",
+        "{}: a PEM value needs \\n\\ at the end of each line except the last",
         path.display()
     );
     Ok(properties)
@@ -54,7 +54,7 @@ fn read_all_properties(path: &Path) -> anyhow::Result<BTreeMap<String, String>> 
 }
 
 impl ClientSettings {
-    /// Reads `file`, and then `options`, which win. Values stay as they are: a separator may be a quote. Errors: the file cannot be read.
+    /// Reads `file`, and then `options`, which take precedence. Values stay as they are: a separator may be a quote. Errors: the file cannot be read.
     pub(super) fn read(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<ClientSettings> {
         Ok(ClientSettings(read_sources(file, options)?.into_iter().collect()))
     }
@@ -74,6 +74,11 @@ impl ClientSettings {
         Ok(ClientSecurity::of_client(&self.0)?)
     }
 
+    /// The value of `security.protocol`, in upper case.
+    pub(super) fn security_protocol(&self) -> String {
+        self.get("security.protocol").unwrap_or("PLAINTEXT").to_uppercase()
+    }
+
     /// The value of a setting, if it has one.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name)
@@ -82,13 +87,16 @@ impl ClientSettings {
     /// The value of a switch. Errors: it is neither `true` nor `false`.
     pub(super) fn is_on(&self, name: &str) -> anyhow::Result<bool> {
         let value = self.get(name).unwrap_or("false").to_lowercase();
-        value.parse().with_context(|| format!("{name}={value} is neither true nor false"))
+        value.parse().with_context(|| format!("invalid {name}={value}: expected true or false"))
     }
 
-    /// The value of a setting that is a time in milliseconds. Errors: it is no such time.
+    /// The value of a setting that is a time in milliseconds. Errors: it is not a number.
     pub(super) fn milliseconds(&self, name: &str) -> anyhow::Result<Option<Duration>> {
-        let milliseconds =
-            |text: &str| text.parse().map(Duration::from_millis).with_context(|| format!("{name}={text}"));
+        let milliseconds = |text: &str| {
+            text.parse()
+                .map(Duration::from_millis)
+                .with_context(|| format!("invalid {name}={text}: expected milliseconds"))
+        };
         self.get(name).map(milliseconds).transpose()
     }
 }

@@ -1,13 +1,13 @@
 //! [`Deletion`]: the outcome of deleting a topic, a group or a user, and its output.
 
 use anyhow::bail;
+use ottla_admin::Rejection;
 use ottla_protocol::ErrorCode;
 use serde::{Serialize, Serializer};
 
 use super::output::Output;
-use super::refusal::Refusal;
 
-/// The kind of a deleted thing.
+/// The kind of a deleted resource.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Kind {
     Topic,
@@ -44,21 +44,21 @@ pub(super) struct Deletion {
 }
 
 impl Deletion {
-    /// The outcome for `name`, where `refusal` is the broker's error if there was one. With `if_exists` it is no error that the name does
+    /// The outcome for `name`, where `rejection` is the broker's error if there was one. With `if_exists` it is no error that the name does
     /// not exist.
-    pub(super) fn new(kind: Kind, name: String, refusal: Option<Refusal>, if_exists: bool) -> Deletion {
-        let deleted = refusal.is_none();
-        let is_fine = |refusal: &Refusal| if_exists && refusal.code() == Some(kind.missing());
-        let error = refusal.filter(|refusal| !is_fine(refusal)).map(|refusal| refusal.to_string());
+    pub(super) fn new(kind: Kind, name: String, rejection: Option<Rejection>, if_exists: bool) -> Deletion {
+        let deleted = rejection.is_none();
+        let is_tolerated = |rejection: &Rejection| if_exists && rejection.code() == Some(kind.missing());
+        let error = rejection.filter(|rejection| !is_tolerated(rejection)).map(|rejection| rejection.to_string());
         Deletion { kind, name, deleted, error }
     }
 
-    fn in_words(&self) -> Option<String> {
+    fn text(&self) -> Option<String> {
         let (kind, name) = (self.kind.word(), &self.name);
         match (&self.error, self.deleted) {
             (Some(_), _) => None,
             (None, true) => Some(format!("deleted {kind} {name}\n")),
-            (None, false) => Some(format!("there is no {kind} {name}\n")),
+            (None, false) => Some(format!("{kind} {name} does not exist\n")),
         }
     }
 
@@ -83,7 +83,7 @@ impl Serialize for Deletion {
 
 /// Shows the names that were deleted or did not have to be. Errors: the failures, in one message.
 pub(super) fn show(deletions: &[Deletion], output: Output) -> anyhow::Result<()> {
-    let human: String = deletions.iter().filter_map(Deletion::in_words).collect();
+    let human: String = deletions.iter().filter_map(Deletion::text).collect();
     output.show(&deletions, &human)?;
     let failures: Vec<String> = deletions.iter().filter_map(Deletion::failure).collect();
     match failures.is_empty() {
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     fn deletion(code: i16, if_exists: bool) -> Deletion {
-        Deletion::new(Kind::Group, "g".to_owned(), Refusal::of(code, None), if_exists)
+        Deletion::new(Kind::Group, "g".to_owned(), Rejection::of(code, None), if_exists)
     }
 
     #[test]
@@ -105,7 +105,7 @@ mod tests {
         let missing = ErrorCode::GroupIdNotFound.code();
         assert!(deletion(missing, false).failure().unwrap().starts_with("group g: "));
         let fine = deletion(missing, true);
-        assert_eq!((fine.failure(), fine.in_words().as_deref()), (None, Some("there is no group g\n")));
+        assert_eq!((fine.failure(), fine.text().as_deref()), (None, Some("group g does not exist\n")));
         assert!(deletion(ErrorCode::NonEmptyGroup.code(), true).failure().is_some());
     }
 

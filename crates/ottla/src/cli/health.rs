@@ -2,21 +2,20 @@
 
 use std::time::Duration;
 
-use ottla_client::Topics;
+use ottla_admin::cluster::Ping;
 use serde::Serialize;
 
-use super::connect::{Connect, Session};
+use super::connect::Connect;
 use super::output::Output;
-use super::refusal::Refusal;
 
-/// Default timeout: a health check should end soon.
+/// The default timeout, which is short because health checks run often.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The arguments of `ottla health`.
 #[derive(Debug, clap::Args)]
 #[command(
-    mut_arg("timeout", |timeout| timeout.help("How long to try before giving up [default: 3]")),
-    after_help = "A node is healthy if it takes a connection and answers ApiVersions and Metadata, each within the timeout.
+    mut_arg("timeout", |timeout| timeout.help("Timeout of the connection and of each request [default: 3]")),
+    after_help = "A node is healthy if it accepts a connection and responds to ApiVersions and Metadata, each within the timeout.
 
 Example:
     ottla health --timeout 1 && echo up"
@@ -40,28 +39,19 @@ struct Unhealthy {
 #[derive(Debug, Serialize)]
 struct Healthy {
     healthy: bool,
-    broker: String,
-    cluster_id: Option<String>,
-    brokers: usize,
+    #[serde(flatten)]
+    ping: Ping,
 }
 
 pub(super) fn run(health: &Health) -> anyhow::Result<()> {
-    match health.connect.run_within(TIMEOUT, check) {
-        Ok(healthy) => {
-            let human = format!("{} is healthy, in a cluster of {}\n", healthy.broker, healthy.brokers);
-            health.output.show(&healthy, &human)
+    match health.connect.run_within(TIMEOUT, async |admin| Ok(admin.ping().await?)) {
+        Ok(ping) => {
+            let human = format!("{} is healthy, in a cluster of {}\n", ping.broker, ping.brokers);
+            health.output.show(&Healthy { healthy: true, ping }, &human)
         }
         Err(error) => {
             health.output.show(&Unhealthy { healthy: false, error: format!("{error:#}") }, &"")?;
             Err(error)
         }
     }
-}
-
-async fn check(session: &Session) -> anyhow::Result<Healthy> {
-    let broker = session.cluster.any().await?.endpoint().to_string();
-    let metadata = session.cluster.metadata(Topics::None).await?;
-    Refusal::check(metadata.error_code, None)?;
-    let cluster_id = metadata.cluster_id.map(|id| id.to_string());
-    Ok(Healthy { healthy: true, broker, cluster_id, brokers: metadata.brokers.len() })
 }

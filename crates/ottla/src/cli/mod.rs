@@ -1,7 +1,7 @@
 //! The command line: the arguments, output and errors of each command.
 //!
-//! There is one file, or folder, for each command. Those that talk to a cluster do so as any client would, with `connect.rs`. `output.rs`
-//! and `table.rs` show results; `refusal.rs` and `advice.rs` explain errors and say what to do about them.
+//! There is one file or directory for each command. A command that needs a cluster gets an [`ottla_admin::Admin`] from `connect.rs`, and
+//! holds no wire messages. `output.rs` and `table.rs` print results; `advice.rs` adds remedies to errors.
 
 mod acl;
 mod advice;
@@ -13,27 +13,23 @@ mod config;
 mod confirm;
 mod connect;
 mod consume;
-mod consumer_protocol;
 mod culprit;
 mod deletion;
 mod formatted;
 mod group;
 mod health;
-mod log_dirs;
-// These tools have their own folder because their command lines are Kafka's. They are built on the commands here.
+// These tools have their own directory because their command lines are Kafka's. They are built on the commands here.
 mod kafka_tools;
 mod log_dump;
 mod moves;
 mod name_value;
-mod offsets;
+mod offset_spec;
 mod output;
 mod partition;
-mod place;
 mod produce;
 mod quorum;
 mod quota;
 mod record_json;
-mod refusal;
 mod secure;
 mod start;
 mod start_screen;
@@ -70,45 +66,45 @@ and then, from another terminal:
 
 #[derive(Debug, Subcommand)]
 enum Subcommands {
-    /// Start a node (what `ottla` alone does too)
+    /// Start a node (the default command)
     Start(start::Start),
     /// Create, list, describe, alter and delete topics
     Topic(topic::Topic),
-    /// Write records: one for each line of standard input
+    /// Produce a record for each line of standard input
     Produce(produce::Produce),
-    /// Read records
+    /// Consume records and print them
     Consume(consume::Consume),
     /// List, describe, reset and delete consumer groups
     Group(group::Group),
-    /// List, describe and abort transactions, and find those that hang
+    /// List, describe and abort transactions, and find hanging ones
     Transaction(transaction::Transaction),
-    /// Move partitions between brokers, and elect their leaders
+    /// Reassign partitions, and elect their leaders
     Partition(partition::Partition),
     /// Describe the cluster and its health, rebalance it, or upgrade its metadata
     Cluster(cluster::Cluster),
-    /// Empty a broker, or remove it from the cluster
+    /// Drain a broker, or remove it from the cluster
     Broker(broker::Broker),
-    /// Describe the controllers, and change who has a vote
+    /// Describe the metadata quorum, and change its voters
     Quorum(quorum::Quorum),
     /// Describe, alter and check the settings of brokers, topics and groups
     Config(config::Config),
-    /// List, set and delete the quotas of clients
+    /// List, set and delete client quotas
     Quota(quota::Quota),
-    /// Write the certificates and settings of a cluster with TLS, passwords and ACLs
+    /// Generate certificates and settings for a cluster with TLS, SASL and ACLs
     Secure(secure::Secure),
-    /// Add, list and delete the users that log in with a password
+    /// Add, list and delete SCRAM users
     User(user::User),
-    /// Add, list and delete the rules on who may do what
+    /// Add, list and delete ACLs
     Acl(acl::Acls),
-    /// Say whether a node answers: exit code 0 if it does, 1 if not
+    /// Check that a node responds: exit code 0 if it does, 1 if not
     Health(health::Health),
-    /// Look into the files of a log, without a node
+    /// Inspect the files of a log offline
     Log(log_dump::Log),
-    /// Print a script that completes `ottla` commands in a shell
+    /// Print a shell completion script
     Completion(completion::Completion),
 }
 
-/// Runs a command and returns when it is done. It is no error if the reader of standard output stops reading.
+/// Runs a command and returns when it is done. It is not an error if the reader of standard output stops reading.
 pub fn run(command: Command) -> anyhow::Result<()> {
     let outcome = match command.subcommand {
         None => start::run(&start::Start::default()),
@@ -176,8 +172,8 @@ mod tests {
             "ottla cluster rebalance --throttle -1",
             "ottla health --timeout -1",
         ] {
-            let refusal = Command::try_parse_from(line.split(' ')).unwrap_err().to_string();
-            assert!(refusal.starts_with("error: invalid value '-"), "{line}: {refusal}");
+            let error = Command::try_parse_from(line.split(' ')).unwrap_err().to_string();
+            assert!(error.starts_with("error: invalid value '-"), "{line}: {error}");
         }
     }
 

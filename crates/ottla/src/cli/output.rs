@@ -38,9 +38,13 @@ impl Output {
         out.flush()
     }
 
-    /// Prints all results: as a list in JSON, or one after the other with an empty line between. Errors: the last failure; the others are
-    /// written to standard error before.
-    pub(super) fn show_each(self, outcomes: Vec<anyhow::Result<impl Serialize + Display>>) -> anyhow::Result<()> {
+    /// Prints all results: as a list in JSON, or as `render` formats them, with an empty line between. Errors: the last failure; the
+    /// others are written to standard error.
+    pub(super) fn show_each<T: Serialize>(
+        self,
+        outcomes: Vec<anyhow::Result<T>>,
+        render: fn(&T) -> String,
+    ) -> anyhow::Result<()> {
         let (mut results, mut failures) = (Vec::new(), Vec::new());
         for outcome in outcomes {
             match outcome {
@@ -49,7 +53,7 @@ impl Output {
             }
         }
         if !results.is_empty() {
-            let human: Vec<String> = results.iter().map(|result| result.to_string()).collect();
+            let human: Vec<String> = results.iter().map(render).collect();
             self.show(&results, &human.join("\n"))?;
         }
         let Some(last) = failures.pop() else { return Ok(()) };

@@ -23,8 +23,8 @@ use crate::{limits, logging, readiness};
 /// Time to wait for tasks that do not end with the node.
 const RUNTIME_SHUTDOWN_MAX: Duration = Duration::from_millis(500);
 
-/// Time that a start gets to end after a signal. One that waits for other nodes may never end.
-const START_REST_MAX: Duration = Duration::from_secs(3);
+/// Time that startup gets to complete after a signal. A node that waits for other nodes may never complete it.
+const STARTUP_GRACE: Duration = Duration::from_secs(3);
 
 /// Time that a failed node gets to end its tasks.
 const KILL_MAX: Duration = Duration::from_secs(2);
@@ -81,7 +81,7 @@ pub(super) fn in_environment<T>(
         data: data.handles(),
         control: control.handle().clone(),
     };
-    let outcome = work(environment, &control).map_err(name_culprit);
+    let outcome = work(environment, &control).map_err(explain_conflict);
     data.stop(RUNTIME_SHUTDOWN_MAX);
     control.shutdown_timeout(RUNTIME_SHUTDOWN_MAX);
     outcome
@@ -97,7 +97,7 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
     let mut start = Node::start(environment, loaded);
     let node = tokio::select! {
         biased;
-        () = stop.received() => match timer::timeout(START_REST_MAX, start).await {
+        () = stop.received() => match timer::timeout(STARTUP_GRACE, start).await {
             Ok(started) => {
                 started?.stop().await;
                 return Ok(());
@@ -134,38 +134,40 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
     }
 }
 
-/// Explains an address or a log directory that another process has: the error names the process, and the setting that avoids it. An address
+/// Explains an address or a log directory that another process uses: the error names the process, and the setting that avoids it. An address
 /// of another machine, such as the public one of a cloud, is explained too. Other errors stay as they are.
-fn name_culprit(error: anyhow::Error) -> anyhow::Error {
+fn explain_conflict(error: anyhow::Error) -> anyhow::Error {
     if let Some(ListenError { address, setting, source }) = error.downcast_ref()
         && source.kind() == io::ErrorKind::AddrNotAvailable
     {
         return anyhow!(
-            "{} is not an address of this machine ({setting}): leave the host out to listen on all addresses, and set advertised.listeners \
-             to the one that clients use",
+            "{} is not an address of this machine ({setting}): omit the host to listen on all interfaces, and set advertised.listeners \
+             to the address that clients use",
             address.ip()
         );
     }
     if let Some(taken @ ListenError { address, setting, .. }) = error.downcast_ref()
         && taken.is_taken()
     {
-        let culprit = Process::listening_on(*address);
-        if culprit.as_ref().is_some_and(Process::is_this) {
+        let owner = Process::listening_on(*address);
+        if owner.as_ref().is_some_and(Process::is_this) {
             return anyhow!(
-                "{address} is taken by another listener of this node: give each a port of its own ({setting})"
+                "{address} is in use by another listener of this node: give each listener its own port ({setting})"
             );
         }
-        let culprit = culprit.map_or_else(|| "another process".to_owned(), |process| process.to_string());
-        return anyhow!("{address} is taken by {culprit}: stop it, or set other listeners ({setting})");
+        let owner = owner.map_or_else(|| "another process".to_owned(), |process| process.to_string());
+        return anyhow!("{address} is in use by {owner}: stop it, or choose another port ({setting})");
     }
     if let Some(OpenError::Locked { path, cause: LockError::Held { process_id } }) = error.downcast_ref() {
         let path = path.display();
         if *process_id == Some(std::process::id()) {
-            return anyhow!("log directory {path} is named twice in log.dirs: one path leads to the other");
+            return anyhow!("log directory {path} appears twice in log.dirs: two paths resolve to it");
         }
-        let culprit = process_id.map(Process::with_id);
-        let culprit = culprit.map_or_else(|| "another process".to_owned(), |process| process.to_string());
-        return anyhow!("log directory {path} is in use by {culprit}: stop it, or set another (log.dirs={path})");
+        let owner = process_id.map(Process::with_id);
+        let owner = owner.map_or_else(|| "another process".to_owned(), |process| process.to_string());
+        return anyhow!(
+            "log directory {path} is in use by {owner}: stop it, or choose another directory (log.dirs={path})"
+        );
     }
     error
 }
@@ -182,8 +184,8 @@ mod tests {
         let listener = TcpTransport.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let address = listener.local_address();
         let setting = "listeners=B://this-machine:1".to_owned();
-        let error = name_culprit(ListenError { address, setting, source: io::ErrorKind::AddrInUse.into() }.into());
-        let expected = format!("{address} is taken by another listener of this node: give each a port of its own");
+        let error = explain_conflict(ListenError { address, setting, source: io::ErrorKind::AddrInUse.into() }.into());
+        let expected = format!("{address} is in use by another listener of this node: give each listener its own port");
         assert!(error.to_string().starts_with(&expected), "{error}");
     }
 
@@ -194,7 +196,8 @@ mod tests {
             setting: "listeners=PLAINTEXT://203.0.113.7:9092".to_owned(),
             source: io::ErrorKind::AddrNotAvailable.into(),
         };
-        let expected = "203.0.113.7 is not an address of this machine (listeners=PLAINTEXT://203.0.113.7:9092): leave the host out";
-        assert!(name_culprit(error.into()).to_string().starts_with(expected));
+        let expected =
+            "203.0.113.7 is not an address of this machine (listeners=PLAINTEXT://203.0.113.7:9092): omit the host";
+        assert!(explain_conflict(error.into()).to_string().starts_with(expected));
     }
 }

@@ -19,7 +19,7 @@ pub(super) fn first_steps(addresses: &[SocketAddr], controller_listeners: &[Stri
     let option = bootstrap_option(addresses);
     let is_closed = addresses.iter().all(|address| address.ip().is_loopback());
     let listeners = [&[format!("PLAINTEXT://:{}", addresses[0].port())], controller_listeners].concat().join(",");
-    let opening = format!("only this machine can connect; for others, set listeners={listeners}");
+    let opening = format!("only local clients can connect; for remote clients, set listeners={listeners}");
     let commands = [
         format!("write a first record:  echo hello | ottla produce greetings{option}"),
         format!("and read it:           ottla consume greetings --exit{option}"),
@@ -54,7 +54,7 @@ mod tests {
     #[test]
     fn a_node_that_serves_only_its_machine_says_so() {
         let first = |address: &str| first_steps(&[address.parse().unwrap()], &[]).remove(0);
-        assert!(first("127.0.0.1:9092").starts_with("only this machine can connect"));
+        assert!(first("127.0.0.1:9092").starts_with("only local clients can connect"));
         assert!(first("0.0.0.0:9092").starts_with("write a first record"));
     }
 

@@ -209,7 +209,7 @@ fn a_taken_admin_port_names_the_process_that_holds_it() {
     let mut refused = Launcher::default().setting("admin.listeners", &listeners).spawn().expect("it runs");
     wait::until("it gives up", || (!refused.is_running()).then_some(()));
     let expected = format!(
-        "ottla: {} is taken by process {} (ottla): stop it, or set other listeners (admin.listeners={listeners})",
+        "ottla: {} is in use by process {} (ottla): stop it, or choose another port (admin.listeners={listeners})",
         holder.admin_address(),
         holder.pid()
     );

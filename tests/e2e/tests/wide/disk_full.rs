@@ -259,7 +259,7 @@ fn produce_gives_up_all_of_its_input_at_once() {
     let complaints: Vec<&str> = ended.stderr.lines().collect();
     let (last, others) = complaints.split_last().expect("it says why it failed");
     assert!(last.starts_with(&format!("ottla: {} of 100000 records were not written to lines", 100_000 - written)));
-    assert!(last.contains(": given up after 2s: ") && last.ends_with("(KAFKA_STORAGE_ERROR)"), "{last}");
+    assert!(last.contains(": timed out after 2s: ") && last.ends_with("(KAFKA_STORAGE_ERROR)"), "{last}");
     let (unsent, tried) = others.split_last().expect("most was not tried");
     assert!(unsent.ends_with(" to 100000: not sent"), "{unsent}");
     assert!(tried.len() <= 2, "only what was sent first had to wait: {tried:?}");

@@ -12,6 +12,7 @@ const LAYERS: &[&[&str]] = &[
     &["ottla-storage", "ottla-metadata", "ottla-coordinator", "ottla-net"],
     &["ottla-replica", "ottla-controller", "ottla-security", "ottla-client"],
     &["ottla-server", "ottla-peer"],
+    &["ottla-admin"],
     &["ottla-node"],
     &["ottla"],
 ];
@@ -68,6 +69,15 @@ fn crates_use_only_crates_below_them() {
         }
     }
     assert_none(&found, "crates use only crates on lower lines (ARCHITECTURE.md)");
+}
+
+#[test]
+fn clients_do_not_depend_on_tls_or_sasl() {
+    let clients =
+        crates().into_iter().filter(|package| ["ottla-client", "ottla-admin"].contains(&package.name.as_str()));
+    let secured = clients.filter(|package| dependencies(package).any(|dependency| dependency == "ottla-security"));
+    let found: Vec<String> = secured.map(|package| format!("{} uses ottla-security", package.name)).collect();
+    assert_none(&found, "a client is handed a Transport, which does TLS and SASL");
 }
 
 #[test]

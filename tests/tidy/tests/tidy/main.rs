@@ -5,6 +5,7 @@ mod dependencies;
 mod documents;
 mod glossary;
 mod layering;
+mod libraries;
 mod log_codes;
 mod seams;
 mod settings;

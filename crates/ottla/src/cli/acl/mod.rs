@@ -1,13 +1,12 @@
-//! `ottla acl`: adds, lists and deletes the rules on who may do what.
+//! `ottla acl`: adds, lists and deletes ACLs.
 
-pub(super) mod requests;
 pub(super) mod rights;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
+use ottla_admin::acls::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, Mistake, PatternType};
 use ottla_base::Principal;
-use ottla_metadata::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, PatternType};
 use ottla_security::acl::Hosts;
 use serde_json::json;
 
@@ -32,15 +31,15 @@ enum Action {
     ottla acl add --user billing --consumer --topic orders --group billing
     ottla acl add --user team-a --operation all --topic a. --group a. --prefixed")]
     Add(Selection),
-    /// List all ACLs, or those that the options select
-    #[command(after_help = "A resource selects all ACLs that apply to it, also by a prefix or by '*'.
+    /// List all ACLs, or those that match the options
+    #[command(after_help = "A resource matches all ACLs that apply to it, including prefixed and wildcard ones.
 
 Example:
     ottla acl list --topic orders")]
     List(Selection),
-    /// Delete the ACLs that the options select
+    /// Delete the ACLs that match the options
     #[command(
-        after_help = "The options of `add` delete what they have added. One that is left out selects more, but denials are deleted only with --deny.
+        after_help = "The options of an `add` delete the ACLs that it created. An omitted option matches any value, but deny rules need --deny.
 
 Example:
     ottla acl delete --user billing --topic orders"
@@ -49,7 +48,7 @@ Example:
         #[command(flatten)]
         selection: Selection,
 
-        /// Do not ask
+        /// Do not prompt for confirmation
         #[arg(long)]
         yes: bool,
     },
@@ -65,7 +64,7 @@ struct Selection {
     #[command(flatten)]
     rights: Rights,
 
-    /// The names of the resources are beginnings of names
+    /// Treat the resource names as prefixes
     #[arg(long, conflicts_with = "cluster")]
     prefixed: bool,
 
@@ -73,7 +72,7 @@ struct Selection {
     #[arg(long, value_name = "ADDRESS")]
     host: Vec<Hosts>,
 
-    /// Denials, which win over all that is allowed
+    /// Deny rules, which take precedence over allow rules
     #[arg(long)]
     deny: bool,
 
@@ -94,36 +93,31 @@ pub(super) fn run(acls: Acls) -> anyhow::Result<()> {
 
 fn add(selection: &Selection) -> anyhow::Result<()> {
     let acls = selection.filters()?.into_iter().map(exactly).collect::<anyhow::Result<BTreeSet<_>>>()?;
-    acls.iter().try_for_each(check_meaning)?;
-    selection.connect.run(async |session| requests::create(session, &acls).await)?;
+    acls.iter().try_for_each(check_for_mistake)?;
+    selection.connect.run(async |admin| Ok(admin.create_acls(&acls).await?))?;
     if selection.rights.is_consumer_without_group() && !selection.deny {
-        note("a consumer in a group also needs a right on that: add --group NAME");
+        note("a consumer in a group also needs an ACL on the group: add --group NAME");
     }
     selection.show(&acls, &format!("added {}\n{}", counted(acls.len(), "ACL", "ACLs"), table(&acls)))
 }
 
-/// Refuses an ACL that brokers would take, and that would not do what its user means. A denial would then protect nothing.
-fn check_meaning(acl: &Acl) -> anyhow::Result<()> {
+fn check_for_mistake(acl: &Acl) -> anyhow::Result<()> {
     let (name, user) = (&acl.resource_name, acl.principal.name());
-    let is_glob = |name: &str| name.ends_with('*') && name != Acl::WILDCARD;
-    ensure!(!is_glob(user), "{user} would be taken letter by letter: give '*' alone, or --user once for each user");
-    ensure!(
-        !is_glob(name) && (name != Acl::WILDCARD || acl.pattern_type == PatternType::Literal),
-        "{name} would be taken letter by letter: give '*' alone, or the beginning of names with --prefixed"
-    );
-    match acl.resource_type {
-        _ if name == Acl::WILDCARD => {}
-        AclResourceType::Topic => ensure!(
-            name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c)),
-            "{name} fits no topic, whose names have only letters, digits and . _ -: give --topic once for each"
-        ),
-        AclResourceType::User => ensure!(name.starts_with("User:"), "give --user-principal as User:{name}"),
-        AclResourceType::Group
-        | AclResourceType::Cluster
-        | AclResourceType::TransactionalId
-        | AclResourceType::DelegationToken => {}
+    match Mistake::find(acl) {
+        None => Ok(()),
+        Some(Mistake::PrincipalGlob) => {
+            bail!("{user} would be matched literally: give '*' alone, or --user once for each user")
+        }
+        Some(Mistake::ResourceGlob) => {
+            bail!("{name} would be matched literally: give '*' alone, or a prefix with --prefixed")
+        }
+        Some(Mistake::InvalidTopicName) => {
+            bail!(
+                "{name} can match no topic, as topic names have only letters, digits and . _ -: give --topic once for each topic"
+            )
+        }
+        Some(Mistake::NotAPrincipal) => bail!("give --user-principal as User:{name}"),
     }
-    Ok(())
 }
 
 fn list(selection: &Selection) -> anyhow::Result<()> {
@@ -134,9 +128,9 @@ fn list(selection: &Selection) -> anyhow::Result<()> {
         ..filter
     };
     let filters: Vec<_> = selection.filters()?.into_iter().map(widened).collect();
-    let acls = selection.connect.run(async |session| requests::describe(session, &filters).await)?;
+    let acls = selection.connect.run(async |admin| Ok(admin.describe_acls(&filters).await?))?;
     match acls.is_empty() {
-        true => selection.show(&acls, "there are no such ACLs: `ottla acl add --help` tells how to add one\n"),
+        true => selection.show(&acls, "no ACLs match: `ottla acl add --help` shows how to add one\n"),
         false => selection.show(&acls, &table(&acls).to_string()),
     }
 }
@@ -144,15 +138,15 @@ fn list(selection: &Selection) -> anyhow::Result<()> {
 fn delete(selection: &Selection, is_confirmed: bool) -> anyhow::Result<()> {
     let filters = selection.filters()?;
     let is_narrow = |filter: &AclFilter| filter.principal.is_some() || filter.resource_name.is_some();
-    ensure!(filters.iter().all(is_narrow), "name a --user, or a resource such as a --topic");
-    selection.connect.run(async |session| {
-        let acls = requests::describe(session, &filters).await?;
-        ensure!(!acls.is_empty(), "there are no such ACLs: `ottla acl list` shows all, and denials need --deny");
+    ensure!(filters.iter().all(is_narrow), "give a --user, or a resource such as a --topic");
+    selection.connect.run(async |admin| {
+        let acls = admin.describe_acls(&filters).await?;
+        ensure!(!acls.is_empty(), "no ACLs match: `ottla acl list` shows all, and deny rules need --deny");
         let (count, table) = (counted(acls.len(), "ACL", "ACLs"), table(&acls));
         if !is_confirmed {
-            confirm(&format!("the options select\n{table}This deletes {count}"))?;
+            confirm(&format!("the options match\n{table}This deletes {count}"))?;
         }
-        requests::delete(session, &acls).await?;
+        admin.delete_acls(&acls).await?;
         selection.show(&acls, &format!("deleted {count}\n{table}"))
     })
 }
@@ -208,7 +202,7 @@ fn table(acls: &BTreeSet<Acl>) -> Table {
     table
 }
 
-/// Reads a user's name, with or without its type.
+/// Parses a user's name, with or without its type.
 fn principal(text: &str) -> anyhow::Result<String> {
     let name = text.strip_prefix("User:").unwrap_or(text);
     ensure!(!name.is_empty(), "give a user's name");
@@ -224,16 +218,16 @@ mod tests {
     fn check(options: &str) -> anyhow::Result<()> {
         let command = Selection::augment_args(clap::Command::new("add").no_binary_name(true));
         let selection = Selection::from_arg_matches(&command.try_get_matches_from(options.split(' '))?)?;
-        selection.filters()?.into_iter().try_for_each(|filter| check_meaning(&exactly(filter)?))
+        selection.filters()?.into_iter().try_for_each(|filter| check_for_mistake(&exactly(filter)?))
     }
 
     #[test]
-    fn an_acl_that_would_apply_to_nothing_is_refused() {
+    fn an_acl_that_would_apply_to_nothing_is_rejected() {
         check("--operation all --user * --user CN=a,O=b --topic * --group a,b --user-principal User:a").unwrap();
         for (options, words) in [
             ("--user team-* --topic a", "--user once for each"),
             ("--user a --topic a,b", "--topic once for each"),
-            ("--user a --topic *.logs", "fits no topic"),
+            ("--user a --topic *.logs", "can match no topic"),
             ("--user a --group a*", "--prefixed"),
             ("--user a --topic * --prefixed", "'*' alone"),
             ("--user a --user-principal b", "User:b"),

@@ -2,8 +2,8 @@
 
 use anyhow::{Context as _, ensure};
 use clap::builder::NonEmptyStringValueParser;
-use ottla_metadata::AclOperation::{self, All, Create, Describe, Read, Write};
-use ottla_metadata::{Acl, AclFilter, AclResourceType, CLUSTER_NAME};
+use ottla_admin::acls::{Acl, AclFilter, AclOperation, AclResourceType, Role};
+use ottla_metadata::CLUSTER_NAME;
 
 use crate::cli::output::note;
 
@@ -48,14 +48,14 @@ pub(in crate::cli) struct Rights {
 }
 
 impl Rights {
-    /// A filter for each operation on each resource, which leaves open what the options do not name. Errors: a resource does not have an
-    /// operation.
+    /// A filter for each operation on each resource, in which omitted options match any value. Errors: an operation does not apply to a
+    /// resource.
     pub(in crate::cli) fn filters(&self) -> anyhow::Result<Vec<AclFilter>> {
         let mut filters = Vec::new();
         for (resource_type, name) in or_any(&self.resources()).into_iter().map(Option::unzip) {
             let operations = resource_type.map_or(Ok(self.operation.clone()), |it| self.operations_on(it))?;
             if operations.is_empty() && (self.producer || self.consumer) {
-                note(format_args!("{} is left out: such a client needs no right on it", name.unwrap_or_default()));
+                note(format_args!("skipped {}: this kind of client needs no ACL on it", name.unwrap_or_default()));
                 continue;
             }
             let resource = AclFilter { resource_type, resource_name: name.map(str::to_owned), ..AclFilter::default() };
@@ -82,23 +82,16 @@ impl Rights {
         named.chain(self.cluster.then_some((AclResourceType::Cluster, CLUSTER_NAME))).collect()
     }
 
-    /// Source of the shortcuts: Kafka `AclCommand`.
     fn operations_on(&self, resource_type: AclResourceType) -> anyhow::Result<Vec<AclOperation>> {
         let (resource, known) = (word(resource_type.name()), resource_type.operations());
         ensure!(
-            self.operation.iter().all(|operation| *operation == All || known.contains(operation)),
+            self.operation.iter().all(|operation| *operation == AclOperation::All || known.contains(operation)),
             "the operations on a {resource} are {} and all",
             listed(known)
         );
-        let (of_producer, of_consumer): (&[_], &[_]) = match resource_type {
-            AclResourceType::Topic => (&[Write, Describe, Create], &[Read, Describe]),
-            AclResourceType::Group => (&[], &[Read]),
-            AclResourceType::TransactionalId => (&[Write, Describe], &[]),
-            AclResourceType::Cluster | AclResourceType::DelegationToken | AclResourceType::User => (&[], &[]),
-        };
         let mut operations = self.operation.clone();
-        operations.extend(of_producer.iter().filter(|_| self.producer));
-        operations.extend(of_consumer.iter().filter(|_| self.consumer));
+        operations.extend(Role::Producer.operations(resource_type).iter().filter(|_| self.producer));
+        operations.extend(Role::Consumer.operations(resource_type).iter().filter(|_| self.consumer));
         Ok(operations)
     }
 }
@@ -108,18 +101,18 @@ pub(in crate::cli) fn or_any<T: Clone>(values: &[T]) -> Vec<Option<T>> {
     if values.is_empty() { vec![None] } else { values.iter().cloned().map(Some).collect() }
 }
 
-/// The one ACL that `filter` selects. Errors: it leaves something open.
+/// The one ACL that `filter` selects. Errors: a field matches any value.
 pub(in crate::cli) fn exactly(filter: AclFilter) -> anyhow::Result<Acl> {
     let resource = filter.resource_type.zip(filter.resource_name);
-    let (resource_type, resource_name) = resource.context("name a resource: --topic, --group or --cluster")?;
-    let (principal, permission) = filter.principal.zip(filter.permission).context("name a principal")?;
+    let (resource_type, resource_name) = resource.context("give a resource: --topic, --group or --cluster")?;
+    let (principal, permission) = filter.principal.zip(filter.permission).context("give a principal")?;
     Ok(Acl {
         resource_type,
         resource_name,
         pattern_type: filter.pattern_type.context("a new ACL is either literal or prefixed")?,
         principal: principal.parse()?,
         host: filter.host.unwrap_or_else(|| Acl::WILDCARD.to_owned()),
-        operation: filter.operation.context("name the operations: --producer, --consumer or --operation")?,
+        operation: filter.operation.context("give the operations: --producer, --consumer or --operation")?,
         permission,
     })
 }
@@ -129,12 +122,12 @@ pub(super) fn word(name: &str) -> String {
     name.to_lowercase().replace('_', "-")
 }
 
-/// Operations as they are typed, with commas between.
+/// Operations as they are typed, comma-separated.
 pub(super) fn listed(operations: &[AclOperation]) -> String {
     operations.iter().map(|operation| word(operation.name())).collect::<Vec<_>>().join(", ")
 }
 
-/// Reads `describe-configs`, `DescribeConfigs` or `DESCRIBE_CONFIGS`.
+/// Parses `describe-configs`, `DescribeConfigs` or `DESCRIBE_CONFIGS`.
 fn operation(text: &str) -> anyhow::Result<AclOperation> {
     let letters = |name: &str| word(name.trim()).replace('-', "");
     let found = AclOperation::ALL.iter().copied().find(|operation| letters(operation.name()) == letters(text));

@@ -1,4 +1,4 @@
-//! `ottla broker`: empties brokers, and removes them from the cluster.
+//! `ottla broker`: drains brokers, and removes them from the cluster.
 
 mod decommission;
 mod drain;
@@ -17,7 +17,7 @@ enum Action {
     Drain(drain::Drain),
     /// Drain a broker, and remove its node from the cluster
     Decommission(decommission::Decommission),
-    /// Forget a broker that is gone for good
+    /// Remove the registration of a broker that is permanently gone
     Unregister(unregister::Unregister),
 }
 

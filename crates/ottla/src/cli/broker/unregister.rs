@@ -1,21 +1,16 @@
 //! `ottla broker unregister`.
 
-use std::ops::RangeInclusive;
-
-use ottla_protocol::messages::{BrokerId, UnregisterBrokerRequest};
+use ottla_admin::Admin;
 use serde::Serialize;
 
-use crate::cli::connect::{Connect, Session};
+use crate::cli::connect::Connect;
 use crate::cli::output::{Output, note};
-use crate::cli::refusal::Refusal;
-
-const VERSIONS: RangeInclusive<i16> = 0..=0;
 
 /// The arguments of `ottla broker unregister`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Stop the broker first. Its replicas stay assigned to it until `ottla broker drain` moves them. If it starts again, it is
-back.
+    after_help = "Stop the broker first. Its replicas stay assigned to it until `ottla broker drain` moves them. If it restarts, it
+registers again.
 
 Example:
     ottla broker unregister 3"
@@ -40,22 +35,17 @@ struct Unregistered {
 }
 
 pub(super) fn run(Unregister { node, connect, output }: Unregister) -> anyhow::Result<()> {
-    connect.run(async |session| session.retrying(async || unregister(session, node).await).await)?;
+    connect.run(async |session| unregister(session, node).await)?;
     show(node, output)
 }
 
-/// Says that the cluster has forgotten a broker.
+/// Reports that a broker was unregistered.
 pub(super) fn show(node: i32, output: Output) -> anyhow::Result<()> {
     output.show(&Unregistered { broker: node, unregistered: true }, &format_args!("unregistered broker {node}\n"))
 }
 
-/// Has the cluster forget a broker.
-pub(super) async fn unregister(session: &Session, node: i32) -> anyhow::Result<()> {
-    let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(node));
-    let response = session.cluster.controller().await?.call(VERSIONS, &request).await?;
-    Refusal::check(response.error_code, response.error_message.as_ref())?;
-    if let Some(warning) = response.error_message.filter(|words| !words.is_empty()) {
-        note(warning.as_str());
-    }
+/// Unregisters a broker, and prints the controller's warning if there is one.
+pub(super) async fn unregister(admin: &Admin, node: i32) -> anyhow::Result<()> {
+    admin.unregister_broker(node).await?.into_iter().for_each(note);
     Ok(())
 }

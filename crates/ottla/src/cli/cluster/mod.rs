@@ -1,15 +1,9 @@
 //! `ottla cluster`: describes the cluster and its health, rebalances it, and upgrades its metadata.
 
-mod clocks;
 mod describe;
-mod disks;
-mod features;
 mod problems;
 mod rebalance;
 mod upgrade;
-
-pub(super) use self::describe::describe_cluster;
-pub(super) use self::features::{Feature, features, update_feature};
 
 /// The arguments of `ottla cluster`.
 #[derive(Debug, clap::Args)]
@@ -20,11 +14,11 @@ pub(super) struct Cluster {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Show brokers and controllers, and what is not healthy: exit code 1 then
+    /// Show brokers, controllers and problems; exit code 1 if the cluster is not healthy
     Describe(describe::Describe),
-    /// Spread replicas and leaders evenly over the brokers, as after one was added
+    /// Balance replicas and leaders over the brokers, for example after adding one
     Rebalance(rebalance::Rebalance),
-    /// Prepare a single node for others, or let a cluster use what a new version brings
+    /// Upgrade the metadata version and feature levels, or prepare a single node to join others
     Upgrade(upgrade::Upgrade),
 }
 

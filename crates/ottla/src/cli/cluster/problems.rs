@@ -1,160 +1,63 @@
-//! What is not healthy in a cluster, in words that say what to do.
+//! Describes each problem of a cluster, with its remedy.
 
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_admin::TopicPartition;
+use ottla_admin::cluster::{Broker, ClockSkew, DiskUsage, Problem, TopicSize};
 
-use ottla_client::Topics;
-use ottla_protocol::messages::BrokerId;
-
-use super::clocks::difference;
-use super::describe::Broker;
-use crate::cli::connect::Session;
-use crate::cli::output::counted;
-use crate::cli::partition::{Name, reassignments};
-use crate::cli::quorum;
-use crate::cli::refusal::is_not_served;
+use crate::cli::output::{counted, size};
 use crate::cli::table::list;
 
-/// The time without an answer after which a controller counts as gone.
-const SILENCE_MAX_MS: i64 = 3000;
-
-/// The largest number of partitions that a problem names.
+/// The maximum number of names in a list.
 const NAMED_MAX: usize = 5;
 
-/// The partitions that lack something.
-#[derive(Debug, Default)]
-pub(super) struct Partitions {
-    /// Those without a leader.
-    leaderless: Vec<Name>,
-    /// Those that have a leader and lack in-sync replicas.
-    under_replicated: Vec<Name>,
-    /// The brokers whose replicas are missing in `leaderless`, and in `under_replicated`.
-    missing: [BTreeSet<i32>; 2],
-}
-
-impl Partitions {
-    /// Finds them among all partitions of the cluster. A replica that is still on its way does not count.
-    pub(super) async fn of(session: &Session) -> anyhow::Result<Partitions> {
-        let metadata = session.retrying(async || Ok(session.cluster.metadata(Topics::All).await?)).await?;
-        let moving = match reassignments(session).await {
-            Err(error) if !is_not_served(&error) => return Err(error),
-            moving => moving.unwrap_or_default(),
-        };
-        let mut found = Partitions::default();
-        for topic in &metadata.topics {
-            let topic_name = topic.name.as_ref().map(|name| name.as_str()).unwrap_or_default();
-            for partition in &topic.partitions {
-                let name = Name::new(topic_name, partition.partition_index);
-                let adding = moving.iter().find(|moving| moving.name == name).map_or(&[][..], |moving| &moving.adding);
-                found.add(name, partition.leader_id, &partition.replica_nodes, &partition.isr_nodes, adding);
-            }
-        }
-        Ok(found)
-    }
-
-    fn add(&mut self, name: Name, leader: BrokerId, replicas: &[BrokerId], isr: &[BrokerId], adding: &[i32]) {
-        let missing = replicas.iter().filter(|id| !isr.contains(id)).map(|id| id.0);
-        let missing: Vec<i32> = missing.filter(|id| !adding.contains(id)).collect();
-        if leader.0 < 0 {
-            self.leaderless.push(name);
-            self.missing[0].extend(replicas.iter().map(|id| id.0));
-        } else if !missing.is_empty() {
-            self.under_replicated.push(name);
-            self.missing[1].extend(missing);
-        }
-    }
-}
-
-/// The problems of a cluster. `quorum` is `None` in a cluster that does not tell of it. Brokers in `unreachable` are not fenced, and do
-/// not answer this client.
-pub(super) fn problems(
-    brokers: &[Broker],
-    unreachable: &[i32],
-    quorum: Result<&Option<quorum::Description>, &anyhow::Error>,
-    partitions: &Partitions,
-) -> Vec<String> {
-    let mut problems = Vec::new();
-    match quorum {
-        Err(error) => problems.push(format!(
-            "no controller is active, so nothing can be created or changed: a majority of the controllers has to run and to reach each other \
-             ({error:#})"
-        )),
-        Ok(quorum) => problems.extend(quorum.iter().flat_map(silent_controllers)),
-    }
-    for Broker { broker, host, port, .. } in brokers.iter().filter(|broker| broker.fenced) {
-        problems.push(format!(
-            "broker {broker} ({host}:{port}) is not heard from: start it, or forget it with `ottla broker unregister {broker}` if it is \
-             gone for good"
-        ));
-    }
-    for Broker { broker, host, port, .. } in brokers.iter().filter(|broker| unreachable.contains(&broker.broker)) {
-        problems.push(format!(
-            "broker {broker} ({host}:{port}) cannot be reached from here: start it, or check its advertised.listeners if it runs"
-        ));
-    }
-    let Partitions { leaderless, under_replicated, missing } = partitions;
-    if !leaderless.is_empty() {
-        let runs = |id: &i32| !unreachable.contains(id) && brokers.iter().any(|it| it.broker == *id && !it.fenced);
-        let (running, away): (Vec<i32>, Vec<i32>) = missing[0].iter().copied().partition(runs);
-        let remedy = if away.is_empty() {
-            format!("the brokers that have them run ({}), and their logs say why none leads", list(&running))
-        } else {
+/// One line: the problem, a colon, and the remedy.
+pub(super) fn describe(problem: Problem) -> String {
+    match problem {
+        Problem::NoActiveController(error) => format!(
+            "there is no active controller, so metadata cannot change: a majority of the voters must be running and able to reach each \
+             other ({:#})",
+            anyhow::Error::from(error)
+        ),
+        Problem::UnreachableVoter(id) => format!(
+            "controller {id} is unreachable: start it or, if it is permanently lost, remove it from the voters with `ottla quorum remove \
+             {id}`"
+        ),
+        Problem::FencedBroker(Broker { id, host, port, .. }) => {
             format!(
-                "start the brokers that have them ({}); if those are lost for good, run `ottla broker unregister` for them, and `ottla \
-                 partition elect-leader TOPIC --unclean` if that does not help",
-                list(&away)
+                "broker {id} ({host}:{port}) is fenced: start it or, if it is permanently lost, run `ottla broker unregister {id}`"
             )
-        };
-        problems
-            .push(format!("{} without a leader, which can be neither written nor read: {remedy}", named(leaderless)));
-    }
-    if !under_replicated.is_empty() {
-        let brokers: Vec<i32> = missing[1].iter().copied().collect();
-        problems.push(format!(
-            "{} with fewer in-sync replicas than they should have: check that these brokers run and have room on their disks: {}; a \
-             replica that was away catches up by itself",
-            named(under_replicated),
+        }
+        Problem::UnreachableBroker(Broker { id, host, port, .. }) => {
+            format!(
+                "broker {id} ({host}:{port}) is unreachable from this host: start it, or check its advertised.listeners"
+            )
+        }
+        Problem::OfflinePartitions { partitions, running, down } => {
+            format!("{} offline, without a leader: {}", subject(&partitions), offline_remedy(&running, &down))
+        }
+        Problem::UnderReplicatedPartitions { partitions, brokers } => format!(
+            "{} under-replicated: check that these brokers are running and have free disk space: {}; replicas rejoin the ISR once they \
+             have caught up",
+            subject(&partitions),
             list(&brokers)
-        ));
+        ),
+        Problem::ClockSkew(ClockSkew { ahead, behind, skew }) => {
+            format!(
+                "the clock of broker {ahead} is {:.1} s ahead of broker {behind}: synchronize them with NTP",
+                skew.as_secs_f64()
+            )
+        }
+        Problem::Misconfiguration { brokers, warning } => {
+            format!("on {} {}, {warning}", if brokers.len() == 1 { "broker" } else { "brokers" }, list(&brokers))
+        }
+        Problem::OfflineLogDir(DiskUsage { broker, path, .. }) => format!(
+            "log directory {} on broker {broker} is offline: check the broker's log, repair the disk and restart the broker",
+            path.display()
+        ),
+        Problem::FullLogDir(disk) => full_log_dir(&disk),
     }
-    if let Some((late, early, difference)) = difference(brokers) {
-        problems.push(format!(
-            "the clock of broker {early} is {:.1} s ahead of that of broker {late}: set them by NTP",
-            difference.as_secs_f64()
-        ));
-    }
-    problems.extend(of_settings(brokers));
-    problems
 }
 
-/// The problems that brokers tell of themselves. Those that have the same one share it.
-fn of_settings(brokers: &[Broker]) -> Vec<String> {
-    let mut ids_by_problem = BTreeMap::<&String, Vec<i32>>::new();
-    for broker in brokers {
-        broker.problems.iter().for_each(|problem| ids_by_problem.entry(problem).or_default().push(broker.broker));
-    }
-    let line = |(problem, ids): (&String, Vec<i32>)| {
-        format!("on {} {}, {problem}", if ids.len() == 1 { "broker" } else { "brokers" }, list(&ids))
-    };
-    ids_by_problem.into_iter().map(line).collect()
-}
-
-fn silent_controllers(quorum: &quorum::Description) -> Vec<String> {
-    let is_silent = |it: &&quorum::Controller| it.voter && it.silent_for_ms.is_none_or(|ms| ms > SILENCE_MAX_MS);
-    let silent = quorum.controllers.iter().filter(is_silent).map(|it| it.controller);
-    let problem = |id| {
-        format!(
-            "controller {id} is not heard from: start it, or take its vote with `ottla quorum remove {id}` if it is gone for good"
-        )
-    };
-    silent.map(problem).collect()
-}
-
-/// The number of partitions, with the names of the first.
-fn named(partitions: &[Name]) -> String {
-    format!("{} ({})", counted(partitions.len(), "partition", "partitions"), first_few(partitions))
-}
-
-/// The beginning of a list that may be long.
+/// The first items of a list that may be long.
 pub(super) fn first_few(all: &[impl ToString]) -> String {
     let mut names: Vec<String> = all.iter().take(NAMED_MAX).map(ToString::to_string).collect();
     if all.len() > NAMED_MAX {
@@ -163,90 +66,65 @@ pub(super) fn first_few(all: &[impl ToString]) -> String {
     names.join(", ")
 }
 
-/// A broker that is there.
-#[cfg(test)]
-pub(super) fn broker(id: i32) -> Broker {
-    Broker {
-        broker: id,
-        host: format!("b{id}"),
-        port: 9092,
-        rack: None,
-        fenced: false,
-        clock: None,
-        problems: Vec::new(),
+/// The start of a sentence: `2 partitions (t-0, t-1) are`.
+fn subject(partitions: &[TopicPartition]) -> String {
+    let verb = if partitions.len() == 1 { "is" } else { "are" };
+    format!("{} ({}) {verb}", counted(partitions.len(), "partition", "partitions"), first_few(partitions))
+}
+
+fn offline_remedy(running: &[i32], down: &[i32]) -> String {
+    if down.is_empty() {
+        return format!("all brokers with replicas are running ({}), so check their logs", list(running));
     }
+    format!(
+        "start the brokers with replicas ({}); if they are permanently lost, run `ottla broker unregister` for each, and as a last resort \
+         `ottla partition elect-leader TOPIC --unclean`",
+        list(down)
+    )
+}
+
+fn full_log_dir(disk: &DiskUsage) -> String {
+    let largest = disk.largest_topics.iter().map(|TopicSize { topic, bytes }| format!("{topic} {}", size(*bytes)));
+    let remedy = match disk.topic_bytes {
+        0 => "no topic uses the disk space, so remove other files".to_owned(),
+        bytes => format!(
+            "topics use {} ({}); shorten their retention, or run `ottla topic delete-records`",
+            size(bytes),
+            largest.collect::<Vec<_>>().join(", ")
+        ),
+    };
+    let (free, capacity) = (size(disk.free_bytes.unwrap_or(0)), size(disk.capacity_bytes.unwrap_or(0)));
+    format!(
+        "log directory {} on broker {} is full and rejects writes ({free} of {capacity} free, see log.dir.min.free.bytes): {remedy}",
+        disk.path.display(),
+        disk.broker
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::cluster::clocks::Clock;
-
-    fn ids(ids: &[i32]) -> Vec<BrokerId> {
-        ids.iter().copied().map(BrokerId).collect()
-    }
-
-    fn controller(id: i32, silent_for_ms: Option<i64>) -> quorum::Controller {
-        quorum::Controller {
-            controller: id,
-            voter: true,
-            directory_id: String::new(),
-            log_end_offset: None,
-            lag: None,
-            last_answer_ms: None,
-            last_caught_up_ms: None,
-            silent_for_ms,
-            addresses: Vec::new(),
-        }
-    }
 
     #[test]
-    fn a_healthy_cluster_has_no_problems() {
-        let mut partitions = Partitions::default();
-        partitions.add(Name::new("t", 0), BrokerId(1), &ids(&[1, 2]), &ids(&[2, 1]), &[]);
-        partitions.add(Name::new("t", 1), BrokerId(1), &ids(&[3, 1]), &ids(&[1]), &[3]);
-        let controllers = vec![controller(1, Some(0)), controller(2, Some(400))];
-        let quorum = Some(quorum::Description { active: 1, epoch: 1, high_watermark: 1, controllers });
-        assert_eq!(problems(&[broker(1), broker(2)], &[], Ok(&quorum), &partitions), [""; 0]);
-    }
-
-    #[test]
-    fn brokers_with_the_same_problem_share_a_line() {
-        let with = |id, problem: &str| Broker { problems: vec![problem.to_owned()], ..broker(id) };
-        let found = problems(&[with(1, "a"), with(2, "b"), with(3, "a")], &[], Ok(&None), &Partitions::default());
-        assert_eq!(found, [format!("on brokers {}, a", list(&[1, 3])), "on broker 2, b".to_owned()]);
-    }
-
-    #[test]
-    fn each_problem_names_the_node_and_what_to_do() {
-        let mut partitions = Partitions::default();
-        partitions.add(Name::new("t", 0), BrokerId(-1), &ids(&[1, 3]), &ids(&[]), &[]);
-        for index in 1..8 {
-            partitions.add(Name::new("t", index), BrokerId(1), &ids(&[1, 3]), &ids(&[1]), &[]);
+    fn partition_problems_name_the_first_partitions_and_the_brokers_to_check() {
+        let partitions = |count| (0..count).map(|number| TopicPartition::new("t", number)).collect();
+        for (problem, expected) in [
+            (
+                Problem::OfflinePartitions { partitions: partitions(1), running: vec![1], down: vec![3] },
+                "1 partition (t-0) is offline, without a leader: start the brokers with replicas (3);",
+            ),
+            (
+                Problem::OfflinePartitions { partitions: partitions(2), running: vec![1], down: Vec::new() },
+                "2 partitions (t-0, t-1) are offline, without a leader: all brokers with replicas are running (1)",
+            ),
+            (
+                Problem::UnderReplicatedPartitions { partitions: partitions(7), brokers: vec![2, 3] },
+                "7 partitions (t-0, t-1, t-2, t-3, t-4, …) are under-replicated: check that these brokers are running and have free disk \
+                 space: 2,3;",
+            ),
+        ] {
+            let line = describe(problem);
+            assert!(line.starts_with(expected), "{line}");
         }
-        let controllers = vec![controller(1, Some(0)), controller(2, Some(4000)), controller(3, None)];
-        let quorum = Some(quorum::Description { active: 1, epoch: 1, high_watermark: 1, controllers });
-        let clock = |ahead_ms| Some(Clock { ahead_ms, error_ms: 0 });
-        let brokers = [
-            Broker { clock: clock(0), ..broker(1) },
-            Broker { clock: clock(2500), ..broker(2) },
-            Broker { fenced: true, ..broker(3) },
-        ];
-        let found = problems(&brokers, &[2], Ok(&quorum), &partitions);
-        for (found, expected) in found.iter().zip([
-            "controller 2 is not heard from: start it, or take its vote with `ottla quorum remove 2`",
-            "controller 3 is not heard from",
-            "broker 3 (b3:9092) is not heard from: start it, or forget it with `ottla broker unregister 3`",
-            "broker 2 (b2:9092) cannot be reached from here",
-            "1 partition (t-0) without a leader, which can be neither written nor read: start the brokers that have them (3)",
-            "7 partitions (t-1, t-2, t-3, t-4, t-5, …) with fewer in-sync replicas than they should have: check that these brokers run \
-             and have room on their disks: 3;",
-            "the clock of broker 2 is 2.5 s ahead of that of broker 1: set them by NTP",
-        ]) {
-            assert!(found.starts_with(expected), "{found}");
-        }
-        assert_eq!(found.len(), 7);
-        let no_quorum = problems(&[], &[], Err(&anyhow::anyhow!("not in time")), &Partitions::default());
-        assert!(no_quorum[0].starts_with("no controller is active"), "{no_quorum:?}");
     }
 }

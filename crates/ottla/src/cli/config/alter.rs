@@ -1,20 +1,15 @@
 //! `ottla config alter`, and its options for `ottla topic alter`.
 
-use std::collections::BTreeSet;
-use std::fmt;
-
 use anyhow::ensure;
-use ottla_settings::Operation;
-use serde::Serialize;
+use ottla_admin::configs::{Config, ConfigChange, Operation, Resource};
 
-use super::setting::NOT_SET;
-use super::{Choice, Resource, Setting, settings};
-use crate::cli::connect::{Connect, Session};
+use super::{Choice, source_name, value};
+use crate::cli::connect::Connect;
 use crate::cli::name_value;
-use crate::cli::output::Output;
+use crate::cli::output::{Output, note};
 
 /// The output of `--dry-run`.
-pub(in crate::cli) const ALLOWED: &str = "this is allowed; nothing was changed\n";
+pub(in crate::cli) const VALIDATED: &str = "the change is valid; nothing was changed\n";
 
 /// The arguments of `ottla config alter`.
 #[derive(Debug, clap::Args)]
@@ -31,7 +26,7 @@ pub(super) struct Alter {
     #[command(flatten)]
     changes: Changes,
 
-    /// Only check that the changes are allowed
+    /// Only validate the changes
     #[arg(long)]
     dry_run: bool,
 
@@ -42,80 +37,41 @@ pub(super) struct Alter {
     output: Output,
 }
 
-/// The options that change settings.
+/// The options that change configs.
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct Changes {
-    /// Give a setting a value; like the next three, it may be given more than once
+    /// Set a config; like the next three options, it may be repeated
     #[arg(short = 'c', long, visible_alias = "config", value_name = "NAME=VALUE", value_parser = name_value::parse)]
     set: Vec<(String, String)>,
 
-    /// Take a setting's value away, so that its default counts again
+    /// Delete a config, which restores its default
     #[arg(long, value_name = "NAME")]
     delete: Vec<String>,
 
-    /// Add to a setting that is a list
+    /// Add values to a list config
     #[arg(long, value_name = "NAME=VALUES", value_parser = name_value::parse)]
     append: Vec<(String, String)>,
 
-    /// Remove from a setting that is a list
+    /// Remove values from a list config
     #[arg(long, value_name = "NAME=VALUES", value_parser = name_value::parse)]
     subtract: Vec<(String, String)>,
 }
 
-/// A setting before and after a change; `None` while the broker does not list it.
-#[derive(Debug, Serialize)]
-pub(in crate::cli) struct Altered {
-    name: String,
-    before: Option<Setting>,
-    after: Option<Setting>,
-}
-
 pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
-    ensure!(!alter.changes.is_empty(), "say what to change: --set, --delete, --append or --subtract");
-    alter.connect.run(async |session| {
-        let resource = alter.choice.resource(session).await?;
-        let altered = alter.changes.apply(session, &resource, alter.dry_run).await?;
-        let lines: String = altered.iter().map(ToString::to_string).collect();
-        alter.output.show(&altered, &if alter.dry_run { ALLOWED } else { &lines })
+    let operations = alter.changes.operations();
+    ensure!(!operations.is_empty(), "nothing to change: pass --set, --delete, --append or --subtract");
+    alter.connect.run(async |admin| {
+        let resource = alter.choice.resource(admin).await?;
+        let changes = admin.change_configs(&resource, &operations, alter.dry_run).await?;
+        warn_of_ignored(&resource, &operations);
+        let lines: String = changes.iter().map(describe_change).collect();
+        alter.output.show(&changes, &if alter.dry_run { VALIDATED } else { &lines })
     })
 }
 
 impl Changes {
-    /// True if no option is given.
-    pub(in crate::cli) fn is_empty(&self) -> bool {
-        self.operations().is_empty()
-    }
-
-    /// Makes all changes or none, and returns their effect. A dry run has none.
-    pub(in crate::cli) async fn apply(
-        &self,
-        session: &Session,
-        resource: &Resource,
-        dry_run: bool,
-    ) -> anyhow::Result<Vec<Altered>> {
-        let (operations, mut names) = (self.operations(), BTreeSet::new());
-        for (name, _) in &operations {
-            ensure!(names.insert(name), "{name} is named twice: a command can make one change to each setting");
-        }
-        if names.is_empty() {
-            return Ok(Vec::new());
-        }
-        let mut before = settings(session, resource).await?;
-        resource.alter(session, &operations, dry_run).await?;
-        if dry_run {
-            return Ok(Vec::new());
-        }
-        let mut after = settings(session, resource).await?;
-        let take = |all: &mut Vec<Setting>, name: &str| all.extract_if(.., |setting| setting.name == name).next();
-        let altered = |name: &String| Altered {
-            name: name.clone(),
-            before: take(&mut before, name),
-            after: take(&mut after, name),
-        };
-        Ok(names.into_iter().map(altered).collect())
-    }
-
-    fn operations(&self) -> Vec<(String, Operation)> {
+    /// The operation for each option.
+    pub(in crate::cli) fn operations(&self) -> Vec<(String, Operation)> {
         let set = self.set.iter().cloned().map(|(name, value)| (name, Operation::Set(value)));
         let append = self.append.iter().cloned().map(|(name, value)| (name, Operation::Append(value)));
         let subtract = self.subtract.iter().cloned().map(|(name, value)| (name, Operation::Subtract(value)));
@@ -124,14 +80,17 @@ impl Changes {
     }
 }
 
-impl fmt::Display for Altered {
-    /// Writes a line.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shown = |setting: &Option<Setting>| match setting.as_ref().map(|it| (it.shown(), it.source.in_words())) {
-            None | Some((NOT_SET, _)) => "not set".to_owned(),
-            Some(("", source)) => format!("empty ({source})"),
-            Some((value, source)) => format!("{value} ({source})"),
-        };
-        writeln!(f, "{} is {}, was {}", self.name, shown(&self.after), shown(&self.before))
-    }
+/// Warns on standard error of the configs in `operations` that have no effect.
+pub(in crate::cli) fn warn_of_ignored(resource: &Resource, operations: &[(String, Operation)]) {
+    resource.ignored_configs(operations).iter().for_each(note);
+}
+
+/// One line about a change.
+pub(in crate::cli) fn describe_change(change: &ConfigChange) -> String {
+    let state = |config: Option<&Config>| match config.and_then(|it| Some((value(it)?, source_name(it.source)))) {
+        None => "not set".to_owned(),
+        Some(("", source)) => format!("empty ({source})"),
+        Some((value, source)) => format!("{value} ({source})"),
+    };
+    format!("{} is {}, was {}\n", change.name, state(change.after.as_ref()), state(change.before.as_ref()))
 }

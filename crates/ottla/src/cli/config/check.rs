@@ -1,4 +1,4 @@
-//! `ottla config check`: says with which settings a node would start, without starting one.
+//! `ottla config check`: validates a node's settings, without starting one.
 
 use std::fmt::{self, Display};
 
@@ -15,7 +15,7 @@ use crate::cli::table::Table;
 /// The arguments of `ottla config check`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Reads the file, the KAFKA_* variables and the overrides as `ottla start` does. Starts no node and opens no data directory.
+    after_help = "Reads the file, the KAFKA_* variables and the overrides as `ottla start` does, without starting a node or opening a log directory.
 The exit code is 1 if a node would not start, if a name in the file is misspelt, or if a restriction would have no effect.
 
 Example:
@@ -38,7 +38,7 @@ struct Report {
     settings: Vec<Setting>,
     /// The values that have no effect, or another one than expected.
     warnings: Vec<String>,
-    /// The values that have no effect because another place has a stronger one.
+    /// The values that have no effect because a source with higher precedence sets them too.
     overridden: Vec<String>,
     /// The reasons why a node does not start, and the mistakes with which it does.
     errors: Vec<String>,
@@ -47,7 +47,7 @@ struct Report {
 #[derive(Debug, Serialize)]
 struct Setting {
     name: &'static str,
-    /// The value in force; `None` if it is a secret.
+    /// The effective value; `None` if it is a secret.
     value: Option<String>,
     default: Option<String>,
     /// The line, variable or option that has the value.
@@ -57,8 +57,8 @@ struct Setting {
 pub(super) fn run(check: &Check) -> anyhow::Result<()> {
     let report = Report::of(&check.sources.examine()?);
     check.output.show(&report, &report)?;
-    ensure!(report.starts, "a node does not start with these settings");
-    ensure!(report.errors.is_empty(), "these settings have mistakes, of which a node only warns");
+    ensure!(report.starts, "a node cannot start with these settings");
+    ensure!(report.errors.is_empty(), "these settings have errors, although a node would start and only log warnings");
     Ok(())
 }
 
@@ -103,7 +103,7 @@ impl Setting {
 impl Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.settings.is_empty() && self.starts {
-            writeln!(f, "Every setting has its default.")?;
+            writeln!(f, "All settings have their default values.")?;
         } else if !self.settings.is_empty() {
             // The value is the last column, because it may be long.
             let mut table = Table::new(["name", "place", "value"]);
@@ -118,6 +118,6 @@ impl Display for Report {
             writeln!(f, "\n{title}:")?;
             messages.iter().try_for_each(|message| writeln!(f, "- {message}"))?;
         }
-        if self.starts { writeln!(f, "\nA node starts with these settings.") } else { Ok(()) }
+        if self.starts { writeln!(f, "\nA node can start with these settings.") } else { Ok(()) }
     }
 }

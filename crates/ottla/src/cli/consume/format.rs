@@ -10,11 +10,11 @@ use crate::cli::record_json::RecordJson;
 /// The form of records on standard output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Format {
-    /// The value, as it is, and a newline
+    /// The raw value and a newline
     Value,
     /// Key, separator, value, and a newline
     KeyValue,
-    /// A JSON object with all that a record has, one a line
+    /// One JSON object per line, with all fields of the record
     Json,
 }
 

@@ -1,38 +1,32 @@
-//! `ottla consume`: shows the records of a topic, read alone or as a member of a group.
+//! `ottla consume`: prints the records of a topic, read alone or as a member of a group.
 
-mod fetcher;
 mod format;
 mod group;
-mod isolation;
 mod printer;
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use anyhow::bail;
+use clap::ValueEnum;
+use ottla_admin::offsets::OffsetSpec;
+use ottla_client::{ConsumerEvent, ConsumerOptions, Fetcher};
 use ottla_records::Record;
 
-use self::fetcher::Fetcher;
 use self::format::Format;
-use self::isolation::Isolation;
 use self::printer::Printer;
 use super::connect::{Connect, Session};
 use super::kafka_tools::Console;
-use super::offsets::{self, Position};
-use super::output::{Stdout, check_reader_of_stdout};
-use super::place::Place;
-use super::topic;
+use super::offset_spec;
+use super::output::{Stdout, check_reader_of_stdout, note};
 
 /// The arguments of `ottla consume`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Without --exit or --max-messages it goes on as records come, until it is interrupted.
+#[command(after_help = "Without --exit or --max-messages, the command waits for new records until it is interrupted.
 
---from takes a word, an offset, a time, or how long ago:
+--from takes a keyword, an offset, a time, or an age:
     beginning    end    42    2026-11-24T10:00:00Z    15m    @1797545431445
-A day alone, as 2026-11-24, begins in UTC; @ stands before the milliseconds of a record's timestamp.
+A date without a time, such as 2026-11-24, is midnight UTC. @ precedes a timestamp in milliseconds.
 
-With --group it shares the topic's partitions with the group's other members, whatever client they are, and goes on where the group
-was. What it has shown is committed once a second, when the group rebalances, and before it ends: what is killed shows some records
-again after its restart, and loses none. --from is then for partitions of which the group has committed nothing.
+With --group, the command shares the topic's partitions with the other members of the group, and resumes at the committed offsets.
+It commits the offsets of printed records every second, before a rebalance, and on exit. If it is killed, it prints some records again
+after a restart, and loses none. --from then applies only to partitions without a committed offset.
 
 Examples:
     ottla consume numbers --exit
@@ -46,18 +40,18 @@ pub(super) struct Consume {
     #[arg(short, long)]
     group: Option<String>,
 
-    /// Where to begin
+    /// The position to start from
     #[arg(
         short,
         long,
         value_name = "WHERE",
         default_value = "beginning",
         allow_hyphen_values = true,
-        value_parser = Place::parse
+        value_parser = offset_spec::parse
     )]
-    from: Place,
+    from: OffsetSpec,
 
-    /// Read this partition only; may be given more than once
+    /// Read this partition only; can be repeated
     #[arg(
         short,
         long,
@@ -67,23 +61,23 @@ pub(super) struct Consume {
     )]
     partition: Vec<i32>,
 
-    /// Exit after so many records
+    /// Exit after this many records
     #[arg(short = 'n', long, value_name = "COUNT", allow_negative_numbers = true)]
     max_messages: Option<u64>,
 
-    /// Exit once everything that was there at the start has been read
+    /// Exit at the end offsets that the partitions had at the start
     #[arg(short, long)]
     exit: bool,
 
-    /// Which records of transactions to show
+    /// The isolation level
     #[arg(long, value_enum, default_value_t = Isolation::ReadUncommitted)]
     isolation: Isolation,
 
-    /// How to show records [default: value, or key-value with --key-separator]
+    /// The output format [default: value, or key-value with --key-separator]
     #[arg(long, value_enum)]
     format: Option<Format>,
 
-    /// What to put between key and value; a tab if not given
+    /// Separator between key and value [default: a tab]
     #[arg(short, long, value_name = "TEXT")]
     key_separator: Option<String>,
 
@@ -99,19 +93,23 @@ pub(super) struct Consume {
     pub(super) console: Option<Box<Console>>,
 }
 
+/// `isolation.level`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[value(rename_all = "snake_case")]
+enum Isolation {
+    /// All records, including those of open and aborted transactions
+    ReadUncommitted,
+    /// Committed and non-transactional records, up to the first open transaction
+    ReadCommitted,
+}
+
 impl Consume {
-    /// The offsets of `--from`. For `read_committed`, the end lies before the records of open transactions, which may yet be committed.
-    async fn starts(&self, session: &Session, partitions: &[i32]) -> anyhow::Result<BTreeMap<i32, i64>> {
-        let may_be_end = matches!(self.from, Place::Position(Position::End | Position::Time(_)));
-        let ends = match self.isolation.end() {
-            end @ Position::StableEnd if may_be_end => offsets::find(session, &self.topic, partitions, end).await?,
-            _ => BTreeMap::new(),
+    fn options(&self) -> ConsumerOptions {
+        let isolation = match self.isolation {
+            Isolation::ReadUncommitted => ottla_client::Isolation::ReadUncommitted,
+            Isolation::ReadCommitted => ottla_client::Isolation::ReadCommitted,
         };
-        let mut starts = self.from.find(session, &self.topic, partitions).await?;
-        for (partition, end) in ends {
-            starts.entry(partition).and_modify(|start| *start = end.min(*start));
-        }
-        Ok(starts)
+        ConsumerOptions { start: self.from.into(), stop_at_end: self.exit, isolation, on_event: report }
     }
 
     fn format(&self) -> Format {
@@ -126,7 +124,7 @@ impl Consume {
 
 pub(super) fn run(consume: &Consume) -> anyhow::Result<()> {
     consume.connect.run(async |session| {
-        let partitions = partitions(session, consume).await?;
+        let partitions = session.topic(&consume.topic).await?.select(&consume.partition)?;
         match &consume.group {
             None => read(session, consume, &partitions).await,
             Some(group) => group::read(session, consume, group).await,
@@ -134,27 +132,9 @@ pub(super) fn run(consume: &Consume) -> anyhow::Result<()> {
     })
 }
 
-async fn partitions(session: &Session, consume: &Consume) -> anyhow::Result<Vec<i32>> {
-    let existing = topic::partitions(session, &consume.topic).await?;
-    if consume.partition.is_empty() {
-        return Ok(existing);
-    }
-    if let Some(missing) = consume.partition.iter().find(|partition| !existing.contains(partition)) {
-        bail!(topic::no_partition(&consume.topic, *missing, existing.len()));
-    }
-    let chosen: BTreeSet<i32> = consume.partition.iter().copied().collect();
-    Ok(chosen.into_iter().collect())
-}
-
-/// Reads until all records that were there at the start are shown (`--exit`), or as many as `--max-messages` says.
+/// Reads `partitions` without a group, until `--exit` or `--max-messages` ends it.
 async fn read(session: &Session, consume: &Consume, partitions: &[i32]) -> anyhow::Result<()> {
-    let positions = consume.starts(session, partitions).await?;
-    let ends = match consume.exit {
-        true => Some(offsets::find(session, &consume.topic, partitions, consume.isolation.end()).await?),
-        false => None,
-    };
-    let mut fetcher = Fetcher::new(session, &consume.topic, positions, ends.as_ref(), consume.isolation);
-    fetcher.return_to_log().await?;
+    let mut fetcher = Fetcher::new(session.client(), &consume.topic, partitions, consume.options()).await?;
     let (mut printer, mut out, mut line) = (Printer::new(consume), Stdout::open(), Vec::new());
     while !printer.is_done() && !fetcher.is_finished() {
         let print = |partition, record: &Record| {
@@ -167,6 +147,24 @@ async fn read(session: &Session, consume: &Consume, partitions: &[i32]) -> anyho
         check_reader_of_stdout()?;
     }
     Ok(())
+}
+
+fn report(event: ConsumerEvent) {
+    match event {
+        ConsumerEvent::OffsetReset { partition, from, to, log_start_offset, high_watermark } => note(format_args!(
+            "offset {from} is out of range for partition {partition} ({log_start_offset} to {high_watermark}): reset to {to}"
+        )),
+        ConsumerEvent::WaitingForTransaction => {
+            note(
+                "waiting for an open transaction with pending offsets of the group: see `ottla transaction list --open`",
+            );
+        }
+        ConsumerEvent::CommitLost => {
+            note(
+                "the commit failed because the group has rebalanced: records since the last commit will be delivered again",
+            );
+        }
+    }
 }
 
 #[cfg(test)]

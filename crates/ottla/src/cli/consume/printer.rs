@@ -11,7 +11,7 @@ use super::format::Format;
 pub(super) struct Printer<'a> {
     consume: &'a Consume,
     format: Format,
-    /// Number of records that may still be shown.
+    /// Number of records that may still be printed.
     left: u64,
 }
 
@@ -21,12 +21,12 @@ impl<'a> Printer<'a> {
         Printer { consume, format: consume.format(), left: consume.max_messages.unwrap_or(u64::MAX) }
     }
 
-    /// Returns true if no more records are to be shown.
+    /// Returns true if no more records are to be printed.
     pub(super) fn is_done(&self) -> bool {
         self.left == 0 || self.consume.console.as_ref().is_some_and(|console| console.is_idle())
     }
 
-    /// Appends a record to `out`. Returns `Break` if it is the last that is to be shown.
+    /// Appends a record to `out`. Returns `Break` if it is the last that is to be printed.
     pub(super) fn print(
         &mut self,
         out: &mut Vec<u8>,
@@ -42,9 +42,9 @@ impl<'a> Printer<'a> {
         Ok(if self.is_done() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     }
 
-    /// Takes back a number of records that were printed and are not shown after all.
-    pub(super) fn take_back(&mut self, records: u64) {
+    /// Uncounts records that were formatted and then discarded.
+    pub(super) fn uncount(&mut self, records: u64) {
         self.left += records;
-        self.consume.console.iter().for_each(|console| console.take_back(records));
+        self.consume.console.iter().for_each(|console| console.uncount(records));
     }
 }

@@ -1,17 +1,11 @@
 //! `ottla group`: lists, describes and deletes consumer groups, and changes their offsets.
 
-pub(super) mod committed;
-pub(super) mod delete;
-pub(super) mod delete_offsets;
+mod delete;
+mod delete_offsets;
 pub(super) mod describe;
-pub(super) mod list;
-pub(super) mod members;
+mod list;
 mod reset_offsets;
 pub(super) mod selection;
-
-pub(super) use committed::{ByPartition, Identity, commit, fetch};
-
-use ottla_protocol::messages::{GroupId, StrBytes};
 
 /// The arguments of `ottla group`.
 #[derive(Debug, clap::Args)]
@@ -22,15 +16,15 @@ pub(super) struct Group {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// List the groups
+    /// List groups
     List(list::List),
-    /// Show members, their partitions, committed offsets and lag of groups
+    /// Show the members, assignments, committed offsets and lag of groups
     Describe(describe::Describe),
-    /// Set where a group that has no members goes on
+    /// Reset the committed offsets of an empty group
     ResetOffsets(reset_offsets::ResetOffsets),
-    /// Delete groups that have no members, with their committed offsets
+    /// Delete empty groups, with their committed offsets
     Delete(delete::Delete),
-    /// Delete what a group has committed for topics that it does not read any more
+    /// Delete a group's committed offsets for topics that it no longer consumes
     DeleteOffsets(delete_offsets::DeleteOffsets),
 }
 
@@ -42,9 +36,4 @@ pub(super) fn run(group: Group) -> anyhow::Result<()> {
         Action::Delete(delete) => delete::run(&delete),
         Action::DeleteOffsets(delete) => delete_offsets::run(&delete),
     }
-}
-
-/// A group's name as messages carry it.
-pub(super) fn group_id(group: &str) -> GroupId {
-    GroupId(StrBytes::from_string(group.to_owned()))
 }

@@ -1,17 +1,17 @@
-//! `kafka-acls.sh`. Source of the words: Kafka `AclCommand`.
+//! `kafka-acls.sh`. Source of the messages: Kafka `AclCommand`.
 
 use std::collections::BTreeSet;
 
 use anyhow::ensure;
+use ottla_admin::Admin;
+use ottla_admin::acls::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, PatternType};
 use ottla_base::Principal;
-use ottla_metadata::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, PatternType};
+use ottla_metadata::CLUSTER_NAME;
 
-use super::refused::Refused;
+use super::exception::ApiException;
 use super::server::Server;
-use crate::cli::acl::requests;
 use crate::cli::acl::rights::{Rights, exactly, or_any};
 use crate::cli::confirm::{ask, can_ask};
-use crate::cli::connect::Session;
 use crate::cli::output::write_to_stdout;
 
 /// Add, remove and list ACLs.
@@ -31,7 +31,7 @@ pub(super) struct Acls {
     #[arg(long, requires = "producer")]
     idempotent: bool,
 
-    /// The meaning of the resources' names
+    /// How resource names are matched
     #[arg(long, value_name = "TYPE", default_value = "literal", ignore_case = true)]
     resource_pattern_type: Pattern,
 
@@ -55,11 +55,11 @@ pub(super) struct Acls {
     #[arg(long, conflicts_with_all = ["add", "remove"])]
     principal: Vec<Principal>,
 
-    /// Remove without asking
+    /// Do not prompt before removing
     #[arg(long)]
     force: bool,
 
-    /// Words that Kafka's tool ignores, such as a name after --cluster
+    /// Arguments that Kafka's tool ignores, such as a name after --cluster
     #[arg(hide = true)]
     ignored: Vec<String>,
 }
@@ -92,34 +92,37 @@ pub(super) fn run(tool: &Acls) -> anyhow::Result<()> {
     let filters = tool.filters()?;
     let has_resources = filters.iter().all(|filter| filter.resource_type.is_some());
     ensure!(tool.action.list || has_resources, "You must provide at least one resource: --topic, --cluster or --group");
-    let output = tool.server.run(async |session| match tool.action {
-        Action { add: true, .. } => add(session, &filters).await,
-        Action { remove: true, .. } => tool.remove(session, &filters).await.map(|()| String::new()),
-        Action { .. } => tool.list(session, &filters).await,
+    let output = tool.server.run(async |admin| match tool.action {
+        Action { add: true, .. } => add(admin, &filters).await,
+        Action { remove: true, .. } => tool.remove(admin, &filters).await.map(|()| String::new()),
+        Action { .. } => tool.list(admin, &filters).await,
     });
-    write_to_stdout(output.map_err(Refused::translate)?.as_bytes())
+    write_to_stdout(output.map_err(ApiException::translate)?.as_bytes())
 }
 
-async fn add(session: &Session, filters: &[AclFilter]) -> anyhow::Result<String> {
+async fn add(admin: &Admin, filters: &[AclFilter]) -> anyhow::Result<String> {
     let acls = filters.iter().cloned().map(exactly).collect::<anyhow::Result<BTreeSet<_>>>()?;
-    let existing = requests::describe(session, filters).await?;
+    let existing = admin.describe_acls(filters).await?;
     let new = &acls - &existing;
-    requests::create(session, &new).await?;
+    admin.create_acls(&new).await?;
     let repeated =
         existing.iter().map(|acl| format!("Acl (pattern={}, entry={}) already exists.\n", pattern(acl), entry(acl)));
     Ok(repeated.collect::<String>() + &by_resource("Adding", ": \n ", &new))
 }
 
 impl Acls {
-    async fn remove(&self, session: &Session, filters: &[AclFilter]) -> anyhow::Result<()> {
-        ensure!(self.force || can_ask(), "there is no terminal to ask at: add --force");
-        let acls = requests::describe(session, filters).await?;
-        let question = by_resource("Current", ":\n", &acls) + "Are you sure you want to remove these ACLs?";
-        if self.force || acls.is_empty() || ask(&question)? { requests::delete(session, &acls).await } else { Ok(()) }
+    async fn remove(&self, admin: &Admin, filters: &[AclFilter]) -> anyhow::Result<()> {
+        ensure!(self.force || can_ask(), "cannot prompt without a terminal: add --force");
+        let acls = admin.describe_acls(filters).await?;
+        let prompt = by_resource("Current", ":\n", &acls) + "Are you sure you want to remove these ACLs?";
+        if self.force || acls.is_empty() || ask(&prompt)? {
+            admin.delete_acls(&acls).await?;
+        }
+        Ok(())
     }
 
-    async fn list(&self, session: &Session, filters: &[AclFilter]) -> anyhow::Result<String> {
-        let (acls, mut output) = (requests::describe(session, filters).await?, String::new());
+    async fn list(&self, admin: &Admin, filters: &[AclFilter]) -> anyhow::Result<String> {
+        let (acls, mut output) = (admin.describe_acls(filters).await?, String::new());
         for principal in or_any(&self.principal) {
             output.extend(principal.iter().map(|principal| format!("ACLs for principal `{principal}`\n")));
             let own = acls.iter().filter(|acl| principal.as_ref().is_none_or(|it| *it == acl.principal));

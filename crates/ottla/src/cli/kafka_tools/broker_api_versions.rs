@@ -2,15 +2,13 @@
 
 use std::fmt::Write as _;
 
-use ottla_client::Topics;
-use ottla_protocol::ApiKey;
-use ottla_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use ottla_admin::brokers::ApiSupport;
+use ottla_admin::cluster::Broker;
 
 use super::server::Server;
 use crate::cli::output::write_to_stdout;
-use crate::cli::refusal::Refusal;
 
-/// Print the versions of the APIs that each broker serves.
+/// Print the API versions that each broker supports.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-broker-api-versions", version, infer_long_args = true)]
 pub(super) struct BrokerApiVersions {
@@ -19,31 +17,24 @@ pub(super) struct BrokerApiVersions {
 }
 
 pub(super) fn run(tool: &BrokerApiVersions) -> anyhow::Result<()> {
-    let output = tool.server.run(async |session| {
-        let metadata = session.retrying(async || Ok(session.cluster.metadata(Topics::None).await?)).await?;
-        let mut output = String::new();
-        for broker in &metadata.brokers {
-            let Some(client) = session.cluster.broker(broker.node_id).await? else { continue };
-            let response = client.call(0..=0, &ApiVersionsRequest::default()).await?;
-            Refusal::check(response.error_code, None)?;
-            let rack = broker.rack.as_ref().map_or("null", |rack| rack.as_str());
-            let (host, port, id) = (broker.host.as_str(), broker.port, broker.node_id.0);
-            writeln!(output, "{host}:{port} (id: {id} rack: {rack} isFenced: false) -> (")?;
-            writeln!(output, "{}\n)", lines(&response).join(",\n"))?;
-        }
-        Ok(output)
-    })?;
+    let brokers = tool.server.run(async |admin| Ok(admin.describe_api_versions().await?))?;
+    let mut output = String::new();
+    for (Broker { id, host, port, rack, fenced }, apis) in &brokers {
+        writeln!(
+            output,
+            "{host}:{port} (id: {id} rack: {} isFenced: {fenced}) -> (",
+            rack.as_deref().unwrap_or("null")
+        )?;
+        writeln!(output, "{}\n)", apis.iter().map(line).collect::<Vec<_>>().join(",\n"))?;
+    }
     write_to_stdout(output.as_bytes())
 }
 
-/// One line for each API, with the newest version that this tool could use too.
-fn lines(response: &ApiVersionsResponse) -> Vec<String> {
-    let line = |key: i16, min: i16, max: i16| match ApiKey::try_from(key) {
-        Ok(api) => {
-            let usable = max.min(*api.codec_versions().end());
-            format!("\t{api}({key}): {min} to {max} [usable: {usable}]")
-        }
-        Err(_) => format!("\tUNKNOWN({key}): {min} to {max} [usable: none]"),
-    };
-    response.api_keys.iter().map(|api| line(api.api_key, api.min_version, api.max_version)).collect()
+/// The line of one API, with the newest version that this tool supports too.
+fn line(ApiSupport { key, api, versions }: &ApiSupport) -> String {
+    let (min, max) = (versions.start(), versions.end());
+    match api {
+        Some(api) => format!("\t{api}({key}): {min} to {max} [usable: {}]", max.min(api.codec_versions().end())),
+        None => format!("\tUNKNOWN({key}): {min} to {max} [usable: none]"),
+    }
 }

@@ -1,7 +1,6 @@
 //! `kafka-cluster.sh cluster-id`.
 
-use anyhow::{Context as _, bail};
-use ottla_client::Topics;
+use anyhow::bail;
 
 use super::server::Server;
 use crate::cli::output::write_to_stdout;
@@ -23,7 +22,7 @@ enum Action {
         #[command(flatten)]
         server: Server,
     },
-    /// Not served yet
+    /// Not supported yet
     #[command(hide = true, external_subcommand)]
     Other(Vec<String>),
 }
@@ -31,11 +30,8 @@ enum Action {
 pub(super) fn run(cluster: &Cluster) -> anyhow::Result<()> {
     let server = match &cluster.action {
         Action::ClusterId { server } => server,
-        Action::Other(words) => bail!("{} is not served yet; cluster-id is", words.join(" ")),
+        Action::Other(words) => bail!("{} is not supported yet: use cluster-id", words.join(" ")),
     };
-    let id = server.run(async |session| {
-        let metadata = session.retrying(async || Ok(session.cluster.metadata(Topics::None).await?)).await?;
-        metadata.cluster_id.context("the broker tells no cluster id")
-    })?;
-    write_to_stdout(format!("Cluster ID: {}\n", id.as_str()).as_bytes())
+    let id = server.run(async |admin| Ok(admin.cluster_id().await?))?;
+    write_to_stdout(format!("Cluster ID: {id}\n").as_bytes())
 }

@@ -5,18 +5,16 @@ use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use clap::Parser;
-use ottla_client::{Retry, Topics};
+use ottla_admin::configs::Resource;
 use ottla_protocol::ErrorCode;
 
 use super::console_format::Console;
 use super::server::Server;
 use super::tell;
 use crate::cli::client_settings::ClientSettings;
-use crate::cli::config::{Resource, settings};
 use crate::cli::connect::Session;
 use crate::cli::consume::{self, Consume};
 use crate::cli::name_value;
-use crate::cli::refusal::Refusal;
 
 /// Time to wait for a topic that does not exist, without `--timeout-ms`: somebody may create it at any time.
 const TOPIC_MAX: Duration = Duration::from_secs(365 * 86_400);
@@ -36,7 +34,7 @@ pub(super) struct ConsoleConsumer {
     #[arg(long)]
     group: Option<String>,
 
-    /// Begin with the first record, unless the group has committed an offset
+    /// Start at the earliest offset, unless the group has a committed offset
     #[arg(long)]
     from_beginning: bool,
 
@@ -44,15 +42,15 @@ pub(super) struct ConsoleConsumer {
     #[arg(long)]
     partition: Option<i32>,
 
-    /// Where to begin in the partition: earliest, latest, or an offset
+    /// The offset to start from: earliest, latest, or an offset
     #[arg(long, requires = "partition", conflicts_with = "from_beginning")]
     offset: Option<String>,
 
-    /// Exit after so many records; -1 for no limit
+    /// Exit after this many records; -1 for no limit
     #[arg(long, allow_negative_numbers = true)]
     max_messages: Option<i64>,
 
-    /// Exit if no record comes for so many milliseconds
+    /// Exit if no record arrives for this many milliseconds
     #[arg(long)]
     timeout_ms: Option<u64>,
 
@@ -60,35 +58,35 @@ pub(super) struct ConsoleConsumer {
     #[arg(long)]
     isolation_level: Option<String>,
 
-    /// How to print records, as in print.key=true, key.separator=:
+    /// A property of the formatter, such as print.key=true, key.separator=:
     #[arg(long, alias = "property", value_name = "NAME=VALUE", value_parser = name_value::parse)]
     formatter_property: Vec<(String, String)>,
 
-    /// A file with such properties
+    /// A file with formatter properties
     #[arg(long, value_name = "FILE")]
     formatter_config: Option<PathBuf>,
 
-    /// A setting of the consumer
+    /// A consumer config
     #[arg(long, alias = "consumer-property", value_name = "NAME=VALUE", value_parser = name_value::parse)]
     command_property: Vec<(String, String)>,
 
-    /// The class that reads keys
+    /// The key deserializer
     #[arg(long, value_name = "CLASS")]
     key_deserializer: Option<String>,
 
-    /// The class that reads values
+    /// The value deserializer
     #[arg(long, value_name = "CLASS")]
     value_deserializer: Option<String>,
 
-    /// Without effect: no record is refused
+    /// Ignored: every record can be printed
     #[arg(long, hide = true)]
     skip_message_on_error: bool,
 
-    /// Not served: a regular expression for topics
+    /// Not supported: a regular expression for topics
     #[arg(long, hide = true, alias = "whitelist")]
     include: Option<String>,
 
-    /// Not served: a class that prints records
+    /// Not supported: a class that prints records
     #[arg(long, hide = true)]
     formatter: Option<String>,
 }
@@ -101,9 +99,12 @@ struct Translated {
 }
 
 pub(super) fn run(tool: &ConsoleConsumer) -> anyhow::Result<()> {
-    let Some(topic) = &tool.topic else { bail!("--include is not served yet: name one topic with --topic") };
+    let Some(topic) = &tool.topic else { bail!("--include is not supported yet: use --topic") };
     let is_default = |class: &String| class.ends_with("DefaultMessageFormatter");
-    ensure!(tool.formatter.as_ref().is_none_or(is_default), "--formatter is not served: the default one is");
+    ensure!(
+        tool.formatter.as_ref().is_none_or(is_default),
+        "--formatter is not supported, except for the DefaultMessageFormatter"
+    );
     let client = ClientSettings::of_client(tool.server.command_config.as_deref(), &tool.command_property)?;
     let properties = ClientSettings::read(tool.formatter_config.as_deref(), &tool.properties())?;
     let idle_max = tool.timeout_ms.map(Duration::from_millis);
@@ -160,29 +161,21 @@ impl ConsoleConsumer {
 /// Waits until the topic exists. As with Kafka's consumer, the broker may create it because it is asked for. Returns false if it does not
 /// exist after `max`.
 async fn wait_for_topic(session: &Session, topic: &str, max: Duration) -> anyhow::Result<bool> {
-    let mut retry = Retry::within(max);
-    loop {
-        let response = session.cluster.metadata(Topics::NamedOrCreated(&[topic])).await?;
-        let found = response.topics.first();
-        match found.and_then(|found| Refusal::of(found.error_code, None)) {
-            Some(refusal) if !refusal.is_retriable() => return Err(refusal.into()),
-            None if found.is_some_and(|found| !found.partitions.is_empty()) => return Ok(true),
-            _ if !retry.pause().await => return Ok(false),
-            _ => {}
-        }
+    match session.client().await_topic(topic, max).await {
+        Ok(_) => Ok(true),
+        Err(ottla_client::Error::Topic { source, .. }) if source.is_retriable() => Ok(false),
+        Err(error) => Err(ottla_admin::Error::from(error).into()),
     }
 }
 
-/// The name that Kafka's tool prints before timestamps of the topic. It is the default's for a consumer that may not see the settings.
+/// The name that Kafka's tool prints before timestamps of the topic. It is the default's if the consumer may not describe the configs.
 async fn timestamp_type(session: &Session, topic: &str) -> anyhow::Result<String> {
-    let settings = match settings(session, &Resource::Topic(topic.to_owned())).await {
-        Err(error) if error.downcast_ref().and_then(Refusal::code) == Some(ErrorCode::TopicAuthorizationFailed) => {
-            Vec::new()
-        }
-        settings => settings?,
+    let configs = match session.describe_configs(&Resource::Topic(topic.to_owned())).await {
+        Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => Vec::new(),
+        configs => configs?,
     };
-    let found = settings.into_iter().find(|setting| setting.name == "message.timestamp.type");
-    Ok(found.and_then(|setting| setting.value).unwrap_or_else(|| "CreateTime".to_owned()))
+    let found = configs.into_iter().find(|config| config.name == "message.timestamp.type");
+    Ok(found.and_then(|config| config.value).unwrap_or_else(|| "CreateTime".to_owned()))
 }
 
 #[cfg(test)]

@@ -53,7 +53,7 @@ impl Console {
         idle_max: Option<Duration>,
     ) -> anyhow::Result<Console> {
         if properties.is_on("print.epoch")? {
-            bail!("print.epoch is not served yet");
+            bail!("print.epoch is not supported yet");
         }
         let text = |name: &str, default: &str| unescaped(properties.get(name).unwrap_or(default));
         let columns = Columns {
@@ -83,8 +83,8 @@ impl Console {
         self.idle_max.is_some_and(|max| timer::now() >= self.shown_at.get() + max)
     }
 
-    /// Takes back a number of records that were printed and are not shown after all.
-    pub(in crate::cli) fn take_back(&self, records: u64) {
+    /// Uncounts records that were formatted and then discarded.
+    pub(in crate::cli) fn uncount(&self, records: u64) {
         self.shown.set(self.shown.get() - records);
     }
 
@@ -141,7 +141,9 @@ impl Type {
             "IntegerDeserializer" => Type::Integer,
             "LongDeserializer" => Type::Long,
             _ => {
-                bail!("{name}={class} is not served: StringDeserializer, IntegerDeserializer and LongDeserializer are")
+                bail!(
+                    "{name}={class} is not supported: use StringDeserializer, IntegerDeserializer or LongDeserializer"
+                )
             }
         };
         Ok(is_shown.then_some(kind))
@@ -200,7 +202,7 @@ mod tests {
         let long = [("value.deserializer", "org.apache.kafka.common.serialization.LongDeserializer")];
         assert_eq!(printed(&long, &record(None, &[0, 0, 0, 0, 0, 0, 1, 2])), "258\n");
         let other = ClientSettings::read(None, &[("value.deserializer".into(), "x.AvroDeserializer".into())]).unwrap();
-        let refusal = Console::new(&other, "CreateTime", None).unwrap_err().to_string();
-        assert!(refusal.starts_with("value.deserializer=x.AvroDeserializer is not served"), "{refusal}");
+        let error = Console::new(&other, "CreateTime", None).unwrap_err().to_string();
+        assert!(error.starts_with("value.deserializer=x.AvroDeserializer is not supported"), "{error}");
     }
 }

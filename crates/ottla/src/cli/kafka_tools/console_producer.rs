@@ -11,7 +11,7 @@ use crate::cli::name_value;
 use crate::cli::produce::{self, Produce};
 
 /// Options of the reader of lines that have no effect here unless they have their defaults.
-const UNSERVED: &[&str] = &["parse.headers", "ignore.error"];
+const UNSUPPORTED: &[&str] = &["parse.headers", "ignore.error"];
 
 /// Read data from standard input and publish it.
 #[derive(Debug, Parser)]
@@ -24,15 +24,15 @@ pub(super) struct ConsoleProducer {
     #[arg(long)]
     topic: String,
 
-    /// How to read lines, as in parse.key=true, key.separator=:
+    /// A property of the line reader, such as parse.key=true, key.separator=:
     #[arg(long, alias = "property", value_name = "NAME=VALUE", value_parser = name_value::parse)]
     reader_property: Vec<(String, String)>,
 
-    /// A file with such properties
+    /// A file with line reader properties
     #[arg(long, value_name = "FILE")]
     reader_config: Option<PathBuf>,
 
-    /// A setting of the producer
+    /// A producer config
     #[arg(long, alias = "producer-property", value_name = "NAME=VALUE", value_parser = name_value::parse)]
     command_property: Vec<(String, String)>,
 
@@ -47,7 +47,7 @@ pub(super) struct ConsoleProducer {
     #[command(flatten)]
     tuning: Tuning,
 
-    /// Not served: a class that reads lines
+    /// Not supported: a class that reads lines
     #[arg(long, hide = true)]
     line_reader: Option<String>,
 }
@@ -88,7 +88,10 @@ struct Translated {
 
 pub(super) fn run(tool: &ConsoleProducer) -> anyhow::Result<()> {
     let is_default = |class: &String| class.ends_with("LineMessageReader");
-    ensure!(tool.line_reader.as_ref().is_none_or(is_default), "--line-reader is not served: the default one is");
+    ensure!(
+        tool.line_reader.as_ref().is_none_or(is_default),
+        "--line-reader is not supported, except for the default LineMessageReader"
+    );
     let client = ClientSettings::of_client(tool.server.command_config.as_deref(), &tool.command_property)?;
     let reader = ClientSettings::read(tool.reader_config.as_deref(), &tool.reader_property)?;
     let mut produce = Translated::try_parse_from(tool.translated(&client, &reader)?)?.produce;
@@ -103,11 +106,11 @@ pub(super) fn run(tool: &ConsoleProducer) -> anyhow::Result<()> {
 impl ConsoleProducer {
     /// The command line of `ottla produce` that writes the same records.
     fn translated(&self, client: &ClientSettings, reader: &ClientSettings) -> anyhow::Result<Vec<String>> {
-        for name in UNSERVED {
-            ensure!(!reader.is_on(name)?, "{name} is not served yet");
+        for name in UNSUPPORTED {
+            ensure!(!reader.is_on(name)?, "{name} is not supported yet");
         }
         if reader.get("null.marker").is_some() {
-            bail!("null.marker is not served yet");
+            bail!("null.marker is not supported yet");
         }
         let separator =
             reader.is_on("parse.key")?.then(|| reader.get("key.separator").unwrap_or("\t").replace("\\t", "\t"));
@@ -153,9 +156,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_served_is_named() {
-        let refusal = translated("--property parse.headers=true").unwrap_err().to_string();
-        assert_eq!(refusal, "parse.headers is not served yet");
+    fn unsupported_properties_are_named() {
+        let error = translated("--property parse.headers=true").unwrap_err().to_string();
+        assert_eq!(error, "parse.headers is not supported yet");
         assert!(translated("--property null.marker=NULL").is_err());
     }
 }

@@ -5,16 +5,15 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
+use ottla_admin::Rejection;
 use ottla_protocol::ErrorCode;
 use ottla_storage::disk::{OsDisk, read_file};
 use serde::Deserialize;
 
+use super::exception::ApiException;
 use super::partitions_file::FILE_LEN_MAX;
-use super::refused::Refused;
 use super::server::Server;
 use crate::cli::output::write_to_stdout;
-use crate::cli::refusal::Refusal;
-use crate::cli::topic::delete_records;
 
 /// Delete the records of partitions before an offset.
 #[derive(Debug, clap::Parser)]
@@ -45,13 +44,13 @@ pub(super) fn run(tool: &DeleteRecords) -> anyhow::Result<()> {
     let (path, name) = (&tool.offset_json_file, tool.offset_json_file.display());
     let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
     let topics = parse(&content).with_context(|| name.to_string())?;
-    tool.server.run(async |session| {
+    tool.server.run(async |admin| {
         write_to_stdout(b"Executing records delete operation\nRecords delete operation completed:\n")?;
         for (topic, offsets) in &topics {
-            for (partition, result) in delete_records(session, topic, offsets).await? {
+            for (partition, result) in admin.delete_records(topic, offsets).await? {
                 let outcome = match result {
                     Ok(offset) => format!("low_watermark: {offset}"),
-                    Err(refusal) => format!("error: {}", in_kafkas_words(&refusal)),
+                    Err(rejection) => format!("error: {}", as_exception(&rejection)),
                 };
                 write_to_stdout(format!("partition: {topic}-{partition}\t{outcome}\n").as_bytes())?;
             }
@@ -61,16 +60,16 @@ pub(super) fn run(tool: &DeleteRecords) -> anyhow::Result<()> {
 }
 
 /// The response has only codes, for which Kafka's client has these messages.
-fn in_kafkas_words(refusal: &Refusal) -> Refused {
-    let mut refused = Refused::of(refusal);
-    refused.words = match refusal.code() {
+fn as_exception(rejection: &Rejection) -> ApiException {
+    let mut exception = ApiException::of(rejection);
+    exception.message = match rejection.code() {
         Some(ErrorCode::OffsetOutOfRange) => {
             "The requested offset is not within the range of offsets maintained by the server.".to_owned()
         }
         Some(ErrorCode::PolicyViolation) => "Request parameters do not satisfy the configured policy.".to_owned(),
-        _ => return refused,
+        _ => return exception,
     };
-    refused
+    exception
 }
 
 /// The offsets in the file, by topic and partition.

@@ -3,13 +3,13 @@
 use std::fmt::Write as _;
 
 use anyhow::{bail, ensure};
+use ottla_admin::features::Feature;
 
-use super::refused;
+use super::exception;
 use super::server::Server;
-use crate::cli::cluster::{Feature, features, update_feature};
 use crate::cli::output::write_to_stdout;
 
-/// Describe and raise the levels of features.
+/// Describe and upgrade feature levels.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-features", version, infer_long_args = true)]
 pub(super) struct Features {
@@ -24,9 +24,9 @@ pub(super) struct Features {
 enum Action {
     /// Show the features
     Describe,
-    /// Raise features
+    /// Upgrade features
     Upgrade(Upgrade),
-    /// Not served: a level never goes back
+    /// Not supported: features cannot be downgraded
     #[command(hide = true, external_subcommand)]
     Other(Vec<String>),
 }
@@ -37,7 +37,7 @@ struct Upgrade {
     #[arg(long, value_name = "NAME=LEVEL", value_parser = feature_level, required = true)]
     feature: Vec<(String, i16)>,
 
-    /// Change nothing
+    /// Validate the upgrade without applying it
     #[arg(long)]
     dry_run: bool,
 }
@@ -45,22 +45,22 @@ struct Upgrade {
 pub(super) fn run(tool: &Features) -> anyhow::Result<()> {
     let upgrade = match &tool.action {
         Action::Describe => {
-            let found = tool.server.run(async |session| session.retrying(async || features(session).await).await)?;
+            let found = tool.server.run(async |admin| Ok(admin.describe_features().await?))?;
             return write_to_stdout(found.iter().map(line).collect::<String>().as_bytes());
         }
         Action::Upgrade(upgrade) => upgrade,
-        Action::Other(words) => bail!("{} is not served; describe and upgrade are", words.join(" ")),
+        Action::Other(words) => bail!("{} is not supported: use describe or upgrade", words.join(" ")),
     };
-    let (output, failures) = tool.server.run(async |session| {
+    let (output, failures) = tool.server.run(async |admin| {
         let (mut output, mut failures) = (String::new(), 0);
         let (done, not_done) =
             if upgrade.dry_run { ("can be", "Can not upgrade") } else { ("was", "Could not upgrade") };
         for (name, level) in &upgrade.feature {
-            match session.retrying(async || update_feature(session, name, *level, upgrade.dry_run).await).await {
+            match admin.upgrade_feature(name, *level, upgrade.dry_run).await {
                 Ok(()) => writeln!(output, "{name} {done} upgraded to {level}.")?,
                 Err(error) => {
                     failures += 1;
-                    writeln!(output, "{not_done} {name} to {level}. {}", refused::words(&error))?;
+                    writeln!(output, "{not_done} {name} to {level}. {}", exception::message(&error.into()))?;
                 }
             }
         }

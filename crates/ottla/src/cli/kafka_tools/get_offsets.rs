@@ -1,16 +1,14 @@
 //! `kafka-get-offsets.sh`: prints offsets as `topic:partition:offset`.
 
-use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::ops::Range;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, ensure};
+use ottla_admin::offsets::OffsetSpec;
+use ottla_admin::{Partitions, TopicPartition};
 use ottla_base::Timestamp;
-use ottla_client::Topics;
 
 use super::name_filter::NameFilter;
 use super::server::Server;
-use crate::cli::offsets::{self, Position};
 use crate::cli::output::write_to_stdout;
 
 /// Get the offsets of topics' partitions.
@@ -28,15 +26,15 @@ pub(super) struct GetOffsets {
     #[arg(long, value_delimiter = ',', conflicts_with = "topic_partitions")]
     partitions: Vec<i32>,
 
-    /// Regular expressions for topics, each with a partition or a range that leaves out its end, as in orders:0,logs.*:2-5,:7-
+    /// Regular expressions for topics, each with a partition or a half-open range, as in orders:0,logs.*:2-5,:7-
     #[arg(long, value_name = "TOPIC:PARTITIONS", value_delimiter = ',')]
     topic_partitions: Vec<String>,
 
-    /// latest, earliest, max-timestamp, earliest-local, latest-tiered, earliest-pending-upload, or the milliseconds of a timestamp
+    /// latest, earliest, max-timestamp, earliest-local, latest-tiered, earliest-pending-upload, or a timestamp in milliseconds
     #[arg(long, default_value = "latest", allow_hyphen_values = true)]
     time: String,
 
-    /// Leave out the cluster's own topics
+    /// Exclude internal topics
     #[arg(long)]
     exclude_internal_topics: bool,
 }
@@ -44,36 +42,26 @@ pub(super) struct GetOffsets {
 pub(super) fn run(get: &GetOffsets) -> anyhow::Result<()> {
     let ranges =
         get.topic_partitions.iter().map(|text| PartitionRange::parse(text)).collect::<anyhow::Result<Vec<_>>>()?;
-    let position = position(&get.time)?;
+    let spec = offset_spec(&get.time)?;
     let filter = get.topic.as_deref().map(NameFilter::parse).transpose()?;
-    let output = get.server.run(async |session| {
-        let metadata = session.retrying(async || Ok(session.cluster.metadata(Topics::All).await?)).await?;
-        let mut topics: BTreeMap<String, Vec<i32>> = BTreeMap::new();
-        for topic in metadata.topics.iter().filter(|topic| !(get.exclude_internal_topics && topic.is_internal)) {
-            let Some(name) = topic.name.as_ref().map(|name| name.to_string()) else { continue };
-            let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
-            let chosen: Vec<i32> = indexes
-                .filter(|index| get.partitions.is_empty() || get.partitions.contains(index))
-                .filter(|index| ranges.is_empty() || ranges.iter().any(|range| range.contains(&name, *index)))
-                .collect();
-            if !chosen.is_empty() && filter.as_ref().is_none_or(|filter| filter.matches(&name)) {
-                topics.insert(name, chosen);
+    let offsets = get.server.run(async |admin| {
+        let mut selected = Partitions::new();
+        for topic in
+            admin.list_topics().await?.iter().filter(|topic| !(get.exclude_internal_topics && topic.is_internal))
+        {
+            let mut partitions = topic.partition_numbers();
+            partitions.retain(|index| get.partitions.is_empty() || get.partitions.contains(index));
+            partitions
+                .retain(|index| ranges.is_empty() || ranges.iter().any(|range| range.contains(&topic.name, *index)));
+            if !partitions.is_empty() && filter.as_ref().is_none_or(|filter| filter.matches(&topic.name)) {
+                selected.insert(topic.name.clone(), partitions);
             }
         }
-        if topics.is_empty() {
-            bail!("Could not match any topic-partitions with the specified filters");
-        }
-        let mut output = String::new();
-        for (topic, partitions) in topics {
-            // A negative offset means that no record has such a time; Kafka's tool leaves the partition out.
-            let known = offsets::known(session, &topic, &partitions, position).await;
-            for (partition, offset) in known.into_iter().filter(|(_, offset)| *offset >= 0) {
-                writeln!(output, "{topic}:{partition}:{offset}")?;
-            }
-        }
-        Ok(output)
+        ensure!(!selected.is_empty(), "Could not match any topic-partitions with the specified filters");
+        Ok(admin.available_offsets(&selected, spec).await?)
     })?;
-    write_to_stdout(output.as_bytes())
+    let line = |(TopicPartition { topic, partition }, offset)| format!("{topic}:{partition}:{offset}\n");
+    write_to_stdout(offsets.into_iter().map(line).collect::<String>().as_bytes())
 }
 
 /// One entry of `--topic-partitions`.
@@ -104,19 +92,18 @@ impl PartitionRange {
 }
 
 /// Reads `--time`. Source: Kafka `GetOffsetShell`.
-fn position(time: &str) -> anyhow::Result<Position> {
+fn offset_spec(time: &str) -> anyhow::Result<OffsetSpec> {
     Ok(match time {
-        "latest" | "-1" => Position::End,
-        "earliest" | "-2" => Position::Beginning,
-        // The request has these numbers in place of a timestamp.
-        "max-timestamp" | "-3" => Position::Time(Timestamp(-3)),
-        "earliest-local" | "-4" => Position::Time(Timestamp(-4)),
-        "latest-tiered" | "-5" => Position::Time(Timestamp(-5)),
-        "earliest-pending-upload" | "-6" => Position::Time(Timestamp(-6)),
+        "latest" | "-1" => OffsetSpec::Latest,
+        "earliest" | "-2" => OffsetSpec::Earliest,
+        "max-timestamp" | "-3" => OffsetSpec::MaxTimestamp,
+        "earliest-local" | "-4" => OffsetSpec::EarliestLocal,
+        "latest-tiered" | "-5" => OffsetSpec::LatestTiered,
+        "earliest-pending-upload" | "-6" => OffsetSpec::EarliestPendingUpload,
         other => {
             let timestamp = other.parse().ok().filter(|timestamp| *timestamp >= 0);
-            let words = || format!("--time {other} is neither a timestamp nor one of the words in --help");
-            Position::Time(Timestamp(timestamp.with_context(words)?))
+            let message = || format!("--time {other} is neither a timestamp nor one of the words in --help");
+            OffsetSpec::Timestamp(Timestamp(timestamp.with_context(message)?))
         }
     })
 }
@@ -142,11 +129,11 @@ mod tests {
 
     #[test]
     fn a_time_is_a_word_its_number_or_a_timestamp() {
-        let check = |time, expected| assert_eq!(position(time).unwrap(), expected, "{time}");
-        check("-1", Position::End);
-        check("earliest", Position::Beginning);
-        check("-3", Position::Time(Timestamp(-3)));
-        check("1797944053468", Position::Time(Timestamp(1_797_944_053_468)));
-        assert!(position("-7").is_err() && position("soon").is_err());
+        let check = |time, expected| assert_eq!(offset_spec(time).unwrap(), expected, "{time}");
+        check("-1", OffsetSpec::Latest);
+        check("earliest", OffsetSpec::Earliest);
+        check("-3", OffsetSpec::MaxTimestamp);
+        check("1797944053468", OffsetSpec::Timestamp(Timestamp(1_797_944_053_468)));
+        assert!(offset_spec("-7").is_err() && offset_spec("soon").is_err());
     }
 }

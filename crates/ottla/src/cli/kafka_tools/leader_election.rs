@@ -4,14 +4,13 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
-use ottla_protocol::ErrorCode;
+use ottla_admin::TopicPartition;
+use ottla_admin::elections::{ElectionOutcome, ElectionType};
 
+use super::exception::ApiException;
 use super::partitions_file::PartitionsFile;
-use super::refused::Refused;
 use super::server::Server;
 use crate::cli::output::write_to_stdout;
-use crate::cli::partition::{Election, Name, Outcomes, elect};
-use crate::cli::refusal::Refusal;
 
 /// Elect the leaders of partitions.
 #[derive(Debug, clap::Parser)]
@@ -52,17 +51,22 @@ pub(super) fn run(tool: &LeaderElection) -> anyhow::Result<()> {
     let partitions = match &tool.partitions {
         Partitions { topic: Some(topic), .. } => {
             let Some(partition) = tool.partition else { bail!("--topic needs --partition") };
-            Some(vec![Name::new(topic, partition)])
+            Some(vec![TopicPartition::new(topic, partition)])
         }
         Partitions { path_to_json_file: Some(path), .. } => {
             let partitions = PartitionsFile::read(path)?.partitions;
-            Some(partitions.into_iter().map(|partition| Name::new(partition.topic, partition.partition)).collect())
+            Some(
+                partitions
+                    .into_iter()
+                    .map(|partition| TopicPartition::new(partition.topic, partition.partition))
+                    .collect(),
+            )
         }
         _ => None,
     };
     let kind = tool.election_type.to_uppercase();
-    let election = if kind == "UNCLEAN" { Election::Unclean } else { Election::Preferred };
-    let outcomes = tool.server.run(async |session| elect(session, election, partitions).await)?;
+    let election = if kind == "UNCLEAN" { ElectionType::Unclean } else { ElectionType::Preferred };
+    let outcomes = tool.server.run(async |admin| Ok(admin.elect_leaders(election, partitions.as_deref()).await?))?;
     let (output, failures) = report(&kind, &outcomes);
     write_to_stdout(output.as_bytes())?;
     ensure!(failures == 0, "{failures} replica(s) could not be elected");
@@ -70,44 +74,41 @@ pub(super) fn run(tool: &LeaderElection) -> anyhow::Result<()> {
 }
 
 /// The output of Kafka's tool, and the number of failures.
-fn report(kind: &str, outcomes: &Outcomes) -> (String, usize) {
-    let is_not_needed = |refusal: &Refusal| refusal.code() == Some(ErrorCode::ElectionNotNeeded);
-    let names = |wanted: fn(Option<bool>) -> bool| {
-        let names = outcomes.iter().filter(|(_, refusal)| wanted(refusal.as_ref().map(is_not_needed)));
-        names.map(|(name, _)| name.to_string()).collect::<Vec<_>>().join(", ")
-    };
+fn report(kind: &str, outcomes: &[(TopicPartition, ElectionOutcome)]) -> (String, usize) {
     let mut output = String::new();
-    let (elected, not_needed) = (names(|refused| refused.is_none()), names(|refused| refused == Some(true)));
-    for (words, names) in [
-        (format!("Successfully completed leader election ({kind}) for partitions"), elected),
-        ("Valid replica already elected for partitions".to_owned(), not_needed),
+    for (heading, expected) in [
+        (format!("Successfully completed leader election ({kind}) for partitions"), ElectionOutcome::Elected),
+        ("Valid replica already elected for partitions".to_owned(), ElectionOutcome::NotNeeded),
     ] {
+        let names = Vec::from_iter(outcomes.iter().filter(|(_, it)| *it == expected).map(|(name, _)| name.to_string()));
         if !names.is_empty() {
-            let _ = writeln!(output, "{words} {names}");
+            let _ = writeln!(output, "{heading} {}", names.join(", "));
         }
     }
-    let failed = outcomes.iter().filter_map(|(name, refusal)| Some((name, refusal.as_ref()?)));
-    let failed: Vec<_> = failed.filter(|(_, refusal)| !is_not_needed(refusal)).collect();
-    for (name, refusal) in &failed {
-        let refused = Refused::of(refusal);
-        let _ = writeln!(output, "Error completing leader election ({kind}) for partition: {name}: {refused}");
+    let failed = Vec::from_iter(outcomes.iter().filter_map(|(name, outcome)| Some((name, outcome.rejection()?))));
+    for (name, rejection) in &failed {
+        let exception = ApiException::of(rejection);
+        let _ = writeln!(output, "Error completing leader election ({kind}) for partition: {name}: {exception}");
     }
     (output, failed.len())
 }
 
 #[cfg(test)]
 mod tests {
+    use ottla_protocol::ErrorCode;
+
     use super::*;
 
     #[test]
     fn partitions_are_reported_by_their_outcomes() {
-        let outcome = |topic: &str, code: ErrorCode| (Name::new(topic, 0), Refusal::of(code.code(), None));
-        let outcomes = vec![
-            outcome("a", ErrorCode::None),
-            outcome("b", ErrorCode::ElectionNotNeeded),
-            outcome("c", ErrorCode::None),
-            outcome("d", ErrorCode::PreferredLeaderNotAvailable),
+        let rejected = ElectionOutcome::Rejected(ErrorCode::PreferredLeaderNotAvailable.into());
+        let outcomes = [
+            ("a", ElectionOutcome::Elected),
+            ("b", ElectionOutcome::NotNeeded),
+            ("c", ElectionOutcome::Elected),
+            ("d", rejected),
         ];
+        let outcomes = outcomes.map(|(topic, outcome)| (TopicPartition::new(topic, 0), outcome));
         let (output, failures) = report("PREFERRED", &outcomes);
         let lines: Vec<&str> = output.lines().collect();
         assert_eq!(lines[0], "Successfully completed leader election (PREFERRED) for partitions a-0, c-0");

@@ -1,13 +1,11 @@
 //! `kafka-log-dirs.sh`: prints the log directories of brokers and the sizes of their replicas, as JSON.
 
 use anyhow::{Context as _, ensure};
-use ottla_client::Topics;
-use ottla_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
+use ottla_admin::Admin;
+use ottla_admin::log_dirs::LogDir;
 use serde::Serialize;
 
 use super::server::Server;
-use crate::cli::connect::Session;
-use crate::cli::log_dirs::log_dirs_of;
 use crate::cli::output::write_to_stdout;
 use crate::cli::table::list;
 
@@ -27,11 +25,11 @@ pub(super) struct LogDirs {
     #[arg(long, required = true)]
     describe: bool,
 
-    /// The brokers, as in 1,2; all without it
+    /// The brokers, as in 1,2 [default: all]
     #[arg(long, value_name = "BROKERS", value_delimiter = ',')]
     broker_list: Vec<i32>,
 
-    /// The topics, as in orders,payments; all without it
+    /// The topics, as in orders,payments [default: all]
     #[arg(long, value_name = "TOPICS", value_delimiter = ',')]
     topic_list: Vec<String>,
 }
@@ -62,18 +60,18 @@ struct Directory {
 #[serde(rename_all = "camelCase")]
 struct Replica {
     partition: String,
-    size: i64,
+    size: u64,
     offset_lag: i64,
     is_future: bool,
 }
 
 pub(super) fn run(tool: &LogDirs) -> anyhow::Result<()> {
-    tool.server.run(async |session| {
-        let ids = tool.brokers(session).await?;
+    tool.server.run(async |admin| {
+        let ids = tool.brokers(admin).await?;
         write_to_stdout(b"Querying brokers for log directories information\n")?;
         let mut brokers = Vec::new();
         for &broker in &ids {
-            let found = log_dirs_of(session, broker).await.with_context(|| format!("broker {broker}"))?;
+            let found = admin.describe_log_dirs(broker).await.with_context(|| format!("broker {broker}"))?;
             brokers.push(Broker { broker, log_dirs: found.iter().map(|found| tool.directory(found)).collect() });
         }
         let (ids, json) = (list(&ids), serde_json::to_string(&Description { brokers, version: 1 })?);
@@ -82,10 +80,9 @@ pub(super) fn run(tool: &LogDirs) -> anyhow::Result<()> {
 }
 
 impl LogDirs {
-    /// The brokers to ask, ascending. Errors: `--broker-list` names one that is not there.
-    async fn brokers(&self, session: &Session) -> anyhow::Result<Vec<i32>> {
-        let metadata = session.retrying(async || Ok(session.cluster.metadata(Topics::None).await?)).await?;
-        let mut ids: Vec<i32> = metadata.brokers.iter().map(|broker| broker.node_id.0).collect();
+    /// The brokers to query, in ascending order. Errors: `--broker-list` names one that is not live.
+    async fn brokers(&self, admin: &Admin) -> anyhow::Result<Vec<i32>> {
+        let mut ids: Vec<i32> = admin.live_brokers().await?.iter().map(|broker| broker.id).collect();
         ids.sort_unstable();
         let unknown: Vec<i32> = self.broker_list.iter().copied().filter(|id| !ids.contains(id)).collect();
         ensure!(
@@ -98,18 +95,17 @@ impl LogDirs {
         Ok(ids)
     }
 
-    fn directory(&self, found: &DescribeLogDirsResult) -> Directory {
+    fn directory(&self, found: &LogDir) -> Directory {
         let shows_all = self.topic_list.iter().all(String::is_empty);
         let is_shown = |name: &str| shows_all || self.topic_list.iter().any(|listed| listed == name);
-        let partitions = found.topics.iter().filter(|topic| is_shown(&topic.name)).flat_map(|topic| {
-            topic.partitions.iter().map(|replica| Replica {
-                partition: format!("{}-{}", topic.name.as_str(), replica.partition_index),
-                size: replica.partition_size,
+        let partitions =
+            found.replicas.iter().filter(|replica| is_shown(&replica.partition.topic)).map(|replica| Replica {
+                partition: replica.partition.to_string(),
+                size: replica.size_bytes,
                 offset_lag: replica.offset_lag,
-                is_future: replica.is_future_key,
-            })
-        });
-        let error = (found.error_code != 0).then_some(OFFLINE);
-        Directory { partitions: partitions.collect(), error, log_dir: found.log_dir.to_string() }
+                is_future: replica.is_future,
+            });
+        let error = found.is_offline.then_some(OFFLINE);
+        Directory { partitions: partitions.collect(), error, log_dir: found.path.display().to_string() }
     }
 }

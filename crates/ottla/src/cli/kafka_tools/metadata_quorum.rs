@@ -1,16 +1,13 @@
-//! `kafka-metadata-quorum.sh`: the controllers, and who of them has a vote.
+//! `kafka-metadata-quorum.sh`: describes the metadata quorum, and removes voters.
 
 use std::fmt::Write as _;
 
-use anyhow::Context as _;
-use ottla_client::Topics;
-use ottla_protocol::messages;
+use ottla_admin::Admin;
+use ottla_admin::quorum::{Controller, Quorum};
 use serde::Serialize;
 
 use super::server::Server;
-use crate::cli::connect::Session;
 use crate::cli::output::write_to_stdout;
-use crate::cli::quorum::{Change, Controller, Description, change, describe_quorum};
 
 /// Describe the metadata quorum, and change its voters.
 #[derive(Debug, clap::Parser)]
@@ -27,10 +24,10 @@ pub(super) struct MetadataQuorum {
 enum Action {
     /// Show the controllers
     Describe(Describe),
-    /// Not served: the controller that this names is the one of a configuration file
+    /// Not supported: Kafka's tool takes the controller from a configuration file
     #[command(hide = true)]
     AddController,
-    /// Take the vote of a controller
+    /// Remove a controller from the voters
     RemoveController(RemoveController),
 }
 
@@ -41,7 +38,7 @@ struct Describe {
     #[arg(long)]
     status: bool,
 
-    /// Show how far each controller has the metadata
+    /// Show the replication state of each controller
     #[arg(long)]
     replication: bool,
 }
@@ -52,41 +49,39 @@ struct RemoveController {
     #[arg(long, short = 'i')]
     controller_id: i32,
 
-    /// The id of the directory that has its metadata log
+    /// The id of its metadata log directory
     #[arg(long, short = 'd', allow_hyphen_values = true)]
     controller_directory_id: ottla_base::Uuid,
 
-    /// Change nothing
+    /// Print the change without making it
     #[arg(long)]
     dry_run: bool,
 }
 
 pub(super) fn run(tool: &MetadataQuorum) -> anyhow::Result<()> {
-    let output = tool.server.run(async |session| match &tool.action {
-        Action::Describe(Describe { replication: true, .. }) => {
-            Ok(replication(&session.retrying(async || describe_quorum(session).await).await?))
-        }
+    let output = tool.server.run(async |admin| match &tool.action {
+        Action::Describe(Describe { replication: true, .. }) => Ok(replication(&admin.describe_quorum().await?)),
         Action::Describe(_) => {
-            let quorum = session.retrying(async || describe_quorum(session).await).await?;
-            let metadata = session.retrying(async || Ok(session.cluster.metadata(Topics::None).await?)).await?;
-            status(&metadata.cluster_id.context("the broker tells no cluster id")?, &quorum)
+            let quorum = admin.describe_quorum().await?;
+            status(&admin.cluster_id().await?, &quorum)
         }
         Action::AddController => {
-            anyhow::bail!("add-controller is not served: start the controller, and call `ottla quorum add` with its id")
+            anyhow::bail!(
+                "add-controller is not supported: start the controller, and call `ottla quorum add` with its id"
+            )
         }
-        Action::RemoveController(remove) => remove.run(session).await,
+        Action::RemoveController(remove) => remove.run(admin).await,
     })?;
     write_to_stdout(output.as_bytes())
 }
 
 impl RemoveController {
-    async fn run(&self, session: &Session) -> anyhow::Result<String> {
+    async fn run(&self, admin: &Admin) -> anyhow::Result<String> {
         let RemoveController { controller_id: id, controller_directory_id: directory, dry_run } = self;
         if *dry_run {
             return Ok(format!("DRY RUN of removing KRaft controller {id} with directory id {directory}\n"));
         }
-        let directory_id = messages::Uuid::from_bytes(directory.0);
-        session.retrying(async || change(session, Change::Remove, *id, directory_id).await).await?;
+        admin.remove_voter(*id, Some(*directory)).await?;
         Ok(format!("Removed KRaft controller {id} with directory id {directory}\n"))
     }
 }
@@ -94,28 +89,27 @@ impl RemoveController {
 /// A controller, as `--status` shows it.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Shown<'a> {
+struct Member<'a> {
     id: i32,
     directory_id: &'a str,
     endpoints: &'a [String],
 }
 
-fn status(cluster_id: &str, quorum: &Description) -> anyhow::Result<String> {
+fn status(cluster_id: &str, quorum: &Quorum) -> anyhow::Result<String> {
     let members = |voter: bool| -> anyhow::Result<String> {
         let members = quorum.controllers.iter().filter(|it| it.voter == voter);
-        let shown = members.map(|Controller { controller, directory_id, addresses, .. }| {
-            serde_json::to_string(&Shown { id: *controller, directory_id, endpoints: addresses })
+        let shown = members.map(|Controller { id, directory_id, addresses, .. }| {
+            serde_json::to_string(&Member { id: *id, directory_id, endpoints: addresses })
         });
-        // Kafka's tool has a space after each comma and colon, and scripts cut there.
+        // Kafka's tool has a space after each comma and colon, and scripts split there.
         let shown: Vec<String> =
             shown.map(|it| Ok(it?.replace(",\"", ", \"").replace("\":", "\": "))).collect::<anyhow::Result<_>>()?;
         Ok(format!("[{}]", shown.join(", ")))
     };
-    let voters = || quorum.controllers.iter().filter(|it| it.voter);
-    let lag = voters().filter_map(|it| it.lag).max().unwrap_or(0);
+    let lag = quorum.voters().filter_map(|it| it.lag).max().unwrap_or(0);
     let caught_up = |it: &Controller| it.last_caught_up_ms;
-    let active = voters().find(|it| it.controller == quorum.active).and_then(caught_up);
-    let lag_ms = match voters().map(caught_up).min().flatten() {
+    let active = quorum.voters().find(|it| it.id == quorum.leader).and_then(caught_up);
+    let lag_ms = match quorum.voters().map(caught_up).min().flatten() {
         Some(last) if lag > 0 => active.map_or(-1, |active| active - last),
         Some(_) => 0,
         None => -1,
@@ -123,7 +117,7 @@ fn status(cluster_id: &str, quorum: &Description) -> anyhow::Result<String> {
     let mut output = String::new();
     for (name, value) in [
         ("ClusterId:", cluster_id.to_owned()),
-        ("LeaderId:", quorum.active.to_string()),
+        ("LeaderId:", quorum.leader.to_string()),
         ("LeaderEpoch:", quorum.epoch.to_string()),
         ("HighWatermark:", quorum.high_watermark.to_string()),
         ("MaxFollowerLag:", lag.to_string()),
@@ -137,25 +131,25 @@ fn status(cluster_id: &str, quorum: &Description) -> anyhow::Result<String> {
 }
 
 /// The table of Kafka's tool, whose columns end in a tab.
-fn replication(quorum: &Description) -> String {
+fn replication(quorum: &Quorum) -> String {
     let heading =
         ["NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status"];
     let mut rows = vec![heading.map(str::to_owned)];
     let number = |value: Option<i64>| value.unwrap_or(-1).to_string();
     let mut controllers: Vec<&Controller> = quorum.controllers.iter().collect();
-    controllers.sort_by_key(|it| it.controller != quorum.active);
+    controllers.sort_by_key(|it| it.id != quorum.leader);
     rows.extend(controllers.into_iter().map(|it| {
         let status = match it.voter {
-            true if it.controller == quorum.active => "Leader",
+            true if it.id == quorum.leader => "Leader",
             true => "Follower",
             false => "Observer",
         };
         [
-            it.controller.to_string(),
+            it.id.to_string(),
             it.directory_id.clone(),
             number(it.log_end_offset),
             number(it.lag),
-            number(it.last_answer_ms),
+            number(it.last_seen_ms),
             number(it.last_caught_up_ms),
             status.to_owned(),
         ]
@@ -175,14 +169,14 @@ mod tests {
 
     fn controller(id: i32, end: i64, last: i64) -> Controller {
         Controller {
-            controller: id,
+            id,
             voter: true,
             directory_id: format!("directory-{id}"),
             log_end_offset: Some(end),
             lag: Some(99 - end),
-            last_answer_ms: Some(last),
+            last_seen_ms: Some(last),
             last_caught_up_ms: Some(last),
-            silent_for_ms: None,
+            since_last_seen_ms: None,
             addresses: vec![format!("CONTROLLER://c{id}:9093")],
         }
     }
@@ -191,7 +185,7 @@ mod tests {
     #[test]
     fn the_output_has_the_form_of_kafkas_tool() {
         let controllers = vec![controller(1, 99, 5000), controller(3, 90, 4700)];
-        let quorum = Description { active: 1, epoch: 7, high_watermark: 94, controllers };
+        let quorum = Quorum { leader: 1, epoch: 7, high_watermark: 94, controllers };
         let expected = "\
 ClusterId:              oAXNSAirrtRbWXDe-H4ojg
 LeaderId:               1

@@ -2,7 +2,7 @@
 //!
 //! Called through a link named `kafka-topics.sh`, or `kafka-topics`, the binary takes the options of that tool of Kafka 4 and prints what
 //! scripts read of its output. There is one file for each tool; all are built on the commands of `cli`. `server.rs` reaches the cluster,
-//! `refused.rs` has the errors in Kafka's words, and `unserved.rs` names what Kafka's tools have and these lack.
+//! `exception.rs` has the errors in Kafka's words, and `unserved.rs` names what Kafka's tools have and these lack.
 
 mod acls;
 mod broker_api_versions;
@@ -14,6 +14,7 @@ mod console_format;
 mod console_producer;
 mod consumer_groups;
 mod delete_records;
+mod exception;
 mod features;
 mod get_offsets;
 mod leader_election;
@@ -22,7 +23,6 @@ mod metadata_quorum;
 mod name_filter;
 mod partitions_file;
 mod reassign_partitions;
-mod refused;
 mod replica_assignment;
 mod reset_offsets;
 mod server;
@@ -73,8 +73,8 @@ const TOOLS: &[(&str, Run)] = &[
     ("kafka-transactions", |line| transactions::run(&parse(line))),
 ];
 
-/// Kafka's other tools, which say that they are not served yet. Any other name is the user's own for the binary.
-const NOT_SERVED: &[&str] = &[
+/// Kafka's other tools, which report that they are not supported yet. Any other name is the user's own for the binary.
+const UNSUPPORTED: &[&str] = &[
     "kafka-client-metrics",
     "kafka-console-share-consumer",
     "kafka-consumer-perf-test",
@@ -103,8 +103,8 @@ pub fn run(line: &[OsString]) -> Option<ExitCode> {
     let outcome = match TOOLS.iter().find(|(tool, _)| *tool == name) {
         Some((_, run)) => run(line),
         None => {
-            let served: Vec<&str> = TOOLS.iter().map(|(tool, _)| *tool).collect();
-            Err(anyhow!("this tool of Kafka is not served yet; served are {}", served.join(", ")))
+            let supported: Vec<&str> = TOOLS.iter().map(|(tool, _)| *tool).collect();
+            Err(anyhow!("this Kafka tool is not supported yet; the supported tools are {}", supported.join(", ")))
         }
     };
     match outcome {
@@ -147,27 +147,27 @@ fn tell(text: impl Display) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
-/// The name of the tool that a program's path names, without the ending that it has in Kafka's own packages.
+/// The name of the tool that a program's path names, without the extension that it has in Kafka's own packages.
 fn tool_name(program: &OsString) -> Option<String> {
     let name = Path::new(program).file_name()?.to_str()?;
     let name = name.strip_suffix(".sh").unwrap_or(name);
-    let is_tool = TOOLS.iter().any(|(tool, _)| *tool == name) || NOT_SERVED.contains(&name);
+    let is_tool = TOOLS.iter().any(|(tool, _)| *tool == name) || UNSUPPORTED.contains(&name);
     is_tool.then(|| name.to_owned())
 }
 
 /// Parses a tool's options. Ends the process after `--help` and `--version`, and after a mistake, for which Kafka's tools exit with 1.
 fn parse<T: Parser>(line: &[OsString]) -> T {
-    T::try_parse_from(line).unwrap_or_else(|refusal| {
-        if let Some(words) = unserved::explain(&T::command(), line, &refusal) {
+    T::try_parse_from(line).unwrap_or_else(|error| {
+        if let Some(words) = unserved::explain(&T::command(), line, &error) {
             tell(words);
             std::process::exit(1);
         }
         // Output that cannot be written is no reason to panic.
-        let _ = match refusal.kind() {
+        let _ = match error.kind() {
             ErrorKind::DisplayVersion => write_to_stdout(format!("{VERSION}\n").as_bytes()),
-            _ => refusal.print().map_err(Into::into),
+            _ => error.print().map_err(Into::into),
         };
-        std::process::exit(i32::from(refusal.use_stderr()))
+        std::process::exit(i32::from(error.use_stderr()))
     })
 }
 
@@ -177,7 +177,7 @@ mod tests {
     use clap::CommandFactory;
 
     #[test]
-    fn a_tool_is_named_with_or_without_its_folder_and_ending() {
+    fn a_tool_is_named_with_or_without_its_directory_and_extension() {
         let check = |program: &str, expected: Option<&str>| {
             assert_eq!(tool_name(&program.into()).as_deref(), expected, "{program}");
         };

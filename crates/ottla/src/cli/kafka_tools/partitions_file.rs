@@ -1,14 +1,13 @@
-//! [`PartitionsFile`]: the JSON file in which Kafka's tools take partitions, and the replicas that they shall have.
+//! [`PartitionsFile`]: the JSON file in which Kafka's tools take partitions, and their target replicas.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
+use ottla_admin::TopicPartition;
 use ottla_storage::disk::{OsDisk, read_file};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-
-use crate::cli::partition::Name;
 
 /// The largest file that is read, in bytes.
 pub(super) const FILE_LEN_MAX: u64 = 64 << 20;
@@ -32,7 +31,7 @@ pub(super) struct ListedPartition {
     /// The brokers, the preferred leader first. Empty where only partitions are named.
     #[serde(default)]
     pub(super) replicas: Vec<i32>,
-    /// The log directory of each replica, or [`ANY_LOG_DIR`]. Empty if that goes for all.
+    /// The log directory of each replica, or [`ANY_LOG_DIR`]. Empty if that applies to all.
     #[serde(default)]
     pub(super) log_dirs: Vec<String>,
 }
@@ -45,10 +44,10 @@ impl PartitionsFile {
 
     /// The file with these replicas. `directory` names the log directory of a partition on a broker.
     pub(super) fn of(
-        replicas: BTreeMap<Name, Vec<i32>>,
-        directory: impl Fn(&Name, i32) -> Option<String>,
+        replicas: BTreeMap<TopicPartition, Vec<i32>>,
+        directory: impl Fn(&TopicPartition, i32) -> Option<String>,
     ) -> PartitionsFile {
-        let listed = |(name, replicas): (Name, Vec<i32>)| {
+        let listed = |(name, replicas): (TopicPartition, Vec<i32>)| {
             let log_dirs = replicas.iter().map(|id| directory(&name, *id).unwrap_or_else(|| ANY_LOG_DIR.to_owned()));
             let log_dirs = log_dirs.collect();
             ListedPartition { topic: name.topic, partition: name.partition, replicas, log_dirs }
@@ -56,7 +55,7 @@ impl PartitionsFile {
         PartitionsFile { version: PartitionsFile::version(), partitions: replicas.into_iter().map(listed).collect() }
     }
 
-    /// Reads the file. Errors: it cannot be read, or is no such JSON.
+    /// Reads the file. Errors: it cannot be read, or has the wrong format.
     pub(super) fn read(path: &Path) -> anyhow::Result<PartitionsFile> {
         read_json::<PartitionsFile>(path)?.checked()
     }
@@ -80,8 +79,8 @@ impl PartitionsFile {
 }
 
 impl ListedPartition {
-    pub(super) fn name(&self) -> Name {
-        Name::new(&self.topic, self.partition)
+    pub(super) fn name(&self) -> TopicPartition {
+        TopicPartition::new(&self.topic, self.partition)
     }
 }
 
@@ -108,7 +107,10 @@ mod tests {
         };
         assert!(partition("").unwrap().replicas.is_empty());
         let moved = partition(r#","replicas":[3,1],"log_dirs":["any","/data"]"#).unwrap();
-        assert_eq!((moved.name(), moved.replicas, &*moved.log_dirs[1]), (Name::new("t", 3), vec![3, 1], "/data"));
+        assert_eq!(
+            (moved.name(), moved.replicas, &*moved.log_dirs[1]),
+            (TopicPartition::new("t", 3), vec![3, 1], "/data")
+        );
         assert!(partition(r#","replicas":[3,1],"log_dirs":["/data"]"#).is_err());
         assert!(parse(r#"{"version":2,"partitions":[]}"#).is_err());
         assert!(parse("t-3").is_err());

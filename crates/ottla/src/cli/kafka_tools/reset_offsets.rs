@@ -1,20 +1,16 @@
 //! `kafka-consumer-groups.sh --reset-offsets`.
 
-use std::collections::BTreeMap;
-
 use anyhow::{Context as _, bail, ensure};
+use ottla_admin::groups::{OffsetChange, ResetTarget, Selection};
+use ottla_admin::offsets::OffsetSpec;
+use ottla_admin::{Admin, Error};
 use ottla_base::{Clock as _, SystemClock, Timestamp};
 
 use super::columns::Columns;
 use super::tell;
-use crate::cli::connect::Session;
-use crate::cli::group::committed::{self, ByPartition, Identity};
-use crate::cli::group::members::Members;
-use crate::cli::group::selection::Selection;
-use crate::cli::offsets::{self, Position};
 use crate::cli::time;
 
-/// The options of `--reset-offsets`: where to, and if it is to be done.
+/// The options of `--reset-offsets`.
 #[derive(Debug, clap::Args)]
 pub(super) struct Reset {
     #[command(flatten)]
@@ -28,11 +24,11 @@ pub(super) struct Reset {
     #[arg(long, conflicts_with = "execute")]
     dry_run: bool,
 
-    /// Do it
+    /// Commit the new offsets
     #[arg(long)]
     execute: bool,
 
-    /// Not served: print CSV
+    /// Not supported: print CSV
     #[arg(long, hide = true)]
     export: bool,
 }
@@ -48,7 +44,7 @@ struct Target {
     #[arg(long)]
     to_latest: bool,
 
-    /// To what is committed
+    /// To the committed offset
     #[arg(long)]
     to_current: bool,
 
@@ -56,7 +52,7 @@ struct Target {
     #[arg(long)]
     to_offset: Option<i64>,
 
-    /// Forward, or back, from what is committed
+    /// Shift the committed offset by this number, which may be negative
     #[arg(long, allow_negative_numbers = true)]
     shift_by: Option<i64>,
 
@@ -64,123 +60,76 @@ struct Target {
     #[arg(long)]
     to_datetime: Option<String>,
 
-    /// To the first record since so long ago, as in PT1H30M or P7D
+    /// To the first record within this duration before now, as in PT1H30M or P7D
     #[arg(long)]
     by_duration: Option<String>,
 
-    /// Not served: offsets from CSV
+    /// Not supported: offsets from CSV
     #[arg(long, hide = true)]
     from_file: Option<String>,
 }
 
-/// A place to go on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
-    Position(Position),
-    Offset(i64),
-    /// So many records from what is committed.
-    Shift(i64),
-}
-
 impl Reset {
     /// Resets the offsets of `group` for `topics`, or shows what that would do. Returns the output.
-    pub(super) async fn run(&self, session: &Session, group: &str, topics: &[Selection]) -> anyhow::Result<String> {
-        ensure!(!self.export, "--export is not served yet");
+    pub(super) async fn run(&self, admin: &Admin, group: &str, topics: &[Selection]) -> anyhow::Result<String> {
+        ensure!(!self.export, "--export is not supported yet");
         ensure!(
             self.all_topics || !topics.is_empty(),
             "--reset-offsets takes one of these options: --all-topics, --topic"
         );
-        let place = self.target.place(SystemClock::new().wall())?;
+        let target = self.target.resolve(SystemClock::new().wall())?;
         if !self.execute && !self.dry_run {
             tell("WARN: No action will be performed as the --execute option is missing.");
         }
-        let members = Members::of(session, group).await?;
+        let membership = admin.group_membership(group).await?;
         let mut table = Columns::new(&[("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 15)]);
-        if !members.members.is_empty() {
-            let state = members.state;
+        if !membership.members.is_empty() {
+            let state = membership.state;
             return Ok(format!(
                 "\nError: Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}.\n\n{table}"
             ));
         }
-        let committed = committed::all(session, group).await?;
-        let mut new_offsets = ByPartition::new();
-        for (topic, partitions) in Selection::resolve(topics, session, &committed).await? {
-            let of_topic = |partition: &i32| Some((*partition, *committed.get(&(topic.clone(), *partition))?));
-            let committed = partitions.iter().filter_map(of_topic).collect();
-            let found = place.find(session, &topic, &partitions, &committed).await?;
-            new_offsets.extend(found.into_iter().map(|(partition, offset)| ((topic.clone(), partition), offset)));
+        let plan = match admin.plan_offset_reset(group, topics, target).await {
+            Err(Error::NoCommittedOffset(name)) => {
+                bail!("Cannot shift offset for partition {name} since there is no current committed offset")
+            }
+            planned => planned?,
+        };
+        for OffsetChange { name, new_offset, requested_offset, .. } in &plan.changes {
+            if new_offset != requested_offset {
+                tell(format_args!(
+                    "WARN New offset ({requested_offset}) is outside of the log of {name}. Value will be set to {new_offset}"
+                ));
+            }
+            table.row([group.to_owned(), name.topic.clone(), name.partition.to_string(), new_offset.to_string()]);
         }
-        if self.execute && !new_offsets.is_empty() {
-            let commit = async || {
-                let coordinator = session.coordinator(group).await?;
-                committed::commit(&coordinator, group, &Identity::of_no_member(), &new_offsets).await
-            };
-            session.retrying(commit).await?;
-        }
-        for ((topic, partition), offset) in new_offsets {
-            table.row([group.to_owned(), topic, partition.to_string(), offset.to_string()]);
+        if self.execute {
+            admin.execute_offset_reset(&plan).await?;
         }
         Ok(format!("\n{table}"))
     }
 }
 
 impl Target {
-    fn place(&self, now: Timestamp) -> anyhow::Result<Place> {
+    fn resolve(&self, now: Timestamp) -> anyhow::Result<ResetTarget> {
         Ok(match self {
-            Target { to_earliest: true, .. } => Place::Position(Position::Beginning),
-            Target { to_latest: true, .. } => Place::Position(Position::End),
-            Target { to_current: true, .. } => Place::Shift(0),
-            Target { to_offset: Some(offset), .. } => Place::Offset(*offset),
-            Target { shift_by: Some(count), .. } => Place::Shift(*count),
-            Target { to_datetime: Some(text), .. } => Place::Position(Position::Time(datetime(text, now)?)),
+            Target { to_earliest: true, .. } => ResetTarget::To(OffsetSpec::Earliest),
+            Target { to_latest: true, .. } => ResetTarget::To(OffsetSpec::Latest),
+            Target { to_current: true, .. } | Target { shift_by: Some(0), .. } => ResetTarget::Current,
+            Target { to_offset: Some(offset), .. } => ResetTarget::To(OffsetSpec::Offset(*offset)),
+            Target { shift_by: Some(count), .. } => ResetTarget::ShiftBy(*count),
+            Target { to_datetime: Some(text), .. } => ResetTarget::To(OffsetSpec::Timestamp(datetime(text, now)?)),
             Target { by_duration: Some(text), .. } => {
-                let span_ms =
-                    duration_ms(text).with_context(|| format!("{text:?} is no duration: write PT1H30M or P7D"))?;
-                Place::Position(Position::Time(Timestamp(now.0.saturating_sub(span_ms))))
+                let span_ms = duration_ms(text)
+                    .with_context(|| format!("{text:?} is not a duration: expected PT1H30M or P7D"))?;
+                ResetTarget::To(OffsetSpec::Timestamp(Timestamp(now.0.saturating_sub(span_ms))))
             }
-            Target { from_file: Some(_), .. } => bail!("--from-file is not served yet"),
+            Target { from_file: Some(_), .. } => bail!("--from-file is not supported yet"),
             _ => bail!(
                 "--reset-offsets takes one of these options: --to-earliest, --to-latest, --to-current, --to-offset, --shift-by, \
                  --to-datetime, --by-duration"
             ),
         })
-    }
-}
-
-impl Place {
-    /// The offset of the place in each of `partitions`, within the log. Where nothing is committed, the current place is the end, as in
-    /// Kafka. Errors: there is nothing to shift.
-    async fn find(
-        self,
-        session: &Session,
-        topic: &str,
-        partitions: &[i32],
-        committed: &BTreeMap<i32, i64>,
-    ) -> anyhow::Result<BTreeMap<i32, i64>> {
-        if let Place::Position(position) = self {
-            return offsets::find(session, topic, partitions, position).await;
-        }
-        let missing = partitions.iter().find(|partition| !committed.contains_key(partition));
-        if let (Place::Shift(1.. | ..=-1), Some(partition)) = (self, missing) {
-            bail!("Cannot shift offset for partition {topic}-{partition} since there is no current committed offset");
-        }
-        let starts = offsets::find(session, topic, partitions, Position::Beginning).await?;
-        let ends = offsets::find(session, topic, partitions, Position::End).await?;
-        let within = |(partition, end): (i32, i64)| {
-            let offset = match self {
-                Place::Shift(count) => committed.get(&partition).unwrap_or(&end).saturating_add(count),
-                Place::Offset(offset) => offset,
-                Place::Position(_) => end,
-            };
-            let nearest = offset.min(end).max(starts.get(&partition).copied().unwrap_or_default());
-            if nearest != offset {
-                tell(format_args!(
-                    "WARN New offset ({offset}) is outside of the log of {topic}-{partition}. Value will be set to {nearest}"
-                ));
-            }
-            (partition, nearest)
-        };
-        Ok(ends.into_iter().map(within).collect())
     }
 }
 

@@ -1,4 +1,4 @@
-//! [`Server`]: the options that every tool has, and the way to the cluster.
+//! [`Server`]: the options that every tool has, and its connection to the cluster.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,17 +11,17 @@ use crate::cli::client_settings::ClientSettings;
 use crate::cli::connect::{Connect, Session};
 use crate::cli::output::note;
 
-/// Time that a tool keeps trying: Kafka's `default.api.timeout.ms`. Start scripts call a tool to wait for a broker.
+/// The timeout of a tool: Kafka's `default.api.timeout.ms`. Start scripts call a tool to wait for a broker.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The options that every tool has.
 #[derive(Debug, clap::Args)]
 pub(super) struct Server {
-    /// A broker's address, or several with commas between
+    /// Bootstrap brokers, comma-separated
     #[arg(long, value_name = "HOST:PORT", alias = "broker-list")]
     pub(super) bootstrap_server: String,
 
-    /// A file with the settings of a client
+    /// Client properties file
     #[arg(long, value_name = "FILE", aliases = ["producer.config", "consumer.config"])]
     pub(super) command_config: Option<PathBuf>,
 }
@@ -34,7 +34,7 @@ struct Reached {
 }
 
 impl Server {
-    /// Waits until a broker answers, and runs `command` with a client of the cluster.
+    /// Waits until a broker responds, and runs `command` with an admin client.
     pub(super) fn run<T>(&self, command: impl AsyncFnOnce(&Session) -> anyhow::Result<T>) -> anyhow::Result<T> {
         let settings = ClientSettings::of_client(self.command_config.as_deref(), &[])?;
         self.run_with(&settings, command)
@@ -58,20 +58,20 @@ impl Server {
     }
 }
 
-/// Waits until a broker takes a connection and answers, as Kafka's tools do. Errors: none has, for as long as the session's timeout says.
+/// Waits until a broker responds, as Kafka's tools do. Errors: none has responded within the timeout.
 async fn wait_for_broker(session: &Session) -> anyhow::Result<()> {
-    let mut retry = Retry::within(session.timeout);
-    let mut is_told = false;
+    let mut retry = Retry::within(session.timeout());
+    let mut has_warned = false;
     loop {
-        let Err(error) = session.cluster.any().await else { return Ok(()) };
-        let is_transient = error.is_retriable();
+        let Err(error) = session.connect().await else { return Ok(()) };
+        let is_transient = error.is_network_failure();
         let error = session.advise(error.into());
         if !is_transient || !retry.pause().await {
             return Err(error);
         }
-        if !is_told {
-            note(format_args!("{error:#}; trying for {:?}", session.timeout));
-            is_told = true;
+        if !has_warned {
+            note(format_args!("{error:#}; retrying for {:?}", session.timeout()));
+            has_warned = true;
         }
     }
 }

@@ -15,6 +15,9 @@ pub(super) struct ServerStart {
 }
 
 pub(super) fn run(line: &[OsString]) -> anyhow::Result<()> {
-    ensure!(line.iter().all(|word| word != "-daemon"), "Kafka's option -daemon is not served: end the command with &");
+    ensure!(
+        line.iter().all(|word| word != "-daemon"),
+        "Kafka's option -daemon is not supported: run the command in the background with &"
+    );
     start::run(&super::parse::<ServerStart>(line).start)
 }

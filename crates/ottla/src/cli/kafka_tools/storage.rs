@@ -30,9 +30,9 @@ pub(super) struct Storage {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Show the log directories of a node, and their cluster
+    /// Show the log directories of a node, and their cluster id
     Info(Config),
-    /// Give new log directories the id of their cluster
+    /// Write the cluster id to new log directories
     Format(Format),
     /// Print a random id
     RandomUuid,
@@ -40,7 +40,7 @@ enum Action {
 
 #[derive(Debug, clap::Args)]
 struct Config {
-    /// The node's settings; KAFKA_* variables win over them, as in a start
+    /// The node's settings; KAFKA_* variables take precedence, as at startup
     #[arg(long, short, value_name = "FILE")]
     config: PathBuf,
 }
@@ -50,7 +50,7 @@ struct Format {
     #[command(flatten)]
     config: Config,
 
-    /// The cluster's id, as from random-uuid
+    /// The cluster id, as printed by random-uuid
     #[arg(long, short = 't', allow_hyphen_values = true)]
     cluster_id: String,
 
@@ -58,31 +58,31 @@ struct Format {
     #[arg(long, short = 'g')]
     ignore_formatted: bool,
 
-    /// Without effect: a new cluster has all features
+    /// Ignored: a new cluster has all features enabled
     #[arg(long, short)]
     release_version: Option<String>,
 
-    /// Without effect, like --release-version
+    /// Ignored, like --release-version
     #[arg(long, short, value_name = "NAME=LEVEL")]
     feature: Vec<String>,
 
     #[command(flatten)]
-    voters: FirstVoters,
+    voters: InitialVoters,
 }
 
-/// A cluster's first voters are the controllers in its settings. These options are only compared with them.
+/// A cluster's initial voters are the controllers in its settings. These options are only compared with them.
 #[derive(Debug, clap::Args)]
 #[group(multiple = false)]
-struct FirstVoters {
-    /// This controller is the only first voter; the settings decide
+struct InitialVoters {
+    /// This controller is the only initial voter; only checked against the settings
     #[arg(long, short)]
     standalone: bool,
 
-    /// The first voters; the settings decide
+    /// The initial voters; only checked against the settings
     #[arg(long, short = 'I', value_name = "ID@HOST:PORT:DIRECTORY", value_delimiter = ',')]
     initial_controllers: Vec<String>,
 
-    /// This node is none of the first voters; the settings decide
+    /// This node is not an initial voter; only checked against the settings
     #[arg(long, short = 'N')]
     no_initial_controllers: bool,
 }
@@ -129,12 +129,10 @@ impl Format {
             return Ok("All of the log directories are already formatted.\n".to_owned());
         }
         if cluster_id != self.cluster_id {
-            note(format_args!(
-                "the last character of the id has bits that do not count: nodes show it as {cluster_id}"
-            ));
+            note(format_args!("the last character of the id has unused bits: nodes show the id as {cluster_id}"));
         }
         if self.release_version.is_some() || !self.feature.is_empty() {
-            note("--release-version and --feature have no effect: a new cluster has all features");
+            note("--release-version and --feature are ignored: a new cluster has all features enabled");
         }
         let properties = MetaProperties { cluster_id, node_id: BrokerId(node_id), directory_id: None };
         let locked = new.iter().map(|path| lock_new(path, properties.node_id)).collect::<anyhow::Result<Vec<_>>>()?;
@@ -180,8 +178,8 @@ fn lock_new(path: &Path, node_id: BrokerId) -> anyhow::Result<LockedDirectory> {
     Ok(locked)
 }
 
-impl FirstVoters {
-    /// Errors: the node is meant to be one of several, and would found a cluster of its own under their id.
+impl InitialVoters {
+    /// Errors: the node is meant to be one of several, and would bootstrap a cluster of its own under their id.
     fn check(&self, settings: &BrokerSettings) -> anyhow::Result<()> {
         let is_controller = settings.node.process_roles.controller;
         ensure!(is_controller || !self.standalone, "You can only use --standalone on a controller.");
@@ -189,14 +187,12 @@ impl FirstVoters {
         let has_others = self.initial_controllers.iter().any(|voter| !is_node(voter, settings.node.node_id));
         ensure!(
             !(settings.is_sole_voter() && (has_others || (self.no_initial_controllers && !is_static))),
-            "The settings name no other controller, so this node would found a cluster of its own. Name the first voters in \
+            "The settings name no other controller, so this node would bootstrap a cluster of its own. List the initial voters in \
              controller.quorum.voters or controller.quorum.bootstrap.servers."
         );
         let count = usize::from(self.standalone) + self.initial_controllers.len();
         if count > 0 && count != settings.voters.len().max(1) {
-            note(
-                "the first voters are the controllers that the settings name, and a new cluster waits for all of them",
-            );
+            note("the initial voters are the controllers in the settings, and a new cluster waits for all of them");
         }
         Ok(())
     }

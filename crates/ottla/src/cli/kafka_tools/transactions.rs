@@ -1,19 +1,17 @@
 //! `kafka-transactions.sh`: lists, describes and aborts transactions, and finds those that hang.
 
 use anyhow::{Context as _, anyhow, bail, ensure};
+use ottla_admin::transactions::{AbortMarker, Producer, TransactionFilter};
+use ottla_admin::{Admin, Error, Partitions, TopicPartition};
 use ottla_base::{Clock, SystemClock, Timestamp};
-use ottla_client::Topics;
-use ottla_protocol::messages::describe_producers_response::ProducerState;
-use ottla_protocol::messages::{BrokerId, ListTransactionsRequest, StrBytes};
 
 use super::Reported;
 use super::server::Server;
 use crate::cli::connect::Session;
-use crate::cli::consumer_protocol::Partitions;
 use crate::cli::output::write_to_stdout;
-use crate::cli::partition::Name;
-use crate::cli::transaction::abort::{AbortMarker, begin_epoch};
-use crate::cli::transaction::{describe, find_hanging, list, open};
+
+/// Kafka's message for an unknown partition.
+const NO_PARTITION: &str = "This server does not host this topic-partition";
 
 /// Analyze the transactional state of producers, and recover from hanging transactions.
 #[derive(Debug, clap::Parser)]
@@ -37,18 +35,18 @@ enum Action {
         #[arg(long)]
         transactional_id: String,
     },
-    /// Show the producers that a partition knows
+    /// Show the active producers of a partition
     DescribeProducers {
         #[command(flatten)]
         partition: Partition,
 
-        /// Ask this replica instead of the leader
+        /// Query this replica instead of the leader
         #[arg(long)]
         broker_id: Option<i32>,
     },
     /// Abort a hanging transaction in one partition
     Abort(Abort),
-    /// Find open transactions that no coordinator will end
+    /// Find hanging transactions, which no coordinator will complete
     FindHanging(FindHanging),
     /// Abort the transaction of an id in all its partitions, and fence its producer
     #[command(name = "forceTerminateTransaction")]
@@ -109,7 +107,7 @@ struct FindHanging {
     #[arg(long)]
     broker_id: Option<i32>,
 
-    /// Leave out producers that have written within this time
+    /// Ignore producers that have written within this time
     #[arg(long, value_name = "MINUTES", default_value_t = 15)]
     max_transaction_timeout: u32,
 
@@ -127,11 +125,11 @@ pub(super) fn run(tool: &Transactions) -> anyhow::Result<()> {
         Action::List(list) => list.run(session).await.map_err(failed(session, "list transactions".to_owned())),
         Action::Describe { transactional_id: id } => {
             let what = format!("describe transaction state of transactional-id `{id}`");
-            described(session, id).await.map_err(failed(session, what))
+            describe(session, id).await.map_err(failed(session, what))
         }
         Action::DescribeProducers { partition, broker_id } => {
-            let asked = broker_id.map_or_else(|| "leader".to_owned(), |id| format!("broker {id}"));
-            let what = format!("describe producers for partition {} on {asked}", partition.name());
+            let target = broker_id.map_or_else(|| "leader".to_owned(), |id| format!("broker {id}"));
+            let what = format!("describe producers for partition {} on {target}", partition.name());
             let producers = partition.producers(session, *broker_id).await.map_err(failed(session, what))?;
             Ok(producers_table(&producers))
         }
@@ -139,7 +137,7 @@ pub(super) fn run(tool: &Transactions) -> anyhow::Result<()> {
         Action::FindHanging(find) => find.run(session).await,
         Action::ForceTerminate { transactional_id: id } => {
             let what = format!("force terminate transactionalId `{id}`");
-            begin_epoch(session, id, session.timeout_ms()).await.map_err(failed(session, what))?;
+            session.fence_producer(id, session.timeout_ms()).await.map_err(failed(session, what))?;
             Ok(String::new())
         }
     });
@@ -147,16 +145,20 @@ pub(super) fn run(tool: &Transactions) -> anyhow::Result<()> {
 }
 
 /// Puts an error into the sentence of Kafka's tool.
-fn failed(session: &Session, what: String) -> impl FnOnce(anyhow::Error) -> anyhow::Error {
-    move |error| anyhow!("Failed to {what}: {:#}. Enable debug logging for additional detail.", session.advise(error))
+fn failed<E: Into<anyhow::Error>>(session: &Session, what: String) -> impl FnOnce(E) -> anyhow::Error {
+    move |error| {
+        anyhow!("Failed to {what}: {:#}. Enable debug logging for additional detail.", session.advise(error.into()))
+    }
 }
 
 impl List {
-    async fn run(&self, session: &Session) -> anyhow::Result<String> {
-        let request = ListTransactionsRequest::default()
-            .with_duration_filter(self.duration_filter.unwrap_or(-1))
-            .with_transactional_id_pattern(self.transactional_id_pattern.clone().map(StrBytes::from_string));
-        let mut listed = list::matching(session, &request).await?;
+    async fn run(&self, admin: &Admin) -> anyhow::Result<String> {
+        let filter = TransactionFilter {
+            duration_ms_min: self.duration_filter,
+            id_pattern: self.transactional_id_pattern.clone(),
+            ..TransactionFilter::default()
+        };
+        let mut listed = admin.list_transactions(&filter).await?;
         listed.sort_by_key(|summary| summary.coordinator);
         let rows = listed.into_iter().map(|summary| {
             [summary.transactional_id, summary.coordinator.to_string(), summary.producer_id.to_string(), summary.state]
@@ -165,14 +167,14 @@ impl List {
     }
 }
 
-async fn described(session: &Session, id: &str) -> anyhow::Result<String> {
-    let found = describe::find(session, id).await?.with_context(|| {
-        format!("DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found")
-    })?;
-    let endpoint = session.transaction_coordinator(id).await?.endpoint().clone();
-    let brokers = session.retrying(async || Ok(session.cluster.metadata(Topics::None).await?)).await?.brokers;
-    let coordinator =
-        brokers.iter().find(|it| it.host.as_str() == endpoint.host && it.port == i32::from(endpoint.port));
+async fn describe(admin: &Admin, id: &str) -> anyhow::Result<String> {
+    let found = match admin.describe_transaction(id).await {
+        Err(Error::UnknownTransactionalId(_)) => {
+            bail!("DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found")
+        }
+        described => described?,
+    };
+    let coordinator = admin.transaction_coordinator(id).await?;
     let partitions = found.partitions.iter();
     let partitions =
         partitions.flat_map(|(topic, indexes)| indexes.iter().map(move |index| format!("{topic}-{index}")));
@@ -188,7 +190,7 @@ async fn described(session: &Session, id: &str) -> anyhow::Result<String> {
         "TopicPartitions",
     ];
     let row = [
-        coordinator.map_or(-1, |broker| broker.node_id.0).to_string(),
+        coordinator.id.unwrap_or(-1).to_string(),
         id.to_owned(),
         found.producer_id.to_string(),
         found.producer_epoch.to_string(),
@@ -202,20 +204,18 @@ async fn described(session: &Session, id: &str) -> anyhow::Result<String> {
 }
 
 impl Partition {
-    fn name(&self) -> Name {
-        Name::new(&self.topic, self.partition)
+    fn name(&self) -> TopicPartition {
+        TopicPartition::new(&self.topic, self.partition)
     }
 
-    async fn producers(&self, session: &Session, replica: Option<i32>) -> anyhow::Result<Vec<ProducerState>> {
-        let existing = crate::cli::topic::partitions(session, &self.topic).await?;
-        ensure!(existing.contains(&self.partition), "This server does not host this topic-partition");
+    async fn producers(&self, admin: &Admin, replica: Option<i32>) -> anyhow::Result<Vec<Producer>> {
+        ensure!(admin.topic(&self.topic).await?.partition(self.partition).is_ok(), NO_PARTITION);
         let partitions = Partitions::from([(self.topic.clone(), vec![self.partition])]);
-        let producers = open::producers(session, &partitions, replica.map(BrokerId)).await?;
-        Ok(producers.into_iter().map(|(_, producer)| producer).collect())
+        Ok(admin.describe_producers(&partitions, replica).await?)
     }
 }
 
-fn producers_table(producers: &[ProducerState]) -> String {
+fn producers_table(producers: &[Producer]) -> String {
     let heading = [
         "ProducerId",
         "ProducerEpoch",
@@ -224,25 +224,25 @@ fn producers_table(producers: &[ProducerState]) -> String {
         "LastTimestamp",
         "CurrentTransactionStartOffset",
     ];
-    let row = |producer: &ProducerState| {
+    let row = |producer: &Producer| {
         [
-            producer.producer_id.0.to_string(),
+            producer.producer_id.to_string(),
             producer.producer_epoch.to_string(),
             producer.coordinator_epoch.to_string(),
             producer.last_sequence.to_string(),
             producer.last_timestamp.to_string(),
-            or_none(Some(producer.current_txn_start_offset).filter(|offset| *offset >= 0)),
+            or_none(producer.transaction_start_offset),
         ]
     };
     table(heading, producers.iter().map(row))
 }
 
 impl Abort {
-    /// Like Kafka's tool, and unlike `ottla transaction abort`, this does not ask whether the transaction hangs.
+    /// Like Kafka's tool, and unlike `ottla transaction abort`, this does not verify that the transaction hangs.
     async fn run(&self, session: &Session) -> anyhow::Result<()> {
         let marker = self.marker(session).await?;
         let what = format!("abort the transaction of producer {} in {}", marker.producer_id, self.partition.name());
-        marker.write(session, &self.partition.name()).await.map_err(failed(session, what))
+        session.write_abort_marker(&self.partition.name(), marker).await.map_err(failed(session, what))
     }
 
     async fn marker(&self, session: &Session) -> anyhow::Result<AbortMarker> {
@@ -251,12 +251,11 @@ impl Abort {
             (Some(offset), _) => {
                 let what = format!("validate producer state for partition {name}");
                 let producers = self.partition.producers(session, None).await.map_err(failed(session, what))?;
-                let found = producers.iter().find(|it| offset >= 0 && it.current_txn_start_offset == offset);
-                let ProducerState { producer_id, producer_epoch, coordinator_epoch, .. } =
-                    *found.with_context(|| {
-                        format!("Could not find any open transactions starting at offset {offset} on partition {name}")
-                    })?;
-                Ok(AbortMarker { producer_id: producer_id.0, producer_epoch, coordinator_epoch })
+                let found = producers.iter().find(|it| it.transaction_start_offset == Some(offset));
+                let Producer { producer_id, producer_epoch, coordinator_epoch, .. } = *found.with_context(|| {
+                    format!("Could not find any open transactions starting at offset {offset} on partition {name}")
+                })?;
+                Ok(AbortMarker { producer_id, producer_epoch, coordinator_epoch })
             }
             (None, Some(producer_id)) => Ok(AbortMarker {
                 producer_id,
@@ -281,16 +280,16 @@ impl FindHanging {
             self.topic.is_some() || self.partition.is_none(),
             "The --partition argument requires --topic to be provided"
         );
-        let (now, replica) = (SystemClock::new().wall().0, self.broker_id.map(BrokerId));
+        let (now, replica) = (SystemClock::new().wall().0, self.broker_id);
         let idle_since = Timestamp(now - i64::from(self.max_transaction_timeout) * 60_000);
         let search = async {
-            let mut partitions = find_hanging::partitions(session, self.topic.as_deref(), replica).await?;
+            let mut partitions = session.list_partitions(self.topic.as_deref(), replica).await?;
             if let (Some(topic), Some(index)) = (&self.topic, self.partition) {
                 let is_there = partitions.get(topic).is_some_and(|indexes| indexes.contains(&index));
-                ensure!(is_there, "This server does not host this topic-partition");
+                ensure!(is_there, NO_PARTITION);
                 partitions.insert(topic.clone(), vec![index]);
             }
-            find_hanging::hanging(session, &partitions, replica, idle_since).await
+            anyhow::Ok(session.find_hanging_transactions(&partitions, replica, idle_since).await?)
         };
         let hanging = search.await.map_err(failed(session, "find hanging transactions".to_owned()))?;
         let heading = [
@@ -305,8 +304,8 @@ impl FindHanging {
         ];
         let rows = hanging.into_iter().map(|open| {
             [
-                open.topic,
-                open.partition.to_string(),
+                open.name.topic,
+                open.name.partition.to_string(),
                 open.producer_id.to_string(),
                 open.producer_epoch.to_string(),
                 open.coordinator_epoch.to_string(),

@@ -8,11 +8,11 @@ use clap::error::{ContextKind, Error, ErrorKind};
 /// All options of Kafka's tools, with a line for each tool and each subcommand. `cargo xtask parity record` takes them from `--help`.
 const KAFKA_OPTIONS: &str = include_str!("kafka_options.txt");
 
-/// Replacements for options that are not served.
+/// Replacements for options that are not supported.
 const ADVICE: &[(&str, &str)] = &[
-    ("--bootstrap-controller", "name a broker with --bootstrap-server"),
-    ("--add-scram", "put its value into the setting sasl.scram.initial.users"),
-    ("-S", "put its value into the setting sasl.scram.initial.users"),
+    ("--bootstrap-controller", "use --bootstrap-server with a broker's address"),
+    ("--add-scram", "set sasl.scram.initial.users to its value"),
+    ("-S", "set sasl.scram.initial.users to its value"),
 ];
 
 /// The options of one of Kafka's tools, or of one of its subcommands.
@@ -36,7 +36,7 @@ pub(super) fn explain(tool: &Command, line: &[OsString], error: &Error) -> Optio
     if error.kind() == ErrorKind::InvalidSubcommand {
         let word = error.get(ContextKind::InvalidSubcommand)?.to_string();
         let is_kafkas = usages(tool).any(|usage| usage.subcommand == Some(word.as_str()));
-        return is_kafkas.then(|| format!("{tool}: Kafka's command {word} is not served"));
+        return is_kafkas.then(|| format!("{tool}: Kafka's command {word} is not supported"));
     }
     let word = error.get(ContextKind::InvalidArg).filter(|_| error.kind() == ErrorKind::UnknownArgument)?.to_string();
     // A tool with subcommands takes its own options only before them, so these are not mixed with those of the subcommand.
@@ -51,7 +51,7 @@ pub(super) fn explain(tool: &Command, line: &[OsString], error: &Error) -> Optio
         _ => options.iter().find(|option| **option == word)?,
     };
     let advice = ADVICE.iter().find(|(name, _)| name == option).map(|(_, advice)| format!(": {advice}"));
-    Some(format!("{tool}: Kafka's option {option} is not served{}", advice.unwrap_or_default()))
+    Some(format!("{tool}: Kafka's option {option} is not supported{}", advice.unwrap_or_default()))
 }
 
 #[cfg(test)]
@@ -81,7 +81,7 @@ mod tests {
 
     /// This also finds an option that would be taken for the abbreviation of another.
     #[test]
-    fn each_option_of_kafkas_tools_is_served_or_named() {
+    fn each_option_of_kafkas_tools_is_supported_or_named() {
         let mut unnamed = Vec::new();
         // Kafka's start script has no --help, and passes its options on.
         for tool in commands().iter().filter(|tool| tool.get_name() != "kafka-server-start") {
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn only_what_kafka_has_in_this_place_is_named() {
-        let named = "kafka-features: Kafka's option --bootstrap-controller is not served: name a broker with --bootstrap-server";
+        let named = "kafka-features: Kafka's option --bootstrap-controller is not supported: use --bootstrap-server with a broker's address";
         assert_eq!(explained("kafka-features --bootstrap-controller=a:1 describe").as_deref(), Some(named));
         assert_eq!(explained("kafka-features --bootstrap-c a:1 describe").as_deref(), Some(named));
         assert_eq!(explained("kafka-topics --list --topc t"), None);

@@ -1,4 +1,4 @@
-//! Prints index files. An offset index is also compared with its segment, if that is in the same folder.
+//! Prints index files. An offset index is also compared with its segment, if that is in the same directory.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use ottla_storage::disk::{self, Disk, File, Open, OsDisk, read_file};
 use ottla_storage::inspect::{IndexListing, IndexedPosition, list_offset_index, list_time_index, list_txn_index};
 use serde::Serialize;
 
-use super::Damage;
+use super::Corruption;
 use crate::cli::output::{Stdout, counted};
 
 /// Largest index that is read, in bytes. The default of `segment.index.bytes` is 10 MiB, and few set more.
@@ -46,7 +46,7 @@ pub(super) fn dump_offsets(
     base_offset: Offset,
     json: bool,
     out: &mut Stdout,
-) -> anyhow::Result<Option<Damage>> {
+) -> anyhow::Result<Option<Corruption>> {
     let mut listing = list_offset_index(&read(path)?, base_offset);
     let wrong = first_wrong(&listing.entries, &path.with_extension("log"))?;
     if let Some(wrong) = wrong {
@@ -59,9 +59,10 @@ pub(super) fn dump_offsets(
             false => out.write(format!("offset {} position {}\n", shown.offset, shown.position).as_bytes())?,
         }
     }
-    let reason = "an entry whose position is not that of a batch with its offset at the end";
-    let wrong = wrong.map(|wrong| Damage { position: (wrong * OFFSET_ENTRY_LEN) as u64, reason: reason.to_owned() });
-    // The wrong entry comes before the damage that ended the list.
+    let reason = "the entry does not point to a batch that ends at its offset";
+    let wrong =
+        wrong.map(|wrong| Corruption { position: (wrong * OFFSET_ENTRY_LEN) as u64, reason: reason.to_owned() });
+    // The wrong entry comes before the corruption that ended the list.
     Ok(wrong.or(finish(&listing, json, out)?))
 }
 
@@ -91,7 +92,7 @@ pub(super) fn dump_times(
     base_offset: Offset,
     json: bool,
     out: &mut Stdout,
-) -> anyhow::Result<Option<Damage>> {
+) -> anyhow::Result<Option<Corruption>> {
     let listing = list_time_index(&read(path)?, base_offset);
     for entry in &listing.entries {
         let shown = Time { timestamp: entry.timestamp.0, offset: entry.offset.0 };
@@ -103,7 +104,7 @@ pub(super) fn dump_times(
     finish(&listing, json, out)
 }
 
-pub(super) fn dump_aborted(path: &Path, json: bool, out: &mut Stdout) -> anyhow::Result<Option<Damage>> {
+pub(super) fn dump_aborted(path: &Path, json: bool, out: &mut Stdout) -> anyhow::Result<Option<Corruption>> {
     let listing = list_txn_index(&read(path)?);
     for entry in &listing.entries {
         let shown = Aborted {
@@ -129,12 +130,12 @@ pub(super) fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
     read_file(&OsDisk, path, INDEX_BYTES_MAX)?.with_context(|| format!("{}: no such file", path.display()))
 }
 
-fn finish<E>(listing: &IndexListing<E>, json: bool, out: &mut Stdout) -> anyhow::Result<Option<Damage>> {
+fn finish<E>(listing: &IndexListing<E>, json: bool, out: &mut Stdout) -> anyhow::Result<Option<Corruption>> {
     if !json {
         let (entries, unused) = (counted(listing.entries.len(), "entry", "entries"), listing.unused_bytes);
-        let room = if unused > 0 { format!(", and {unused} bytes of unused room") } else { String::new() };
-        out.write(format!("{entries}{room}\n").as_bytes())?;
+        let preallocated = if unused > 0 { format!(", and {unused} preallocated bytes") } else { String::new() };
+        out.write(format!("{entries}{preallocated}\n").as_bytes())?;
     }
-    let reason = || "an entry that does not follow the one before it, or is cut off".to_owned();
-    Ok(listing.damaged_at.map(|position| Damage { position: position as u64, reason: reason() }))
+    let reason = || "the entry is out of order or truncated".to_owned();
+    Ok(listing.damaged_at.map(|position| Corruption { position: position as u64, reason: reason() }))
 }

@@ -27,15 +27,15 @@ enum Action {
 /// The arguments of `ottla log dump`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The file is only read, and may belong to a running node: then its end may be a batch that is just being written. Where
-damage begins it says so, and exits with 1. An .index file is compared with the .log file beside it, where there is one.
+    after_help = "The file is only read. It may belong to a running node, in which case its last batch may be incomplete. If the file is
+corrupt, the command prints the position and exits with 1. An .index file is verified against the .log file beside it, if there is one.
 
 Examples:
     ottla log dump data/orders-0/00000000000000000000.log
     ottla log dump data/orders-0/00000000000000000000.log --batches --json"
 )]
 struct Dump {
-    /// A file of a log, under the name that the log gave it
+    /// A segment, index or snapshot file, with its original name
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
@@ -54,12 +54,12 @@ pub(super) fn run(log: &Log) -> anyhow::Result<()> {
             let (kind, base_offset) = identified.with_context(|| {
                 let name = dump.file.display();
                 format!(
-                    "{name} is no .log, .index, .timeindex, .txnindex or .snapshot file under the name that a log gives it, \
-                     20 digits and that"
+                    "{name} is not a file of a log: expected a name of 20 digits that ends in .log, .index, .timeindex, .txnindex or \
+                     .snapshot"
                 )
             })?;
             let (mut out, json) = (Stdout::open(), dump.output.json);
-            let damage = match kind {
+            let corruption = match kind {
                 SegmentFile::Log => segment::dump(&dump.file, base_offset, dump.batches, json, &mut out)?,
                 SegmentFile::OffsetIndex => index::dump_offsets(&dump.file, base_offset, json, &mut out)?,
                 SegmentFile::TimeIndex => index::dump_times(&dump.file, base_offset, json, &mut out)?,
@@ -67,19 +67,19 @@ pub(super) fn run(log: &Log) -> anyhow::Result<()> {
                 SegmentFile::ProducerSnapshot => producers::dump(&dump.file, json, &mut out)?,
             };
             out.flush()?;
-            match damage {
+            match corruption {
                 None => Ok(()),
-                Some(Damage { position, reason }) => {
-                    bail!("{}: damage begins at byte {position}: {reason}", dump.file.display())
+                Some(Corruption { position, reason }) => {
+                    bail!("{}: corrupt at byte {position}: {reason}", dump.file.display())
                 }
             }
         }
     }
 }
 
-/// The first damage in a file. Everything before it is intact.
+/// The first corruption in a file. Everything before it is intact.
 #[derive(Debug, PartialEq, Eq)]
-struct Damage {
+struct Corruption {
     /// The position where it begins, in bytes.
     position: u64,
     reason: String,

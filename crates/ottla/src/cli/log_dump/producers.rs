@@ -5,7 +5,7 @@ use std::path::Path;
 use ottla_storage::inspect::{SnapshotEntry, list_snapshot};
 use serde::Serialize;
 
-use super::Damage;
+use super::Corruption;
 use super::index::read;
 use crate::cli::output::{Stdout, counted};
 
@@ -22,15 +22,15 @@ struct Entry {
     transaction_first_offset: Option<i64>,
 }
 
-pub(super) fn dump(path: &Path, json: bool, out: &mut Stdout) -> anyhow::Result<Option<Damage>> {
+pub(super) fn dump(path: &Path, json: bool, out: &mut Stdout) -> anyhow::Result<Option<Corruption>> {
     let Some(entries) = list_snapshot(&read(path)?) else {
-        let reason = "it was not written whole, or is of a version that is not known".to_owned();
-        return Ok(Some(Damage { position: 0, reason }));
+        let reason = "the snapshot is incomplete or has an unknown version".to_owned();
+        return Ok(Some(Corruption { position: 0, reason }));
     };
     for entry in entries.iter().map(Entry::of) {
         match json {
             true => out.write_json_line(&entry)?,
-            false => out.write(entry.in_words().as_bytes())?,
+            false => out.write(entry.to_line().as_bytes())?,
         }
     }
     if !json {
@@ -53,7 +53,7 @@ impl Entry {
         }
     }
 
-    fn in_words(&self) -> String {
+    fn to_line(&self) -> String {
         let Entry { producer_id, producer_epoch, last_sequence, last_offset, offset_delta, timestamp, .. } = self;
         let batch = match last_offset {
             // The log had nothing of this producer but a transaction marker.

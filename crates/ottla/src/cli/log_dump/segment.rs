@@ -8,7 +8,7 @@ use ottla_records::{Batch, HEADER_LEN, Header, Malformed, Record, TimestampType}
 use ottla_storage::disk::{Disk, File, Open, OsDisk};
 use serde::Serialize;
 
-use super::Damage;
+use super::Corruption;
 use crate::cli::output::{Stdout, counted};
 use crate::cli::record_json::RecordJson;
 
@@ -38,16 +38,16 @@ struct ShownBatch<'a> {
     contents: Option<Vec<RecordJson<'a>>>,
 }
 
-/// Prints batches, with their records unless `batches_only`, up to the first damage, which is returned.
+/// Prints batches, with their records unless `batches_only`, up to the first corruption, which is returned.
 pub(super) fn dump(
     path: &Path,
     base_offset: Offset,
     batches_only: bool,
     json: bool,
     out: &mut Stdout,
-) -> anyhow::Result<Option<Damage>> {
+) -> anyhow::Result<Option<Corruption>> {
     let mut is_empty = true;
-    let damage = walk(path, base_offset, |position, batch, records| {
+    let corruption = walk(path, base_offset, |position, batch, records| {
         is_empty = false;
         let shown = if batches_only { &[][..] } else { records };
         match json {
@@ -55,32 +55,32 @@ pub(super) fn dump(
             false => write_text(position, batch, shown, out),
         }
     })?;
-    if is_empty && damage.is_none() && !json {
+    if is_empty && corruption.is_none() && !json {
         out.write(b"no batches\n")?;
     }
-    Ok(damage)
+    Ok(corruption)
 }
 
-/// Calls `on_batch` with the position of each batch, the batch and its records, up to the first damage, which is returned.
+/// Calls `on_batch` with the position of each batch, the batch and its records, up to the first corruption, which is returned.
 fn walk(
     path: &Path,
     base_offset: Offset,
     mut on_batch: impl FnMut(u64, &Batch, &[Record]) -> anyhow::Result<()>,
-) -> anyhow::Result<Option<Damage>> {
+) -> anyhow::Result<Option<Corruption>> {
     let file = OsDisk.open(path, Open::Read)?;
     let mut walk = Walk { end: file.len()?, file, position: 0, next_offset: base_offset };
     loop {
         let position = walk.position;
-        let damage = |reason| Ok(Some(Damage { position, reason }));
+        let corruption = |reason| Ok(Some(Corruption { position, reason }));
         let batch = match walk.next()? {
             None => return Ok(None),
             Some(Ok(batch)) => batch,
-            Some(Err(reason)) => return damage(reason),
+            Some(Err(reason)) => return corruption(reason),
         };
         let records: Result<Vec<Record>, _> = batch.records(DECODED_BYTES_MAX).collect();
         match records {
             Ok(records) => on_batch(position, &batch, &records)?,
-            Err(error) => return damage(error.to_string()),
+            Err(error) => return corruption(error.to_string()),
         }
     }
 }
@@ -121,14 +121,18 @@ impl Walk {
         let header = batch.header();
         let computed = batch.computed_crc();
         if header.crc != computed {
-            return Err(format!("the CRC is {:#010x}, and that of the bytes {computed:#010x}", header.crc));
+            return Err(format!("CRC mismatch: stored {:#010x}, computed {computed:#010x}", header.crc));
         }
         if header.base_offset < self.next_offset {
             let (found, expected) = (header.base_offset, self.next_offset);
-            return Err(format!("a batch at offset {found}, where {expected} or more must come"));
+            return Err(format!("the batch has base offset {found}, expected at least {expected}"));
         }
         if header.last_offset() < header.base_offset {
-            return Err(format!("a batch from offset {} to {}", header.base_offset, header.last_offset()));
+            return Err(format!(
+                "the batch has an invalid offset range, {} to {}",
+                header.base_offset,
+                header.last_offset()
+            ));
         }
         self.next_offset = header.next_offset();
         self.position += batch.size_in_bytes() as u64;
@@ -233,26 +237,26 @@ mod tests {
         [batch(10, &[b"a", b"b"]), batch(12, &[b"c", b"d"]), batch(20, &[b"e"])]
     }
 
-    /// The offsets of the records that are found, and the position where damage begins.
+    /// The offsets of the records that are found, and the position where corruption begins.
     fn walked(bytes: &[u8]) -> (Vec<i64>, Option<u64>) {
         let mut file = tempfile::NamedTempFile::new().unwrap();
         file.write_all(bytes).unwrap();
         let mut offsets = Vec::new();
-        let damage = walk(file.path(), Offset(10), |_, _, records| {
+        let corruption = walk(file.path(), Offset(10), |_, _, records| {
             offsets.extend(records.iter().map(|record| record.offset.0));
             Ok(())
         });
-        (offsets, damage.unwrap().map(|damage| damage.position))
+        (offsets, corruption.unwrap().map(|corruption| corruption.position))
     }
 
     #[test]
-    fn a_whole_file_has_no_damage() {
+    fn a_whole_file_has_no_corruption() {
         assert_eq!(walked(&batches().concat()), (vec![10, 11, 12, 13, 20], None));
         assert_eq!(walked(&[]), (vec![], None));
     }
 
     #[test]
-    fn offsets_that_go_back_are_damage() {
+    fn offsets_that_go_back_are_corruption() {
         let [first, second, _] = batches();
         assert_eq!(walked(&[&second[..], &first].concat()), (vec![12, 13], Some(second.len() as u64)));
     }
@@ -260,32 +264,32 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(128))]
         #[test]
-        fn damage_begins_with_the_batch_that_was_damaged(batch in 0_usize..3, at: prop::sample::Index, bit in 0..8_u8) {
+        fn corruption_begins_with_the_changed_batch(batch in 0_usize..3, at: prop::sample::Index, bit in 0..8_u8) {
             let whole = batches();
             let begin: usize = whole[..batch].iter().map(Bytes::len).sum();
             let mut bytes = whole.concat();
             bytes[begin + UNCOVERED + at.index(whole[batch].len() - UNCOVERED)] ^= 1 << bit;
-            let (offsets, damaged_at) = walked(&bytes);
-            prop_assert_eq!(damaged_at, Some(begin as u64));
+            let (offsets, corrupt_at) = walked(&bytes);
+            prop_assert_eq!(corrupt_at, Some(begin as u64));
             prop_assert_eq!(offsets.len(), 2 * batch, "what stands before is whole");
         }
 
         #[test]
-        fn a_cut_is_damage_in_the_batch_that_it_cuts(at: prop::sample::Index) {
+        fn truncation_is_corruption_in_the_truncated_batch(at: prop::sample::Index) {
             let whole = batches();
             let bytes = whole.concat();
             let at = at.index(bytes.len());
             let ends = [0, whole[0].len(), whole[0].len() + whole[1].len()];
             let begin = ends.into_iter().rfind(|end| *end <= at).unwrap();
-            let (_, damaged_at) = walked(&bytes[..at]);
-            prop_assert_eq!(damaged_at, (begin != at).then_some(begin as u64));
+            let (_, corrupt_at) = walked(&bytes[..at]);
+            prop_assert_eq!(corrupt_at, (begin != at).then_some(begin as u64));
         }
 
         #[test]
-        fn any_bytes_are_walked_without_a_panic(bytes: Vec<u8>, damage: Vec<(prop::sample::Index, u8)>) {
+        fn any_bytes_are_walked_without_a_panic(bytes: Vec<u8>, corruption: Vec<(prop::sample::Index, u8)>) {
             walked(&bytes);
             let mut bytes = batches().concat();
-            for (at, value) in damage {
+            for (at, value) in corruption {
                 let at = at.index(bytes.len());
                 bytes[at] = value;
             }

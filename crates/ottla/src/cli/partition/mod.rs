@@ -1,19 +1,15 @@
-//! `ottla partition`: moves partitions between brokers, and elects their leaders.
+//! `ottla partition`: reassigns partitions, and elects their leaders.
 
 mod elect_leader;
 mod reassign;
 mod reassignments;
 mod relocate;
 
-use std::fmt;
-
+use ottla_admin::reassignments::Outcomes;
+use ottla_admin::{Admin, TopicPartition};
 use serde::Serialize;
 
-pub(super) use self::elect_leader::{Election, elect};
-pub(super) use self::reassign::{NewReplicas, reassign};
-pub(super) use self::reassignments::{Reassignment, reassignments, reassignments_at};
 use super::output::{Output, counted};
-use super::refusal::Refusal;
 
 /// The arguments of `ottla partition`.
 #[derive(Debug, clap::Args)]
@@ -24,13 +20,13 @@ pub(super) struct Partition {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Move partitions to other brokers, or change how many replicas they have
+    /// Move partitions to other brokers, or change their replication factor
     Reassign(reassign::Reassign),
-    /// List the partitions that are moving
+    /// List the reassignments in progress
     Reassignments(reassignments::Reassignments),
     /// Move a broker's replicas to another of its log directories
     Relocate(relocate::Relocate),
-    /// Make the preferred brokers leaders, or, with --unclean, a replica that lacks acknowledged records
+    /// Elect the preferred leaders or, with --unclean, replicas outside the ISR
     ElectLeader(elect_leader::ElectLeader),
 }
 
@@ -43,46 +39,31 @@ pub(super) fn run(partition: Partition) -> anyhow::Result<()> {
     }
 }
 
-/// A partition, by its topic's name and its number.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) struct Name {
-    pub(super) topic: String,
-    pub(super) partition: i32,
+/// The partitions `numbers` of `topic` in the given order, or all if there are none. Errors: the topic or a partition does not exist.
+async fn select(admin: &Admin, topic: &str, numbers: &[i32]) -> anyhow::Result<Vec<TopicPartition>> {
+    let existing = admin.topic(topic).await?.select(numbers)?;
+    let numbers = if numbers.is_empty() { &existing } else { numbers };
+    Ok(numbers.iter().map(|number| TopicPartition::new(topic, *number)).collect())
 }
-
-impl Name {
-    /// Partition `partition` of `topic`.
-    pub(super) fn new(topic: impl Into<String>, partition: i32) -> Name {
-        Name { topic: topic.into(), partition }
-    }
-}
-
-impl fmt::Display for Name {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.topic, self.partition)
-    }
-}
-
-/// The outcomes of a request for several partitions, in the order of the request.
-pub(super) type Outcomes = Vec<(Name, Option<Refusal>)>;
 
 /// The output for one partition.
 #[derive(Debug, Serialize)]
 struct Outcome<'a> {
     #[serde(flatten)]
-    name: &'a Name,
+    partition: &'a TopicPartition,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
 }
 
-/// Shows how many partitions `done` was done with. Errors: those of the others, in one message.
-fn show(outcomes: &Outcomes, done: &str, output: Output) -> anyhow::Result<()> {
-    let outcome = |(name, refusal): &'_ (Name, Option<Refusal>)| refusal.as_ref().map(|it| format!("{name}: {it}"));
-    let failures: Vec<String> = outcomes.iter().filter_map(outcome).collect();
+/// Prints `action` and the number of partitions for which it succeeded. Errors: all rejections, in one message.
+fn show(outcomes: &Outcomes, action: &str, output: Output) -> anyhow::Result<()> {
     let results =
-        outcomes.iter().map(|(name, refusal)| Outcome { name, error: refusal.as_ref().map(|it| it.to_string()) });
-    let successes = counted(outcomes.len() - failures.len(), "partition", "partitions");
-    output.show(&results.collect::<Vec<_>>(), &format_args!("{done} {successes}\n"))?;
+        outcomes.iter().map(|(partition, it)| Outcome { partition, error: it.as_ref().map(ToString::to_string) });
+    let results: Vec<Outcome<'_>> = results.collect();
+    let failures =
+        Vec::from_iter(results.iter().filter_map(|it| Some(format!("{}: {}", it.partition, it.error.as_ref()?))));
+    let successes = counted(results.len() - failures.len(), "partition", "partitions");
+    output.show(&results, &format_args!("{action} {successes}\n"))?;
     anyhow::ensure!(failures.is_empty(), failures.join("; "));
     Ok(())
 }

@@ -87,21 +87,21 @@ impl Lines {
             let Some(chunk) = self.chunk().await else { return Ok(self.last()) };
             self.take(chunk)?;
             for _ in 1..CHUNKS_AHEAD {
-                let Some(chunk) = self.chunk_at_hand() else { break };
+                let Some(chunk) = self.ready_chunk() else { break };
                 self.take(Ok(chunk))?;
             }
-            let lines = self.cut();
+            let lines = self.split_lines();
             if !lines.is_empty() {
                 return Ok(Some(lines));
             }
             if self.rest.len() > LINE_MAX {
-                bail!("line {} has more than {LINE_MAX} bytes", self.lines + 1);
+                bail!("line {} is longer than {LINE_MAX} bytes", self.lines + 1);
             }
         }
     }
 
     /// Waits for `work`. If that takes longer than `delay`, up to [`HELD_MAX`] bytes are read meanwhile, after which
-    /// [`Lines::are_waiting`] can tell a file from somebody who types.
+    /// [`Lines::are_waiting`] can distinguish a file from interactive input.
     pub(super) async fn read_during<T>(&mut self, delay: Duration, work: impl Future<Output = T>) -> T {
         let reading = async {
             timer::sleep(delay).await;
@@ -151,7 +151,7 @@ impl Lines {
     }
 
     /// The next chunk, if it has been read already and is no error.
-    fn chunk_at_hand(&mut self) -> Option<Vec<u8>> {
+    fn ready_chunk(&mut self) -> Option<Vec<u8>> {
         if self.held.is_empty() {
             let chunk = self.chunks.try_recv().ok()?;
             self.hold(chunk);
@@ -175,7 +175,7 @@ impl Lines {
         Ok(())
     }
 
-    fn cut(&mut self) -> Vec<Line> {
+    fn split_lines(&mut self) -> Vec<Line> {
         let mut lines = Vec::new();
         while let Some(newline) = self.rest[self.searched..].iter().position(|byte| *byte == b'\n') {
             let text = self.rest.split_to(self.searched + newline).freeze();

@@ -1,8 +1,7 @@
 //! `ottla quorum describe`.
 
-use std::fmt;
+use ottla_admin::quorum::Quorum;
 
-use super::{Description, describe_quorum};
 use crate::cli::connect::Connect;
 use crate::cli::output::Output;
 use crate::cli::table::{Table, or_dash};
@@ -10,7 +9,8 @@ use crate::cli::table::{Table, or_dash};
 /// The arguments of `ottla quorum describe`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "LAG counts the metadata's entries that a controller does not have yet. A majority of the voters decides.
+    after_help = "LAG is the number of metadata log entries by which a controller is behind the active one. The quorum needs a
+majority of its voters.
 
 Example:
     ottla quorum describe"
@@ -23,32 +23,28 @@ pub(super) struct Describe {
     output: Output,
 }
 
-pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
-    describe.connect.run(async |session| {
-        let quorum = session.retrying(async || describe_quorum(session).await).await?;
-        describe.output.show(&quorum, &quorum)
-    })
+pub(super) fn run(Describe { connect, output }: &Describe) -> anyhow::Result<()> {
+    let quorum = connect.run(async |admin| Ok(admin.describe_quorum().await?))?;
+    output.show(&quorum, &table(&quorum))
 }
 
-impl fmt::Display for Description {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut table = Table::new(["controller", "role", "end", "lag", "silent for", "addresses"]);
-        for controller in &self.controllers {
-            let role = match controller.voter {
-                true if controller.controller == self.active => "active",
-                true => "voter",
-                false => "observer",
-            };
-            let silent = controller.silent_for_ms.map(|ms| format!("{:.1} s", ms as f64 / 1000.0));
-            table.row([
-                controller.controller.to_string(),
-                role.to_owned(),
-                or_dash(controller.log_end_offset),
-                or_dash(controller.lag),
-                or_dash(silent),
-                controller.addresses.join(" "),
-            ]);
-        }
-        table.fmt(f)
+/// A table with one row for each controller.
+pub(in crate::cli) fn table(quorum: &Quorum) -> Table {
+    let mut table = Table::new(["controller", "role", "end", "lag", "last seen", "addresses"]);
+    for controller in &quorum.controllers {
+        let role = match controller.voter {
+            true if controller.id == quorum.leader => "active",
+            true => "voter",
+            false => "observer",
+        };
+        table.row([
+            controller.id.to_string(),
+            role.to_owned(),
+            or_dash(controller.log_end_offset),
+            or_dash(controller.lag),
+            or_dash(controller.since_last_seen_ms.map(|ms| format!("{:.1} s", ms as f64 / 1000.0))),
+            controller.addresses.join(" "),
+        ]);
     }
+    table
 }

@@ -10,14 +10,14 @@ use crate::cli::start::in_environment;
 /// The arguments of `ottla quorum recover`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The last resort, if so many controllers are lost for good that no majority is left. Run it on one of those that are
-left, while it is stopped, with the configuration that the node starts with. Then start the node: it goes on as the only
-controller with a vote. The others join it when they start, and get their votes by `ottla quorum add`.
+    after_help = "The last resort when a majority of the voters is permanently lost. Stop one of the surviving controllers, and run
+this with its usual configuration. Then start it: it is now the only voter. The other controllers rejoin as observers
+when they start; promote them with `ottla quorum add`.
 
-Run `ottla broker unregister` for each broker that is lost for good: partitions wait for it otherwise.
+Run `ottla broker unregister` for each broker that is permanently lost, or its partitions keep waiting for it.
 
-What the lost controllers decided last may be missing. While a majority can still be started, start it instead: if it comes
-back later, there are two clusters.
+The latest metadata changes may be lost. If a majority can still be started, start it instead: if it came back after a
+recovery, there would be two clusters (split brain).
 
 Example:
     ottla quorum recover server.properties"
@@ -26,7 +26,7 @@ pub(super) struct Recover {
     #[command(flatten)]
     sources: Sources,
 
-    /// Do not ask
+    /// Do not prompt for confirmation
     #[arg(short, long)]
     yes: bool,
 }
@@ -36,14 +36,13 @@ pub(super) fn run(recover: &Recover) -> anyhow::Result<()> {
     let node = loaded.broker.node.node_id;
     if !recover.yes {
         confirm(&format!(
-            "this makes node {node} the only controller with a vote, and its metadata that of the cluster. Go on only if a majority of the \
-             controllers is lost for good: if it came back, there would be two clusters"
+            "this makes node {node} the only voter, and its metadata log the cluster's. Continue only if a majority of the voters is \
+             permanently lost: if it came back, there would be two clusters"
         ))?;
     }
     let recovered = in_environment(&loaded, |environment, _| recover_quorum(&environment, &loaded))?;
     let offset = recovered.metadata_offset.0;
-    let words = format!(
-        "node {node} goes on from offset {offset} of the metadata as the only controller with a vote: start it now\n"
-    );
-    write_to_stdout(words.as_bytes())
+    write_to_stdout(
+        format!("recovered node {node} as the only voter, at metadata offset {offset}: start it now\n").as_bytes(),
+    )
 }

@@ -21,11 +21,11 @@ pub(in crate::cli) struct Client<'a> {
 }
 
 impl Client<'_> {
-    /// Adds the client's files in `folder` to `files`.
-    pub(in crate::cli) fn add_files(&self, files: &mut NewFiles, folder: &Path) -> anyhow::Result<()> {
-        let ca = std::path::absolute(folder.join(TRUSTSTORE))?.display().to_string();
+    /// Adds the client's files in `directory` to `files`.
+    pub(in crate::cli) fn add_files(&self, files: &mut NewFiles, directory: &Path) -> anyhow::Result<()> {
+        let ca = std::path::absolute(directory.join(TRUSTSTORE))?.display().to_string();
         let bootstrap = self.bootstrap.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(",");
-        files.add(folder.join(TRUSTSTORE), self.ca);
+        files.add(directory.join(TRUSTSTORE), self.ca);
         for (name, template, ca) in [
             (JAVA, include_str!("templates/client.properties"), &escaped(&ca)),
             ("librdkafka.properties", include_str!("templates/librdkafka.properties"), &ca),
@@ -34,7 +34,7 @@ impl Client<'_> {
             let values =
                 [("{user}", self.user), ("{password}", self.password), ("{bootstrap}", &bootstrap), ("{ca}", ca)];
             files.add(
-                folder.join(name),
+                directory.join(name),
                 &values.iter().fold(template.to_owned(), |text, (gap, value)| text.replace(gap, value)),
             );
         }
@@ -45,8 +45,8 @@ impl Client<'_> {
 /// Checks that a user's name means the same in every kind of file.
 pub(in crate::cli) fn plain_name(name: &str) -> anyhow::Result<String> {
     let is_plain = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-@".contains(c));
-    ensure!(is_plain, "a name that is written to files may have only letters, digits and . _ - @");
-    ensure!(name != "ANONYMOUS", "ANONYMOUS is the name of clients that have not logged in");
+    ensure!(is_plain, "a user name that is written to client files may contain only letters, digits and . _ - @");
+    ensure!(name != "ANONYMOUS", "ANONYMOUS is reserved for unauthenticated clients");
     Ok(name.to_owned())
 }
 

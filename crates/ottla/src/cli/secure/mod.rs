@@ -43,9 +43,9 @@ pub(super) struct Secure {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Write a CA, each node's certificate and settings, and the files with which clients connect as a first admin
+    /// Generate a CA, a certificate and settings for each node, and client settings for an admin user
     Init(Init),
-    /// Write the certificate and settings of one more broker
+    /// Generate the certificate and settings of an additional broker
     AddNode(AddNode),
     /// Replace the keys and certificates of nodes
     Renew(Renew),
@@ -54,18 +54,18 @@ enum Action {
 /// The arguments of `ottla secure init`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Each node also takes the two ports after its own, for the other nodes. No file is ever overwritten.
+    after_help = "Each node also uses the next two ports, for its controller and inter-broker listeners. Existing files are never overwritten.
 
 Examples:
     ottla secure init localhost:9092 localhost:9192 localhost:9292
     ottla secure init a.example.com b.example.com c.example.com --node-dir /etc/ottla --log-dirs /var/lib/ottla"
 )]
 struct Init {
-    /// The addresses at which clients reach the nodes, which get the ids from 1 on
+    /// The advertised address of each node; node ids are assigned from 1
     #[arg(value_name = "HOST[:PORT]", required = true, value_delimiter = ',', value_parser = endpoint)]
     nodes: Vec<Endpoint>,
 
-    /// The name of the first user, who may do everything
+    /// The name of the first user, who is a super user
     #[arg(long, value_name = "NAME", default_value = "admin", value_parser = plain_name)]
     admin: String,
 
@@ -73,7 +73,7 @@ struct Init {
     layout: Layout,
 
     #[command(flatten)]
-    folder: Folder,
+    directory: Directory,
 }
 
 /// The arguments of `ottla secure add-node`.
@@ -83,12 +83,12 @@ struct Init {
 Example:
     ottla secure add-node d.example.com")]
 struct AddNode {
-    /// The address at which clients reach the node, which gets the next id
+    /// The advertised address of the node, which gets the next node id
     #[arg(value_name = "HOST[:PORT]", value_parser = endpoint)]
     node: Endpoint,
 
     #[command(flatten)]
-    folder: Folder,
+    directory: Directory,
 }
 
 /// The arguments of `ottla secure renew`.
@@ -96,22 +96,22 @@ struct AddNode {
 #[command(after_help = "Example:
     ottla secure renew --days 90")]
 struct Renew {
-    /// The nodes; all if none is named
+    /// The node ids [default: all nodes]
     #[arg(value_name = "ID")]
     nodes: Vec<usize>,
 
     #[command(flatten)]
-    folder: Folder,
+    directory: Directory,
 }
 
 /// The options that all three commands have.
 #[derive(Debug, clap::Args)]
-struct Folder {
-    /// The folder with the cluster's files
-    #[arg(long, value_name = "FOLDER", default_value = "secure")]
+struct Directory {
+    /// The directory with the cluster's files
+    #[arg(long, value_name = "DIRECTORY", default_value = "secure")]
     dir: PathBuf,
 
-    /// How long the certificates of nodes are valid
+    /// The validity of node certificates, in days
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=i64::from(authority::DAYS)))]
     days: u32,
 }
@@ -125,11 +125,11 @@ pub(super) fn run(secure: Secure) -> anyhow::Result<()> {
     write_to_stdout(report?.as_bytes())
 }
 
-fn init(Init { nodes, admin, layout, folder }: Init) -> anyhow::Result<String> {
-    let dir = &folder.dir;
+fn init(Init { nodes, admin, layout, directory }: Init) -> anyhow::Result<String> {
+    let dir = &directory.dir;
     ensure!(
         !dir.join(PLAN).exists(),
-        "{} has the files of a cluster: name another --dir, or use `ottla secure add-node` or `ottla secure renew`",
+        "{} already contains a cluster's files: choose another --dir, or use `ottla secure add-node` or `ottla secure renew`",
         dir.display()
     );
     let plan = Plan::new(&nodes, admin, layout)?;
@@ -140,7 +140,7 @@ fn init(Init { nodes, admin, layout, folder }: Init) -> anyhow::Result<String> {
     let mut files = NewFiles::default();
     files.add(dir.join(CA_CERTIFICATE), &authority.certificate);
     files.add(dir.join(CA_KEY), &authority.key());
-    plan.nodes().iter().try_for_each(|node| folder.add_node(&mut files, &plan, &authority, node, &users))?;
+    plan.nodes().iter().try_for_each(|node| directory.add_node(&mut files, &plan, &authority, node, &users))?;
     let client = Client { bootstrap: &nodes, ca: &authority.certificate, user: &plan.admin, password: &password };
     client.add_files(&mut files, &dir.join("admin"))?;
     files.add(dir.join(PLAN), &serde_json::to_string_pretty(&plan)?);
@@ -148,50 +148,50 @@ fn init(Init { nodes, admin, layout, folder }: Init) -> anyhow::Result<String> {
 
     let (ca, admin) = (dir.join("ca"), std::path::absolute(dir.join("admin"))?);
     Ok(format!(
-        "Wrote {}. Keep {} to yourself: its key lets anybody in.\n\n{}\nThen connect as {}:\n    export {FILE_VARIABLE}={}\n    \
+        "Wrote {}. Keep {} private: its key grants full access to the cluster.\n\n{}\nThen connect as {}:\n    export {FILE_VARIABLE}={}\n    \
          ottla cluster describe\n",
         dir.display(),
         ca.display(),
-        folder.start_advice(&plan, plan.nodes())?,
+        directory.start_instructions(&plan, plan.nodes())?,
         plan.admin,
         for_shell(&admin.join(client_files::JAVA)),
     ))
 }
 
-fn add_node(AddNode { node, folder }: &AddNode) -> anyhow::Result<String> {
-    let (mut plan, authority) = folder.open()?;
+fn add_node(AddNode { node, directory }: &AddNode) -> anyhow::Result<String> {
+    let (mut plan, authority) = directory.open()?;
     let (node, mut files) = (plan.add(node)?, NewFiles::default());
-    folder.add_node(&mut files, &plan, &authority, &node, &[])?;
+    directory.add_node(&mut files, &plan, &authority, &node, &[])?;
     files.write()?;
-    private_files::replace(&folder.dir.join(PLAN), &serde_json::to_string_pretty(&plan)?)?;
-    // A single node does not answer others before that.
-    let first = if node.node_id == 2 { "Let node 1 take others in:\n    ottla cluster upgrade\n" } else { "" };
-    Ok(first.to_owned() + &folder.start_advice(&plan, &[node])?)
+    private_files::replace(&directory.dir.join(PLAN), &serde_json::to_string_pretty(&plan)?)?;
+    // A single node accepts no other nodes before the upgrade.
+    let first = if node.node_id == 2 { "Allow other nodes to join node 1:\n    ottla cluster upgrade\n" } else { "" };
+    Ok(first.to_owned() + &directory.start_instructions(&plan, &[node])?)
 }
 
-fn renew(Renew { nodes, folder }: &Renew) -> anyhow::Result<String> {
-    let (plan, authority) = folder.open()?;
+fn renew(Renew { nodes, directory }: &Renew) -> anyhow::Result<String> {
+    let (plan, authority) = directory.open()?;
     let count = plan.nodes().len();
-    ensure!(nodes.iter().all(|id| (1..=count).contains(id)), "the ids of the nodes are 1 to {count}");
+    ensure!(nodes.iter().all(|id| (1..=count).contains(id)), "invalid node id: expected 1 to {count}");
     let mut report = String::new();
     for node in plan.nodes().iter().filter(|node| nodes.is_empty() || nodes.contains(&node.node_id)) {
-        let path = folder.of(node).join(plan::KEYSTORE);
-        private_files::replace(&path, &authority.issue(plan.names(node), folder.days)?)?;
+        let path = directory.of(node).join(plan::KEYSTORE);
+        private_files::replace(&path, &authority.issue(plan.names(node), directory.days)?)?;
         writeln!(report, "renewed {} for {}", path.display(), node.host)?;
     }
-    Ok(report + "A node needs no restart: it reads its file again when that changes.\n")
+    Ok(report + "No restart is needed: a node reloads its certificate when the file changes.\n")
 }
 
-impl Folder {
+impl Directory {
     /// Reads the files that `init` has written for later.
     fn open(&self) -> anyhow::Result<(Plan, Authority)> {
         let read =
-            |name| read_text(&self.dir.join(name)).context("--dir must be a folder that `ottla secure init` wrote");
+            |name| read_text(&self.dir.join(name)).context("--dir must be a directory that `ottla secure init` wrote");
         let plan = serde_json::from_str(&read(PLAN)?).with_context(|| format!("read {PLAN}"))?;
         Ok((plan, Authority::of(read(CA_CERTIFICATE)?, &read(CA_KEY)?).context("read the CA")?))
     }
 
-    /// The folder with the files of `node`.
+    /// The directory with the files of `node`.
     fn of(&self, node: &Node) -> PathBuf {
         self.dir.join(format!("node-{}", node.node_id))
     }
@@ -204,15 +204,18 @@ impl Folder {
         node: &Node,
         initial_users: &[String],
     ) -> anyhow::Result<()> {
-        let folder = self.of(node);
-        files.add(folder.join(plan::TRUSTSTORE), &authority.certificate);
-        files.add(folder.join(plan::KEYSTORE), &authority.issue(plan.names(node), self.days)?);
-        files.add(folder.join(plan::SETTINGS), &plan.settings(node, &std::path::absolute(&folder)?, initial_users));
+        let directory = self.of(node);
+        files.add(directory.join(plan::TRUSTSTORE), &authority.certificate);
+        files.add(directory.join(plan::KEYSTORE), &authority.issue(plan.names(node), self.days)?);
+        files.add(
+            directory.join(plan::SETTINGS),
+            &plan.settings(node, &std::path::absolute(&directory)?, initial_users),
+        );
         Ok(())
     }
 
-    /// The words that tell how to start `nodes`.
-    fn start_advice(&self, plan: &Plan, nodes: &[Node]) -> anyhow::Result<String> {
+    /// The instructions for starting `nodes`.
+    fn start_instructions(&self, plan: &Plan, nodes: &[Node]) -> anyhow::Result<String> {
         let mut advice = String::new();
         for node in nodes {
             let (own, host) = (self.of(node), &node.host);

@@ -44,15 +44,15 @@ pub(super) struct Plan {
 /// The options that hold for all nodes, also for later ones.
 #[derive(Debug, Default, clap::Args, Serialize, Deserialize)]
 pub(super) struct Layout {
-    /// The folder to which you copy each node's files on its machine [default: they stay where they are]
-    #[arg(long, value_name = "FOLDER")]
+    /// The directory on each machine that its node's files will be copied to [default: in place]
+    #[arg(long, value_name = "DIRECTORY")]
     pub(super) node_dir: Option<PathBuf>,
 
     /// The log.dirs of each node [default: ./data/node-ID]
-    #[arg(long, value_name = "FOLDERS")]
+    #[arg(long, value_name = "DIRECTORIES")]
     log_dirs: Option<String>,
 
-    /// More names or addresses for every node's certificate, such as a load balancer's
+    /// Additional subject alternative names for every node's certificate, such as a load balancer's
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     also_named: Vec<String>,
 }
@@ -78,7 +78,7 @@ impl Plan {
     pub(super) fn add(&mut self, address: &Endpoint) -> anyhow::Result<Node> {
         let node = Node { node_id: self.nodes.len() + 1, host: address.host.to_lowercase(), port: address.port };
         check_host(&node.host)?;
-        ensure!((1..=u16::MAX - BROKERS.1).contains(&node.port), "{address}: give a port from 1 to 65533");
+        ensure!((1..=u16::MAX - BROKERS.1).contains(&node.port), "{address}: the port must be from 1 to 65533");
         if let Some(first) = self.nodes.first().filter(|first| first.is_local() != node.is_local()) {
             let (local, other) = if node.is_local() { (&node, first) } else { (first, &node) };
             bail!(
@@ -90,7 +90,7 @@ impl Plan {
         for other in self.earlier_neighbours(&node) {
             ensure!(
                 other.port.abs_diff(node.port) > BROKERS.1,
-                "{address} collides with node {}: each node takes three ports, so give those of one host ports like 9092 and 9192",
+                "{address} collides with node {}: each node uses three ports, so nodes on one host need ports such as 9092 and 9192",
                 other.node_id
             );
         }
@@ -109,8 +109,8 @@ impl Plan {
         own.into_iter().chain(self.layout.also_named.clone()).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// The `server.properties` of `node`, whose files are written to `folder`.
-    pub(super) fn settings(&self, node: &Node, folder: &Path, initial_users: &[String]) -> String {
+    /// The `server.properties` of `node`, whose files are written to `directory`.
+    pub(super) fn settings(&self, node: &Node, directory: &Path, initial_users: &[String]) -> String {
         let (roles, own): (_, &[_]) = match node.node_id <= self.controllers {
             true => ("broker,controller", &[CLIENTS, CONTROLLER, BROKERS]),
             false => ("broker", &[CLIENTS, BROKERS]),
@@ -121,7 +121,7 @@ impl Plan {
             own.iter().map(listener).collect::<Vec<_>>().join(",")
         };
         let voter = |it: &Node| format!("{}@{}", it.node_id, Endpoint::new(&it.host, it.port + CONTROLLER.1));
-        let path = |name| escaped(&self.layout.node_dir.as_deref().unwrap_or(folder).join(name).to_string_lossy());
+        let path = |name| escaped(&self.layout.node_dir.as_deref().unwrap_or(directory).join(name).to_string_lossy());
         let mut settings = format!(
             include_str!("templates/server.properties"),
             node_id = node.node_id,
@@ -163,7 +163,7 @@ fn check_host(host: &str) -> anyhow::Result<()> {
         |label: &str| !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
     let is_name = host.split('.').all(is_label) && host.contains(|c: char| c.is_ascii_alphabetic());
     let is_host = host.parse().map_or(is_name, |address: IpAddr| !address.is_unspecified());
-    ensure!(is_host, "{host:?} is no name or address at which clients can reach a node");
+    ensure!(is_host, "{host:?} is not a host name or address that clients can connect to");
     Ok(())
 }
 
@@ -194,16 +194,16 @@ mod tests {
     }
 
     #[test]
-    fn addresses_that_cannot_work_are_refused() {
+    fn addresses_that_cannot_work_are_rejected() {
         for (addresses, words) in [
             ("a A", "collides with node 1"),
             ("localhost:9092 127.0.0.1:9094", "collides with node 1"),
             ("localhost b", "b cannot reach a node at localhost"),
             ("a ::1", "a cannot reach a node at ::1"),
-            ("a:65534", "give a port"),
-            ("0.0.0.0", "no name or address"),
-            ("3", "no name or address"),
-            ("SSL://a:9092", "no name or address"),
+            ("a:65534", "the port must be"),
+            ("0.0.0.0", "not a host name or address"),
+            ("3", "not a host name or address"),
+            ("SSL://a:9092", "not a host name or address"),
         ] {
             assert!(plan(addresses).unwrap_err().to_string().contains(words), "{addresses}");
         }

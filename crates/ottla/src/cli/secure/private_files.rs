@@ -26,14 +26,14 @@ impl NewFiles {
         for (path, _) in &self.0 {
             ensure!(
                 path.symlink_metadata().is_err(),
-                "{} exists: name another folder, or move it away",
+                "{} exists: choose another directory, or move the file",
                 path.display()
             );
         }
         Ok(())
     }
 
-    /// Writes the files, and the folders that they lack.
+    /// Writes the files, and the directories that they lack.
     pub(in crate::cli) fn write(&self) -> anyhow::Result<()> {
         self.check()?;
         for (count, (path, text)) in self.0.iter().enumerate() {
@@ -66,7 +66,7 @@ pub(super) fn replace(path: &Path, text: &str) -> anyhow::Result<()> {
 }
 
 fn create(path: &Path, text: &str) -> io::Result<()> {
-    path.parent().map_or(Ok(()), |folder| DirBuilder::new().recursive(true).mode(0o700).create(folder))?;
+    path.parent().map_or(Ok(()), |directory| DirBuilder::new().recursive(true).mode(0o700).create(directory))?;
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
     file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).inspect_err(|_| discard(path))
 }
@@ -82,8 +82,8 @@ mod tests {
 
     #[test]
     fn files_are_private_and_come_all_or_not_at_all() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = |name: &str| folder.path().join(name);
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
         let write =
             |names: &[&str], text: &str| NewFiles(names.iter().map(|it| (path(it), text.into())).collect()).write();
         write(&["ca/key"], "first").unwrap();

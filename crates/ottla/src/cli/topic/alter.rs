@@ -1,22 +1,17 @@
 //! `ottla topic alter`.
 
 use std::fmt;
-use std::ops::RangeInclusive;
 
-use anyhow::{Context as _, ensure};
-use ottla_protocol::messages::CreatePartitionsRequest;
-use ottla_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use anyhow::ensure;
+use ottla_admin::configs::{ConfigChange, Resource};
+use ottla_admin::reassignments::Goal;
+use ottla_admin::topics::AlteredTopic;
 use serde::Serialize;
 
-use super::{find, topic_name};
-use crate::cli::config::Resource;
-use crate::cli::config::alter::{ALLOWED, Altered, Changes};
-use crate::cli::connect::{Connect, Session};
-use crate::cli::moves::{Goal, Moving, Survey};
+use crate::cli::config::alter::{Changes, VALIDATED, describe_change, warn_of_ignored};
+use crate::cli::connect::Connect;
+use crate::cli::moves::{self, PlanOptions};
 use crate::cli::output::{Output, counted};
-use crate::cli::refusal::Refusal;
-
-const VERSIONS: RangeInclusive<i16> = 0..=3;
 
 /// The arguments of `ottla topic alter`.
 #[derive(Debug, clap::Args)]
@@ -28,19 +23,19 @@ pub(super) struct Alter {
     /// The topic's name
     topic: String,
 
-    /// How many partitions to have; the number can only grow, and a key may then belong to another partition
+    /// New partition count; it can only grow, and keys may then map to other partitions
     #[arg(short, long, allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
 
     #[command(flatten)]
     changes: Changes,
 
-    /// How many replicas each partition is to have; shows what would be copied, asks, and follows it to the end
+    /// New replication factor; shows the reassignment, asks for confirmation, and waits until it completes
     #[arg(short, long, value_name = "NUMBER", conflicts_with_all = ["partitions", "Changes"], allow_negative_numbers = true, value_parser = clap::value_parser!(u16).range(1..))]
     replication_factor: Option<u16>,
 
     #[command(flatten)]
-    moving: Moving,
+    plan: PlanOptions,
 
     #[command(flatten)]
     connect: Connect,
@@ -56,64 +51,38 @@ struct Report<'a> {
     dry_run: bool,
     partitions: i32,
     previous_partitions: i32,
-    settings: Vec<Altered>,
+    settings: Vec<ConfigChange>,
 }
 
 pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
-    let (topic, dry_run) = (alter.topic.as_str(), alter.moving.dry_run);
+    let (topic, dry_run) = (alter.topic.as_str(), alter.plan.dry_run);
     if let Some(factor) = alter.replication_factor {
         return alter.connect.run(async |session| {
-            find(session, topic).await?;
+            session.topic(topic).await?;
             let goal = Goal::Replicate { topic: topic.to_owned(), factor: factor.into() };
-            alter.moving.reach(session, &Survey::take_for_plan(session).await?, &goal, None, alter.output).await
+            alter.plan.execute(session, moves::topology(session).await?, goal, None, alter.output).await
         });
     }
-    ensure!(alter.moving.throttle.is_none(), "--throttle is for --replication-factor");
+    ensure!(alter.plan.throttle.is_none(), "--throttle requires --replication-factor");
     ensure!(
-        alter.partitions.is_some() || !alter.changes.is_empty(),
-        "say what to change: --partitions, --replication-factor, --set, --delete, --append or --subtract"
+        alter.partitions.is_some() || !alter.changes.operations().is_empty(),
+        "nothing to change: pass --partitions, --replication-factor, --set, --delete, --append or --subtract"
     );
-    alter.connect.run(async |session| {
-        let previous_partitions = i32::try_from(find(session, topic).await?.partitions.len())?;
-        let partitions = alter.partitions.unwrap_or(previous_partitions);
-        ensure!(
-            partitions >= previous_partitions,
-            "topic {topic} has {previous_partitions} partitions, and none can be taken away"
-        );
-        // Partitions are checked first and added last, so that a mistake in any option changes nothing.
-        let grows = partitions > previous_partitions;
-        if grows {
-            grow(session, topic, partitions, true).await?;
-        }
-        let settings = alter.changes.apply(session, &Resource::Topic(topic.to_owned()), dry_run).await?;
-        if grows && !dry_run {
-            grow(session, topic, partitions, false).await?;
-        }
-        let report = Report { topic, dry_run, partitions, previous_partitions, settings };
+    let operations = alter.changes.operations();
+    alter.connect.run(async |admin| {
+        let AlteredTopic { partitions, previous_partitions, configs } =
+            admin.alter_topic(topic, alter.partitions, &operations, dry_run).await?;
+        warn_of_ignored(&Resource::Topic(topic.to_owned()), &operations);
+        let report = Report { topic, dry_run, partitions, previous_partitions, settings: configs };
         alter.output.show(&report, &report)
     })
-}
-
-/// Adds partitions until the topic has `count`.
-async fn grow(session: &Session, topic: &str, count: i32, validate_only: bool) -> anyhow::Result<()> {
-    let topic = CreatePartitionsTopic::default().with_name(topic_name(topic)).with_count(count).with_assignments(None);
-    let request = CreatePartitionsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(session.timeout_ms())
-        .with_validate_only(validate_only);
-    let create = async || {
-        let response = session.cluster.controller().await?.call(VERSIONS, &request).await?;
-        let result = response.results.first().context("the broker tells nothing of the topic")?;
-        Ok(Refusal::check(result.error_code, result.error_message.as_ref())?)
-    };
-    session.retrying(create).await
 }
 
 impl fmt::Display for Report<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Report { topic, dry_run, partitions, previous_partitions, settings } = self;
         if *dry_run {
-            return f.write_str(ALLOWED);
+            return f.write_str(VALIDATED);
         }
         if partitions != previous_partitions || settings.is_empty() {
             writeln!(
@@ -122,6 +91,6 @@ impl fmt::Display for Report<'_> {
                 counted(partitions, "partition", "partitions")
             )?;
         }
-        settings.iter().try_for_each(|setting| setting.fmt(f))
+        settings.iter().try_for_each(|change| f.write_str(&describe_change(change)))
     }
 }

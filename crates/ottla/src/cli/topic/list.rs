@@ -1,7 +1,6 @@
 //! `ottla topic list`.
 
-use ottla_client::Topics;
-use ottla_protocol::messages::metadata_response::MetadataResponseTopic;
+use ottla_admin::topics::Topic;
 use serde::Serialize;
 
 use crate::cli::connect::Connect;
@@ -13,7 +12,7 @@ use crate::cli::table::Table;
 #[command(after_help = "Example:
     ottla topic list --json")]
 pub(super) struct List {
-    /// List the cluster's own topics too
+    /// Include internal topics
     #[arg(long)]
     internal: bool,
 
@@ -34,11 +33,9 @@ struct Summary {
 }
 
 pub(super) fn run(list: &List) -> anyhow::Result<()> {
-    list.connect.run(async |session| {
-        let response = session.retrying(async || Ok(session.cluster.metadata(Topics::All).await?)).await?;
-        let shown = response.topics.iter().filter(|topic| list.internal || !topic.is_internal);
-        let mut topics: Vec<Summary> = shown.filter_map(summary).collect();
-        topics.sort_by(|one, other| one.topic.cmp(&other.topic));
+    list.connect.run(async |admin| {
+        let topics = admin.list_topics().await?.into_iter().filter(|topic| list.internal || !topic.is_internal);
+        let topics: Vec<Summary> = topics.map(summary).collect();
         if topics.is_empty() && !list.output.json {
             return list.output.show(&topics, &"there are no topics: `ottla topic create NAME` creates one\n");
         }
@@ -51,12 +48,7 @@ pub(super) fn run(list: &List) -> anyhow::Result<()> {
     })
 }
 
-fn summary(topic: &MetadataResponseTopic) -> Option<Summary> {
-    let replicas = topic.partitions.iter().map(|partition| partition.replica_nodes.len());
-    Some(Summary {
-        topic: topic.name.as_ref()?.to_string(),
-        partitions: topic.partitions.len(),
-        replication_factor: replicas.max().unwrap_or_default(),
-        internal: topic.is_internal,
-    })
+fn summary(topic: Topic) -> Summary {
+    let (partitions, replication_factor) = (topic.partitions.len(), topic.replication_factor());
+    Summary { topic: topic.name, partitions, replication_factor, internal: topic.is_internal }
 }

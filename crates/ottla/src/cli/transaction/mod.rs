@@ -1,15 +1,9 @@
-//! `ottla transaction`: lists, describes and aborts transactions, and finds those that no coordinator will end.
+//! `ottla transaction`: lists, describes and aborts transactions, and finds hanging ones.
 
-pub(super) mod abort;
-pub(super) mod describe;
-pub(super) mod find_hanging;
-pub(super) mod list;
-pub(super) mod open;
-
-use ottla_protocol::messages::{StrBytes, TransactionalId};
-
-/// Kafka's name of the state in which a producer writes.
-const ONGOING: &str = "Ongoing";
+mod abort;
+mod describe;
+mod find_hanging;
+mod list;
 
 /// The arguments of `ottla transaction`.
 #[derive(Debug, clap::Args)]
@@ -20,13 +14,13 @@ pub(super) struct Transaction {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// List the transactional ids
+    /// List transactional ids
     List(list::List),
     /// Show the producer, the state and the partitions of transactions
     Describe(describe::Describe),
     /// Abort an open transaction
     Abort(abort::Abort),
-    /// Find open transactions that no coordinator will end
+    /// Find hanging transactions, which no coordinator will complete
     FindHanging(find_hanging::FindHanging),
 }
 
@@ -37,9 +31,4 @@ pub(super) fn run(transaction: Transaction) -> anyhow::Result<()> {
         Action::Abort(abort) => abort::run(&abort),
         Action::FindHanging(find) => find_hanging::run(&find),
     }
-}
-
-/// A transactional id as messages carry it.
-fn transactional_id(id: &str) -> TransactionalId {
-    TransactionalId(StrBytes::from_string(id.to_owned()))
 }

@@ -90,9 +90,9 @@ fn a_topic_is_altered_wholly_or_not_at_all() {
     run(&cli, "topic create t --partitions 2");
     for (options, reason) in [
         ("--partitions 3 --set retention.ms=soon", "Not a number"),
-        ("--partitions 1 --set retention.ms=5000", "none can be taken away"),
+        ("--partitions 1 --set retention.ms=5000", "the count cannot be reduced"),
         ("--partitions 99999 --set retention.ms=5000", "POLICY_VIOLATION"),
-        ("--set retention.ms=5000 --delete retention.ms", "named twice"),
+        ("--set retention.ms=5000 --delete retention.ms", "given twice"),
     ] {
         let refusal = cli.refusal(&words(&format!("topic alter t {options}")), b"").expect("it is refused");
         assert!(refusal.contains(reason), "{options}: {refusal}");

@@ -25,10 +25,10 @@ fn a_node_alone_is_a_healthy_cluster() {
     let check = |arguments: &[&str], output: &str| {
         assert_eq!(cli.run(arguments, b"").expect("it succeeds"), output, "{arguments:?}");
     };
-    check(&["partition", "reassignments"], "no partition is moving\n");
+    check(&["partition", "reassignments"], "no reassignments in progress\n");
     check(&["partition", "elect-leader"], "elected the leaders of 0 partitions\n");
-    check(&["partition", "reassign", "t", "--to", "1"], "moving 2 partitions\n");
-    check(&["partition", "reassignments"], "no partition is moving\n");
+    check(&["partition", "reassign", "t", "--to", "1"], "started the reassignment of 2 partitions\n");
+    check(&["partition", "reassignments"], "no reassignments in progress\n");
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn what_a_cluster_cannot_do_is_refused_with_the_reason() {
         (&["broker", "unregister", "1"], "stop it first"),
         (&["quorum", "remove", "1"], "is the last voter"),
         (&["quorum", "remove", "7"], "(VOTER_NOT_FOUND)"),
-        (&["cluster", "upgrade"], "there is no way back"),
+        (&["cluster", "upgrade"], "cannot be undone"),
     ] {
         let refusal = cli.refusal(arguments, b"").expect("it is refused");
         assert!(refusal.contains(reason), "{arguments:?}: {refusal}");

@@ -86,7 +86,7 @@ fn log_dump_reports_where_damage_begins() {
     };
     for (what, ended) in [("a flipped bit", damaged(&flipped)), ("a cut", damaged(&cut)), ("zeros", damaged(&zeros))] {
         assert_eq!(ended.code, Some(1), "{what}");
-        let expected = format!("damage begins at byte {position}: ");
+        let expected = format!("corrupt at byte {position}: ");
         assert!(ended.stderr.contains(&expected), "{what}: {}", ended.stderr);
         assert_eq!(ended.stdout.lines().count(), batches.lines().count() - 1, "{what}: what stands before is shown");
     }
@@ -113,11 +113,11 @@ fn log_dump_lists_and_verifies_indexes_and_snapshots() {
     let flipped = damaged_copy(&snapshot, folder.path(), |bytes| bytes[20] ^= 1);
     let refusal =
         OttlaCli::offline().refusal(&["log", "dump", flipped.to_str().expect("UTF-8")], b"").expect("damaged");
-    assert!(refusal.contains("damage begins at byte 0: it was not written whole"), "{refusal}");
+    assert!(refusal.contains("corrupt at byte 0: the snapshot is incomplete"), "{refusal}");
     // The changed entry is still in ascending order; only a comparison with the log reveals it.
     let astray = damaged_copy(&offsets, folder.path(), |bytes| bytes[7] ^= 1);
     let refusal = OttlaCli::offline().refusal(&["log", "dump", astray.to_str().expect("UTF-8")], b"").expect("damaged");
-    assert!(refusal.contains("damage begins at byte 0: an entry whose position"), "{refusal}");
+    assert!(refusal.contains("corrupt at byte 0: the entry does not point"), "{refusal}");
 }
 
 #[test]
@@ -133,8 +133,5 @@ fn an_empty_segment_has_no_batches() {
 #[test]
 fn log_dump_refuses_a_file_that_belongs_to_no_log() {
     let refusal = OttlaCli::offline().refusal(&["log", "dump", "Cargo.toml"], b"").expect("it is no log");
-    assert!(
-        refusal.starts_with("ottla: Cargo.toml is no .log, .index, .timeindex, .txnindex or .snapshot file"),
-        "{refusal}"
-    );
+    assert!(refusal.starts_with("ottla: Cargo.toml is not a file of a log: "), "{refusal}");
 }

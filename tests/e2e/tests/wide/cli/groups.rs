@@ -220,7 +220,8 @@ fn a_group_with_an_unsupported_assignor_is_not_joined() {
     });
     let refusal = cli.refusal(&["consume", &topic, "--group", &group], b"").expect("they have no assignor in common");
     assert!(
-        refusal.starts_with(&format!("ottla: join group {group}: its members assign partitions in no way")),
+        refusal
+            .starts_with(&format!("ottla: join group {group}: the group's members do not support the range assignor")),
         "{refusal}"
     );
 }
@@ -289,7 +290,7 @@ fn reset_offsets_changes_only_selected_partitions_and_only_with_execute() {
     assert_eq!(plan["changes"][1], change);
     assert_eq!(committed(), [Some(10), Some(10)], "nothing has changed");
     let human = cli.run(&["group", "reset-offsets", &group, "--to", "beginning"], b"").expect("planned");
-    assert!(human.contains("nothing has changed: add --execute"), "{human}");
+    assert!(human.contains("nothing was changed: add --execute"), "{human}");
 
     let topic_1 = format!("{topic}:1");
     for (arguments, expected) in [
@@ -310,7 +311,7 @@ fn reset_offsets_changes_only_selected_partitions_and_only_with_execute() {
     let refusal = cli.refusal(&behind, b"").expect("no partition has so many records");
     assert!(
         refusal
-            .ends_with("ends at 10, before offset 1797545431445: a time in milliseconds is written @1797545431445\n")
+            .ends_with("ends at offset 10, before 1797545431445: a time in milliseconds is written @1797545431445\n")
     );
     let shown = cli.run(&["consume", &topic, "-g", &group, "--exit"], b"").expect("read");
     assert_eq!(shown.lines().count(), 12, "the group goes on from there");
@@ -329,8 +330,8 @@ fn a_group_with_members_cannot_be_reset_or_deleted() {
     wait::until("it commits", || (describe(&cli, &group)["lag"] == 0).then_some(()));
 
     let refusal = cli.refusal(&["group", "reset-offsets", &group, "--to", "end", "--execute"], b"").expect("busy");
-    assert!(refusal.contains(&format!("group {group} has members (ottla at 127.")), "{refusal}");
-    assert!(refusal.ends_with("which go on from where they are: stop them first\n"), "{refusal}");
+    assert!(refusal.contains(&format!("group {group} has active members (ottla at 127.")), "{refusal}");
+    assert!(refusal.ends_with("): stop them first\n"), "{refusal}");
     let refusal = cli.refusal(&["group", "delete", &group], b"").expect("busy");
     assert!(refusal.contains("it has members: stop them first (NON_EMPTY_GROUP)"), "{refusal}");
     let refusal = cli.refusal(&["group", "delete-offsets", &group, "-t", &topic], b"").expect("busy");
@@ -353,7 +354,7 @@ fn groups_are_listed_and_deleted() {
     assert_eq!(ours.expect("it is listed")["state"], "Empty");
 
     let nobody = target.unused_topic_name("nobody");
-    let missing = format!("ottla: there is no group {nobody}: `ottla group list` shows those that there are\n");
+    let missing = format!("ottla: group {nobody} does not exist: see `ottla group list`\n");
     let refusal = cli.refusal(&["group", "delete-offsets", &nobody, "--topic", &topic], b"").expect("there is none");
     assert_eq!(refusal, missing);
     let ended = cli.run_to_end(&["group", "describe", &nobody, &group], b"").expect("it ends");
@@ -368,7 +369,7 @@ fn groups_are_listed_and_deleted() {
     let deleted = cli.run(&["group", "delete", &group], b"").expect("deleted");
     assert_eq!(deleted, format!("deleted group {group}\n"));
     let refusal = cli.refusal(&["group", "describe", &group], b"").expect("it is gone");
-    assert_eq!(refusal, format!("ottla: there is no group {group}: `ottla group list` shows those that there are\n"));
+    assert_eq!(refusal, format!("ottla: group {group} does not exist: see `ottla group list`\n"));
     let refusal = cli.refusal(&["group", "delete", &group], b"").expect("it is gone");
     assert!(refusal.contains(&format!("group {group}: there is no such group (GROUP_ID_NOT_FOUND)")), "{refusal}");
     cli.run(&["group", "delete", &group, "--if-exists"], b"").expect("forgiven");
@@ -421,7 +422,7 @@ fn a_group_whose_coordinator_assigns_the_partitions_is_described_like_any_other(
     assert_eq!(ours.expect("it is listed")["group_type"], "consumer");
     let reset = ["group", "reset-offsets", &group, "--to", "end", "--execute"];
     let refusal = cli.refusal(&reset, b"").expect("it has a member");
-    assert!(refusal.contains("has members"), "{refusal}");
+    assert!(refusal.contains("has active members"), "{refusal}");
 }
 
 #[test]

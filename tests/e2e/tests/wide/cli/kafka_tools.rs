@@ -279,8 +279,8 @@ fn health_checks_and_scripts_get_their_answers() {
 
     let (code, output, errors) = tools.run("kafka-groups.sh", "--list", "");
     assert_eq!((code, output.as_str(), errors.lines().count()), (Some(1), "", 1), "{errors}");
-    assert!(errors.starts_with("kafka-groups: this tool of Kafka is not served yet"), "{errors}");
-    let named = "kafka-topics: Kafka's option --topic-id is not served\n";
+    assert!(errors.starts_with("kafka-groups: this Kafka tool is not supported yet"), "{errors}");
+    let named = "kafka-topics: Kafka's option --topic-id is not supported\n";
     assert_eq!(tools.run("kafka-topics.sh", "--describe --topic-id x", ""), (Some(1), String::new(), named.to_owned()));
 
     // Scripts call a tool to wait for a broker.
@@ -289,7 +289,7 @@ fn health_checks_and_scripts_get_their_answers() {
     let mut errors = BufReader::new(waiting.stderr.take().expect("it was asked for"));
     let mut first = String::new();
     errors.read_line(&mut first).expect("it says that it waits");
-    assert!(first.contains("nothing listens on") && first.ends_with("; trying for 60s\n"), "{first}");
+    assert!(first.contains("nothing listens on") && first.ends_with("; retrying for 60s\n"), "{first}");
     broker.start().expect("it starts again");
     assert_eq!(ended(waiting.wait_with_output().expect("it ends")), (Some(0), "t\n".to_owned(), String::new()));
 }

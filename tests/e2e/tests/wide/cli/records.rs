@@ -95,14 +95,14 @@ fn consume_honours_from_and_max_messages() {
     assert_eq!(read(&["--exit", "--from", "end"]), "");
     let beyond =
         cli.run_to_end(&["consume", &topic, "-p", "0", "-p", "0", "--exit", "--from", "99"], b"").expect("it ends");
-    assert_eq!(beyond.stderr, "ottla: partition 0 has offsets 0 to 10, not 99: going on at 10\n");
+    assert_eq!(beyond.stderr, "ottla: offset 99 is out of range for partition 0 (0 to 10): reset to 10\n");
     assert_eq!(read(&["--exit", "--from", "1h"]), numbers(0..10));
     assert_eq!(read(&["--exit", "--from", "2001-01-01T00:00:00Z", "-n", "1"]), numbers(0..1));
     let third: serde_json::Value = serde_json::from_str(&read(&["--from", "2", "-n", "1", "--json"])).expect("JSON");
     let timestamp = format!("@{}", third["timestamp"]);
     assert!(read(&["--exit", "--from", &timestamp]).ends_with(&numbers(2..10)), "as --json shows it");
     let refusal = cli.refusal(&["consume", &topic, "-p", "2"], b"").expect("there is none");
-    assert_eq!(refusal, format!("ottla: topic {topic} has no partition 2: it has 2, counted from 0\n"));
+    assert_eq!(refusal, format!("ottla: topic {topic} has no partition 2: it has 2, numbered from 0\n"));
     assert_eq!(cli.run(&["consume", &topic, "-e"], b"").expect("read").lines().count(), 11);
 }
 
@@ -232,13 +232,13 @@ fn a_timed_out_record_does_not_affect_later_ones() {
     input.write_all(b"doubted\n").expect("it reads on");
     let mut complaint = String::new();
     complaints.read_line(&mut complaint).expect("it gives up");
-    assert!(complaint.contains("perhaps written"), "{complaint}");
+    assert!(complaint.contains("may have been written"), "{complaint}");
     broker.resume().expect("it is there");
     input.write_all(b"next\nlast\n").expect("it reads on");
     drop(input);
     let mut summary = String::new();
     complaints.read_to_string(&mut summary).expect("it ends");
-    assert_eq!(summary, "ottla: 1 of 4 records were perhaps not written to doubted\n");
+    assert_eq!(summary, "ottla: 1 of 4 records may not have been written to doubted\n");
     assert_eq!(producing.end().expect("it ends").code, Some(1));
     // The broker reads the timed-out record from its socket when it continues.
     assert_eq!(shown(), "first\ndoubted\nnext\nlast\n");
@@ -265,7 +265,7 @@ fn produce_tells_unsent_records_from_doubtful_ones() {
     let doubtful =
         wait::until("the broker reads what was sent", || Some(shown().lines().count() - 1).filter(|n| *n > 0));
     let counts = format!(
-        "ottla: {} of 1000001 records were not written to silent, {doubtful} perhaps not, and 1 were: given up after 4s: ",
+        "ottla: {} of 1000001 records were not written to silent, {doubtful} may not have been, and 1 were: timed out after 4s: ",
         1_000_000 - doubtful
     );
     assert!(last.starts_with(&counts), "{last}");

@@ -25,7 +25,7 @@ fn a_check_shows_the_settings_and_leaves_the_data_alone() {
         "num.partitions  --override                ",
         "server.properties:3: zookeeper.connect has no effect: Kafka 4.0 removed ZooKeeper",
         "server.properties:2: num.partitions has no effect: --override takes precedence",
-        "\nA node starts with these settings.\n",
+        "\nA node can start with these settings.\n",
     ] {
         assert!(checked.stdout.contains(part), "{part} is not in: {}", checked.stdout);
     }
@@ -41,7 +41,7 @@ fn a_check_fails_if_a_node_would_not_start_and_names_every_reason() {
     for part in ["num.partitions", "did you mean log.retention.ms?", "name a host", "process.roles has no broker"] {
         assert!(checked.stdout.contains(part), "{part} is not in: {}", checked.stdout);
     }
-    assert_eq!(checked.stderr, "ottla: a node does not start with these settings\n");
+    assert_eq!(checked.stderr, "ottla: a node cannot start with these settings\n");
     assert!(checked.stdout.starts_with(r#"{"starts":false,"#), "{}", checked.stdout);
 }
 

@@ -37,7 +37,7 @@ fn a_taken_port_names_the_process_that_holds_it() {
     let listeners = format!("PLAINTEXT://{}", holder.bootstrap());
     let stderr = stderr_of_failed_start(Launcher::default().setting("listeners", &listeners).spawn().expect("it runs"));
     let expected = format!(
-        "ottla: {} is taken by process {} (ottla): stop it, or set other listeners (listeners={listeners})",
+        "ottla: {} is in use by process {} (ottla): stop it, or choose another port (listeners={listeners})",
         holder.bootstrap(),
         holder.pid()
     );
@@ -50,7 +50,7 @@ fn a_locked_log_directory_names_the_process_that_holds_it() {
     let stderr = stderr_of_failed_start(Launcher::default().data_dir(holder.data_dir()).spawn().expect("it runs"));
     let directory = holder.data_dir().display();
     let expected = format!(
-        "ottla: log directory {directory} is in use by process {} (ottla): stop it, or set another (log.dirs={directory})",
+        "ottla: log directory {directory} is in use by process {} (ottla): stop it, or choose another directory (log.dirs={directory})",
         holder.pid()
     );
     assert!(stderr.contains(&expected), "{stderr}");

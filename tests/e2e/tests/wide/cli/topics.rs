@@ -36,7 +36,7 @@ fn a_topic_is_created_listed_described_and_deleted() {
 
     assert_eq!(cli.run(&["topic", "delete", &topic], b"").expect("deleted"), format!("deleted topic {topic}\n"));
     let gone = cli.refusal(&["topic", "describe", &topic], b"").expect("it is gone");
-    assert_eq!(gone, format!("ottla: there is no topic {topic}: `ottla topic create {topic}` creates it\n"));
+    assert_eq!(gone, format!("ottla: topic {topic} does not exist: create it with `ottla topic create {topic}`\n"));
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn topic_errors_are_reported_unless_an_if_exists_flag_is_given() {
     let nobody = target.unused_topic_name("nobody");
     let refusal = cli.refusal(&["topic", "create", &nobody, "--config", "no.such.setting=1"], b"").expect("unknown");
     assert!(refusal.contains("no.such.setting"), "{refusal}");
-    let missing = format!("ottla: there is no topic {nobody}: `ottla topic create {nobody}` creates it\n");
+    let missing = format!("ottla: topic {nobody} does not exist: create it with `ottla topic create {nobody}`\n");
     let ended = cli.run_to_end(&["topic", "describe", &nobody, &topic], b"").expect("it ends");
     assert!(ended.stdout.starts_with(&format!("topic {topic}, id ")), "{}", ended.stdout);
     assert_eq!((ended.code, &ended.stderr), (Some(1), &missing));
@@ -81,7 +81,7 @@ fn the_cluster_and_its_settings_are_described() {
     let of_broker = cli.run(&["config", "describe", "--broker", &id], b"").expect("described");
     assert!(of_broker.lines().any(|line| line.starts_with("listeners ") && line.contains(target.bootstrap())));
     let refusal = cli.refusal(&["config", "describe", "--broker", "4711"], b"").expect("there is none");
-    assert_eq!(refusal, format!("ottla: there is no broker 4711: there is {id}\n"));
+    assert_eq!(refusal, format!("ottla: broker 4711 is not running (live brokers: {id})\n"));
 }
 
 #[test]

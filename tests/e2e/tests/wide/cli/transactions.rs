@@ -91,7 +91,7 @@ fn a_transaction_whose_coordinator_is_away_is_not_taken_for_hanging() {
     cluster.node(coordinator).stop().expect("it stops");
     let abort = "transaction abort --topic orders --partition 0 --start-offset 0 --timeout 3";
     let refusal = cli.refusal(&Vec::from_iter(abort.split(' ')), b"").expect("it could be torn");
-    assert!(refusal.starts_with("ottla: ask all coordinators: one that is away may still commit: "), "{refusal}");
+    assert!(refusal.starts_with("ottla: cannot query all transaction coordinators, and an unavailable one may still commit: "), "{refusal}");
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn an_open_transaction_is_shown_and_aborted() {
     assert_eq!(run_json(&cli, &["transaction", "find-hanging", "--idle-since", "0s"]), json!([]));
     let in_one = ["transaction", "abort", "--topic", "orders", "--partition", "0", "--start-offset", "2"];
     let refusal = cli.refusal(&in_one, b"").expect("it would be torn");
-    assert_eq!(refusal, "ottla: the transaction does not hang: `ottla transaction abort payments` aborts all of it\n");
+    assert_eq!(refusal, "ottla: the transaction is not hanging: `ottla transaction abort payments` aborts all of it\n");
 
     let aborted = cli.run(&["transaction", "abort", "payments"], b"").expect("aborted");
     assert_eq!(aborted, "aborted the transaction of payments, and fenced its producer\n");
@@ -141,7 +141,7 @@ fn an_open_transaction_is_shown_and_aborted() {
     let again = cli.refusal(&["transaction", "abort", "payments"], b"").expect("nothing is open");
     assert_eq!(again, "ottla: payments has no transaction that can be aborted: its state is Empty\n");
     let missing = cli.refusal(&["transaction", "abort", "nobody"], b"").expect("there is none");
-    assert!(missing.starts_with("ottla: there is no transactional id nobody"), "{missing}");
+    assert!(missing.starts_with("ottla: transactional id nobody does not exist"), "{missing}");
 }
 
 #[test]

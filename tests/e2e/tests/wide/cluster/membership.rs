@@ -107,7 +107,7 @@ fn a_single_node_takes_others_in_once_it_knows_its_host() {
             let mut alone = node(1).start().expect("it starts");
             let (cli, upgrade) = (OttlaCli::new(alone.bootstrap()), ["cluster", "upgrade", "--yes"]);
             let refusal = cli.refusal(&upgrade, b"").expect("it is refused");
-            assert!(refusal.contains("put PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093 into"), "{refusal}");
+            assert!(refusal.contains("add PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093 to"), "{refusal}");
             alone.stop().expect("it stops");
 
             let voters = [1, 2, 3].map(|id| format!("{id}@{}", network.socket(id, 9093))).join(",");

@@ -27,11 +27,11 @@ fn a_cluster_grows_from_one_node_and_then_does_without_it() {
         let refusal = cli.refusal(&Vec::from_iter(command.split(' ')), b"").expect(command);
         assert!(refusal.contains(reason), "{command}: {refusal}");
     };
-    refuses("cluster rebalance", "2 topics have only one replica (__consumer_offsets, orders)");
+    refuses("cluster rebalance", "2 topics have replication factor 1 (__consumer_offsets, orders)");
     refuses("broker drain 1", "This moves 9 partitions. If that is what you want, add --yes");
     refuses("broker drain 7", "there is no broker 7");
-    refuses("broker decommission 1", "the only controller with a vote");
-    refuses("topic alter orders --replication-factor 4", "cannot have 4 replicas on 3 brokers");
+    refuses("broker decommission 1", "node 1 is the only voter");
+    refuses("topic alter orders --replication-factor 4", "exceeds the number of available brokers (3)");
 
     ottla(&cluster, "cluster rebalance --min-replication-factor 2 --throttle 10M --yes");
     expect_throttle(&cluster, "orders", false);
@@ -88,7 +88,7 @@ fn kafkas_tool_and_ours_understand_each_others_throttles() {
     kafkas("--execute --throttle 1000");
     expect_throttle(&cluster, "t", true);
     assert!(kafkas("--verify").contains("t-0 is still in progress"));
-    assert_eq!(ottla(&cluster, "partition reassign --cancel"), "cancelled the move of 1 partition\n");
+    assert_eq!(ottla(&cluster, "partition reassign --cancel"), "cancelled the reassignment of 1 partition\n");
     expect_throttle(&cluster, "t", false);
 
     let ours = spawn(&cluster, &format!("partition reassign t --to {other} --throttle 1K"));

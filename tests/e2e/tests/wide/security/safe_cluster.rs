@@ -55,7 +55,7 @@ fn the_way_to_a_safe_cluster_works_as_written() {
 
         let operator = Operator(folder.path());
         operator.check("echo open: $(find secure -perm /077).", 0, "open: .");
-        operator.check("ottla secure init localhost", 1, "secure has the files of a cluster");
+        operator.check("ottla secure init localhost", 1, "secure already contains a cluster's files");
         operator.check("ottla quorum describe", 0, "  CONTROLLER://localhost:9093\n");
         clients_use_the_files(&operator);
         mistakes_are_explained(&operator);
@@ -92,8 +92,8 @@ fn mistakes_are_explained(operator: &Operator<'_>) {
         ("s/password=\"/&wrong/", "invalid credentials"),
         ("s|secure/admin/ca.pem|other/admin/ca.pem|", "ssl.truststore"),
         ("/jaas/d", "sasl.jaas.config"),
-        ("s/SASL_SSL/SSL/", "wants a login"),
-        ("/security.protocol/d", "wants TLS"),
+        ("s/SASL_SSL/SSL/", "requires SASL authentication"),
+        ("/security.protocol/d", "requires TLS"),
     ] {
         operator.check(&format!("sed '{edit}' $OTTLA_COMMAND_CONFIG > wrong"), 0, "");
         operator.check("echo lost | ottla produce orders --timeout 600 --command-config wrong", 1, words);

@@ -1,13 +1,13 @@
-//! [`Pages`]: fetched records that are still to be shown, in pages, each with the offsets that may be committed once it is shown.
+//! [`Pages`]: formatted records that wait to be written, in pages, each with the offsets that may be committed after it.
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::shown::Printed;
+use super::written::Printed;
 
 /// Size at which a page is full, in bytes: enough to be worth waking a thread for.
 const PAGE_BYTES: usize = 4096;
 
-/// Some records in the form in which they are shown. A record that is larger than a page makes a larger page.
+/// Some records in the form in which they are printed. A record that is larger than a page makes a larger page.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Page {
     bytes: Vec<u8>,
@@ -23,7 +23,7 @@ impl Page {
         self.records.is_empty()
     }
 
-    /// Its records, each with the bytes that are shown.
+    /// Its records, each with the bytes that are printed.
     pub(super) fn records(&self) -> impl Iterator<Item = (Printed, &[u8])> {
         let mut rest = &self.bytes[..];
         self.records.iter().map(move |record| {
@@ -34,7 +34,7 @@ impl Page {
     }
 }
 
-/// Pages in the order in which they are to be shown.
+/// Pages in the order in which they are to be printed.
 #[derive(Debug, Default)]
 pub(super) struct Pages(VecDeque<Page>);
 
@@ -56,7 +56,7 @@ impl Pages {
         Ok(printed)
     }
 
-    /// Ends the current page. All records before `positions` were added, or are not to be shown.
+    /// Ends the current page. All records before `positions` were added, or are not to be printed.
     pub(super) fn finish(&mut self, positions: BTreeMap<i32, i64>) {
         match self.0.back_mut() {
             Some(last) => last.positions = positions,
@@ -64,7 +64,7 @@ impl Pages {
         }
     }
 
-    /// Takes out the next page to be shown.
+    /// Removes the next page to be printed.
     pub(super) fn pop(&mut self) -> Option<Page> {
         self.0.pop_front()
     }
@@ -99,7 +99,7 @@ mod tests {
         add(&mut pages, 0, 7, PAGE_BYTES - 1);
         add(&mut pages, 1, 3, 10);
         add(&mut pages, 0, 8, 11);
-        // Offset 11 holds a transaction marker, which is not shown.
+        // Offset 11 holds a transaction marker, which is not printed.
         let behind = BTreeMap::from([(0, 12), (1, 4), (2, 0)]);
         pages.finish(behind.clone());
         assert_eq!(pop(&mut pages), (vec![PAGE_BYTES - 1, 10], BTreeMap::new()));

@@ -11,19 +11,19 @@ use crate::cli::client_settings::read_properties;
 const FORMAT: &str = "Invalid entity config: all configs to be added must be in the format \"key=val\" or \"key=[val1,val2]\" to group \
                       values which contain commas.";
 
-/// The settings to add and to delete.
+/// The configs to add and to delete.
 #[derive(Debug, clap::Args)]
 #[group(id = "changes")]
 pub(super) struct Changes {
-    /// Settings to set, as in k1=v1,k2=[v2,v3]
+    /// Configs to set, as in k1=v1,k2=[v2,v3]
     #[arg(long, value_name = "SETTINGS", conflicts_with = "add_config_file")]
     add_config: Option<String>,
 
-    /// A properties file of settings to set
+    /// A properties file of configs to set
     #[arg(long, value_name = "FILE")]
     add_config_file: Option<PathBuf>,
 
-    /// Settings to delete, as in k1,k2
+    /// Configs to delete, as in k1,k2
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     delete_config: Vec<String>,
 }

@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 use std::net::IpAddr;
 
 use anyhow::{Context as _, bail, ensure};
-use ottla_metadata::{EntityName, QuotaEntity, ScramMechanism};
+use ottla_admin::quotas::{EntityName, QuotaEntity, Quotas};
+use ottla_admin::users::ScramMechanism;
 use ottla_settings::Operation;
 
 use super::{Configs, scram};
 use crate::cli::connect::Session;
-use crate::cli::quota::requests::{self, Values};
 
 /// The options that name a type and an entity at once.
 #[derive(Debug, clap::Args)]
@@ -75,9 +75,8 @@ impl Selection {
             ensure!(name.is_some(), "An entity-name or default entity must be specified with --alter of {plural}");
             entity.part_mut(entity_type(plural)).expect("quotas have this type").clone_from(name);
         }
-        let current =
-            session.retrying(async || requests::describe(session).await).await?.remove(&entity).unwrap_or_default();
-        let (mut set, mut removed) = (Values::new(), Vec::new());
+        let current = session.describe_quotas().await?.remove(&entity).unwrap_or_default();
+        let (mut set, mut removed) = (Quotas::new(), Vec::new());
         for (name, operation) in operations {
             if let Operation::Set(value) = operation {
                 let malformed = || format!("Cannot parse quota configuration value for {name}: {value}");
@@ -87,7 +86,7 @@ impl Selection {
                 removed.push(name.clone());
             }
         }
-        session.retrying(async || requests::alter(session, &entity, &set, &removed).await).await?;
+        session.alter_quotas(&entity, &set, &removed).await?;
         Ok(match &self.0[0] {
             (plural, Some(EntityName::Named(name))) => {
                 format!("Completed updating config for {} {name}.\n", plural.trim_end_matches('s'))
@@ -98,7 +97,7 @@ impl Selection {
 
     /// The tool's output about the selected entities.
     pub(super) async fn describe(&self, session: &Session) -> anyhow::Result<String> {
-        let all = session.retrying(async || requests::describe(session).await).await?;
+        let all = session.describe_quotas().await?;
         let mut output = String::new();
         for (entity, values) in all.iter().filter(|(entity, _)| self.has(entity)) {
             let parts: Vec<_> = entity.parts().map(|(entity_type, name)| part_in_words(entity_type, name)).collect();

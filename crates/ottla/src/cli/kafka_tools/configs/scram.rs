@@ -5,7 +5,7 @@ use ottla_metadata::{ScramCredential, ScramMechanism};
 use ottla_settings::Operation;
 
 use crate::cli::connect::Session;
-use crate::cli::user::requests;
+use crate::cli::user::{parse_iterations, salt};
 
 /// Sets and removes credentials of `user`, one after the other. Errors before the first: an operation is malformed, or is about a quota.
 pub(super) async fn alter(session: &Session, user: &str, operations: &[(String, Operation)]) -> anyhow::Result<String> {
@@ -17,8 +17,10 @@ pub(super) async fn alter(session: &Session, user: &str, operations: &[(String, 
     }
     for (mechanism, change) in changes {
         match change {
-            Some((password, iterations)) => requests::set(session, user, mechanism, password, iterations).await?,
-            None => requests::remove(session, user, mechanism).await?,
+            Some((password, iterations)) => {
+                session.set_credential(user, &salt(mechanism, password, iterations)).await?
+            }
+            None => session.delete_credential(user, mechanism).await?,
         }
     }
     Ok(format!("Completed updating config for user {user}.\n"))
@@ -26,7 +28,7 @@ pub(super) async fn alter(session: &Session, user: &str, operations: &[(String, 
 
 /// The tool's output about the credentials of one user, or of all.
 pub(super) async fn describe(session: &Session, only: Option<&str>) -> anyhow::Result<String> {
-    let users = requests::describe(session).await?.into_iter().filter(|(user, _)| only.is_none_or(|it| it == user));
+    let users = session.describe_users().await?.into_iter().filter(|(user, _)| only.is_none_or(|it| it == user));
     let lines = users.map(|(user, credentials)| {
         let each: Vec<_> =
             credentials.iter().map(|(mechanism, count)| format!("{mechanism}=iterations={count}")).collect();
@@ -39,7 +41,7 @@ pub(super) async fn describe(session: &Session, only: Option<&str>) -> anyhow::R
 fn parse(value: &str) -> anyhow::Result<(&str, u32)> {
     let (iterations, rest) = match value.strip_prefix("iterations=").and_then(|rest| rest.split_once(',')) {
         Some(("" | "-1", rest)) => (ScramCredential::ITERATIONS_DEFAULT, rest),
-        Some((count, rest)) => (requests::parse_iterations(count)?, rest),
+        Some((count, rest)) => (parse_iterations(count)?, rest),
         None => (ScramCredential::ITERATIONS_DEFAULT, value),
     };
     let password = rest.trim_start().strip_prefix("password=").unwrap_or_default();

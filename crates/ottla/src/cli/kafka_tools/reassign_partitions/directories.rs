@@ -6,22 +6,20 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use ottla_client::{Retry, Topics};
+use ottla_admin::log_dirs::Location;
+use ottla_admin::reassignments::Topology;
+use ottla_admin::{Admin, TopicPartition};
+use ottla_client::Retry;
 use ottla_protocol::ErrorCode;
 
 use super::{Terse, plural, print};
-use crate::cli::connect::Session;
 use crate::cli::kafka_tools::partitions_file::{ANY_LOG_DIR, ListedPartition, PartitionsFile};
-use crate::cli::log_dirs::{Location, ask_to_move, locations, log_dirs_of};
-use crate::cli::moves::Survey;
-use crate::cli::partition::Name;
-use crate::cli::refusal::Refusal;
 
 /// A partition on one broker.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Replica {
     pub(super) broker: i32,
-    name: Name,
+    name: TopicPartition,
 }
 
 impl fmt::Display for Replica {
@@ -30,10 +28,10 @@ impl fmt::Display for Replica {
     }
 }
 
-/// The log directory that each replica shall be in.
+/// The target log directory of each replica.
 pub(super) type Targets = BTreeMap<Replica, PathBuf>;
 
-/// The places of all replicas of some brokers.
+/// The locations of all replicas of some brokers.
 pub(super) type Locations = BTreeMap<Replica, Location>;
 
 /// The replicas for which `wanted` names a directory.
@@ -45,53 +43,59 @@ pub(super) fn targets(wanted: &[ListedPartition]) -> Targets {
     named.collect()
 }
 
-/// Asks those brokers of `targets` that run.
-pub(super) async fn locate(session: &Session, targets: &Targets) -> anyhow::Result<Locations> {
-    let running = session.retrying(async || Ok(session.cluster.metadata(Topics::None).await?)).await?.brokers;
+/// Queries the live brokers among `targets`.
+pub(super) async fn locate(admin: &Admin, targets: &Targets) -> anyhow::Result<Locations> {
+    let running = admin.live_brokers().await?;
     let mut all = Locations::new();
-    for broker in running.iter().map(|it| it.node_id.0).filter(|id| targets.keys().any(|it| it.broker == *id)) {
-        all.extend(of_broker(session, broker).await?);
+    for broker in running.iter().map(|it| it.id).filter(|id| targets.keys().any(|it| it.broker == *id)) {
+        all.extend(of_broker(admin, broker).await?);
     }
     Ok(all)
 }
 
-async fn of_broker(session: &Session, broker: i32) -> anyhow::Result<Locations> {
-    let found = locations(&log_dirs_of(session, broker).await?);
+async fn of_broker(admin: &Admin, broker: i32) -> anyhow::Result<Locations> {
+    let found = admin.locate_replicas(broker).await?;
     Ok(found.into_iter().map(|(name, location)| (Replica { broker, name }, location)).collect())
 }
 
-/// The file that would bring partitions back to where they are now. Errors: one of them does not exist.
-pub(super) async fn as_they_are(session: &Session, survey: &Survey, names: Vec<Name>) -> anyhow::Result<String> {
+/// The current assignment of partitions, as a file for a rollback. Errors: one of them does not exist.
+pub(super) async fn current_assignment(
+    admin: &Admin,
+    topology: &Topology,
+    names: Vec<TopicPartition>,
+) -> anyhow::Result<String> {
     let mut current = BTreeMap::new();
     for name in names {
-        let partition = survey.partitions.get(&name).with_context(|| format!("Unable to find partition: {name}"))?;
+        let partition = topology.partitions.get(&name).with_context(|| format!("Unable to find partition: {name}"))?;
         current.insert(name, partition.replicas.clone());
     }
     let mut found = Locations::new();
-    for broker in survey.running().filter(|id| current.values().any(|replicas| replicas.contains(id))) {
-        // A broker that does not tell its directories must not hold up the move of its replicas to others.
-        found.extend(of_broker(session, broker).await.unwrap_or_default());
+    for broker in topology.running().into_iter().filter(|id| current.values().any(|replicas| replicas.contains(id))) {
+        // A broker that does not report its directories must not hold up the move of its replicas to others.
+        found.extend(of_broker(admin, broker).await.unwrap_or_default());
     }
-    let directory = |name: &Name, broker| {
+    let directory = |name: &TopicPartition, broker| {
         let location = found.get(&Replica { broker, name: name.clone() })?;
         Some(location.directory.display().to_string()).filter(|path| !path.is_empty())
     };
     PartitionsFile::of(current, directory).to_json()
 }
 
-/// Begins the moves. Waits up to `timeout` for replicas that a reassignment has yet to bring to their brokers.
-pub(super) async fn begin(session: &Session, mut pending: Targets, timeout: Duration) -> anyhow::Result<()> {
+/// Starts the moves. Waits up to `timeout` for replicas that a reassignment has yet to bring to their brokers.
+pub(super) async fn start(admin: &Admin, mut pending: Targets, timeout: Duration) -> anyhow::Result<()> {
     let mut retry = Retry::within(timeout);
     loop {
         for (replica, path) in std::mem::take(&mut pending) {
             let Replica { broker, name } = &replica;
-            match ask_to_move(session, *broker, name, &path).await {
+            match admin.alter_replica_log_dir(*broker, name, &path).await {
                 Ok(()) => {
                     let what = format!("log directory to {} for replica {name} with broker {broker}", path.display());
                     print(&format!("Successfully started moving {what} \n"))?;
                 }
-                Err(error) if is_on_its_way(&error) => drop(pending.insert(replica, path)),
-                Err(error) => return Err(error.context(format!("Failed to alter dir for {replica}"))),
+                Err(error) if error.code() == Some(ErrorCode::ReplicaNotAvailable) => {
+                    drop(pending.insert(replica, path))
+                }
+                Err(error) => return Err(error).context(format!("Failed to alter dir for {replica}")),
             }
         }
         if pending.is_empty() {
@@ -103,10 +107,6 @@ pub(super) async fn begin(session: &Session, mut pending: Targets, timeout: Dura
             bail!(Terse(format!("Timed out before log directory move{plural} could be started for: {names}")));
         }
     }
-}
-
-fn is_on_its_way(error: &anyhow::Error) -> bool {
-    error.downcast_ref().and_then(Refusal::code) == Some(ErrorCode::ReplicaNotAvailable)
 }
 
 /// The replicas of `targets` that are moving, each with the directory that it is leaving: a move to that one cancels.
@@ -156,7 +156,7 @@ mod tests {
         let log_dirs = ["/b", "/b", "/b", "/b", "/b", "any"].map(str::to_owned).into();
         let targets =
             targets(&[ListedPartition { topic: "t".into(), partition: 0, replicas: (1..=6).collect(), log_dirs }]);
-        let replica = |broker| Replica { broker, name: Name::new("t", 0) };
+        let replica = |broker| Replica { broker, name: TopicPartition::new("t", 0) };
         let found =
             [(1, "/b", None), (2, "/a", Some("/b")), (3, "/a", Some("/c")), (4, "/a", None), (6, "/a", Some("/b"))];
         let found = Locations::from(found.map(|(broker, directory, future)| {

@@ -1,19 +1,19 @@
 //! `--generate`: proposes brokers for the partitions of some topics.
 //!
-//! Kafka's tool places all replicas anew, by chance. This one leaves as many as possible where they are.
+//! Kafka's tool places all replicas again, at random. This one leaves as many as possible where they are.
 
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
+use ottla_admin::Admin;
+use ottla_admin::reassignments::Topology;
 use ottla_protocol::ErrorCode;
 use serde::Deserialize;
 
-use super::directories::as_they_are;
-use crate::cli::connect::Session;
+use super::directories::current_assignment;
 use crate::cli::kafka_tools::duplicates;
+use crate::cli::kafka_tools::exception::ApiException;
 use crate::cli::kafka_tools::partitions_file::{PartitionsFile, read_json};
-use crate::cli::kafka_tools::refused::Refused;
-use crate::cli::moves::{Survey, propose};
 use crate::cli::output::write_to_stdout;
 
 /// The content of `--topics-to-move-json-file`.
@@ -30,7 +30,7 @@ struct ListedTopic {
     topic: String,
 }
 
-/// The topics, and the brokers that shall have them.
+/// The topics, and their target brokers.
 #[derive(Debug)]
 pub(super) struct Generate {
     topics: Vec<String>,
@@ -51,11 +51,11 @@ impl Generate {
         Ok(Generate { topics, brokers })
     }
 
-    pub(super) async fn run(&self, session: &Session, is_rack_aware: bool) -> anyhow::Result<()> {
-        let survey = Survey::take(session).await?;
-        self.check(&survey, is_rack_aware)?;
-        let proposed = propose(&survey, &self.topics, &self.brokers, is_rack_aware)?;
-        let current = as_they_are(session, &survey, proposed.keys().cloned().collect()).await?;
+    pub(super) async fn run(&self, admin: &Admin, is_rack_aware: bool) -> anyhow::Result<()> {
+        let topology = admin.topology().await?;
+        self.check(&topology, is_rack_aware)?;
+        let proposed = topology.propose(&self.topics, &self.brokers, is_rack_aware)?;
+        let current = current_assignment(admin, &topology, proposed.keys().cloned().collect()).await?;
         let proposed = PartitionsFile::of(proposed, |_, _| None).to_json()?;
         let output = format!(
             "Current partition replica assignment\n{current}\n\nProposed partition reassignment configuration\n{proposed}\n"
@@ -63,17 +63,17 @@ impl Generate {
         write_to_stdout(output.as_bytes())
     }
 
-    /// Like Kafka's tool, this leaves out brokers that do not run.
-    fn check(&self, survey: &Survey, is_rack_aware: bool) -> anyhow::Result<()> {
+    /// Like Kafka's tool, this leaves out brokers that are not running.
+    fn check(&self, topology: &Topology, is_rack_aware: bool) -> anyhow::Result<()> {
         let mut factor = 0;
         for topic in &self.topics {
-            let partitions = survey.partitions.iter().filter(|(name, _)| name.topic == *topic);
+            let partitions = topology.partitions.iter().filter(|(name, _)| name.topic == *topic);
             let most = partitions.map(|(_, partition)| partition.target().len()).max();
-            let missing = || Refused::new(ErrorCode::UnknownTopicOrPartition, format!("Topic {topic} not found."));
+            let missing = || ApiException::new(ErrorCode::UnknownTopicOrPartition, format!("Topic {topic} not found."));
             factor = most.ok_or_else(missing)?.max(factor);
         }
-        let usable: Vec<_> = survey.running().filter(|id| self.brokers.contains(id)).collect();
-        let with_rack = usable.iter().filter(|id| survey.brokers[id].rack.is_some()).count();
+        let usable: Vec<_> = topology.running().into_iter().filter(|id| self.brokers.contains(id)).collect();
+        let with_rack = usable.iter().filter(|id| topology.brokers[id].rack.is_some()).count();
         ensure!(
             !is_rack_aware || with_rack == 0 || with_rack == usable.len(),
             "Not all brokers have rack information. Add --disable-rack-aware in command line to make replica assignment without rack \

@@ -1,0 +1,121 @@
+//! [`Health`]: the state of the brokers, their disks, the quorum and the partitions.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use ottla_base::{Clock as _, SystemClock};
+use ottla_client::{BrokerClient, BrokerError, Topics};
+use ottla_net::timer;
+use ottla_protocol::messages::{BrokerId, DescribeClusterRequest};
+use ottla_protocol::{BrokerClock, BrokerProblems};
+use serde::Serialize;
+
+use super::{Broker, ClockOffset, DiskUsage, Problem, VERSIONS, problems};
+use crate::log_dirs::fetch_log_dirs;
+use crate::quorum::Quorum;
+use crate::{Admin, Result};
+
+/// The timeout of each request to a single broker, so that one dead broker does not hold up the report.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A health report of the cluster.
+#[derive(Debug, Serialize)]
+pub struct Health {
+    /// The cluster id.
+    pub cluster_id: String,
+    /// The broker that accepts requests for the controller, which may be any.
+    pub controller: Option<i32>,
+    /// The registered brokers, sorted by id.
+    pub brokers: Vec<BrokerHealth>,
+    /// The log directories of the brokers that reported them.
+    pub log_dirs: Vec<DiskUsage>,
+    /// The metadata quorum; `None` if there is no active controller, or the brokers do not support DescribeQuorum.
+    pub quorum: Option<Quorum>,
+    /// Empty if the cluster is healthy. Not serialized: a front adds its own remedies.
+    #[serde(skip)]
+    pub problems: Vec<Problem>,
+}
+
+/// A registered broker, and the result of probing it.
+#[derive(Debug, Serialize)]
+pub struct BrokerHealth {
+    /// The registration.
+    #[serde(flatten)]
+    pub broker: Broker,
+    /// `None` if the broker did not report its time.
+    #[serde(flatten)]
+    pub clock: Option<ClockOffset>,
+    /// True if the broker is not fenced and has not failed the probe.
+    #[serde(skip)]
+    pub is_reachable: bool,
+    /// The problems that the broker has found in its own configuration.
+    #[serde(skip)]
+    pub(super) config_warnings: Vec<String>,
+}
+
+impl Admin {
+    /// Probes every broker, the quorum and the partitions. An unhealthy cluster is not an error: see [`Health::problems`].
+    pub async fn health(&self) -> Result<Health> {
+        let cluster = self.describe_cluster().await?;
+        // This also gives the client the brokers' addresses.
+        let is_only = self.cluster.metadata(Topics::None).await.is_ok_and(|metadata| metadata.brokers.len() == 1);
+        let brokers = join_all(cluster.brokers.into_iter().map(|broker| self.probe(broker, is_only))).await;
+
+        let (quorum, mut problems) = match self.try_describe_quorum().await {
+            Ok(quorum) => {
+                let problems = problems::of_quorum(&quorum);
+                (Some(quorum), problems)
+            }
+            Err(error) if error.is_unsupported() => (None, Vec::new()),
+            Err(error) => (None, vec![Problem::NoActiveController(error)]),
+        };
+        let topics = self.list_topics().await?;
+        let reassignments = match self.try_list_reassignments().await {
+            Err(error) if error.is_unsupported() => Vec::new(),
+            reassignments => reassignments?,
+        };
+        let reachable = Vec::from_iter(brokers.iter().filter(|it| it.is_reachable).map(|it| it.broker.id));
+        let log_dirs = join_all(reachable.into_iter().map(|id| self.disk_usage(id, brokers.len() == 1))).await.concat();
+
+        problems.extend(problems::of_brokers(&brokers));
+        problems.extend(problems::of_partitions(&topics, &reassignments, &brokers));
+        problems.extend(problems::of_hosts(&brokers));
+        problems.extend(log_dirs.iter().filter_map(problems::of_disk));
+        Ok(Health { cluster_id: cluster.id, controller: cluster.controller, brokers, log_dirs, quorum, problems })
+    }
+
+    async fn probe(&self, broker: Broker, is_only: bool) -> BrokerHealth {
+        let mut health = BrokerHealth { broker, clock: None, is_reachable: false, config_warnings: Vec::new() };
+        if !health.broker.fenced {
+            let outcome = timer::timeout(PROBE_TIMEOUT, self.read_clock_and_warnings(&mut health, is_only)).await;
+            health.is_reachable = matches!(outcome, Ok(Ok(())));
+        }
+        health
+    }
+
+    /// Both are tagged fields of the DescribeCluster response, which only Ottla's brokers send.
+    async fn read_clock_and_warnings(&self, health: &mut BrokerHealth, is_only: bool) -> Result<()> {
+        let Some(client) = self.connect_for_probe(health.broker.id, is_only).await? else { return Ok(()) };
+        let local = SystemClock::new();
+        let sent = local.wall();
+        let response = match client.call(VERSIONS, &DescribeClusterRequest::default()).await {
+            Err(BrokerError::NotServed { .. }) => return Ok(()),
+            response => response?,
+        };
+        health.clock = BrokerClock::of(&response).map(|BrokerClock(time)| ClockOffset::new(sent, time, local.wall()));
+        health.config_warnings = BrokerProblems::of(&response).0;
+        Ok(())
+    }
+
+    /// Empty if the broker does not respond, which is reported as a problem of its own.
+    async fn disk_usage(&self, broker: i32, is_only: bool) -> Vec<DiskUsage> {
+        let fetch = async { fetch_log_dirs(&self.connect_for_probe(broker, is_only).await.ok()??).await.ok() };
+        let log_dirs = timer::timeout(PROBE_TIMEOUT, fetch).await.ok().flatten().unwrap_or_default();
+        log_dirs.iter().map(|log_dir| DiskUsage::new(broker, log_dir)).collect()
+    }
+
+    /// The only broker of a cluster is the one that has responded so far, whatever address it advertises.
+    async fn connect_for_probe(&self, broker: i32, is_only: bool) -> Result<Option<BrokerClient>> {
+        Ok(if is_only { Some(self.cluster.any().await?) } else { self.cluster.broker(BrokerId(broker)).await? })
+    }
+}

@@ -1,0 +1,95 @@
+//! Describes a group with its lag.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use super::{GroupType, Member};
+use crate::offsets::OffsetSpec;
+use crate::partition::by_topic;
+use crate::{Admin, Result, TopicPartition};
+
+/// A group with its members and its lag.
+#[derive(Debug, Serialize)]
+pub struct GroupDescription {
+    /// The group's id.
+    pub group: String,
+    /// Kafka's name of the group's state.
+    pub state: String,
+    /// The rebalance protocol.
+    pub group_type: GroupType,
+    /// `consumer`, or the type of other members, such as `connect`.
+    pub protocol_type: String,
+    /// The protocol that the members agreed on: for consumers, the assignor.
+    pub protocol: String,
+    /// The sum over all partitions; `None` if the lag of one is unknown.
+    pub lag: Option<i64>,
+    /// The partitions that are assigned or have a committed offset, sorted.
+    pub partitions: Vec<PartitionLag>,
+    /// The members, sorted by id.
+    pub members: Vec<Member>,
+}
+
+/// The progress of a group in one partition.
+#[derive(Debug, Serialize)]
+pub struct PartitionLag {
+    /// The partition.
+    #[serde(flatten)]
+    pub name: TopicPartition,
+    /// `None` if the group has committed no offset.
+    pub committed_offset: Option<i64>,
+    /// The high watermark; `None` if the leader is unavailable.
+    pub end_offset: Option<i64>,
+    /// The distance between the two offsets, if both are known.
+    pub lag: Option<i64>,
+    /// The member to which the partition is assigned.
+    pub member_id: Option<String>,
+}
+
+impl Admin {
+    /// Describes a group. A share or streams group has [`GroupType::Other`] and no members. Errors:
+    /// [`Error::UnknownGroup`](crate::Error::UnknownGroup).
+    pub async fn describe_group(&self, group: &str) -> Result<GroupDescription> {
+        let mut membership = self.group_membership(group).await?;
+        if membership.is_dead() {
+            membership.state = self.group(group).await?.state;
+            membership.group_type = GroupType::Other;
+        }
+        let partitions = self.group_lag(group, &membership.members).await?;
+        Ok(GroupDescription {
+            group: group.to_owned(),
+            state: membership.state,
+            group_type: membership.group_type,
+            protocol_type: membership.protocol_type,
+            protocol: membership.protocol,
+            lag: partitions.iter().map(|partition| partition.lag).sum(),
+            partitions,
+            members: membership.members,
+        })
+    }
+
+    /// The lag of `group` in each partition that is assigned to one of its `members` or has a committed offset, sorted.
+    pub async fn group_lag(&self, group: &str, members: &[Member]) -> Result<Vec<PartitionLag>> {
+        let committed = self.committed_offsets(group).await?;
+        let mut names: BTreeSet<TopicPartition> = committed.keys().cloned().collect();
+        for (topic, partitions) in members.iter().flat_map(|member| &member.partitions) {
+            names.extend(partitions.iter().map(|partition| TopicPartition::new(topic, *partition)));
+        }
+        let ends = self.available_offsets(&by_topic(&names), OffsetSpec::Latest).await?;
+        let partition = |name: TopicPartition| {
+            let (committed_offset, end_offset) = (committed.get(&name).copied(), ends.get(&name).copied());
+            // A truncated log may end before the committed offset.
+            let lag = end_offset.zip(committed_offset).map(|(end, committed)| (end - committed).max(0));
+            let member_id = members.iter().find(|member| member.owns(&name)).map(|member| member.member_id.clone());
+            PartitionLag { name, committed_offset, end_offset, lag, member_id }
+        };
+        Ok(names.into_iter().map(partition).collect())
+    }
+}
+
+impl PartitionLag {
+    /// The one of `members` to which the partition is assigned.
+    pub fn owner<'a>(&self, members: &'a [Member]) -> Option<&'a Member> {
+        members.iter().find(|member| Some(&member.member_id) == self.member_id.as_ref())
+    }
+}

@@ -1,0 +1,163 @@
+//! [`Membership`]: the state and the members of a group, as its coordinator describes them.
+
+use std::ops::RangeInclusive;
+
+use ottla_client::consumer_protocol::Assignment;
+use ottla_client::{BrokerClient, group_id};
+use ottla_protocol::messages::describe_groups_response::DescribedGroupMember;
+use ottla_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, consumer_group_describe_response};
+use ottla_protocol::{ApiKey, ErrorCode};
+use serde::Serialize;
+
+use crate::{Admin, Error, Partitions, Rejection, Result, TopicPartition};
+
+/// In these versions a group that does not exist has the state `Dead`; in later ones it is an error.
+const CLASSIC_VERSIONS: RangeInclusive<i16> = 0..=5;
+
+const CONSUMER_VERSIONS: RangeInclusive<i16> = 0..=1;
+
+/// The state that DescribeGroups reports for a group that does not exist or is not classic.
+const DEAD: &str = "Dead";
+
+/// The state and the members of a group.
+#[derive(Debug)]
+pub struct Membership {
+    /// Kafka's name of the state: `Empty`, `Stable`, `PreparingRebalance`, `CompletingRebalance`, `Assigning`, `Reconciling` or `Dead`.
+    pub state: String,
+    /// The rebalance protocol.
+    pub group_type: GroupType,
+    /// `consumer`, or the type of other members, such as `connect`.
+    pub protocol_type: String,
+    /// The protocol that the members agreed on: for consumers, the assignor.
+    pub protocol: String,
+    /// The members, sorted by id.
+    pub members: Vec<Member>,
+}
+
+/// The rebalance protocol of a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum GroupType {
+    /// The group's leader assigns the partitions.
+    Classic,
+    /// The coordinator assigns the partitions (KIP-848).
+    Consumer,
+    /// A share or streams group.
+    Other,
+}
+
+/// A member of a group.
+#[derive(Debug, Clone, Serialize)]
+pub struct Member {
+    /// The id that the coordinator knows the member by.
+    pub member_id: String,
+    /// The `group.instance.id` of a static member (KIP-345).
+    pub group_instance_id: Option<String>,
+    /// The member's `client.id`.
+    pub client_id: String,
+    /// The member's IP address.
+    pub host: String,
+    /// The assigned partitions; empty while a classic group rebalances.
+    pub partitions: Partitions,
+}
+
+impl Admin {
+    /// Fetches the state and the members of `group`. A group that does not exist is `Dead`.
+    pub async fn group_membership(&self, group: &str) -> Result<Membership> {
+        let mut membership = self.retrying(|| self.fetch_membership(group)).await?;
+        membership.members.sort_by(|one, other| one.member_id.cmp(&other.member_id));
+        Ok(membership)
+    }
+
+    async fn fetch_membership(&self, group: &str) -> Result<Membership> {
+        let coordinator = self.connect_to_group_coordinator(group).await?;
+        let classic = describe_classic_group(&coordinator, group).await?;
+        if !classic.is_dead() {
+            return Ok(classic);
+        }
+        match describe_consumer_group(&coordinator, group).await {
+            Ok(Some(membership)) => Ok(membership),
+            // The group may have been downgraded to classic between the two requests.
+            Ok(None) => describe_classic_group(&coordinator, group).await,
+            Err(error) if error.is_unsupported() => Ok(classic),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl Membership {
+    /// Returns true if the group does not exist, or is a share or streams group.
+    pub(super) fn is_dead(&self) -> bool {
+        self.state == DEAD
+    }
+}
+
+async fn describe_classic_group(coordinator: &BrokerClient, group: &str) -> Result<Membership> {
+    let request = DescribeGroupsRequest::default().with_groups(vec![group_id(group)]);
+    let response = coordinator.call(CLASSIC_VERSIONS, &request).await?;
+    let described = response.groups.first().ok_or(Error::InvalidResponse(ApiKey::DescribeGroups))?;
+    Rejection::check(described.error_code, described.error_message.as_ref())?;
+    Ok(Membership {
+        state: described.group_state.to_string(),
+        group_type: GroupType::Classic,
+        protocol_type: described.protocol_type.to_string(),
+        protocol: described.protocol_data.to_string(),
+        members: described.members.iter().map(Member::read_classic).collect(),
+    })
+}
+
+/// Returns `None` if the coordinator has no KIP-848 group with this id.
+async fn describe_consumer_group(coordinator: &BrokerClient, group: &str) -> Result<Option<Membership>> {
+    let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
+    let response = coordinator.call(CONSUMER_VERSIONS, &request).await?;
+    let described = response.groups.first().ok_or(Error::InvalidResponse(ApiKey::ConsumerGroupDescribe))?;
+    if described.error_code == ErrorCode::GroupIdNotFound.code() {
+        return Ok(None);
+    }
+    Rejection::check(described.error_code, described.error_message.as_ref())?;
+    Ok(Some(Membership {
+        state: described.group_state.to_string(),
+        group_type: GroupType::Consumer,
+        protocol_type: "consumer".to_owned(),
+        protocol: described.assignor_name.to_string(),
+        members: described.members.iter().map(Member::read_consumer).collect(),
+    }))
+}
+
+impl Member {
+    /// Returns true if the partition is assigned to this member.
+    pub(super) fn owns(&self, name: &TopicPartition) -> bool {
+        self.partitions.get(&name.topic).is_some_and(|partitions| partitions.contains(&name.partition))
+    }
+
+    fn read_classic(member: &DescribedGroupMember) -> Member {
+        Member {
+            member_id: member.member_id.to_string(),
+            group_instance_id: member.group_instance_id.as_ref().map(|id| id.to_string()),
+            client_id: member.client_id.to_string(),
+            host: host(&member.client_host),
+            // Members that are not consumers have other assignment formats.
+            partitions: Assignment::partitions_of(&member.member_assignment).unwrap_or_default(),
+        }
+    }
+
+    fn read_consumer(member: &consumer_group_describe_response::Member) -> Member {
+        let topic = |topic: &consumer_group_describe_response::TopicPartitions| {
+            let mut partitions = topic.partitions.clone();
+            partitions.sort_unstable();
+            (topic.topic_name.to_string(), partitions)
+        };
+        Member {
+            member_id: member.member_id.to_string(),
+            group_instance_id: member.instance_id.as_ref().map(|id| id.to_string()),
+            client_id: member.client_id.to_string(),
+            host: host(&member.client_host),
+            partitions: member.assignment.topic_partitions.iter().map(topic).collect(),
+        }
+    }
+}
+
+/// Strips the slash that Java writes before an address without a host name.
+fn host(client_host: &str) -> String {
+    client_host.trim_start_matches('/').to_owned()
+}

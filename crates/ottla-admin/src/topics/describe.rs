@@ -1,0 +1,62 @@
+//! Describes a topic: its partitions, their offsets, and its config overrides.
+
+use std::collections::BTreeMap;
+
+use ottla_base::Uuid;
+use serde::Serialize;
+
+use super::Partition;
+use crate::configs::{Resource, Source};
+use crate::offsets::OffsetSpec;
+use crate::{Admin, Result};
+
+/// A topic with its offsets and config overrides.
+#[derive(Debug, Serialize)]
+pub struct TopicDescription {
+    /// The topic's name.
+    pub topic: String,
+    /// The topic's id.
+    pub topic_id: Uuid,
+    /// True for the cluster's own topics.
+    pub internal: bool,
+    /// The config overrides. The value of a sensitive one is `None`.
+    pub settings: BTreeMap<String, Option<String>>,
+    /// The partitions, in ascending order.
+    pub partitions: Vec<PartitionDescription>,
+}
+
+/// A partition with its offsets.
+#[derive(Debug, Serialize)]
+pub struct PartitionDescription {
+    /// Leader and replicas.
+    #[serde(flatten)]
+    pub metadata: Partition,
+    /// The log start offset; `None` if the leader is unavailable.
+    pub start_offset: Option<i64>,
+    /// The high watermark; `None` if the leader is unavailable.
+    pub end_offset: Option<i64>,
+}
+
+impl Admin {
+    /// Describes a topic, including its offline partitions. Errors: [`Error::UnknownTopic`](crate::Error::UnknownTopic).
+    pub async fn describe_topic(&self, name: &str) -> Result<TopicDescription> {
+        let topic = self.topic(name).await?;
+        let numbers = topic.partition_numbers();
+        let starts = self.look_up_available(name, &numbers, OffsetSpec::Earliest).await;
+        let ends = self.look_up_available(name, &numbers, OffsetSpec::Latest).await;
+        let configs = self.describe_configs(&Resource::Topic(name.to_owned())).await?;
+        let overrides = configs.into_iter().filter(|config| config.source == Source::Topic);
+        let partition = |metadata: Partition| PartitionDescription {
+            start_offset: starts.get(&metadata.partition).copied(),
+            end_offset: ends.get(&metadata.partition).copied(),
+            metadata,
+        };
+        Ok(TopicDescription {
+            topic: name.to_owned(),
+            topic_id: topic.id,
+            internal: topic.is_internal,
+            settings: overrides.map(|config| (config.name, config.value)).collect(),
+            partitions: topic.partitions.into_iter().map(partition).collect(),
+        })
+    }
+}

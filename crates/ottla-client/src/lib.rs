@@ -16,7 +16,6 @@
 mod broker_client;
 mod cluster_client;
 mod consumer;
-pub mod consumer_protocol;
 mod coordinator;
 mod error;
 pub mod group_offsets;

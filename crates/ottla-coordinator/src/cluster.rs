@@ -5,10 +5,10 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use ottla_base::{Offset, PartitionIndex, TopicId};
+use ottla_protocol::consumer::NamedPartitions;
 
 use crate::ConsumerConfig;
 use crate::partitions::{PartitionId, Partitions, by_topic};
-use crate::record::embedded::NamedPartitions;
 
 /// The cluster, as this node knows it. Its methods are called under a shard's lock, and do not wait.
 pub trait Cluster: Debug + Send + Sync {

@@ -3,6 +3,7 @@
 //! A request frame begins with a [`RequestHeader`], whose [`ApiKey`] says which [`Request`] follows. Each request has a type of
 //! [`Response`], which is encoded into an [`Encoded`]; its record data is not copied but refers to the slices that the broker passed in.
 //! The crate encodes and decodes both requests and responses, as brokers are clients of one another and tests are clients of brokers.
+//! [`consumer`] has the subscriptions and assignments that the members of a group embed in their requests.
 //!
 //! The messages themselves come from the `kafka-protocol` crate, generated from Kafka's schemas, and are exported in [`messages`].
 //! The fields that Ottla adds to them are registered in [`tags`].
@@ -13,6 +14,7 @@ mod api;
 mod broker_clock;
 mod broker_problems;
 mod charge;
+pub mod consumer;
 mod encoded;
 mod error_code;
 mod follower_log;

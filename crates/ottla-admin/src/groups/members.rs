@@ -2,8 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use ottla_client::consumer_protocol::Assignment;
 use ottla_client::{BrokerClient, group_id};
+use ottla_protocol::consumer::Assignment;
 use ottla_protocol::messages::describe_groups_response::DescribedGroupMember;
 use ottla_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, consumer_group_describe_response};
 use ottla_protocol::{ApiKey, ErrorCode};

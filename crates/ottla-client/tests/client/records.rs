@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, SeededEntropy, Timestamp};
-use ottla_client::consumer_protocol::Assignment;
 use ottla_client::offsets::Offsets;
 use ottla_client::{
     ClusterClient, ClusterClientOptions, ConsumerOptions, Error, FailedBatch, Fetcher, GroupConsumer, Producer,
@@ -16,6 +15,7 @@ use ottla_client::{
 };
 use ottla_net::transport::{Endpoint, SimNetwork, Transport};
 use ottla_net::{Acceptor, ClientOptions, Frame, Limits, RequestMemory, ServiceOutcome, TaskScope};
+use ottla_protocol::consumer::Assignment;
 use ottla_protocol::messages::*;
 use ottla_protocol::{ApiKey, ErrorCode, Request, RequestHeader, Response};
 use ottla_records::{Batch, Record};

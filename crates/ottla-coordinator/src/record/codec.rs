@@ -184,13 +184,6 @@ impl<'a> Reader<'a> {
         self.take(len).map(Bytes::copy_from_slice)
     }
 
-    /// Skips bytes that may be null, in a version that is not flexible. Returns their number.
-    pub(super) fn skip_nullable_bytes(&mut self) -> Result<usize, DecodeError> {
-        let len = self.i32()?;
-        let len = self.fixed_len(len)?.unwrap_or(0);
-        self.take(len).map(<[u8]>::len)
-    }
-
     /// Reads the tagged fields at a struct's end, if the version has them, and calls `on_field` with the tag and the bytes of each.
     pub(super) fn tagged_fields(
         &mut self,

@@ -13,7 +13,6 @@
 
 mod codec;
 pub(crate) mod consumer;
-pub(crate) mod embedded;
 mod group_metadata;
 mod offset_commit;
 mod transaction_log;

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::consumer_protocol::Partitions;
+use ottla_protocol::consumer::Partitions;
 use ottla_protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, ListGroupsRequest, StrBytes,
     SyncGroupRequest, SyncGroupResponse,

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::time::Duration;
 
-use crate::consumer_protocol::Partitions;
 use ottla_net::timer::{self, Instant};
+use ottla_protocol::consumer::Partitions;
 
 use super::coordinator::GroupCoordinator;
 use super::membership::{Membership, Next};

@@ -15,8 +15,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::consumer_protocol::{Assignment, Partitions, Subscription};
 use ottla_protocol::ErrorCode;
+use ottla_protocol::consumer::{Assignment, Partitions, Subscription};
 use ottla_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use ottla_protocol::messages::join_group_response::JoinGroupResponseMember;
 use ottla_protocol::messages::leave_group_request::MemberIdentity;

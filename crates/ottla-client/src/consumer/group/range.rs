@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::consumer_protocol::Partitions;
+use ottla_protocol::consumer::Partitions;
 
 /// A member that partitions are assigned to.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ottla_base::Instant;
+use ottla_protocol::consumer::{Assignment, Subscription};
 
 use super::ConsumerGroup;
 use super::members::distinct;
 use crate::group::classic::CONSUMER;
 use crate::partitions::Partitions;
-use crate::record::embedded::{Assignment, Subscription};
 use crate::record::{ClassicMember, ConsumerMember, Progress};
 use crate::{Error, JoinGroup, JoinedGroup, LeavingMember, SyncGroup, SyncedGroup, Topics};
 

@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use ottla_base::{PartitionIndex, Timestamp};
+use ottla_protocol::consumer::{Assignment, Subscription};
 
 use super::ConsumerGroup;
 use super::members::distinct;
 use super::target::hash_topics;
 use crate::group::classic::{CONSUMER, ClassicGroup};
 use crate::partitions::Partitions;
-use crate::record::embedded::{Assignment, Subscription};
 use crate::record::{
     ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, GroupMetadata, MemberMetadata,
     TargetEpoch,

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ottla_base::{Entropy, Instant, PartitionIndex, SeededEntropy};
+use ottla_protocol::consumer::Subscription;
 
 use super::{World, join, join_classic, orders_assignment};
-use crate::record::embedded::Subscription;
 use crate::testing::{Coordinator, GROUP, SESSION, heartbeat, seconds, syncing};
 use crate::{AppendError, Cluster, ConsumerHeartbeat, Error, JoinedGroup, ParkedReply, Partitions, SyncGroup, Ticket};
 

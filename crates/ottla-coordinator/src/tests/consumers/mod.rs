@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes};
 use ottla_base::{PartitionIndex, TopicId};
+use ottla_protocol::consumer::Assignment;
 
-use crate::record::embedded::Assignment;
 use crate::testing::{Coordinator, GROUP, REBALANCE, TestCluster, committing, config, joining, partition};
 use crate::{
     Cluster, Config, ConsumerHeartbeat, ConsumerReply, DescribedConsumerGroup, Error, JoinGroup, Partitions, Protocol,

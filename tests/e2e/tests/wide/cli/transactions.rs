@@ -91,7 +91,11 @@ fn a_transaction_whose_coordinator_is_away_is_not_taken_for_hanging() {
     cluster.node(coordinator).stop().expect("it stops");
     let abort = "transaction abort --topic orders --partition 0 --start-offset 0 --timeout 3";
     let refusal = cli.refusal(&Vec::from_iter(abort.split(' ')), b"").expect("it could be torn");
-    assert!(refusal.starts_with("ottla: cannot query all transaction coordinators, and an unavailable one may still commit: "), "{refusal}");
+    assert!(
+        refusal
+            .starts_with("ottla: cannot query all transaction coordinators, and an unavailable one may still commit: "),
+        "{refusal}"
+    );
 }
 
 #[test]

@@ -182,8 +182,8 @@ impl ClusterClient {
         Ok(client)
     }
 
-    /// Opens a connection to `endpoint` that the caller does not share. Brokers respond to a connection's requests in order, so requests that
-    /// may wait long, such as JoinGroup and Fetch, would hold up all others.
+    /// Opens a connection to `endpoint` that the caller does not share. Brokers respond to a connection's requests in order, so requests
+    /// that may wait long, such as JoinGroup and Fetch, would hold up all others.
     pub async fn dedicated_connection(&self, endpoint: &Endpoint) -> Result<BrokerClient, BrokerError> {
         let options = &self.options;
         let client = options.client.clone();

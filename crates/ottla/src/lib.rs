@@ -1,6 +1,6 @@
 //! The `ottla` command: the command line, and the process that a node runs in.
 //!
-//! - `cli/`: one file or directory for each command; `cli/start.rs` runs a node of `ottla-node`.
+//! - `cli/`: one file or directory for each command; `cli/start/` runs a node of `ottla-node`.
 //! - `cli/kafka_tools/`: Kafka's own tools by their names, built on the commands.
 //! - `logging/`: the log of the process, as text or JSON. `panics.rs`: the exit after a panic.
 //! - `limits.rs`: checks of the operating system's limits. `readiness.rs`: the notification to systemd.

@@ -35,8 +35,8 @@ pub struct AlteredTopic {
 }
 
 impl Admin {
-    /// Raises the partition count of `topic`, and applies `operations` to its configs. The count is validated first and raised last, so that
-    /// a mistake in either changes nothing. Errors: [`Error::UnknownTopic`], [`Error::FewerPartitions`].
+    /// Raises the partition count of `topic`, and applies `operations` to its configs. The count is validated first and raised last, so
+    /// that a mistake in either changes nothing. Errors: [`Error::UnknownTopic`], [`Error::FewerPartitions`].
     pub async fn alter_topic(
         &self,
         topic: &str,

@@ -3,7 +3,7 @@
 use clap::CommandFactory;
 use clap_complete::Shell;
 
-use super::output::Stdout;
+use super::terminal::output::Stdout;
 
 /// The arguments of `ottla completion`.
 #[derive(Debug, clap::Args)]

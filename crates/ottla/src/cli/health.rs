@@ -6,7 +6,7 @@ use ottla_admin::cluster::Ping;
 use serde::Serialize;
 
 use super::connect::Connect;
-use super::output::Output;
+use super::terminal::output::Output;
 
 /// The default timeout, which is short because health checks run often.
 const TIMEOUT: Duration = Duration::from_secs(3);

@@ -1,41 +1,30 @@
 //! The command line: the arguments, output and errors of each command.
 //!
-//! There is one file or directory for each command. A command that needs a cluster gets an [`ottla_admin::Admin`] from `connect.rs`, and
-//! holds no wire messages. `output.rs` and `table.rs` print results; `advice.rs` adds remedies to errors.
+//! There is one file or directory for each command. Those that talk to a cluster are thin fronts on `ottla-admin` and `ottla-client`. They
+//! share four directories: `args/` parses values, `connect/` reaches the cluster and adds advice to its errors, `terminal/` prints and
+//! prompts, and `moves/` shows and follows reassignments.
 
 mod acl;
-mod advice;
+mod args;
 mod broker;
-mod client_settings;
 mod cluster;
 mod completion;
 mod config;
-mod confirm;
 mod connect;
 mod consume;
-mod culprit;
-mod deletion;
-mod formatted;
 mod group;
 mod health;
 // These tools have their own directory because their command lines are Kafka's. They are built on the commands here.
 mod kafka_tools;
 mod log_dump;
 mod moves;
-mod name_value;
-mod offset_spec;
-mod output;
 mod partition;
 mod produce;
 mod quorum;
 mod quota;
-mod record_json;
 mod secure;
 mod start;
-mod start_screen;
-mod stop_signal;
-mod table;
-mod time;
+mod terminal;
 mod topic;
 mod transaction;
 mod user;
@@ -43,7 +32,7 @@ mod user;
 use clap::{Parser, Subcommand};
 
 pub use kafka_tools::run as run_kafka_tool;
-use output::StdoutClosed;
+use terminal::output::StdoutClosed;
 
 /// A partitioned log broker that speaks Kafka's wire protocol.
 #[derive(Debug, Parser)]

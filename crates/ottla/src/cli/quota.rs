@@ -7,11 +7,11 @@ use anyhow::ensure;
 use ottla_admin::quotas::{EntityName, QuotaEntity, QuotaKind, Quotas};
 use serde::Serialize;
 
+use super::args::name_value;
 use super::connect::Connect;
 use super::moves::parse_rate;
-use super::name_value;
-use super::output::Output;
-use super::table::Table;
+use super::terminal::output::Output;
+use super::terminal::table::Table;
 
 /// The arguments of `ottla quota`.
 #[derive(Debug, clap::Args)]

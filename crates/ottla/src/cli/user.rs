@@ -13,14 +13,14 @@ use ottla_protocol::ErrorCode;
 use ottla_security::credentials;
 use serde::Serialize;
 
-use super::client_settings::{ClientSettings, read_text};
-use super::confirm::{can_ask, confirm};
+use super::connect::client_settings::{ClientSettings, read_text};
 use super::connect::{Connect, Session};
-use super::deletion::{self, Deletion, Kind};
-use super::output::Output;
 use super::secure::client_files::{Client, plain_name};
 use super::secure::private_files::NewFiles;
-use super::table::Table;
+use super::terminal::confirm::{can_ask, confirm};
+use super::terminal::deletion::{self, Deletion, Kind};
+use super::terminal::output::Output;
+use super::terminal::table::Table;
 
 /// The length of the longest password that is read.
 const PASSWORD_BYTES_MAX: usize = 4096;

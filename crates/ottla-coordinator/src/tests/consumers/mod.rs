@@ -119,5 +119,5 @@ fn join_classic(member_id: &str, owned: &[i32]) -> JoinGroup {
 
 /// A classic member's assignment of partitions of `orders`.
 fn orders_assignment(indexes: &[i32]) -> Bytes {
-    Assignment::encode(1, &vec![("orders".into(), indexes.to_vec())])
+    Assignment::encode(1, &[("orders".into(), indexes.to_vec())])
 }

@@ -11,10 +11,10 @@ use ottla_security::acl::Hosts;
 use serde_json::json;
 
 use self::rights::{Rights, exactly, listed, or_any, word};
-use super::confirm::confirm;
 use super::connect::Connect;
-use super::output::{Output, counted, note};
-use super::table::Table;
+use super::terminal::confirm::confirm;
+use super::terminal::output::{Output, counted, note};
+use super::terminal::table::Table;
 
 /// The arguments of `ottla acl`.
 #[derive(Debug, clap::Args)]

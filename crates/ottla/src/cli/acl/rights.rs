@@ -5,7 +5,7 @@ use clap::builder::NonEmptyStringValueParser;
 use ottla_admin::acls::{Acl, AclFilter, AclOperation, AclResourceType, Role};
 use ottla_metadata::CLUSTER_NAME;
 
-use crate::cli::output::note;
+use crate::cli::terminal::output::note;
 
 /// Resources, and operations on them.
 #[derive(Debug, clap::Args)]

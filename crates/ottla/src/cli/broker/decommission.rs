@@ -8,8 +8,8 @@ use super::drain::drain;
 use super::unregister::{show, unregister};
 use crate::cli::connect::Connect;
 use crate::cli::moves::PlanOptions;
-use crate::cli::output::{Output, note};
-use crate::cli::stop_signal::StopSignal;
+use crate::cli::terminal::output::{Output, note};
+use crate::cli::terminal::stop_signal::StopSignal;
 
 /// The arguments of `ottla broker decommission`.
 #[derive(Debug, clap::Args)]

@@ -4,7 +4,7 @@ use ottla_admin::reassignments::Goal;
 
 use crate::cli::connect::{Connect, Session};
 use crate::cli::moves::{self, PlanOptions};
-use crate::cli::output::Output;
+use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla broker drain`.
 #[derive(Debug, clap::Args)]

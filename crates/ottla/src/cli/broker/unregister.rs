@@ -4,7 +4,7 @@ use ottla_admin::Admin;
 use serde::Serialize;
 
 use crate::cli::connect::Connect;
-use crate::cli::output::{Output, note};
+use crate::cli::terminal::output::{Output, note};
 
 /// The arguments of `ottla broker unregister`.
 #[derive(Debug, clap::Args)]

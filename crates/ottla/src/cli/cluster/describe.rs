@@ -8,9 +8,9 @@ use serde::Serialize;
 
 use super::problems;
 use crate::cli::connect::Connect;
-use crate::cli::output::{Output, counted};
 use crate::cli::quorum;
-use crate::cli::table::Table;
+use crate::cli::terminal::output::{Output, counted};
+use crate::cli::terminal::table::Table;
 
 /// The arguments of `ottla cluster describe`.
 #[derive(Debug, clap::Args)]

@@ -3,8 +3,8 @@
 use ottla_admin::TopicPartition;
 use ottla_admin::cluster::{Broker, ClockSkew, DiskUsage, Problem, TopicSize};
 
-use crate::cli::output::{counted, size};
-use crate::cli::table::list;
+use crate::cli::terminal::output::{counted, size};
+use crate::cli::terminal::table::list;
 
 /// The maximum number of names in a list.
 const NAMED_MAX: usize = 5;

@@ -3,10 +3,10 @@
 use ottla_admin::reassignments::{Goal, Topology};
 
 use super::problems::first_few;
-use crate::cli::confirm::{ask, can_ask};
 use crate::cli::connect::Connect;
 use crate::cli::moves::{self, PlanOptions};
-use crate::cli::output::{Output, counted, note};
+use crate::cli::terminal::confirm::{ask, can_ask};
+use crate::cli::terminal::output::{Output, counted, note};
 
 /// The default replication factor in a cluster that has enough brokers.
 const DEFAULT_FACTOR: usize = 3;

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use ottla_admin::features::{Feature, METADATA_VERSION, UpgradePlan};
 use serde::Serialize;
 
-use crate::cli::confirm::confirm;
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
+use crate::cli::terminal::confirm::confirm;
+use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla cluster upgrade`.
 #[derive(Debug, clap::Args)]

@@ -4,9 +4,9 @@ use anyhow::ensure;
 use ottla_admin::configs::{Config, ConfigChange, Operation, Resource};
 
 use super::{Choice, source_name, value};
+use crate::cli::args::name_value;
 use crate::cli::connect::Connect;
-use crate::cli::name_value;
-use crate::cli::output::{Output, note};
+use crate::cli::terminal::output::{Output, note};
 
 /// The output of `--dry-run`.
 pub(in crate::cli) const VALIDATED: &str = "the change is valid; nothing was changed\n";

@@ -9,8 +9,8 @@ use ottla_settings::{BrokerSettings, Change, Examination, Layers, Warning};
 use serde::Serialize;
 
 use super::sources::Sources;
-use crate::cli::output::Output;
-use crate::cli::table::Table;
+use crate::cli::terminal::output::Output;
+use crate::cli::terminal::table::Table;
 
 /// The arguments of `ottla config check`.
 #[derive(Debug, clap::Args)]

@@ -8,8 +8,8 @@ use ottla_admin::Admin;
 use ottla_admin::configs::{self, Resource, Source};
 
 use super::connect::Connect;
-use super::output::Output;
-use super::table::Table;
+use super::terminal::output::Output;
+use super::terminal::table::Table;
 
 /// The arguments of `ottla config`.
 #[derive(Debug, clap::Args)]

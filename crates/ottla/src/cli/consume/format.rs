@@ -5,7 +5,7 @@ use clap::ValueEnum;
 use ottla_records::Record;
 use serde::Serialize;
 
-use crate::cli::record_json::RecordJson;
+use crate::cli::terminal::record_json::RecordJson;
 
 /// The form of records on standard output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

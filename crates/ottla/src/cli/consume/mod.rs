@@ -11,10 +11,10 @@ use ottla_records::Record;
 
 use self::format::Format;
 use self::printer::Printer;
+use super::args::offset_spec;
 use super::connect::{Connect, Session};
 use super::kafka_tools::Console;
-use super::offset_spec;
-use super::output::{Stdout, check_reader_of_stdout, note};
+use super::terminal::output::{Stdout, check_reader_of_stdout, note};
 
 /// The arguments of `ottla consume`.
 #[derive(Debug, clap::Args)]

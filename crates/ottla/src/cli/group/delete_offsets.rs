@@ -5,7 +5,7 @@ use ottla_admin::groups::Selection;
 
 use super::selection;
 use crate::cli::connect::Connect;
-use crate::cli::output::{Output, counted};
+use crate::cli::terminal::output::{Output, counted};
 
 /// The arguments of `ottla group delete-offsets`.
 #[derive(Debug, clap::Args)]

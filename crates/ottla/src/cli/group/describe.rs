@@ -3,8 +3,8 @@
 use ottla_admin::groups::{GroupDescription, GroupType, Member};
 
 use crate::cli::connect::Connect;
-use crate::cli::output::{Output, counted, note};
-use crate::cli::table::{Table, list, or_dash};
+use crate::cli::terminal::output::{Output, counted, note};
+use crate::cli::terminal::table::{Table, list, or_dash};
 
 /// The arguments of `ottla group describe`.
 #[derive(Debug, clap::Args)]

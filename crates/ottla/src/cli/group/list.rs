@@ -1,8 +1,8 @@
 //! `ottla group list`.
 
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
-use crate::cli::table::Table;
+use crate::cli::terminal::output::Output;
+use crate::cli::terminal::table::Table;
 
 /// The arguments of `ottla group list`.
 #[derive(Debug, clap::Args)]

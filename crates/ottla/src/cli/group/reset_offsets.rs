@@ -9,10 +9,10 @@ use ottla_admin::offsets::OffsetSpec;
 use serde::Serialize;
 
 use super::selection;
+use crate::cli::args::offset_spec;
 use crate::cli::connect::Connect;
-use crate::cli::offset_spec;
-use crate::cli::output::{Output, note};
-use crate::cli::table::{Table, or_dash};
+use crate::cli::terminal::output::{Output, note};
+use crate::cli::terminal::table::{Table, or_dash};
 
 /// The arguments of `ottla group reset-offsets`.
 #[derive(Debug, clap::Args)]

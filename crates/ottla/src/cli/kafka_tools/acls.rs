@@ -11,8 +11,8 @@ use ottla_metadata::CLUSTER_NAME;
 use super::exception::ApiException;
 use super::server::Server;
 use crate::cli::acl::rights::{Rights, exactly, or_any};
-use crate::cli::confirm::{ask, can_ask};
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::confirm::{ask, can_ask};
+use crate::cli::terminal::output::write_to_stdout;
 
 /// Add, remove and list ACLs.
 #[derive(Debug, clap::Parser)]

@@ -6,7 +6,7 @@ use ottla_admin::brokers::ApiSupport;
 use ottla_admin::cluster::Broker;
 
 use super::server::Server;
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// Print the API versions that each broker supports.
 #[derive(Debug, clap::Parser)]

@@ -3,7 +3,7 @@
 use anyhow::bail;
 
 use super::server::Server;
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// The Kafka cluster tool.
 #[derive(Debug, clap::Parser)]

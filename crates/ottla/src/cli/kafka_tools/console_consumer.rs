@@ -11,10 +11,10 @@ use ottla_protocol::ErrorCode;
 use super::console_format::Console;
 use super::server::Server;
 use super::tell;
-use crate::cli::client_settings::ClientSettings;
+use crate::cli::args::name_value;
 use crate::cli::connect::Session;
+use crate::cli::connect::client_settings::ClientSettings;
 use crate::cli::consume::{self, Consume};
-use crate::cli::name_value;
 
 /// Time to wait for a topic that does not exist, without `--timeout-ms`: somebody may create it at any time.
 const TOPIC_MAX: Duration = Duration::from_secs(365 * 86_400);

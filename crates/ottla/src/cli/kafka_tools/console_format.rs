@@ -8,7 +8,7 @@ use bytes::Bytes;
 use ottla_net::timer::{self, Instant};
 use ottla_records::Record;
 
-use crate::cli::client_settings::ClientSettings;
+use crate::cli::connect::client_settings::ClientSettings;
 
 /// The way in which `ottla consume` shows records if it was called as Kafka's console consumer.
 #[derive(Debug)]

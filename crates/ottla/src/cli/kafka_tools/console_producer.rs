@@ -6,8 +6,8 @@ use anyhow::{bail, ensure};
 use clap::Parser;
 
 use super::server::Server;
-use crate::cli::client_settings::ClientSettings;
-use crate::cli::name_value;
+use crate::cli::args::name_value;
+use crate::cli::connect::client_settings::ClientSettings;
 use crate::cli::produce::{self, Produce};
 
 /// Options of the reader of lines that have no effect here unless they have their defaults.

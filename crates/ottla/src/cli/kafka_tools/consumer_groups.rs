@@ -12,8 +12,8 @@ use super::server::Server;
 use super::tell;
 use crate::cli::group::describe::assignment;
 use crate::cli::group::selection;
-use crate::cli::output::write_to_stdout;
-use crate::cli::table::or_dash;
+use crate::cli::terminal::output::write_to_stdout;
+use crate::cli::terminal::table::or_dash;
 
 /// List, describe and delete consumer groups, and reset their offsets.
 #[derive(Debug, clap::Parser)]

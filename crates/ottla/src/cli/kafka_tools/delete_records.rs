@@ -13,7 +13,7 @@ use serde::Deserialize;
 use super::exception::ApiException;
 use super::partitions_file::FILE_LEN_MAX;
 use super::server::Server;
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// Delete the records of partitions before an offset.
 #[derive(Debug, clap::Parser)]

@@ -7,7 +7,7 @@ use ottla_admin::features::Feature;
 
 use super::exception;
 use super::server::Server;
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// Describe and upgrade feature levels.
 #[derive(Debug, clap::Parser)]

@@ -9,7 +9,7 @@ use ottla_base::Timestamp;
 
 use super::name_filter::NameFilter;
 use super::server::Server;
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// Get the offsets of topics' partitions.
 #[derive(Debug, clap::Parser)]

@@ -10,7 +10,7 @@ use ottla_admin::elections::{ElectionOutcome, ElectionType};
 use super::exception::ApiException;
 use super::partitions_file::PartitionsFile;
 use super::server::Server;
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// Elect the leaders of partitions.
 #[derive(Debug, clap::Parser)]

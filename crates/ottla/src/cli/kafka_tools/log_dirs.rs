@@ -6,8 +6,8 @@ use ottla_admin::log_dirs::LogDir;
 use serde::Serialize;
 
 use super::server::Server;
-use crate::cli::output::write_to_stdout;
-use crate::cli::table::list;
+use crate::cli::terminal::output::write_to_stdout;
+use crate::cli::terminal::table::list;
 
 /// The error of a directory that is offline.
 const OFFLINE: &str = "org.apache.kafka.common.errors.KafkaStorageException";

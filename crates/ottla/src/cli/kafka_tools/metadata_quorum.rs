@@ -7,7 +7,7 @@ use ottla_admin::quorum::{Controller, Quorum};
 use serde::Serialize;
 
 use super::server::Server;
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// Describe the metadata quorum, and change its voters.
 #[derive(Debug, clap::Parser)]

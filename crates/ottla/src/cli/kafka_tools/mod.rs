@@ -44,7 +44,7 @@ use clap::Parser;
 use clap::error::ErrorKind;
 
 pub(super) use self::console_format::Console;
-use super::output::{StdoutClosed, write_to_stdout};
+use super::terminal::output::{StdoutClosed, write_to_stdout};
 
 /// The version of Kafka whose options the tools take. Scripts choose between old and new options by it.
 const VERSION: &str = concat!("4.3.1 (ottla ", env!("CARGO_PKG_VERSION"), ")");

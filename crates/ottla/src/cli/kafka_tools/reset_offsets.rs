@@ -8,7 +8,7 @@ use ottla_base::{Clock as _, SystemClock, Timestamp};
 
 use super::columns::Columns;
 use super::tell;
-use crate::cli::time;
+use crate::cli::args::time;
 
 /// The options of `--reset-offsets`.
 #[derive(Debug, clap::Args)]

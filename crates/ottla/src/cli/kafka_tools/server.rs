@@ -7,9 +7,9 @@ use anyhow::Context as _;
 use clap::Parser;
 use ottla_client::Retry;
 
-use crate::cli::client_settings::ClientSettings;
+use crate::cli::connect::client_settings::ClientSettings;
 use crate::cli::connect::{Connect, Session};
-use crate::cli::output::note;
+use crate::cli::terminal::output::note;
 
 /// The timeout of a tool: Kafka's `default.api.timeout.ms`. Start scripts call a tool to wait for a broker.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,5 +1,5 @@
 //! `kafka-storage.sh`: for start scripts that format a node's log directories. A node needs no format, but keeps the cluster id of one:
-//! see [`crate::cli::formatted`].
+//! see [`crate::cli::start::identity`].
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -14,8 +14,8 @@ use ottla_storage::{BALLAST_FILE, LockedDirectory, LogDirectoryOptions, MetaProp
 
 use super::Reported;
 use crate::cli::config::sources::Sources;
-use crate::cli::formatted::{FORMAT_FILE, Identity, directories};
-use crate::cli::output::{note, write_to_stdout};
+use crate::cli::start::identity::{FORMAT_FILE, Identity, directories};
+use crate::cli::terminal::output::{note, write_to_stdout};
 
 /// The `metadata.version` that Kafka's tool names in the release of [`super::VERSION`].
 const METADATA_VERSION: &str = "4.3-IV0";
@@ -260,7 +260,7 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
-    use crate::cli::formatted::adopt_cluster_id;
+    use crate::cli::start::identity::adopt_cluster_id;
 
     const ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
     const OTHER_ID: &str = "4L6g3nShT-eMCtK--X86sw";

@@ -12,9 +12,9 @@ use super::exception::{self, ApiException};
 use super::name_filter::NameFilter;
 use super::replica_assignment;
 use super::server::Server;
-use crate::cli::name_value;
-use crate::cli::output::write_to_stdout;
-use crate::cli::table::list;
+use crate::cli::args::name_value;
+use crate::cli::terminal::output::write_to_stdout;
+use crate::cli::terminal::table::list;
 
 /// Create, delete, describe, or change a topic.
 #[derive(Debug, clap::Parser)]

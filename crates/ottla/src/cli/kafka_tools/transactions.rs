@@ -8,7 +8,7 @@ use ottla_base::{Clock, SystemClock, Timestamp};
 use super::Reported;
 use super::server::Server;
 use crate::cli::connect::Session;
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// Kafka's message for an unknown partition.
 const NO_PARTITION: &str = "This server does not host this topic-partition";

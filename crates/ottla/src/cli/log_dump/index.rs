@@ -10,7 +10,7 @@ use ottla_storage::inspect::{IndexListing, IndexedPosition, list_offset_index, l
 use serde::Serialize;
 
 use super::Corruption;
-use crate::cli::output::{Stdout, counted};
+use crate::cli::terminal::output::{Stdout, counted};
 
 /// Largest index that is read, in bytes. The default of `segment.index.bytes` is 10 MiB, and few set more.
 const INDEX_BYTES_MAX: u64 = 1 << 30;

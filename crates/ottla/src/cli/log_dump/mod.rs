@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use anyhow::{Context, bail};
 use ottla_storage::inspect::SegmentFile;
 
-use super::output::{Output, Stdout};
+use super::terminal::output::{Output, Stdout};
 
 /// The arguments of `ottla log`.
 #[derive(Debug, clap::Args)]

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::Corruption;
 use super::index::read;
-use crate::cli::output::{Stdout, counted};
+use crate::cli::terminal::output::{Stdout, counted};
 
 /// An entry of a snapshot: a batch that a producer has written, or a producer of which no batch is known.
 #[derive(Debug, Serialize)]

@@ -9,8 +9,8 @@ use ottla_storage::disk::{Disk, File, Open, OsDisk};
 use serde::Serialize;
 
 use super::Corruption;
-use crate::cli::output::{Stdout, counted};
-use crate::cli::record_json::RecordJson;
+use crate::cli::terminal::output::{Stdout, counted};
+use crate::cli::terminal::record_json::RecordJson;
 
 /// Largest size of a decompressed batch, in bytes.
 const DECODED_BYTES_MAX: usize = 1 << 30;

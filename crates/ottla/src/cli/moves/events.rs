@@ -4,7 +4,7 @@ use ottla_admin::reassignments::{CORDON_CONFIG, Event, Outlook, Progress, Thrott
 
 use super::partitions;
 use super::preview::estimate;
-use crate::cli::output::{counted, note, size};
+use crate::cli::terminal::output::{counted, note, size};
 
 /// Prints `event`.
 pub(in crate::cli) fn report(event: Event) {

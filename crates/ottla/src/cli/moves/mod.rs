@@ -11,10 +11,10 @@ use ottla_admin::{Admin, Error};
 pub(super) use self::events::report;
 use self::preview::Preview;
 pub(super) use self::rate::parse_rate;
-use super::confirm::confirm;
 use super::connect::Session;
-use super::output::{Output, counted, note, write_to_stdout};
-use super::stop_signal::StopSignal;
+use super::terminal::confirm::confirm;
+use super::terminal::output::{Output, counted, note, write_to_stdout};
+use super::terminal::stop_signal::StopSignal;
 
 const STILL_RUNNING: &str = "the reassignments continue: run the same command again to track them and remove their throttle, or cancel \
                              them with `ottla partition reassign --cancel`";

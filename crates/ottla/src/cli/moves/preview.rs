@@ -6,8 +6,8 @@ use std::time::Duration;
 use ottla_admin::reassignments::{BrokerImpact, Plan, TopicImpact, Warning};
 
 use super::partitions;
-use crate::cli::output::size;
-use crate::cli::table::Table;
+use crate::cli::terminal::output::size;
+use crate::cli::terminal::table::Table;
 
 /// A table of topics, a table of brokers, and the totals.
 pub(super) struct Preview<'a> {

@@ -4,7 +4,7 @@ use ottla_admin::elections::{ElectionOutcome, ElectionType};
 
 use super::{select, show};
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
+use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla partition elect-leader`.
 #[derive(Debug, clap::Args)]

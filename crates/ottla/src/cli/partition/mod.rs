@@ -9,7 +9,7 @@ use ottla_admin::reassignments::Outcomes;
 use ottla_admin::{Admin, TopicPartition};
 use serde::Serialize;
 
-use super::output::{Output, counted};
+use super::terminal::output::{Output, counted};
 
 /// The arguments of `ottla partition`.
 #[derive(Debug, clap::Args)]

@@ -6,7 +6,7 @@ use ottla_admin::{Admin, TopicPartition};
 use super::{select, show};
 use crate::cli::connect::Connect;
 use crate::cli::moves::{self, parse_rate};
-use crate::cli::output::Output;
+use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla partition reassign`.
 #[derive(Debug, clap::Args)]

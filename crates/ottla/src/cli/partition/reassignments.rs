@@ -3,8 +3,8 @@
 use ottla_admin::reassignments::Reassignment;
 
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
-use crate::cli::table::{Table, list};
+use crate::cli::terminal::output::Output;
+use crate::cli::terminal::table::{Table, list};
 
 /// The arguments of `ottla partition reassignments`.
 #[derive(Debug, clap::Args)]

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::show;
 use crate::cli::connect::Connect;
-use crate::cli::output::{Output, counted, note};
+use crate::cli::terminal::output::{Output, counted, note};
 
 /// The arguments of `ottla partition relocate`.
 #[derive(Debug, clap::Args)]

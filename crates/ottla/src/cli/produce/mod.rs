@@ -21,9 +21,9 @@ use serde::Serialize;
 use self::lines::{Line, Lines};
 use self::newlines::UniversalNewlines;
 use self::report::{Tally, describe_lines};
+use super::args::name_value;
 use super::connect::{Connect, Session};
-use super::name_value;
-use super::output::{Output, counted, note};
+use super::terminal::output::{Output, counted, note};
 
 /// Time to count the remaining lines after a timeout.
 const COUNTING_MAX: Duration = Duration::from_secs(1);

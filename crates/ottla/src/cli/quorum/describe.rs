@@ -3,8 +3,8 @@
 use ottla_admin::quorum::Quorum;
 
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
-use crate::cli::table::{Table, or_dash};
+use crate::cli::terminal::output::Output;
+use crate::cli::terminal::table::{Table, or_dash};
 
 /// The arguments of `ottla quorum describe`.
 #[derive(Debug, clap::Args)]

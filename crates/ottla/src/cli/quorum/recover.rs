@@ -3,9 +3,9 @@
 use ottla_node::recover_quorum;
 
 use crate::cli::config::sources::Sources;
-use crate::cli::confirm::confirm;
-use crate::cli::output::write_to_stdout;
 use crate::cli::start::in_environment;
+use crate::cli::terminal::confirm::confirm;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// The arguments of `ottla quorum recover`.
 #[derive(Debug, clap::Args)]

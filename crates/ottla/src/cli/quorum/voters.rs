@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
+use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla quorum add`.
 #[derive(Debug, clap::Args)]

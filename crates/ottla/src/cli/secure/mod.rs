@@ -25,9 +25,9 @@ use self::authority::Authority;
 use self::client_files::{Client, plain_name};
 use self::plan::{Layout, Node, Plan};
 use self::private_files::NewFiles;
-use super::client_settings::{FILE_VARIABLE, read_text};
+use super::connect::client_settings::{FILE_VARIABLE, read_text};
 use super::connect::endpoint;
-use super::output::write_to_stdout;
+use super::terminal::output::write_to_stdout;
 use super::user::random_password;
 
 const CA_CERTIFICATE: &str = "ca/ca.pem";

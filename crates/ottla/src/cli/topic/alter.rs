@@ -11,7 +11,7 @@ use serde::Serialize;
 use crate::cli::config::alter::{Changes, VALIDATED, describe_change, warn_of_ignored};
 use crate::cli::connect::Connect;
 use crate::cli::moves::{self, PlanOptions};
-use crate::cli::output::{Output, counted};
+use crate::cli::terminal::output::{Output, counted};
 
 /// The arguments of `ottla topic alter`.
 #[derive(Debug, clap::Args)]

@@ -4,9 +4,9 @@ use ottla_admin::topics::{CreatedTopic, NewTopic};
 use ottla_protocol::ErrorCode;
 use serde::Serialize;
 
+use crate::cli::args::name_value;
 use crate::cli::connect::Connect;
-use crate::cli::name_value;
-use crate::cli::output::Output;
+use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla topic create`.
 #[derive(Debug, clap::Args)]

@@ -1,8 +1,8 @@
 //! `ottla topic delete`.
 
 use crate::cli::connect::Connect;
-use crate::cli::deletion::{self, Deletion, Kind};
-use crate::cli::output::Output;
+use crate::cli::terminal::deletion::{self, Deletion, Kind};
+use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla topic delete`.
 #[derive(Debug, clap::Args)]

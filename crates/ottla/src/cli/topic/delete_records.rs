@@ -9,11 +9,11 @@ use ottla_admin::{Error, Rejection};
 use ottla_protocol::ErrorCode;
 use serde::Serialize;
 
-use crate::cli::confirm::confirm;
+use crate::cli::args::offset_spec;
 use crate::cli::connect::Connect;
-use crate::cli::offset_spec;
-use crate::cli::output::{Output, counted};
-use crate::cli::table::{Table, or_dash};
+use crate::cli::terminal::confirm::confirm;
+use crate::cli::terminal::output::{Output, counted};
+use crate::cli::terminal::table::{Table, or_dash};
 
 /// The arguments of `ottla topic delete-records`.
 #[derive(Debug, clap::Args)]

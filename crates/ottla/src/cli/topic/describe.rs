@@ -3,8 +3,8 @@
 use ottla_admin::topics::{PartitionDescription, TopicDescription};
 
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
-use crate::cli::table::{Table, list, or_dash};
+use crate::cli::terminal::output::Output;
+use crate::cli::terminal::table::{Table, list, or_dash};
 
 /// The arguments of `ottla topic describe`.
 #[derive(Debug, clap::Args)]

@@ -4,8 +4,8 @@ use ottla_admin::topics::Topic;
 use serde::Serialize;
 
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
-use crate::cli::table::Table;
+use crate::cli::terminal::output::Output;
+use crate::cli::terminal::table::Table;
 
 /// The arguments of `ottla topic list`.
 #[derive(Debug, clap::Args)]

@@ -3,7 +3,7 @@
 use ottla_admin::TopicPartition;
 
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
+use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla transaction abort`.
 #[derive(Debug, clap::Args)]

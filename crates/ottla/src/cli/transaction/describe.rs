@@ -4,8 +4,8 @@ use ottla_admin::transactions::TransactionDescription;
 use ottla_base::{Clock, SystemClock};
 
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
-use crate::cli::table::{Table, list};
+use crate::cli::terminal::output::Output;
+use crate::cli::terminal::table::{Table, list};
 
 /// The arguments of `ottla transaction describe`.
 #[derive(Debug, clap::Args)]

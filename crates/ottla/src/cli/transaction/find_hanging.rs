@@ -2,10 +2,10 @@
 
 use ottla_base::{Clock, SystemClock, Timestamp};
 
+use crate::cli::args::time;
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
-use crate::cli::table::Table;
-use crate::cli::time;
+use crate::cli::terminal::output::Output;
+use crate::cli::terminal::table::Table;
 
 /// The arguments of `ottla transaction find-hanging`.
 #[derive(Debug, clap::Args)]

@@ -3,8 +3,8 @@
 use ottla_admin::transactions::{TransactionFilter, TransactionListing};
 
 use crate::cli::connect::Connect;
-use crate::cli::output::Output;
-use crate::cli::table::Table;
+use crate::cli::terminal::output::Output;
+use crate::cli::terminal::table::Table;
 
 /// The arguments of `ottla transaction list`.
 #[derive(Debug, clap::Args)]

@@ -17,7 +17,7 @@ use self::writer::Writer;
 use super::Consume;
 use super::printer::Printer;
 use crate::cli::connect::Session;
-use crate::cli::stop_signal::StopSignal;
+use crate::cli::terminal::stop_signal::StopSignal;
 
 /// Time that the last commit may take after an interrupt.
 const INTERRUPTED_CLOSE_MAX: Duration = Duration::from_secs(5);

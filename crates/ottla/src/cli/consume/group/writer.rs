@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::pages::Page;
 use super::written::WrittenOffsets;
-use crate::cli::output::{check_reader_of_stdout, unread_of_stdout, write_to_stdout};
+use crate::cli::terminal::output::{check_reader_of_stdout, unread_of_stdout, write_to_stdout};
 
 /// Writes one page after the other.
 pub(super) struct Writer {

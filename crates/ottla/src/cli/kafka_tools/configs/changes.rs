@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use ottla_settings::Operation;
 
-use crate::cli::client_settings::read_properties;
+use crate::cli::connect::client_settings::read_properties;
 
 const FORMAT: &str = "Invalid entity config: all configs to be added must be in the format \"key=val\" or \"key=[val1,val2]\" to group \
                       values which contain commas.";

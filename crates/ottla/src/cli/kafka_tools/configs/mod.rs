@@ -14,7 +14,7 @@ use self::quotas::{Selection, Shortcuts};
 use self::settings::Kind;
 use super::exception::ApiException;
 use super::server::Server;
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// Describe and alter the configs of topics, brokers and groups, client quotas, and SCRAM credentials.
 #[derive(Debug, clap::Parser)]

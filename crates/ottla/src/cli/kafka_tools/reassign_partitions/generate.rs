@@ -14,7 +14,7 @@ use super::directories::current_assignment;
 use crate::cli::kafka_tools::duplicates;
 use crate::cli::kafka_tools::exception::ApiException;
 use crate::cli::kafka_tools::partitions_file::{PartitionsFile, read_json};
-use crate::cli::output::write_to_stdout;
+use crate::cli::terminal::output::write_to_stdout;
 
 /// The content of `--topics-to-move-json-file`.
 #[derive(Debug, Deserialize)]

@@ -16,8 +16,8 @@ use self::generate::Generate;
 use super::duplicates;
 use super::partitions_file::{ListedPartition, PartitionsFile};
 use super::server::Server;
-use crate::cli::output::{StdoutClosed, write_to_stdout};
-use crate::cli::table::list;
+use crate::cli::terminal::output::{StdoutClosed, write_to_stdout};
+use crate::cli::terminal::table::list;
 
 /// Move partitions to other brokers.
 #[derive(Debug, clap::Parser)]

@@ -1,5 +1,9 @@
 //! `ottla start`: runs a node on the operating system's clock, entropy, threads, disk and network, until a signal stops it.
 
+pub(super) mod identity;
+mod process;
+mod screen;
+
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,10 +18,9 @@ use ottla_storage::OpenError;
 use ottla_storage::disk::{LockError, OsDisk, raise_open_files_limit, survive_file_length_limit};
 use tokio::runtime::{Builder, Runtime};
 
+use self::process::Process;
 use super::config::sources::Sources;
-use super::culprit::Process;
-use super::stop_signal::StopSignal;
-use super::{formatted, start_screen};
+use super::terminal::stop_signal::StopSignal;
 use crate::{limits, logging, readiness};
 
 /// Time to wait for tasks that do not end with the node.
@@ -47,11 +50,11 @@ pub(super) fn run(start: &Start) -> anyhow::Result<()> {
 
 fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     let loggers = logging::init(format)?;
-    tracing::info!("{}", start_screen::version());
+    tracing::info!("{}", screen::version());
     let examination = start.sources.examine()?;
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
     let mut loaded = examination.into_configuration()?;
-    formatted::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;
+    identity::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;
     in_environment(&loaded, |environment, control| {
         control.block_on(run_node(Environment { loggers: Some(loggers), ..environment }, loaded.clone()))
     })
@@ -112,9 +115,7 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
     readiness::notify();
     // The first steps would not work with TLS or SASL, and their setting would turn both off.
     if is_open {
-        start_screen::first_steps(node.addresses(), &controller_listeners)
-            .iter()
-            .for_each(|step| tracing::info!("{step}"));
+        screen::first_steps(node.addresses(), &controller_listeners).iter().for_each(|step| tracing::info!("{step}"));
     }
     let failure = tokio::select! {
         biased;
@@ -134,8 +135,8 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
     }
 }
 
-/// Explains an address or a log directory that another process uses: the error names the process, and the setting that avoids it. An address
-/// of another machine, such as the public one of a cloud, is explained too. Other errors stay as they are.
+/// Explains an address or a log directory that another process uses: the error names the process, and the setting that avoids it. An
+/// address of another machine, such as the public one of a cloud, is explained too. Other errors stay as they are.
 fn explain_conflict(error: anyhow::Error) -> anyhow::Error {
     if let Some(ListenError { address, setting, source }) = error.downcast_ref()
         && source.kind() == io::ErrorKind::AddrNotAvailable

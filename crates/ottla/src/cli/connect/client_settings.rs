@@ -9,27 +9,27 @@ use ottla_security::client::ClientSecurity;
 use ottla_settings::{Properties, decode_text, parse_properties};
 use ottla_storage::disk::{OsDisk, read_file};
 
-use super::config::sources::OsFiles;
+use crate::cli::config::sources::OsFiles;
 
 /// The variable that names the file if no option does.
-pub(super) const FILE_VARIABLE: &str = "OTTLA_COMMAND_CONFIG";
+pub(in crate::cli) const FILE_VARIABLE: &str = "OTTLA_COMMAND_CONFIG";
 
 /// The largest file that is read, in bytes.
 const FILE_LEN_MAX: u64 = 1 << 20;
 
 /// Settings of a client, by name. Those that no tool asks for have no effect.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ClientSettings(Properties);
+pub(in crate::cli) struct ClientSettings(Properties);
 
 /// The text of a small file.
-pub(super) fn read_text(path: &Path) -> anyhow::Result<String> {
+pub(in crate::cli) fn read_text(path: &Path) -> anyhow::Result<String> {
     let name = path.display();
     let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
     decode_text(&content).with_context(|| format!("{name} is not a text file"))
 }
 
 /// The names and values in a properties file, for a request. Errors: it has lines of PEM, which would be logged and stored as names.
-pub(super) fn read_properties(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+pub(in crate::cli) fn read_properties(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     let properties = read_all_properties(path)?;
     anyhow::ensure!(
         !properties.keys().any(|name| name.contains("-----")),
@@ -54,14 +54,18 @@ fn read_all_properties(path: &Path) -> anyhow::Result<BTreeMap<String, String>> 
 }
 
 impl ClientSettings {
-    /// Reads `file`, and then `options`, which take precedence. Values stay as they are: a separator may be a quote. Errors: the file cannot be read.
-    pub(super) fn read(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<ClientSettings> {
+    /// Reads `file`, and then `options`, which take precedence. Values stay as they are: a separator may be a quote. Errors: the file
+    /// cannot be read.
+    pub(in crate::cli) fn read(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<ClientSettings> {
         Ok(ClientSettings(read_sources(file, options)?.into_iter().collect()))
     }
 
     /// Like [`ClientSettings::read`], with the file that [`FILE_VARIABLE`] names if there is no other. Quotes and placeholders in values
     /// are read as a node reads them.
-    pub(super) fn of_client(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Result<ClientSettings> {
+    pub(in crate::cli) fn of_client(
+        file: Option<&Path>,
+        options: &[(String, String)],
+    ) -> anyhow::Result<ClientSettings> {
         let settings = match std::env::var_os(FILE_VARIABLE).filter(|path| file.is_none() && !path.is_empty()) {
             Some(path) => read_sources(Some(&PathBuf::from(path)), options).context(FILE_VARIABLE)?,
             None => read_sources(file, options)?,
@@ -70,28 +74,28 @@ impl ClientSettings {
     }
 
     /// TLS and SASL as the settings ask for them. Errors: a setting is missing or wrong, or a file that one names.
-    pub(super) fn security(&self) -> anyhow::Result<ClientSecurity> {
+    pub(in crate::cli) fn security(&self) -> anyhow::Result<ClientSecurity> {
         Ok(ClientSecurity::of_client(&self.0)?)
     }
 
     /// The value of `security.protocol`, in upper case.
-    pub(super) fn security_protocol(&self) -> String {
+    pub(in crate::cli) fn security_protocol(&self) -> String {
         self.get("security.protocol").unwrap_or("PLAINTEXT").to_uppercase()
     }
 
     /// The value of a setting, if it has one.
-    pub(super) fn get(&self, name: &str) -> Option<&str> {
+    pub(in crate::cli) fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name)
     }
 
     /// The value of a switch. Errors: it is neither `true` nor `false`.
-    pub(super) fn is_on(&self, name: &str) -> anyhow::Result<bool> {
+    pub(in crate::cli) fn is_on(&self, name: &str) -> anyhow::Result<bool> {
         let value = self.get(name).unwrap_or("false").to_lowercase();
         value.parse().with_context(|| format!("invalid {name}={value}: expected true or false"))
     }
 
     /// The value of a setting that is a time in milliseconds. Errors: it is not a number.
-    pub(super) fn milliseconds(&self, name: &str) -> anyhow::Result<Option<Duration>> {
+    pub(in crate::cli) fn milliseconds(&self, name: &str) -> anyhow::Result<Option<Duration>> {
         let milliseconds = |text: &str| {
             text.parse()
                 .map(Duration::from_millis)

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use super::connect::DEFAULT_PORT;
+use crate::cli::connect::DEFAULT_PORT;
 
 /// The program and its version.
 pub(super) fn version() -> String {

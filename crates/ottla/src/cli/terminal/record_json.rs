@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 
 /// All fields of a record.
 #[derive(Debug, Serialize)]
-pub(super) struct RecordJson<'a> {
+pub(in crate::cli) struct RecordJson<'a> {
     offset: i64,
     timestamp: i64,
     #[serde(flatten)]
@@ -47,7 +47,7 @@ fn base64<S: Serializer>(bytes: &&[u8], serializer: S) -> Result<S::Ok, S::Error
 
 impl<'a> RecordJson<'a> {
     /// Shows `record`, whose bytes are borrowed.
-    pub(super) fn of(record: &'a Record) -> RecordJson<'a> {
+    pub(in crate::cli) fn of(record: &'a Record) -> RecordJson<'a> {
         RecordJson {
             offset: record.offset.0,
             timestamp: record.timestamp.0,

@@ -12,22 +12,22 @@ use ottla_storage::disk::{Disk, read_file};
 use ottla_storage::{META_PROPERTIES_FILE, MetaProperties};
 
 /// Its name has no dot in front, so that `rm -r data/*` removes it.
-pub(super) const FORMAT_FILE: &str = "format.properties";
+pub(in crate::cli) const FORMAT_FILE: &str = "format.properties";
 
 /// The largest file that is read, in bytes.
 const FILE_LEN_MAX: u64 = 64 << 10;
 
 /// The owner of a log directory.
 #[derive(Debug)]
-pub(super) struct Identity {
+pub(in crate::cli) struct Identity {
     /// The file that names the owner.
-    pub(super) file: PathBuf,
-    pub(super) properties: MetaProperties,
+    pub(in crate::cli) file: PathBuf,
+    pub(in crate::cli) properties: MetaProperties,
 }
 
 impl Identity {
     /// Returns `None` for a directory that is new or missing. Changes nothing, and takes no lock.
-    pub(super) fn read(disk: &dyn Disk, directory: &Path) -> anyhow::Result<Option<Identity>> {
+    pub(in crate::cli) fn read(disk: &dyn Disk, directory: &Path) -> anyhow::Result<Option<Identity>> {
         for file in [META_PROPERTIES_FILE, FORMAT_FILE].map(|name| directory.join(name)) {
             if let Some(bytes) = read_file(disk, &file, FILE_LEN_MAX)? {
                 let properties = MetaProperties::decode(&bytes).with_context(|| format!("read {}", file.display()))?;
@@ -38,12 +38,12 @@ impl Identity {
     }
 
     /// True if no node has joined a cluster with the directory.
-    pub(super) fn is_only_formatted(&self) -> bool {
+    pub(in crate::cli) fn is_only_formatted(&self) -> bool {
         self.file.ends_with(FORMAT_FILE)
     }
 
     /// Errors: the directory is another cluster's or another node's. The messages begin as Kafka's.
-    pub(super) fn check(&self, cluster_id: &str, node_id: i32) -> anyhow::Result<()> {
+    pub(in crate::cli) fn check(&self, cluster_id: &str, node_id: i32) -> anyhow::Result<()> {
         let (file, MetaProperties { cluster_id: found, node_id: stored, .. }) = (self.file.display(), &self.properties);
         ensure!(found == cluster_id, "Invalid cluster.id in: {file}. Expected {cluster_id}, but read {found}");
         ensure!(
@@ -56,12 +56,12 @@ impl Identity {
 }
 
 /// All log directories of a node, that of the metadata too.
-pub(super) fn directories(settings: &BrokerSettings) -> BTreeSet<&Path> {
+pub(in crate::cli) fn directories(settings: &BrokerSettings) -> BTreeSet<&Path> {
     settings.storage.log_dirs.iter().map(PathBuf::as_path).chain([settings.metadata_log_dir()]).collect()
 }
 
 /// Sets `cluster.id` to the one that new log directories were formatted with. Errors: they disagree with each other or with the settings.
-pub(super) fn adopt_cluster_id(disk: &dyn Disk, settings: &mut BrokerSettings) -> anyhow::Result<()> {
+pub(in crate::cli) fn adopt_cluster_id(disk: &dyn Disk, settings: &mut BrokerSettings) -> anyhow::Result<()> {
     // The node itself reports a directory that cannot be read, and a damaged meta.properties.
     let has = |directory: &Path, name| matches!(disk.entry(&directory.join(name)), Ok(Some(_)));
     let mut formatted = Vec::new();

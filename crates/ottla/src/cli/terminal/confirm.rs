@@ -5,19 +5,19 @@ use std::io::{self, IsTerminal as _, Write as _};
 use anyhow::{Context as _, ensure};
 
 /// Shows `warning` and asks if the command shall go on. Errors: the answer is not yes, or there is nobody to ask.
-pub(super) fn confirm(warning: &str) -> anyhow::Result<()> {
+pub(in crate::cli) fn confirm(warning: &str) -> anyhow::Result<()> {
     ensure!(can_ask(), "{warning}. If that is what you want, add --yes");
     ensure!(ask(&format!("{warning}.\nGo on?"))?, "nothing was changed");
     Ok(())
 }
 
 /// True if a person is there to answer.
-pub(super) fn can_ask() -> bool {
+pub(in crate::cli) fn can_ask() -> bool {
     io::stdin().is_terminal()
 }
 
 /// Returns true if the answer to `question` is yes.
-pub(super) fn ask(question: &str) -> anyhow::Result<bool> {
+pub(in crate::cli) fn ask(question: &str) -> anyhow::Result<bool> {
     let mut errors = io::stderr();
     write!(errors, "{question} [y/N] ").and_then(|()| errors.flush()).context("ask on standard error")?;
     let mut answer = String::new();

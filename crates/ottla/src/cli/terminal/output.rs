@@ -8,7 +8,7 @@ use serde::Serialize;
 
 /// The reader of standard output has stopped reading, as `head` does. The command then ends successfully.
 #[derive(Debug)]
-pub(super) struct StdoutClosed;
+pub(in crate::cli) struct StdoutClosed;
 
 impl std::error::Error for StdoutClosed {}
 
@@ -20,15 +20,15 @@ impl Display for StdoutClosed {
 
 /// The arguments that choose the form of results.
 #[derive(Debug, Clone, Copy, clap::Args)]
-pub(super) struct Output {
+pub(in crate::cli) struct Output {
     /// Print JSON
     #[arg(long)]
-    pub(super) json: bool,
+    pub(in crate::cli) json: bool,
 }
 
 impl Output {
     /// Prints `results` if JSON is asked for, else `human`.
-    pub(super) fn show(self, results: &impl Serialize, human: &dyn Display) -> anyhow::Result<()> {
+    pub(in crate::cli) fn show(self, results: &impl Serialize, human: &dyn Display) -> anyhow::Result<()> {
         let mut out = Stdout::open();
         if self.json {
             out.write_json_line(results)?;
@@ -40,7 +40,7 @@ impl Output {
 
     /// Prints all results: as a list in JSON, or as `render` formats them, with an empty line between. Errors: the last failure; the
     /// others are written to standard error.
-    pub(super) fn show_each<T: Serialize>(
+    pub(in crate::cli) fn show_each<T: Serialize>(
         self,
         outcomes: Vec<anyhow::Result<T>>,
         render: fn(&T) -> String,
@@ -64,41 +64,41 @@ impl Output {
 
 /// Standard output, locked and buffered.
 #[derive(Debug)]
-pub(super) struct Stdout(BufWriter<StdoutLock<'static>>);
+pub(in crate::cli) struct Stdout(BufWriter<StdoutLock<'static>>);
 
 impl Stdout {
     /// Locks standard output.
-    pub(super) fn open() -> Stdout {
+    pub(in crate::cli) fn open() -> Stdout {
         Stdout(BufWriter::with_capacity(64 * 1024, io::stdout().lock()))
     }
 
     /// Writes bytes. Errors: [`StdoutClosed`], or the system's error.
-    pub(super) fn write(&mut self, bytes: &[u8]) -> anyhow::Result<()> {
+    pub(in crate::cli) fn write(&mut self, bytes: &[u8]) -> anyhow::Result<()> {
         self.0.write_all(bytes).map_err(closed_or_failed)
     }
 
     /// Writes `value` as JSON on a line of its own.
-    pub(super) fn write_json_line(&mut self, value: &impl Serialize) -> anyhow::Result<()> {
+    pub(in crate::cli) fn write_json_line(&mut self, value: &impl Serialize) -> anyhow::Result<()> {
         let mut line = serde_json::to_vec(value)?;
         line.push(b'\n');
         self.write(&line)
     }
 
     /// Flushes the buffer.
-    pub(super) fn flush(&mut self) -> anyhow::Result<()> {
+    pub(in crate::cli) fn flush(&mut self) -> anyhow::Result<()> {
         self.0.flush().map_err(closed_or_failed)
     }
 }
 
 /// Writes and flushes `bytes`, which blocks for as long as the reader of standard output does. Errors: those of [`Stdout::write`].
-pub(super) fn write_to_stdout(bytes: &[u8]) -> anyhow::Result<()> {
+pub(in crate::cli) fn write_to_stdout(bytes: &[u8]) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
     out.write_all(bytes).and_then(|()| out.flush()).map_err(closed_or_failed)
 }
 
 /// Checks that standard output still has a reader. This is for commands that may have nothing to write for a long time, and would only
 /// notice when they write. Errors: [`StdoutClosed`].
-pub(super) fn check_reader_of_stdout() -> anyhow::Result<()> {
+pub(in crate::cli) fn check_reader_of_stdout() -> anyhow::Result<()> {
     let stdout = io::stdout();
     // `poll` reports that the other end is closed even if no event is asked for.
     let mut polled = [PollFd::new(&stdout, PollFlags::empty())];
@@ -110,7 +110,7 @@ pub(super) fn check_reader_of_stdout() -> anyhow::Result<()> {
 }
 
 /// The number of unread bytes in standard output, if that is a pipe. If the pipe has no reader any more, nobody will read them.
-pub(super) fn unread_of_stdout() -> usize {
+pub(in crate::cli) fn unread_of_stdout() -> usize {
     let unread = rustix::io::ioctl_fionread(io::stdout());
     unread.ok().and_then(|unread| unread.try_into().ok()).unwrap_or_default()
 }
@@ -123,14 +123,14 @@ fn closed_or_failed(error: io::Error) -> anyhow::Error {
 }
 
 /// A count with its noun: `1 entry`, `2 entries`.
-pub(super) fn counted(count: impl Display, one: &str, more: &str) -> String {
+pub(in crate::cli) fn counted(count: impl Display, one: &str, more: &str) -> String {
     let count = count.to_string();
     let noun = if count == "1" { one } else { more };
     format!("{count} {noun}")
 }
 
 /// A number of bytes with its unit: `17 B`, `1.5 GiB`.
-pub(super) fn size(bytes: u64) -> String {
+pub(in crate::cli) fn size(bytes: u64) -> String {
     let units = [(1_u64 << 40, "TiB"), (1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
     match units.into_iter().find(|(unit, _)| bytes >= *unit) {
         Some((unit, name)) => format!("{:.1} {name}", bytes as f64 / unit as f64),
@@ -139,6 +139,6 @@ pub(super) fn size(bytes: u64) -> String {
 }
 
 /// Writes a message that is not a result to standard error. Errors are ignored, because standard error may be closed.
-pub(super) fn note(text: impl Display) {
+pub(in crate::cli) fn note(text: impl Display) {
     let _ = writeln!(io::stderr(), "ottla: {text}");
 }

@@ -10,8 +10,8 @@ use ottla_net::CallError;
 use ottla_net::transport::Endpoint;
 use ottla_protocol::ApiKey;
 
-/// Turns an error of the cluster into one line that says what to do. Other errors stay as they are. `bootstrap` holds the addresses that the
-/// user gave; all others were advertised by a broker. `protocol` is the client's `security.protocol`.
+/// Turns an error of the cluster into one line that says what to do. Other errors stay as they are. `bootstrap` holds the addresses that
+/// the user gave; all others were advertised by a broker. `protocol` is the client's `security.protocol`.
 pub(super) fn advise(error: Error, bootstrap: &[Endpoint], protocol: &str) -> Error {
     let error = normalize(error);
     if let Some(remedy) = error.downcast_ref().and_then(|cause| remedy(cause, protocol)) {

@@ -8,7 +8,7 @@ const MS_PER_DAY: i64 = 86_400 * MS_PER_SECOND;
 
 /// Parses RFC 3339 (`2026-11-24T10:00:00Z`, with `+01:00` for another zone, or a day alone, which begins in UTC), a span before `now`
 /// (`90s`, `15m`, `2h`, `7d`), or milliseconds as records have them (`@1797545431445`).
-pub(super) fn parse(text: &str, now: Timestamp) -> Result<Timestamp> {
+pub(in crate::cli) fn parse(text: &str, now: Timestamp) -> Result<Timestamp> {
     if let Some(ms) = text.strip_prefix('@').and_then(|ms| ms.parse::<u64>().ok()?.try_into().ok()) {
         return Ok(Timestamp(ms));
     }

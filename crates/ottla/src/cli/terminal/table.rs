@@ -7,19 +7,19 @@ const GAP: &str = "  ";
 
 /// A heading and rows. Columns of numbers are aligned to the right, all others to the left.
 #[derive(Debug)]
-pub(super) struct Table {
+pub(in crate::cli) struct Table {
     heading: Vec<String>,
     rows: Vec<Vec<String>>,
 }
 
 impl Table {
     /// A table without rows.
-    pub(super) fn new<const N: usize>(heading: [&str; N]) -> Table {
+    pub(in crate::cli) fn new<const N: usize>(heading: [&str; N]) -> Table {
         Table { heading: heading.map(str::to_uppercase).into(), rows: Vec::new() }
     }
 
     /// Adds a row, which has a cell for each column.
-    pub(super) fn row<const N: usize>(&mut self, cells: [String; N]) {
+    pub(in crate::cli) fn row<const N: usize>(&mut self, cells: [String; N]) {
         assert_eq!(cells.len(), self.heading.len(), "a row has a cell for each column");
         self.rows.push(cells.into());
     }
@@ -48,12 +48,12 @@ impl fmt::Display for Table {
 }
 
 /// The cell of `value`, or a dash if it is not known.
-pub(super) fn or_dash(value: Option<impl ToString>) -> String {
+pub(in crate::cli) fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
 /// The cell of several ids.
-pub(super) fn list(ids: &[i32]) -> String {
+pub(in crate::cli) fn list(ids: &[i32]) -> String {
     ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
 }
 

@@ -9,7 +9,7 @@ use super::output::Output;
 
 /// The kind of a deleted resource.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Kind {
+pub(in crate::cli) enum Kind {
     Topic,
     Group,
     User,
@@ -36,7 +36,7 @@ impl Kind {
 
 /// The outcome for one name. If it is neither deleted nor an error, there was nothing to delete.
 #[derive(Debug)]
-pub(super) struct Deletion {
+pub(in crate::cli) struct Deletion {
     kind: Kind,
     name: String,
     deleted: bool,
@@ -46,7 +46,7 @@ pub(super) struct Deletion {
 impl Deletion {
     /// The outcome for `name`, where `rejection` is the broker's error if there was one. With `if_exists` it is no error that the name does
     /// not exist.
-    pub(super) fn new(kind: Kind, name: String, rejection: Option<Rejection>, if_exists: bool) -> Deletion {
+    pub(in crate::cli) fn new(kind: Kind, name: String, rejection: Option<Rejection>, if_exists: bool) -> Deletion {
         let deleted = rejection.is_none();
         let is_tolerated = |rejection: &Rejection| if_exists && rejection.code() == Some(kind.missing());
         let error = rejection.filter(|rejection| !is_tolerated(rejection)).map(|rejection| rejection.to_string());
@@ -82,7 +82,7 @@ impl Serialize for Deletion {
 }
 
 /// Shows the names that were deleted or did not have to be. Errors: the failures, in one message.
-pub(super) fn show(deletions: &[Deletion], output: Output) -> anyhow::Result<()> {
+pub(in crate::cli) fn show(deletions: &[Deletion], output: Output) -> anyhow::Result<()> {
     let human: String = deletions.iter().filter_map(Deletion::text).collect();
     output.show(&deletions, &human)?;
     let failures: Vec<String> = deletions.iter().filter_map(Deletion::failure).collect();

@@ -1,7 +1,7 @@
 //! Options that are a name and a value.
 
 /// Reads `NAME=VALUE`. The value may hold further `=`, and may be empty; the name may not.
-pub(super) fn parse(text: &str) -> Result<(String, String), &'static str> {
+pub(in crate::cli) fn parse(text: &str) -> Result<(String, String), &'static str> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
         _ => Err("write NAME=VALUE"),

@@ -8,7 +8,7 @@ use anyhow::Context;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// The signals that ask the process to end. Once this value exists, none of them ends the process by itself.
-pub(super) struct StopSignal {
+pub(in crate::cli) struct StopSignal {
     terminate: Signal,
     interrupt: Signal,
     /// SIGHUP, which says that the terminal was closed. `None` if the process ignores it.
@@ -17,7 +17,7 @@ pub(super) struct StopSignal {
 
 impl StopSignal {
     /// Starts to listen.
-    pub(super) fn listen() -> anyhow::Result<StopSignal> {
+    pub(in crate::cli) fn listen() -> anyhow::Result<StopSignal> {
         let terminate = signal(SignalKind::terminate()).context("listen for SIGTERM")?;
         let interrupt = signal(SignalKind::interrupt()).context("listen for SIGINT")?;
         // Listening for a signal would end its being ignored, and a process that `nohup` started has to outlive the terminal.
@@ -29,7 +29,7 @@ impl StopSignal {
     }
 
     /// Waits for the next signal.
-    pub(super) async fn received(&mut self) {
+    pub(in crate::cli) async fn received(&mut self) {
         let hung_up = async {
             match &mut self.hang_up {
                 Some(hang_up) => hang_up.recv().await,

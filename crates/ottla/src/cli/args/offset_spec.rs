@@ -7,7 +7,7 @@ use ottla_base::{Clock, SystemClock};
 use super::time;
 
 /// Parses `beginning`, `end`, an offset, or a time. The error is one line with the whole explanation.
-pub(super) fn parse(text: &str) -> Result<OffsetSpec, String> {
+pub(in crate::cli) fn parse(text: &str) -> Result<OffsetSpec, String> {
     let spec = match text {
         "beginning" | "earliest" => Ok(OffsetSpec::Earliest),
         "end" | "latest" => Ok(OffsetSpec::Latest),

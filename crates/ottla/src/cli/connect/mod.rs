@@ -2,6 +2,9 @@
 //!
 //! A command fails with any error. [`Connect::run`] adds advice to those of the cluster, and `main` exits with 1 for all of them.
 
+mod advice;
+pub(super) mod client_settings;
+
 use std::ops::Deref;
 use std::path::PathBuf;
 use std::pin::{Pin, pin};
@@ -15,8 +18,7 @@ use ottla_net::TaskScope;
 use ottla_net::transport::{Endpoint, TcpTransport};
 use tokio::runtime::{Builder, Runtime};
 
-use super::advice;
-use super::client_settings::ClientSettings;
+use self::client_settings::ClientSettings;
 
 /// Kafka's port, for addresses without one.
 pub(super) const DEFAULT_PORT: u16 = 9092;

@@ -98,6 +98,12 @@ fn paths_in_the_map_and_in_decisions_exist() {
 }
 
 #[test]
+fn the_helm_chart_installs_this_version() {
+    let (chart, version) = (read("packaging/helm/Chart.yaml"), env!("CARGO_PKG_VERSION"));
+    assert!(chart.contains(&format!("\nversion: {version}\nappVersion: \"{version}\"\n")), "{chart}");
+}
+
+#[test]
 fn the_changelog_has_a_section_for_the_next_release() {
     assert!(read("CHANGELOG.md").contains("## [Unreleased]"));
 }

@@ -1,0 +1,54 @@
+{{/* The prefix of all names. It leaves room for the suffixes of the chart and of the StatefulSet controller. */}}
+{{- define "ottla.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-ottla" .Release.Name) (contains "ottla" .Release.Name) -}}
+{{- .Values.fullnameOverride | default $name | trunc 48 | trimSuffix "-" -}}
+{{- end }}
+
+{{/* The DNS domain in which each pod has its name. */}}
+{{- define "ottla.domain" -}}
+{{ include "ottla.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* The security protocol of all listeners. */}}
+{{- define "ottla.protocol" -}}
+{{ if .Values.sasl.existingSecret }}SASL_{{ end }}{{ if .Values.tls.existingSecret }}SSL{{ else }}PLAINTEXT{{ end }}
+{{- end }}
+
+{{- define "ottla.selectorLabels" -}}
+app.kubernetes.io/name: ottla
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "ottla.labels" -}}
+{{ include "ottla.selectorLabels" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{/* Rejects the values that the schema cannot. */}}
+{{- define "ottla.validate" -}}
+{{- $replicas := int .Values.replicas }}
+{{- $voters := int .Values.voters }}
+{{- if lt $replicas $voters }}
+  {{- fail (printf "replicas (%d) must be at least voters (%d)" $replicas $voters) }}
+{{- end }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ottla.name" .) }}
+{{- $installedVoters := dig "metadata" "annotations" "ottla/voters" $voters $installed | int }}
+{{- if ne $voters $installedVoters }}
+  {{- fail (printf "voters cannot change after installation: set it to %d" $installedVoters) }}
+{{- end }}
+{{- with .Values.external.addresses }}
+  {{- if lt (len .) $replicas }}
+    {{- fail (printf "external.addresses needs an address for each of the %d replicas" $replicas) }}
+  {{- end }}
+  {{- if not (or $.Values.sasl.existingSecret $.Values.external.allowUnauthenticated) }}
+    {{- fail "external.addresses would give anybody full access: set sasl.existingSecret, or external.allowUnauthenticated" }}
+  {{- end }}
+{{- end }}
+{{- range list "node.id" "process.roles" "controller.quorum.voters" "listeners" "advertised.listeners" "admin.listeners" "log.dirs" }}
+  {{- if hasKey $.Values.config . }}
+    {{- fail (printf "config must not contain %s, which the chart sets" .) }}
+  {{- end }}
+{{- end }}
+{{- end }}

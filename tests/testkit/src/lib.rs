@@ -8,6 +8,7 @@
 //! - [`Page`]: the response of an admin page.
 //! - [`OttlaCli`]: the binary's command line. [`Kcat`], [`KafkaTools`]: other command-line clients. [`Kafka`]: Apache Kafka's broker.
 //! - [`KafkaApplication`]: MirrorMaker, Connect, or a program on Kafka Streams.
+//! - [`KubernetesTools`]: Helm, kubectl and an API server.
 //! - [`ClientProgram`]: the programs under `tests/clients`, on client libraries in their own languages.
 //! - [`ClientSuite`]: the tests that client libraries ship in their packages.
 //! - [`slow_disk`], [`DelayingProxy`]: slow syncs and long round trips.
@@ -32,6 +33,7 @@ mod kafka;
 mod kafka_application;
 mod kafka_tools;
 mod kcat;
+mod kubernetes_tools;
 pub mod network;
 mod ottla_cli;
 pub mod page_cache;
@@ -55,6 +57,7 @@ pub use kafka::Kafka;
 pub use kafka_application::KafkaApplication;
 pub use kafka_tools::KafkaTools;
 pub use kcat::Kcat;
+pub use kubernetes_tools::KubernetesTools;
 pub use ottla_cli::{CommandOutput, OttlaCli, RunningCommand};
 pub use process_figures::ProcessFigures;
 pub use tls_client::TlsClient;

@@ -9,6 +9,7 @@
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
@@ -40,6 +41,22 @@ pub enum Protocol {
 /// # Panics
 /// If the system does not permit such networks, or the test fails in the new process.
 pub fn in_own_network(prepare: impl FnOnce(), test: impl FnOnce()) {
+    in_namespaces(&[], prepare, test);
+}
+
+/// Like [`in_own_network`], with a loopback interface that is up, and with names of the test's own: `test` gets the path of an empty file
+/// that replaces `/etc/hosts` in its process.
+pub fn in_own_network_with_hosts(prepare: impl FnOnce(), test: impl FnOnce(&Path)) {
+    in_namespaces(&["--mount"], prepare, || {
+        let hosts = tempfile::NamedTempFile::new().expect("a temporary file");
+        ip(None, &["link set lo up"]).expect("the network is the test's own");
+        run(Command::new("mount").arg("--bind").arg(hosts.path()).arg("/etc/hosts")).expect("so are the mounts");
+        test(hosts.path());
+    });
+}
+
+/// `namespaces` are options of unshare(1), besides that for the network.
+fn in_namespaces(namespaces: &[&str], prepare: impl FnOnce(), test: impl FnOnce()) {
     if std::env::var_os(IS_IN_OWN_NETWORK).is_some() {
         return test();
     }
@@ -48,6 +65,7 @@ pub fn in_own_network(prepare: impl FnOnce(), test: impl FnOnce()) {
     run(unshared().arg("true")).expect("the system permits network namespaces");
     prepare();
     let mut command = unshared();
+    command.args(namespaces);
     command.args(["sh", "-c", "exec \"$0\" \"$@\" 2>&1"]).arg(std::env::current_exe().expect("a test is a program"));
     command.args([name, "--exact", "--include-ignored", "--nocapture"]).env(IS_IN_OWN_NETWORK, "1");
     command.env(OTTLA_BIN, binary());

@@ -16,6 +16,7 @@ struct RequiredPackage {
 
 const REQUIRED: &[RequiredPackage] = &[
     RequiredPackage { package: "kcat", purpose: "a client on an older librdkafka", probe: &["kcat", "-V"] },
+    RequiredPackage { package: "jq", purpose: "runs commands of the manual", probe: &["jq", "--version"] },
     RequiredPackage {
         package: "openssl",
         purpose: "makes key stores, and speaks old TLS",

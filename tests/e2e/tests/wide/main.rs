@@ -6,6 +6,7 @@
 
 mod admin;
 mod admin_pages;
+mod backup;
 mod bad_input;
 mod cli;
 mod clients;
@@ -22,10 +23,13 @@ mod every_client;
 mod exactly_once;
 mod fetch_cost;
 mod first_hour;
+mod helm;
 mod kafka_reads_groups;
 mod kill;
 mod log_dirs;
+mod manual;
 mod memory;
+mod migration;
 mod moving;
 mod neighbours;
 mod network;

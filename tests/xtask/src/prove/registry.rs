@@ -251,6 +251,24 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "migration",
+        shows: "The manual's steps move records, topic settings, group offsets and ACLs from Apache Kafka to three nodes, and move records \
+                and offsets back.",
+        method: Method::RealBinary { module: "migration" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "helm",
+        shows: "A real API server accepts the Helm chart under the `restricted` profile, with no values and with all options. Nodes that \
+                run as its pods fail no delivery in a rolling restart, the replacement of a volume, or scaling.",
+        method: Method::RealBinary { module: "helm" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
         name: "exactly-once",
         shows: "librdkafka and Java workers that abort at random write exactly one output for each of a million inputs, while workers, \
                 coordinators and leaders are killed. No last stable offset stalls for longer than the transaction timeout plus a \

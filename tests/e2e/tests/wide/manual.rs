@@ -1,0 +1,19 @@
+//! The commands in pages of the manual.
+
+use std::path::Path;
+
+use crate::terminal::Terminal;
+
+/// The blocks of shell commands in the section `heading` of `page`.
+pub(crate) fn commands<const N: usize>(page: &'static str, heading: &str) -> [&'static str; N] {
+    let section = page.split("\n## ").find(|section| section.starts_with(heading)).expect("the page has the section");
+    let blocks = Vec::from_iter(section.split("```").filter_map(|block| block.strip_prefix("sh\n")));
+    blocks.try_into().unwrap_or_else(|blocks| panic!("{heading} does not have {N} blocks: {blocks:?}"))
+}
+
+/// Runs `commands` in `directory` with the shell variables `variables`. Returns their output, as an error if any line fails.
+pub(crate) fn run(directory: &Path, variables: &[(&str, &str)], commands: &str) -> Result<String, String> {
+    let assignments: String = variables.iter().map(|(name, value)| format!("{name}='{value}'\n")).collect();
+    let mut terminal = Terminal::run(directory, &format!("set -o pipefail\n{assignments}{commands}"));
+    if terminal.end() == 0 { Ok(terminal.output()) } else { Err(terminal.output()) }
+}

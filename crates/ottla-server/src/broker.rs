@@ -12,6 +12,7 @@ use ottla_net::transport::Transport;
 use ottla_settings::BrokerSettings;
 
 use crate::cluster::BrokerLiveness;
+use crate::cluster::inter_broker::InterBroker;
 use crate::cluster::known_brokers::KnownBrokers;
 use crate::cluster::lost_leaders::LostLeaders;
 use crate::fetch::FetchState;
@@ -33,6 +34,7 @@ pub struct Broker {
     /// The authorizer and the audit log.
     pub authorization: Authorization,
     pub(crate) controller: ControllerChannel,
+    pub(crate) inter_broker: InterBroker,
     pub(crate) topic_creator: Arc<TopicCreator>,
     pub(crate) partitions: Partitions,
     pub(crate) log_dirs: LogDirs,
@@ -82,11 +84,12 @@ impl Broker {
     /// A broker made of `parts`.
     pub fn new(parts: BrokerParts) -> Broker {
         let BrokerParts { config, cluster, controller, log_dirs, coordinators, workers, scope, .. } = parts;
+        let inter_broker = InterBroker { cluster: cluster.clone(), transport: parts.to_brokers, scope: scope.clone() };
         Broker {
             liveness: BrokerLiveness { known_brokers: KnownBrokers::default(), lost_leaders: parts.lost_leaders },
             topic_creator: Arc::new(TopicCreator::new(&cluster, &controller, &log_dirs, &scope)),
             fetch: FetchState::new(config.at_startup(), coordinators.entropy().clone(), workers.clone()),
-            transactions: TransactionServices::new(&cluster, &controller, &parts.to_brokers, &scope),
+            transactions: TransactionServices::new(&inter_broker, &controller),
             quotas: Quotas::new(&config, cluster.published().clone()),
             telemetry: Telemetry::default(),
             request_metrics: RequestMetrics { times: RequestTimes::new(), errors: RequestErrors::default() },
@@ -96,6 +99,7 @@ impl Broker {
             config,
             cluster,
             controller,
+            inter_broker,
             log_dirs,
             coordinators,
             workers,

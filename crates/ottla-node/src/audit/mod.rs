@@ -12,7 +12,6 @@ use ottla_security::audit::{Audit, Stream};
 use ottla_server::{AuditTopic, Broker};
 
 use crate::lifecycle::{DRAIN_MAX, NodeContext};
-use crate::replication::ReplicationService;
 use file::AuditFile;
 
 const STREAMS: [Stream; 2] = [Stream::Changes, Stream::Refusals];
@@ -61,10 +60,9 @@ impl AuditLog {
     }
 
     /// Starts to write to `audit.log.topic`, if that is set.
-    pub(crate) fn start_topic(&self, broker: &Arc<Broker>, replication: &ReplicationService) {
-        let ReplicationService { transport, scope, .. } = replication;
+    pub(crate) fn start_topic(&self, broker: &Arc<Broker>) {
         for stream in STREAMS {
-            if let Some(topic) = AuditTopic::new(broker.clone(), stream, transport.clone(), scope.clone()) {
+            if let Some(topic) = AuditTopic::new(broker.clone(), stream) {
                 self.write(stream, Sink::Topic(topic));
             }
         }

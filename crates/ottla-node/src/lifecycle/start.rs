@@ -75,7 +75,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let cluster = server::cluster_view(&context, &storage, published, broker.as_ref());
     let server = server::start(&context, &security, &storage, &quorum, &replication, &coordinators, cluster);
     if let Some(audit_log) = &audit_log {
-        audit_log.start_topic(&server, &replication);
+        audit_log.start_topic(&server);
     }
     let listeners = Listeners::start(&context, sockets, server::service(&server, &security, &quorum), published);
     admin.show(NodeView {

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use ottla_base::{BrokerId, Lane, PartitionIndex, TopicName};
 use ottla_metadata::{CreateTopics, Error, NewTopic};
-use ottla_net::transport::Transport;
-use ottla_net::{Client, ClientOptions, TaskScope, offload, timer};
+use ottla_net::{Client, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::ProduceRequest;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -31,23 +30,15 @@ pub struct AuditTopic {
     broker: Arc<Broker>,
     name: TopicName,
     stream: Stream,
-    /// Leads to the listener between brokers, as this node.
-    transport: Arc<dyn Transport>,
-    scope: TaskScope,
     /// The connection of the last write, if that has succeeded.
     connection: Option<(BrokerId, Client)>,
 }
 
 impl AuditTopic {
     /// The writer of `stream`; `None` if the settings name no topic.
-    pub fn new(
-        broker: Arc<Broker>,
-        stream: Stream,
-        transport: Arc<dyn Transport>,
-        scope: TaskScope,
-    ) -> Option<AuditTopic> {
+    pub fn new(broker: Arc<Broker>, stream: Stream) -> Option<AuditTopic> {
         let name = TopicName::new(broker.settings().authorization.audit_log_topic.as_ref()?).ok()?;
-        Some(AuditTopic { broker, name, stream, transport, scope, connection: None })
+        Some(AuditTopic { broker, name, stream, connection: None })
     }
 
     /// Creates the topic if it is missing, and appends `lines` with `acks=all`. After an error they may be there all the same.
@@ -123,7 +114,12 @@ impl AuditTopic {
     async fn send(&mut self, leader: BrokerId, index: PartitionIndex, batch: Bytes) -> Result<(), Failure> {
         let client = match self.connection.take() {
             Some((to, client)) if to == leader && !client.is_closed() => client,
-            _ => self.connect(leader).await?,
+            _ => self
+                .broker
+                .inter_broker
+                .connect(leader, "audit", TIMEOUT)
+                .await
+                .map_err(|error| unreachable(leader, error))?,
         };
         let data = PartitionProduceData::default().with_index(index.0).with_records(Some(batch));
         let topic = TopicProduceData::default().with_name(wire::topic_name(&self.name)).with_partition_data(vec![data]);
@@ -137,15 +133,8 @@ impl AuditTopic {
             code => Err(code.unwrap_or(ErrorCode::UnknownServerError).into()),
         }
     }
-
-    async fn connect(&self, leader: BrokerId) -> Result<Client, Failure> {
-        let endpoint = self.broker.cluster.endpoint_of(leader).ok_or(ErrorCode::ListenerNotFound)?;
-        let connected =
-            Client::connect(&*self.transport, &endpoint, ClientOptions::default(), TIMEOUT, &self.scope).await;
-        connected.map_err(|error| unreachable(leader, error))
-    }
 }
 
-fn unreachable(leader: BrokerId, error: impl std::error::Error) -> Failure {
+fn unreachable(leader: BrokerId, error: impl std::fmt::Display) -> Failure {
     Failure::new(ErrorCode::NetworkException, format!("its leader, broker {leader}, did not respond: {error}"))
 }

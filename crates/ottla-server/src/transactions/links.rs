@@ -1,9 +1,9 @@
 //! [`Links`]: carries requests about transactions to other brokers, over the listener between brokers.
 //!
 //! Each kind of [`BatchedRequest`] has a few connections of its own to each broker, with one request in flight on each. So a response that
-//! waits for markers never stands before one that brings them. Errands that find all connections busy travel together in the next request.
+//! waits for markers never stands before one that brings them. Items that find all connections busy travel together in the next request.
 //!
-//! Every errand has a caller that waits for it, which bounds the queues.
+//! Every item has a caller that waits for it, which bounds the queues.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -11,23 +11,22 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ottla_base::BrokerId;
-use ottla_net::transport::Transport;
-use ottla_net::{Client, ClientOptions, TaskScope};
+use ottla_net::Client;
 use ottla_protocol::{ErrorCode, Request};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::stamp::{Stamper, Target};
-use crate::{ClusterView, wire};
+use crate::cluster::inter_broker::InterBroker;
 
-/// The most connections to one broker, for each kind of errand.
+/// The most connections to one broker, for each kind of item.
 const CONNECTIONS_MAX: usize = 4;
 
-/// The most partitions in a request, and in an errand. With the longest names that is below a megabyte.
+/// The most partitions in a request, and in an item. With the longest names that is below a megabyte.
 pub(super) const PARTITIONS_MAX: usize = 2000;
 
-/// The most errands in a request, each of which may have a transactional id of 32 KiB.
-const ERRANDS_MAX: usize = 64;
+/// The most items in a request, each of which may have a transactional id of 32 KiB.
+const ITEMS_MAX: usize = 64;
 
 /// The time to connect. It takes a few milliseconds unless the other broker or the network is gone.
 const CONNECTING_MAX: Duration = Duration::from_secs(1);
@@ -53,46 +52,43 @@ pub(super) trait BatchedRequest: Send + Sync + Sized + 'static {
     fn codes(items: &[Self], response: &<Self::Request as Request>::Response) -> Vec<i16>;
 }
 
-/// The connections to other brokers for one kind of errand.
+/// The connections to other brokers for one kind of item.
 pub(super) struct Links<E> {
-    cluster: ClusterView,
-    transport: Arc<dyn Transport>,
-    scope: TaskScope,
-    /// The number of requests that were given up on. Such a request may still arrive, after its errands have been repeated.
+    brokers: InterBroker,
+    /// The number of requests that have timed out or failed. Such a request may still arrive, after its items have been repeated.
     round: AtomicU64,
     by_broker: Mutex<BTreeMap<BrokerId, Link<E>>>,
 }
 
-/// The errands for one broker, and the connections to it.
+/// The items for one broker, and the connections to it.
 struct Link<E> {
     waiting: VecDeque<(E, oneshot::Sender<Vec<ErrorCode>>)>,
     idle: Vec<Client>,
-    /// The number of tasks that carry errands, each over one connection.
+    /// The number of tasks that carry items, each over one connection.
     carriers: usize,
 }
 
 impl<E: BatchedRequest> Links<E> {
-    /// Links over `transport`, whose tasks belong to `scope`.
-    pub(super) fn new(cluster: ClusterView, transport: Arc<dyn Transport>, scope: TaskScope) -> Arc<Links<E>> {
-        Arc::new(Links { cluster, transport, scope, round: AtomicU64::new(0), by_broker: Mutex::default() })
+    fn new(brokers: InterBroker) -> Arc<Links<E>> {
+        Arc::new(Links { brokers, round: AtomicU64::new(0), by_broker: Mutex::default() })
     }
 
-    /// Sends `item` to the broker `to`, and returns the code of each of its partitions. After NETWORK_EXCEPTION the errand
+    /// Sends `item` to the broker `to`, and returns the code of each of its partitions. After NETWORK_EXCEPTION the item
     /// may have been carried out, or still be.
     pub(super) async fn send(self: &Arc<Self>, to: BrokerId, item: E) -> Vec<ErrorCode> {
         let (count, (reply, replied)) = (item.targets().len(), oneshot::channel());
         let needs_carrier = self.with_link(to, |link| {
             link.waiting.push_back((item, reply));
-            let has_room = link.carriers < CONNECTIONS_MAX;
-            link.carriers += usize::from(has_room);
-            has_room
+            let has_capacity = link.carriers < CONNECTIONS_MAX;
+            link.carriers += usize::from(has_capacity);
+            has_capacity
         });
         if needs_carrier {
             let links = self.clone();
-            self.scope.spawn(async move {
+            self.brokers.scope.spawn(async move {
                 tokio::select! {
                     biased;
-                    () = links.scope.stopping() => (),
+                    () = links.brokers.scope.stopping() => (),
                     () = links.carry(to) => (),
                 }
             });
@@ -100,7 +96,7 @@ impl<E: BatchedRequest> Links<E> {
         replied.await.unwrap_or_else(|_| vec![ErrorCode::NetworkException; count])
     }
 
-    /// Sends requests until no errand is left.
+    /// Sends requests until no item is left.
     async fn carry(&self, to: BrokerId) {
         while let Some((waiting, client)) = self.with_link(to, Link::take_turn) {
             let (items, replies): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
@@ -132,21 +128,13 @@ impl<E: BatchedRequest> Links<E> {
     async fn exchange(&self, to: BrokerId, client: Option<Client>, items: &[E]) -> Result<(Client, Vec<i16>), String> {
         let client = match client {
             Some(client) => client,
-            None => self.connect(to).await?,
+            None => self.brokers.connect(to, "transactions", CONNECTING_MAX).await?,
         };
-        let stamper =
-            Stamper::new(&self.cluster, self.round.load(Ordering::SeqCst)).ok_or("this broker is not registered")?;
+        let stamper = Stamper::new(&self.brokers.cluster, self.round.load(Ordering::SeqCst))
+            .ok_or("this broker is not registered")?;
         let request = E::request(items, &stamper);
         let response = client.call(E::VERSION, &request, RESPONSE_MAX).await.map_err(|error| error.to_string())?;
         Ok((client, E::codes(items, &response)))
-    }
-
-    async fn connect(&self, to: BrokerId) -> Result<Client, String> {
-        let endpoint = self.cluster.endpoint_of(to).ok_or("it has no inter-broker listener")?;
-        let client_id = wire::text(format_args!("broker-{}-transactions", self.cluster.broker_id()));
-        let options = ClientOptions { client_id, ..ClientOptions::default() };
-        let connected = Client::connect(&*self.transport, &endpoint, options, CONNECTING_MAX, &self.scope).await;
-        connected.map_err(|error| error.to_string())
     }
 
     fn with_link<R>(&self, to: BrokerId, work: impl FnOnce(&mut Link<E>) -> R) -> R {
@@ -155,7 +143,7 @@ impl<E: BatchedRequest> Links<E> {
     }
 }
 
-/// The errands of one request, each with the way to its caller, and an open connection if there is one.
+/// The items of one request, each with the way to its caller, and an open connection if there is one.
 type Turn<E> = (Vec<(E, oneshot::Sender<Vec<ErrorCode>>)>, Option<Client>);
 
 impl<E: BatchedRequest> Link<E> {
@@ -167,7 +155,7 @@ impl<E: BatchedRequest> Link<E> {
             return None;
         }
         let mut partitions = 0;
-        let fitting = self.waiting.iter().take(ERRANDS_MAX).take_while(|(item, _)| {
+        let fitting = self.waiting.iter().take(ITEMS_MAX).take_while(|(item, _)| {
             partitions += item.targets().len();
             partitions <= PARTITIONS_MAX
         });
@@ -184,11 +172,7 @@ pub(crate) struct BrokerLinks {
 }
 
 impl BrokerLinks {
-    /// Links over `transport`, which leads to the listener between brokers as this node.
-    pub(crate) fn new(cluster: &ClusterView, transport: &Arc<dyn Transport>, scope: &TaskScope) -> BrokerLinks {
-        BrokerLinks {
-            markers: Links::new(cluster.clone(), transport.clone(), scope.clone()),
-            verifications: Links::new(cluster.clone(), transport.clone(), scope.clone()),
-        }
+    pub(crate) fn new(brokers: &InterBroker) -> BrokerLinks {
+        BrokerLinks { markers: Links::new(brokers.clone()), verifications: Links::new(brokers.clone()) }
     }
 }

@@ -197,7 +197,7 @@ async fn send(broker: &Broker, leader: BrokerId, item: &WriteMarker) -> Vec<Erro
     }
 }
 
-/// The errand of a coordinator to the leader of some partitions.
+/// A coordinator's request to the leader of some partitions.
 #[derive(Clone, Debug)]
 pub(super) struct WriteMarker {
     pub(super) marker: Marker,

@@ -28,13 +28,11 @@ pub(crate) use verification::{Generation, Writer, verify_partition};
 
 use std::sync::Arc;
 
-use ottla_net::TaskScope;
-use ottla_net::transport::Transport;
-
 use self::links::BrokerLinks;
 use self::producer_ids::ProducerIds;
+use crate::ControllerChannel;
 use crate::api::VerificationMemory;
-use crate::{ClusterView, ControllerChannel};
+use crate::cluster::inter_broker::InterBroker;
 
 /// The state that idempotent and transactional producers need besides their coordinators.
 pub(crate) struct TransactionServices {
@@ -45,17 +43,11 @@ pub(crate) struct TransactionServices {
 }
 
 impl TransactionServices {
-    /// `transport` connects to the inter-broker listener of other brokers, in tasks of `scope`.
-    pub(crate) fn new(
-        cluster: &ClusterView,
-        controller: &ControllerChannel,
-        transport: &Arc<dyn Transport>,
-        scope: &TaskScope,
-    ) -> TransactionServices {
+    pub(crate) fn new(brokers: &InterBroker, controller: &ControllerChannel) -> TransactionServices {
         TransactionServices {
-            producer_ids: ProducerIds::new(cluster.clone(), controller.submissions().clone()),
+            producer_ids: ProducerIds::new(brokers.cluster.clone(), controller.submissions().clone()),
             verification_memory: VerificationMemory::default(),
-            links: BrokerLinks::new(cluster, transport, scope),
+            links: BrokerLinks::new(brokers),
         }
     }
 }

@@ -151,7 +151,7 @@ fn translate(code: ErrorCode, generation: Generation) -> Failure {
     }
 }
 
-/// The errand of a leader to a coordinator.
+/// A leader's request to a coordinator.
 #[derive(Debug)]
 pub(super) struct Verification {
     writer: Writer,

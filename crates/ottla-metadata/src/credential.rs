@@ -53,7 +53,7 @@ pub struct DelegationToken {
     pub expires_at_max: Timestamp,
     /// The hash of its HMAC, by which requests name a token.
     pub fingerprint: Vec<u8>,
-    /// Its credential for each mechanism. They are derived once, so that a stranger cannot make a node salt passwords.
+    /// Its credential for each mechanism. They are derived once, so that an unknown client cannot make a node salt passwords.
     pub credentials: ScramCredentials,
 }
 

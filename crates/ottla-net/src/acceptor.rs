@@ -168,7 +168,7 @@ impl Acceptor {
         open.connections_per_ip_max = limits.connections_per_ip_max;
     }
 
-    /// Logs, a minute later, the clients that were turned away and had no line in the log of their own. Never ends.
+    /// Logs, a minute later, the rejected clients that had no log line of their own. Never ends.
     pub async fn log_refusals(&self) {
         self.shared.rejections.log_left_out().await;
     }

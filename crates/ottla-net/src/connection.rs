@@ -154,9 +154,9 @@ pub(crate) struct Connection {
     was_active: bool,
     /// The time at which bytes last came in or went out.
     active_at: Instant,
-    /// The time at which the connection ends if the client is still a stranger; `None` once it is none.
+    /// The time at which the connection ends if the client has not authenticated; `None` once it has.
     pre_auth_until: Option<Instant>,
-    /// The number of requests that the client has sent as a stranger.
+    /// The number of requests that the client has sent before authentication.
     pre_auth_requests: u8,
     /// The time since which a frame that is still arriving holds memory.
     transfer_began_at: Option<Instant>,
@@ -323,7 +323,7 @@ impl Connection {
         Ok(others.fold(idle_deadline, Instant::min))
     }
 
-    /// Ends the limits on strangers once the client is known.
+    /// Ends the pre-authentication limits once the client is known.
     fn look_if_admitted(&mut self) {
         if self.pre_auth_until.is_some() && self.info.session.is_admitted() {
             self.pre_auth_until = None;

@@ -94,7 +94,7 @@ impl FrameSizes {
         FrameSizes { min: 4, records_max: max, plain_max: max }
     }
 
-    /// The frames of a stranger: none is longer than `max`, and the shortest is a bare message of SASL, which has no header.
+    /// The frames of an unauthenticated client: none is longer than `max`, and the shortest is a bare message of SASL, which has no header.
     pub(crate) fn up_to(self, max: usize) -> FrameSizes {
         FrameSizes { min: 4, records_max: self.records_max.min(max), plain_max: self.plain_max.min(max) }
     }
@@ -243,7 +243,7 @@ impl FrameDecoder {
             return;
         }
         self.is_grown |= !self.buffer.is_empty();
-        // Where frames have to be short, as those of a stranger, so is the buffer.
+        // Where frames have to be short, as those of an unauthenticated client, so is the buffer.
         let longest = self.sizes.records_max.max(self.sizes.plain_max).saturating_add(LENGTH_BYTES);
         let full = longest.max(self.buffer.len() + needed).clamp(SMALL_BUFFER_BYTES, BUFFER_BYTES);
         let size = if self.is_grown { full } else { SMALL_BUFFER_BYTES };

@@ -60,7 +60,7 @@ impl PreAuthLimits {
     pub const BEFORE_AUTHENTICATION: PreAuthLimits =
         PreAuthLimits { time_max: Duration::from_secs(10), frame_bytes_max: 16 * 1024 };
 
-    /// The most requests of a stranger, which bounds the replies that it can leave unread. A login takes five at most.
+    /// The most requests of an unauthenticated client, which bounds the replies that it can leave unread. A login takes five at most.
     pub const REQUESTS_MAX: u8 = 16;
 }
 

@@ -1,6 +1,6 @@
-//! [`Rejections`]: names the clients that are turned away in the node's log, so that operators find them.
+//! [`Rejections`]: names the rejected clients in the node's log, so that operators find them.
 //!
-//! A client that is turned away mostly sees no more than a closed connection. For each kind of refusal there is a line at once, and then at
+//! A rejected client usually sees no more than a closed connection. For each kind of rejection there is a line at once, and then at
 //! most one a minute, which counts those that were left out. The number of kinds does not depend on what clients send, and what they say of
 //! themselves is cut and escaped.
 
@@ -87,7 +87,7 @@ impl ClientName {
         self.introduction.get()?.software.as_ref()?.split_once(' ')
     }
 
-    /// Logs that the client at `address` is turned away. `cause` and `api` are the refusal's kind; `reason` says it in a sentence for the
+    /// Logs that the client at `address` is rejected. `cause` and `api` are the rejection's kind; `reason` says it in a sentence for the
     /// operator. `client_id` counts if the client has not introduced itself.
     pub fn refuse(&self, address: SocketAddr, (cause, api): Kind, reason: impl Display, client_id: Option<&str>) {
         let introduced = self.introduction.get().cloned();

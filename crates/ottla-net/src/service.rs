@@ -100,7 +100,7 @@ pub struct ConnectionInfo {
     pub peer_address: SocketAddr,
     /// The address that the client connected to.
     pub local_address: SocketAddr,
-    /// The client's name, and the log of those that are turned away.
+    /// The client's name, and the log of rejected clients.
     pub client: ClientName,
     /// The facts that services have learnt about the client.
     pub session: Session,
@@ -163,7 +163,7 @@ impl Session {
         self.get::<Authenticated>().map_or(Principal::anonymous(), |it| &it.principal)
     }
 
-    /// Notes that the client is known, which ends the [limits on strangers](crate::StrangerLimits).
+    /// Notes that the client is known, which ends the [pre-authentication limits](crate::PreAuthLimits).
     pub fn admit(&self) {
         self.begin(Admitted);
     }
@@ -216,7 +216,7 @@ impl fmt::Debug for Session {
 pub struct ConnectionId(pub u64);
 
 impl ConnectionInfo {
-    /// Logs that the client is turned away: see [`ClientName::refuse`].
+    /// Logs that the client is rejected: see [`ClientName::refuse`].
     pub fn refuse(&self, kind: (&'static str, &'static str), reason: impl fmt::Display, client_id: Option<&str>) {
         self.client.refuse(self.peer_address, kind, reason, client_id);
     }

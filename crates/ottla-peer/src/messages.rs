@@ -51,7 +51,7 @@ pub(crate) const REPLICA_PROGRESS: i16 = 1004;
 /// The key of a request for newer metadata, from a node without a controller.
 pub(crate) const METADATA: i16 = 1006;
 
-/// The reply to a greeting.
+/// The reply to a handshake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum HandshakeResponse {
     /// The nodes may talk, in this version of the protocol.

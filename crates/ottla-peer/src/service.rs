@@ -24,9 +24,9 @@ use crate::{HandshakeParty, HandshakeRejection, HandshakeRequest, LocalNode, Pur
 
 /// The largest message of another node, in bytes: an entry of the metadata log is smaller than a segment of 32 MiB.
 const MESSAGE_BYTES_MAX: usize = 40 << 20;
-/// The largest greeting, in bytes. Whoever reaches the listener can send one, and the thread of the quorum reads it.
+/// The largest handshake, in bytes. Whoever reaches the listener can send one, and the thread of the quorum reads it.
 const GREETING_BYTES_MAX: usize = 64 << 10;
-/// The time in which a node greets and is accepted. Others would keep nodes out.
+/// The time in which a node completes its handshake. Others would keep nodes out.
 const GREETING_TIME_MAX: Duration = Duration::from_secs(10);
 /// The largest message in bytes that may go without a charge.
 const UNCHARGED_BYTES_MAX: usize = 64 << 10;
@@ -64,7 +64,7 @@ pub struct PeerService {
     is_beside_clients: bool,
 }
 
-/// Says of a connection that its greeting has come, though it may not be answered yet.
+/// Says of a connection that its handshake has come, though it may not be answered yet.
 struct HandshakeReceived;
 
 /// The facts that a connection has after its handshake.
@@ -267,7 +267,7 @@ fn misplaced(called: &HandshakeParty) -> HandshakeRejection {
     HandshakeRejection { to_caller: sentence.clone(), to_called: sentence }
 }
 
-/// Turns away a caller that lacks the right to be a node. Its first greeting gets the reason, and nothing about this node.
+/// Rejects a caller that lacks the right to be a node. Its first handshake gets the reason, and nothing about this node.
 fn unauthorized(connection: &ConnectionInfo, frame: Bytes) -> ServiceOutcome {
     match split_frame(frame) {
         Some((Header { key: GREETING, correlation_id, .. }, _)) if connection.session.begin(HandshakeReceived) => {
@@ -334,7 +334,7 @@ impl Service for PeerService {
     }
 }
 
-/// Serves clients, and a connection as that of a node from its greeting on.
+/// Serves clients, and a connection as that of a node from its handshake on.
 struct SharedListener {
     clients: Arc<dyn Service>,
     peers: PeerService,

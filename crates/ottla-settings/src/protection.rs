@@ -33,7 +33,7 @@ const CRITICAL: &[&str] = &[
     "super.users",
 ];
 
-/// True if the default of `setting`, in place of a value whose name is misspelt, may let strangers in or delete records.
+/// True if the default of `setting`, in place of a value whose name is misspelt, may admit unknown clients or delete records.
 pub(crate) fn is_critical(setting: &Setting) -> bool {
     CRITICAL.iter().any(|part| setting.name.contains(part))
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use testkit::{Broker, Client, CpuTime, Kafka, KafkaTools, ProcessFigures, proof};
+use testkit::{Broker, Client, CpuTime, Kafka, KafkaTools, ProcessUsage, proof};
 
 /// A broker to measure.
 #[derive(Debug)]
@@ -67,8 +67,8 @@ impl MeasuredBroker {
     /// risen at the most.
     pub fn cost_of(&self, work: impl FnOnce()) -> (Duration, u64) {
         let cpu_time = || CpuTime::without_jit(self.pid()).expect("the broker runs");
-        let peak_bytes = || ProcessFigures::of(self.pid()).expect("the broker runs").peak_bytes;
-        ProcessFigures::reset_peak(self.pid()).expect("the broker runs");
+        let peak_bytes = || ProcessUsage::of(self.pid()).expect("the broker runs").peak_bytes;
+        ProcessUsage::reset_peak(self.pid()).expect("the broker runs");
         let before = (cpu_time(), peak_bytes());
         work();
         (cpu_time().since(&before.0), peak_bytes().saturating_sub(before.1))

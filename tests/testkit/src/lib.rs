@@ -12,7 +12,7 @@
 //! - [`ClientProgram`]: the programs under `tests/clients`, on client libraries in their own languages.
 //! - [`ClientSuite`]: the tests that client libraries ship in their packages.
 //! - [`slow_disk`], [`DelayingProxy`]: slow syncs and long round trips.
-//! - [`Tmpfs`]: a small file system that can be filled. [`ProcessFigures`], [`CpuTime`]: the kernel's figures of a process.
+//! - [`Tmpfs`]: a small file system that can be filled. [`ProcessUsage`], [`CpuTime`]: the kernel's figures of a process.
 //! - [`page_cache`]: brings memory into the same state before each measurement. [`proof`]: the cases to run in a proof.
 //! - [`wait`]: the only code that waits. It waits for conditions, never for a fixed time.
 //!
@@ -37,7 +37,7 @@ mod kubernetes_tools;
 pub mod network;
 mod ottla_cli;
 pub mod page_cache;
-mod process_figures;
+mod process_usage;
 pub mod proof;
 pub mod requests;
 mod tls_client;
@@ -59,6 +59,6 @@ pub use kafka_tools::KafkaTools;
 pub use kcat::Kcat;
 pub use kubernetes_tools::KubernetesTools;
 pub use ottla_cli::{CommandOutput, OttlaCli, RunningCommand};
-pub use process_figures::ProcessFigures;
+pub use process_usage::ProcessUsage;
 pub use tls_client::TlsClient;
 pub use tmpfs::Tmpfs;

@@ -110,7 +110,7 @@ impl Handle {
         match self.dial(old.controller_id, &old.listeners).await {
             Contact::Open(Some(found)) if found == old.incarnation => true,
             Contact::Open(Some(_)) | Contact::Refused => self.is_heard(id),
-            // Over a distance the greeting is late, and it may be the successor that accepts the connection.
+            // Over a distance the handshake is late, and it may be the successor that accepts the connection.
             Contact::Open(None) | Contact::Silent => {
                 self.silence_of(id).is_some_and(|silence| silence < self.inner.options.session_timeout)
             }

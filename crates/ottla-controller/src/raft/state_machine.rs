@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use super::snapshot::{self, SnapshotFile};
 use super::types::{ApplyOutcome, Entry, LogId, Proposal, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
-/// The figures that the quorum's upkeep depends on.
+/// The log sizes that the quorum's maintenance depends on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LogUsage {
     /// Number of bytes of records that were applied since the last snapshot.

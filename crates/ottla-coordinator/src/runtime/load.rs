@@ -12,7 +12,7 @@ const DECODED_BYTES_MAX: usize = 128 << 20;
 /// Number of skipped records that a [`LoadReport`] lists one by one.
 const SKIPPED_LISTED_MAX: usize = 100;
 
-/// The figures of a load, and the records that it skipped.
+/// The counts of a load, and the records that it skipped.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LoadReport {
     /// Number of records that were applied.

@@ -14,11 +14,11 @@ use ottla_net::transport::{BoxFuture, Endpoint};
 
 use crate::{Connections, DialError};
 
-/// The time for an answer to a greeting once the connection is open. A broker that starts or stops accepts connections and answers none.
+/// The time for an answer to a handshake once the connection is open. A broker that starts or stops accepts connections and answers none.
 const WELCOME_MAX: Duration = Duration::from_millis(100);
 
 impl Dial for Connections {
-    /// Greets the broker, and then knows which run of the process is there: at its address as a controller, or at its listeners.
+    /// Handshakes with the broker, and then knows which run of the process is there: at its address as a controller, or at its listeners.
     fn dial(&self, broker_id: BrokerId, listeners: &[Listener]) -> BoxFuture<Contact> {
         let connections = self.clone();
         let listeners = listeners
@@ -30,8 +30,8 @@ impl Dial for Connections {
 }
 
 impl Connections {
-    /// Greets the broker at all `endpoints` at once, or knocks at those whose protocol this node cannot speak. The process is gone only if
-    /// it is at none of them.
+    /// Handshakes with the broker at all `endpoints` at once, or knocks at those whose protocol this node cannot speak. The process is gone
+    /// only if it is at none of them.
     async fn greet_at_any(&self, broker_id: BrokerId, endpoints: &[(Endpoint, bool)]) -> Contact {
         let look = |(endpoint, can_greet)| async move {
             if can_greet { self.greet(broker_id, &endpoint).await } else { self.knock(&endpoint).await }
@@ -48,7 +48,8 @@ impl Connections {
         contact
     }
 
-    /// Greets whoever is at `endpoint`. If that is another node, as it may be at `localhost`, the address says nothing about the broker.
+    /// Handshakes with whoever is at `endpoint`. If that is another node, as it may be at `localhost`, the address says nothing about the
+    /// broker.
     async fn greet(&self, broker_id: BrokerId, endpoint: &Endpoint) -> Contact {
         let met = tokio::select! {
             biased;
@@ -75,7 +76,7 @@ impl Connections {
     async fn knock(&self, endpoint: &Endpoint) -> Contact {
         match self.connect(endpoint).await {
             Ok(_connection) => {
-                // A greeting at another listener tells more, and gets its time.
+                // A handshake at another listener tells more, and gets its time.
                 timer::sleep(WELCOME_MAX).await;
                 Contact::Open(None)
             }
@@ -84,7 +85,7 @@ impl Connections {
         }
     }
 
-    /// Resolves when a greeting at `endpoint` should have been answered, if somebody accepts connections there.
+    /// Resolves when a handshake at `endpoint` should have been answered, if somebody accepts connections there.
     async fn is_unanswered(&self, endpoint: &Endpoint) {
         match self.connect(endpoint).await {
             Ok(_connection) => timer::sleep(WELCOME_MAX).await,

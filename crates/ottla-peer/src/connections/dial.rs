@@ -1,4 +1,4 @@
-//! Opens a connection to another node: finds its address, connects, and greets it.
+//! Opens a connection to another node: finds its address, connects, and handshakes.
 
 use std::io::ErrorKind;
 use std::net::IpAddr;
@@ -46,7 +46,7 @@ pub enum DialError {
         /// The cause, in words.
         reason: String,
     },
-    /// A process accepts connections at the address, and does not answer a greeting. It may start or stop, or be no node.
+    /// A process accepts connections at the address, and does not answer a handshake. It may start or stop, or be no node.
     #[error("{endpoint} accepts connections but does not respond: {reason}")]
     Unanswered {
         /// The address.

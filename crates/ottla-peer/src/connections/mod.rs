@@ -185,7 +185,7 @@ impl Connections {
         self.state.addresses.lock().controllers(&self.state.image())
     }
 
-    /// Greets the node at `endpoint`, and notes the address if it is a controller.
+    /// Handshakes with the node at `endpoint`, and notes the address if it is a controller.
     pub(crate) async fn find_controller(&self, endpoint: &Endpoint) {
         match self.meet(endpoint, None).await {
             Ok(Identity { node_id, controller: Some(_), .. }) => self.set_address(node_id, endpoint.clone()),

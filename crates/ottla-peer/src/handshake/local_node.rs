@@ -14,7 +14,7 @@ use crate::messages::PartitionProgress;
 use crate::replication::progress::Leading;
 use crate::{HandshakeParty, Identity, KnownNode, KnownStart, Lineage};
 
-/// The most callers with data that a node remembers. They are part of each greeting.
+/// The most callers with data that a node remembers. They are part of each handshake.
 const CALLERS_MAX: usize = 1000;
 
 /// This node. Clones share it.

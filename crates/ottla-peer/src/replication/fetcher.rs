@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::schedule::{Applied, Key, Next, Round, Schedule, Work, pause};
-use super::wire::{Answer, VERSION, answers, request};
+use super::wire::{PartitionResponse, VERSION, answers, request};
 use super::{Follower, LeaderAddress};
 
 /// The time to connect. It takes a few milliseconds unless the leader or the network is gone.
@@ -156,8 +156,7 @@ impl Fetcher {
         let (now, turn_ends_at) = (self.follower.clock.wall(), timer::now() + TURN_MAX);
         for work in consequences.work {
             let Work { partition, position, answer, .. } = &work;
-            let is_quick =
-                matches!(answer, Answer::Fetched(fetched) if partition.takes_at_once(position, fetched, now));
+            let is_quick = matches!(answer, PartitionResponse::Fetched(fetched) if partition.takes_at_once(position, fetched, now));
             if is_quick && !self.follower.has_several_disks && timer::now() < turn_ends_at {
                 let applied = carry_out(work, now);
                 self.schedule.lock().on_applied(applied, timer::now());
@@ -169,7 +168,7 @@ impl Fetcher {
 
     /// A task of its own, because the connection may end before a slow disk has done the work.
     async fn carry_out_on_worker(self: Arc<Fetcher>, mut work: Work<Arc<Partition>>, now: Timestamp) {
-        if let Answer::Fetched(fetched) = &mut work.answer {
+        if let PartitionResponse::Fetched(fetched) = &mut work.answer {
             // A slice would keep the whole response in memory for as long as one partition's disk is slow.
             fetched.records = Bytes::copy_from_slice(&fetched.records);
         }
@@ -212,12 +211,17 @@ fn with_durable(partition: &Partition, position: FetchPosition) -> FetchPosition
 }
 
 /// Changes the partition as the leader says. Blocks for the disk.
-fn apply(partition: &Arc<Partition>, position: &FetchPosition, answer: Answer, now: Timestamp) -> Result<(), Error> {
+fn apply(
+    partition: &Arc<Partition>,
+    position: &FetchPosition,
+    answer: PartitionResponse,
+    now: Timestamp,
+) -> Result<(), Error> {
     match answer {
-        Answer::Fetched(fetched) => partition.append_fetched(position, fetched, now),
-        Answer::Diverging(divergence) => partition.truncate_for(position, divergence, now),
-        Answer::OutOfRange { log_start_offset } => partition.restart_at(position, log_start_offset, now),
-        Answer::Refused(_) => Ok(()),
+        PartitionResponse::Fetched(fetched) => partition.append_fetched(position, fetched, now),
+        PartitionResponse::Diverging(divergence) => partition.truncate_for(position, divergence, now),
+        PartitionResponse::OutOfRange { log_start_offset } => partition.restart_at(position, log_start_offset, now),
+        PartitionResponse::Refused(_) => Ok(()),
     }
 }
 

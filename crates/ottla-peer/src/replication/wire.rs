@@ -25,7 +25,7 @@ const RESPONSE_BYTES_MAX: i32 = 10 << 20;
 
 /// The meaning of a response for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum PartitionResponse {
     /// The logs agree, and this comes next.
     Fetched(Fetched),
     /// The follower has records that the leader does not have.
@@ -36,25 +36,27 @@ pub(super) enum Answer {
     Refused(ErrorCode),
 }
 
-impl Answer {
+impl PartitionResponse {
     /// The size of the records.
     pub(super) fn bytes(&self) -> usize {
         match self {
-            Answer::Fetched(fetched) => fetched.records.len(),
-            Answer::Diverging(_) | Answer::OutOfRange { .. } | Answer::Refused(_) => 0,
+            PartitionResponse::Fetched(fetched) => fetched.records.len(),
+            PartitionResponse::Diverging(_) | PartitionResponse::OutOfRange { .. } | PartitionResponse::Refused(_) => 0,
         }
     }
 
     /// True if the follower's log ends elsewhere once the answer is applied.
     pub(super) fn moves_the_end(&self) -> bool {
-        self.bytes() > 0 || matches!(self, Answer::Diverging(_) | Answer::OutOfRange { .. })
+        self.bytes() > 0 || matches!(self, PartitionResponse::Diverging(_) | PartitionResponse::OutOfRange { .. })
     }
 
     /// The leader's high watermark and log start, which the follower takes over.
     pub(super) fn offsets(&self) -> Option<(Offset, Offset)> {
         match self {
-            Answer::Fetched(fetched) => Some((fetched.high_watermark, fetched.log_start_offset)),
-            Answer::Diverging(_) | Answer::OutOfRange { .. } | Answer::Refused(_) => None,
+            PartitionResponse::Fetched(fetched) => Some((fetched.high_watermark, fetched.log_start_offset)),
+            PartitionResponse::Diverging(_) | PartitionResponse::OutOfRange { .. } | PartitionResponse::Refused(_) => {
+                None
+            }
         }
     }
 }
@@ -108,7 +110,7 @@ fn fetch_partition(index: PartitionIndex, position: &FetchPosition, bytes_max: i
 }
 
 /// The answers in a response, by partition.
-pub(super) fn answers(response: FetchResponse) -> BTreeMap<Key, Answer> {
+pub(super) fn answers(response: FetchResponse) -> BTreeMap<Key, PartitionResponse> {
     let partitions = response.responses.into_iter().flat_map(|topic| {
         let topic_id = TopicId(Uuid(topic.topic_id.into_bytes()));
         topic.partitions.into_iter().map(move |data| ((topic_id, PartitionIndex(data.partition_index)), answer(data)))
@@ -116,20 +118,22 @@ pub(super) fn answers(response: FetchResponse) -> BTreeMap<Key, Answer> {
     partitions.collect()
 }
 
-fn answer(data: PartitionData) -> Answer {
+fn answer(data: PartitionData) -> PartitionResponse {
     let log_start_offset = Offset(data.log_start_offset);
     match ErrorCode::from_code(data.error_code).unwrap_or(ErrorCode::UnknownServerError) {
-        ErrorCode::None if data.diverging_epoch.end_offset >= 0 => Answer::Diverging(Divergence {
+        ErrorCode::None if data.diverging_epoch.end_offset >= 0 => PartitionResponse::Diverging(Divergence {
             epoch: LeaderEpoch(data.diverging_epoch.epoch),
             end_offset: Offset(data.diverging_epoch.end_offset),
         }),
-        ErrorCode::None => Answer::Fetched(Fetched {
+        ErrorCode::None => PartitionResponse::Fetched(Fetched {
             records: data.records.unwrap_or_default(),
             high_watermark: Offset(data.high_watermark),
             log_start_offset,
         }),
-        ErrorCode::OffsetOutOfRange if log_start_offset >= Offset::ZERO => Answer::OutOfRange { log_start_offset },
-        refused => Answer::Refused(refused),
+        ErrorCode::OffsetOutOfRange if log_start_offset >= Offset::ZERO => {
+            PartitionResponse::OutOfRange { log_start_offset }
+        }
+        refused => PartitionResponse::Refused(refused),
     }
 }
 
@@ -195,7 +199,7 @@ mod tests {
         let records = Bytes::from_static(b"records");
         let at = EpochEndOffset::default().with_epoch(2).with_end_offset(5);
         let fetched = |records: Bytes| {
-            Answer::Fetched(Fetched { records, high_watermark: Offset(8), log_start_offset: Offset(3) })
+            PartitionResponse::Fetched(Fetched { records, high_watermark: Offset(8), log_start_offset: Offset(3) })
         };
         let refused = |error: ErrorCode| data.clone().with_error_code(error.code());
         let table = [
@@ -203,15 +207,15 @@ mod tests {
             (data.clone().with_records(None), fetched(Bytes::new())),
             (
                 data.clone().with_diverging_epoch(at),
-                Answer::Diverging(Divergence { epoch: LeaderEpoch(2), end_offset: Offset(5) }),
+                PartitionResponse::Diverging(Divergence { epoch: LeaderEpoch(2), end_offset: Offset(5) }),
             ),
-            (refused(ErrorCode::OffsetOutOfRange), Answer::OutOfRange { log_start_offset: Offset(3) }),
+            (refused(ErrorCode::OffsetOutOfRange), PartitionResponse::OutOfRange { log_start_offset: Offset(3) }),
             (
                 refused(ErrorCode::OffsetOutOfRange).with_log_start_offset(-1),
-                Answer::Refused(ErrorCode::OffsetOutOfRange),
+                PartitionResponse::Refused(ErrorCode::OffsetOutOfRange),
             ),
-            (refused(ErrorCode::FencedLeaderEpoch), Answer::Refused(ErrorCode::FencedLeaderEpoch)),
-            (data.clone().with_error_code(9999), Answer::Refused(ErrorCode::UnknownServerError)),
+            (refused(ErrorCode::FencedLeaderEpoch), PartitionResponse::Refused(ErrorCode::FencedLeaderEpoch)),
+            (data.clone().with_error_code(9999), PartitionResponse::Refused(ErrorCode::UnknownServerError)),
         ];
         for (index, (data, expected)) in table.into_iter().enumerate() {
             let topic = FetchableTopicResponse::default().with_topic_id(messages::Uuid::from_bytes([1; 16]));

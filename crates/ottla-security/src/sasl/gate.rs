@@ -26,7 +26,7 @@ use super::lease::{Lease, Stored};
 use super::listener::{Listener, Offer, Step};
 use super::scram::Challenge;
 use super::server::Context;
-use super::{Event, Identity, MESSAGE_BYTES_MAX, Mechanism, Refusal, time_left};
+use super::{Event, Identity, LoginFailure, MESSAGE_BYTES_MAX, Mechanism, time_left};
 use crate::audit::{self, Actor};
 
 /// The longest session that has an end. Some clients overflow when they count a longer one in nanoseconds.
@@ -194,14 +194,14 @@ impl Conversation {
         context: &Context,
         connection: &ConnectionInfo,
         message: Bytes,
-    ) -> Result<SaslAuthenticateResponse, Refusal> {
+    ) -> Result<SaslAuthenticateResponse, LoginFailure> {
         let response = |message: String| SaslAuthenticateResponse::default().with_auth_bytes(message.into());
         let has_password = self.offer.mechanism == Mechanism::Plain || self.challenge.is_some();
         let guesses = context.guesses_at(&connection.listener).filter(|_| has_password);
         let address = connection.peer_address.ip();
         if let Some(guesses) = guesses {
             let now = timer::now();
-            let turn = guesses.count(address, now).ok_or(Refusal::TooManyGuesses)?;
+            let turn = guesses.count(address, now).ok_or(LoginFailure::TooManyGuesses)?;
             if turn > now {
                 timer::sleep_until(turn).await;
             }
@@ -230,12 +230,12 @@ fn grant(
     context: &Context,
     connection: &ConnectionInfo,
     Identity { principal, stored, expires_at }: Identity,
-) -> Result<Option<Duration>, Refusal> {
+) -> Result<Option<Duration>, LoginFailure> {
     let by_token = matches!(stored, Some(Stored::Token { .. }));
     let authenticated = Authenticated { principal, mechanism: offer.mechanism.name(), by_token };
     let is_first = connection.session.begin(authenticated.clone());
     if connection.session.get() != Some(&authenticated) {
-        return Err(Refusal::Invalid("a connection cannot change its user or its mechanism"));
+        return Err(LoginFailure::Invalid("a connection cannot change its user or its mechanism"));
     }
     offer.count(if is_first { Event::Authenticated } else { Event::Reauthenticated });
     let of_credential = expires_at.map(|end| time_left(context.seams.clock.wall(), end));
@@ -247,20 +247,20 @@ fn grant(
 }
 
 impl Context {
-    /// Turns away a client that has broken the rules of the conversation.
+    /// Rejects a client that has broken the rules of the conversation.
     fn refuse(&self, connection: &ConnectionInfo, cause: &'static str, reason: &str) {
         connection.refuse((cause, ""), reason, None);
         self.end_access(connection, "SASL", None, reason.to_owned());
     }
 
-    /// Turns away a client that `mechanism` has refused.
-    fn fail(&self, connection: &ConnectionInfo, mechanism: Mechanism, refusal: &Refusal) {
+    /// Rejects a client that `mechanism` has not accepted.
+    fn fail(&self, connection: &ConnectionInfo, mechanism: Mechanism, refusal: &LoginFailure) {
         connection.refuse(
             ("SASL", mechanism.name()),
             format_args!("{mechanism} authentication failed: {refusal}"),
             None,
         );
-        let user = if let Refusal::Credentials { user } = refusal { Some(user.clone()) } else { None };
+        let user = if let LoginFailure::Credentials { user } = refusal { Some(user.clone()) } else { None };
         self.end_access(connection, mechanism.name(), user, refusal.to_string());
     }
 
@@ -272,12 +272,14 @@ impl Context {
 }
 
 /// The response for `refusal`, if it has one. Wrong credentials get Kafka's words, which people search for.
-fn failure(mechanism: Mechanism, refusal: &Refusal) -> Option<SaslAuthenticateResponse> {
+fn failure(mechanism: Mechanism, refusal: &LoginFailure) -> Option<SaslAuthenticateResponse> {
     let message = match (refusal, mechanism) {
-        (Refusal::NoKeys | Refusal::TooManyGuesses, _) => return None,
-        (Refusal::Invalid(why), _) => format!("Authentication failed: {why}"),
-        (Refusal::Credentials { .. }, Mechanism::Plain) => "Authentication failed: Invalid username or password".into(),
-        (Refusal::Credentials { .. }, _) => format!(
+        (LoginFailure::NoKeys | LoginFailure::TooManyGuesses, _) => return None,
+        (LoginFailure::Invalid(why), _) => format!("Authentication failed: {why}"),
+        (LoginFailure::Credentials { .. }, Mechanism::Plain) => {
+            "Authentication failed: Invalid username or password".into()
+        }
+        (LoginFailure::Credentials { .. }, _) => format!(
             "Authentication failed during authentication due to invalid credentials with SASL mechanism {mechanism}"
         ),
     };

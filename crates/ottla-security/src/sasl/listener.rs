@@ -12,7 +12,7 @@ use super::oauth::{self, Validator};
 use super::scram::{Challenge, ClientFirst};
 use super::server::Context;
 use super::users::Users;
-use super::{Error, Identity, Mechanism, Refusal, Seams, Settings, jaas, plain};
+use super::{Error, Identity, LoginFailure, Mechanism, Seams, Settings, jaas, plain};
 
 /// The default of `connection.failed.authentication.delay.ms`.
 const FAILURE_DELAY: Duration = Duration::from_millis(100);
@@ -177,8 +177,8 @@ impl Offer {
         context: &Context,
         challenge: Option<Box<Challenge>>,
         message: &[u8],
-    ) -> Result<Step, Refusal> {
-        let message = str::from_utf8(message).map_err(|_| Refusal::MALFORMED)?;
+    ) -> Result<Step, LoginFailure> {
+        let message = str::from_utf8(message).map_err(|_| LoginFailure::MALFORMED)?;
         Ok(match (&self.verifier, challenge) {
             (Verifier::Plain(users), _) => {
                 let (user, password) = plain::parse(message)?;

@@ -62,7 +62,7 @@ struct Identity {
 
 /// The reason why an authentication has failed, for the operator. None repeats a password or a token.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-enum Refusal {
+enum LoginFailure {
     /// The client must not learn which of the two it is.
     #[error("the user {user:?} is unknown, or the password is wrong")]
     Credentials { user: String },
@@ -114,10 +114,10 @@ impl Identity {
     }
 }
 
-impl Refusal {
-    const MALFORMED: Refusal = Refusal::Invalid("the message does not follow the mechanism");
-    const ACTS_FOR_OTHER: Refusal =
-        Refusal::Invalid("Client requested an authorization id that is different from username");
+impl LoginFailure {
+    const MALFORMED: LoginFailure = LoginFailure::Invalid("the message does not follow the mechanism");
+    const ACTS_FOR_OTHER: LoginFailure =
+        LoginFailure::Invalid("Client requested an authorization id that is different from username");
 }
 
 /// The settings of a listener or a client as they apply to one mechanism: `plain.sasl.jaas.config` wins over `sasl.jaas.config`.

@@ -12,7 +12,7 @@ use ottla_base::Entropy;
 use ottla_metadata::{ScramCredential, ScramMechanism};
 use subtle::ConstantTimeEq;
 
-use super::Refusal;
+use super::LoginFailure;
 use crate::credentials::{SaltedPassword, hash, sign};
 
 /// The longest first message, in bytes. The server keeps it for a client that it does not know yet.
@@ -53,15 +53,15 @@ impl ClientFirst {
         ClientFirst { user: user.to_owned(), is_token, nonce, header: "n,,".to_owned(), bare }
     }
 
-    pub(super) fn parse(message: &str) -> Result<ClientFirst, Refusal> {
+    pub(super) fn parse(message: &str) -> Result<ClientFirst, LoginFailure> {
         let (acts_for, bare) = split_header(message)?;
         let mut fields = bare.split(',');
         let (user, nonce) = (unescape(field(&mut fields, "n=")?)?, field(&mut fields, "r=")?.to_owned());
         if message.len() > FIRST_BYTES_MAX || !nonce.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(Refusal::MALFORMED);
+            return Err(LoginFailure::MALFORMED);
         }
         if acts_for.is_some_and(|other| other != user) {
-            return Err(Refusal::ACTS_FOR_OTHER);
+            return Err(LoginFailure::ACTS_FOR_OTHER);
         }
         let is_token = fields.any(|extension| extension.eq_ignore_ascii_case("tokenauth=true"));
         let header = message[..message.len() - bare.len()].to_owned();
@@ -83,11 +83,11 @@ impl Challenge {
 
     /// Reads the server's response to `first`. With too few iterations a false server could guess the password, and with too many it
     /// could keep the client busy.
-    pub(super) fn parse(first: ClientFirst, message: String) -> Result<Challenge, Refusal> {
+    pub(super) fn parse(first: ClientFirst, message: String) -> Result<Challenge, LoginFailure> {
         let mut fields = message.split(',');
         let (nonces, salt) = (field(&mut fields, "r=")?.to_owned(), decode(field(&mut fields, "s=")?)?);
         let iterations = field(&mut fields, "i=")?.parse().ok().filter(|it| ScramCredential::ITERATIONS.contains(it));
-        let iterations = iterations.ok_or(Refusal::Invalid("the iterations are not between 4096 and 16384"))?;
+        let iterations = iterations.ok_or(LoginFailure::Invalid("the iterations are not between 4096 and 16384"))?;
         if nonces.strip_prefix(&first.nonce).is_none_or(str::is_empty) {
             return Err(WRONG_NONCE);
         }
@@ -107,11 +107,11 @@ impl Challenge {
         mechanism: ScramMechanism,
         credential: &ScramCredential,
         message: &str,
-    ) -> Result<String, Refusal> {
-        let (unproven, proof) = message.rsplit_once(",p=").ok_or(Refusal::MALFORMED)?;
+    ) -> Result<String, LoginFailure> {
+        let (unproven, proof) = message.rsplit_once(",p=").ok_or(LoginFailure::MALFORMED)?;
         let (mut fields, proof) = (unproven.split(','), decode(proof)?);
         if decode(field(&mut fields, "c=")?)? != self.first.header.as_bytes() {
-            return Err(Refusal::Invalid("the channel binding is not that of the first message"));
+            return Err(LoginFailure::Invalid("the channel binding is not that of the first message"));
         }
         // librdkafka before 2.6.1 repeats its own nonce in front. It signs the server's all the same, so nothing can be replayed.
         let before = field(&mut fields, "r=")?.strip_suffix(&self.nonces);
@@ -122,7 +122,7 @@ impl Challenge {
         let is_right = hash(mechanism, &xor(&proof, &signature)).ct_eq(&credential.stored_key);
         match bool::from(is_right) && proof.len() == signature.len() {
             true => Ok(response),
-            false => Err(Refusal::Credentials { user: self.first.user.clone() }),
+            false => Err(LoginFailure::Credentials { user: self.first.user.clone() }),
         }
     }
 
@@ -134,32 +134,32 @@ impl Challenge {
     }
 }
 
-const WRONG_NONCE: Refusal = Refusal::Invalid("the nonce is not that of this conversation");
+const WRONG_NONCE: LoginFailure = LoginFailure::Invalid("the nonce is not that of this conversation");
 
 /// Splits off the header with which SCRAM and OAUTHBEARER begin (RFC 5801). Returns the user for whom the client wants to act, and the
 /// rest.
-pub(super) fn split_header(message: &str) -> Result<(Option<String>, &str), Refusal> {
+pub(super) fn split_header(message: &str) -> Result<(Option<String>, &str), LoginFailure> {
     match message.splitn(3, ',').collect::<Vec<_>>()[..] {
         ["n" | "y", "" | "a=", rest] => Ok((None, rest)),
-        ["n" | "y", user, rest] => Ok((Some(unescape(user.strip_prefix("a=").ok_or(Refusal::MALFORMED)?)?), rest)),
-        [binding, _, _] if binding.starts_with("p=") => Err(Refusal::Invalid("channel binding is not supported")),
-        _ => Err(Refusal::MALFORMED),
+        ["n" | "y", user, rest] => Ok((Some(unescape(user.strip_prefix("a=").ok_or(LoginFailure::MALFORMED)?)?), rest)),
+        [binding, _, _] if binding.starts_with("p=") => Err(LoginFailure::Invalid("channel binding is not supported")),
+        _ => Err(LoginFailure::MALFORMED),
     }
 }
 
 /// The value of the next field, which must begin with `prefix`.
-fn field<'a>(fields: &mut impl Iterator<Item = &'a str>, prefix: &str) -> Result<&'a str, Refusal> {
+fn field<'a>(fields: &mut impl Iterator<Item = &'a str>, prefix: &str) -> Result<&'a str, LoginFailure> {
     let value = fields.next().and_then(|field| field.strip_prefix(prefix));
-    value.filter(|value| !value.is_empty()).ok_or(Refusal::MALFORMED)
+    value.filter(|value| !value.is_empty()).ok_or(LoginFailure::MALFORMED)
 }
 
-fn unescape(name: &str) -> Result<String, Refusal> {
+fn unescape(name: &str) -> Result<String, LoginFailure> {
     let is_valid = name.split('=').skip(1).all(|rest| rest.starts_with("2C") || rest.starts_with("3D"));
-    is_valid.then(|| name.replace("=2C", ",").replace("=3D", "=")).ok_or(Refusal::MALFORMED)
+    is_valid.then(|| name.replace("=2C", ",").replace("=3D", "=")).ok_or(LoginFailure::MALFORMED)
 }
 
-fn decode(base64: &str) -> Result<Vec<u8>, Refusal> {
-    BASE64_STANDARD.decode(base64).map_err(|_| Refusal::MALFORMED)
+fn decode(base64: &str) -> Result<Vec<u8>, LoginFailure> {
+    BASE64_STANDARD.decode(base64).map_err(|_| LoginFailure::MALFORMED)
 }
 
 fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
@@ -192,7 +192,7 @@ mod tests {
         Challenge::new(first(), nonce, salted("").salt, 4096)
     }
 
-    fn verify(nonce: &str, message: &str) -> Result<String, Refusal> {
+    fn verify(nonce: &str, message: &str) -> Result<String, LoginFailure> {
         challenge(nonce).verify(ScramMechanism::Sha256, &salted("pencil").credential(), message)
     }
 
@@ -208,7 +208,10 @@ mod tests {
     #[test]
     fn a_replay_is_refused_also_with_the_new_nonce_put_in() {
         assert_eq!(verify("new", CLIENT_FINAL), Err(WRONG_NONCE));
-        assert!(matches!(verify("new", &CLIENT_FINAL.replace(SERVER_NONCE, "new")), Err(Refusal::Credentials { .. })));
+        assert!(matches!(
+            verify("new", &CLIENT_FINAL.replace(SERVER_NONCE, "new")),
+            Err(LoginFailure::Credentials { .. })
+        ));
     }
 
     // CVE-2024-56128

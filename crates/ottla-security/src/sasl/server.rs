@@ -51,7 +51,7 @@ pub(super) struct Context {
     /// The secret behind decoys while there is no metadata.
     pub(super) own_secret: [u8; 32],
     pub(super) images: watch::Receiver<Arc<Image>>,
-    /// The turn to salt a password. Strangers get one core at most, and a connection that ends leaves no job in a queue.
+    /// The turn to salt a password. Logins get one core at most, and a connection that ends leaves no job in a queue.
     turn: Arc<Semaphore>,
     of_controllers: Vec<String>,
     guesses: FailedLogins,

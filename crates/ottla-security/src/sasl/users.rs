@@ -1,6 +1,6 @@
 //! [`Users`]: checks passwords, those that a listener's settings list and those of the metadata.
 //!
-//! Nothing tells a stranger which users exist. An unknown name gets a decoy, a credential that looks like the others and fits no
+//! Nothing tells a client which users exist. An unknown name gets a decoy, a credential that looks like the others and fits no
 //! password, and goes through the same steps.
 
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use subtle::ConstantTimeEq;
 use super::lease::Stored;
 use super::scram::{self, Challenge, ClientFirst};
 use super::server::Context;
-use super::{Identity, Refusal, jaas};
+use super::{Identity, LoginFailure, jaas};
 use crate::credentials::{hash, salt_from, sign};
 
 /// The number of users among which a decoy looks for its model.
@@ -58,7 +58,7 @@ impl Users {
     }
 
     /// Checks a password that the client has sent.
-    pub(super) async fn check(&self, context: &Context, user: &str, password: &str) -> Result<Identity, Refusal> {
+    pub(super) async fn check(&self, context: &Context, user: &str, password: &str) -> Result<Identity, LoginFailure> {
         // Hashes are compared, because their length tells nothing.
         let hashed = |password: &str| hash(ScramMechanism::Sha256, password.as_bytes());
         let listed = self.listed.get(user).map(|listed| listed.password.as_str());
@@ -68,7 +68,7 @@ impl Users {
         }
         match !self.has_list && is_stored(context, user, password).await && listed.is_none() {
             true => Ok(Identity::of_stored_user(user)),
-            false => Err(Refusal::Credentials { user: user.to_owned() }),
+            false => Err(LoginFailure::Credentials { user: user.to_owned() }),
         }
     }
 
@@ -85,7 +85,7 @@ impl Users {
         mechanism: ScramMechanism,
         challenge: &Challenge,
         message: &str,
-    ) -> Result<(Identity, String), Refusal> {
+    ) -> Result<(Identity, String), LoginFailure> {
         let first = &challenge.first;
         let (mut credential, identity) = self.find(context, mechanism, first);
         if let Some(listed) = self.listed.get(&first.user).filter(|_| !first.is_token) {
@@ -148,7 +148,7 @@ fn find_token(
 /// The decoy for `name`. Like a real salt, its salt is the same on every node and after a restart.
 fn decoy(context: &Context, image: &Image, mechanism: ScramMechanism, name: &str, is_token: bool) -> ScramCredential {
     let of_cluster = image.generation.as_ref().map(|generation| &generation.secret.0[..]);
-    // A single node has no such secret. The id of its disk is random too, and no stranger is told it.
+    // A single node has no such secret. The id of its disk is random too, and no unauthenticated client learns it.
     let of_disk = || Some(&image.brokers.iter().next()?.directories.first()?.0.0[..]);
     let secret = of_cluster.or_else(of_disk).unwrap_or(&context.own_secret);
     let random = sign(mechanism, secret, format!("decoy {is_token} {name}").as_bytes());

@@ -1,4 +1,4 @@
-//! The reasons, for the node's log, why a request is not served and its client is turned away.
+//! The reasons, for the node's log, why a request is not served and its client is rejected.
 
 use bytes::{Buf, Bytes};
 use ottla_net::ConnectionInfo;
@@ -15,7 +15,7 @@ const NOT_SERVED: &[(i16, &str)] = &[
     (76, "ShareGroupHeartbeat"),
 ];
 
-/// Logs that a client is turned away because `api` is served and `version` of it is not.
+/// Logs that a client is rejected because `api` is served and `version` of it is not.
 pub(crate) fn reject_version(connection: &ConnectionInfo, client_id: Option<&str>, api: &Api, version: i16) {
     let (name, first, last) = (api.key.name(), api.served.start(), api.served.end());
     let age = if version < *first { "old" } else { "new" };
@@ -23,7 +23,7 @@ pub(crate) fn reject_version(connection: &ConnectionInfo, client_id: Option<&str
     connection.refuse(("version", name), reason, client_id);
 }
 
-/// Logs that a client is turned away because the header of its request cannot be read, or names an API that is not served. `rest` is what
+/// Logs that a client is rejected because the header of its request cannot be read, or names an API that is not served. `rest` is what
 /// the decoder has left of the request.
 pub(crate) fn reject_header(connection: &ConnectionInfo, error: &Malformed, mut rest: Bytes) {
     let Malformed::UnknownApi(UnknownApi { key }) = error else {

@@ -65,7 +65,7 @@ impl Quotas {
         }
     }
 
-    /// The figures of all accounts.
+    /// The metrics of all accounts.
     pub fn metrics(&self) -> Vec<QuotaMetrics> {
         self.rules.load().all().flat_map(|rule| rule.metrics()).collect()
     }

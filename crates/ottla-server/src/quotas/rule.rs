@@ -59,7 +59,7 @@ struct AccountState {
 /// A charge, which can be refunded.
 pub(crate) struct Receipt(Duration);
 
-/// The figures of one account.
+/// The metrics of one account.
 #[derive(Clone, Debug)]
 pub struct QuotaMetrics {
     /// The entity that the quota is set for.

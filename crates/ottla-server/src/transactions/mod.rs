@@ -26,8 +26,6 @@ pub use metrics::TransactionMetrics;
 pub(crate) use stamp::Stamp;
 pub(crate) use verification::{Generation, Writer, verify_partition};
 
-use std::sync::Arc;
-
 use self::links::BrokerLinks;
 use self::producer_ids::ProducerIds;
 use crate::ControllerChannel;

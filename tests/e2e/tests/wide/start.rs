@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_base::Offset;
 use ottla_records::Compression;
-use testkit::{Broker, Client, Launcher, ProcessFigures, proof, requests, wait};
+use testkit::{Broker, Client, Launcher, ProcessUsage, proof, requests, wait};
 
 const FIRST_RECORD: Duration = Duration::from_millis(30);
 const STARTS: usize = 5;
@@ -140,7 +140,7 @@ fn a_new_node_acknowledges_its_first_record_quickly() {
 fn an_idle_broker_uses_little_memory_and_cpu() {
     let broker = Broker::start_default().expect("the broker starts");
     time_to_first_record(&broker);
-    let figures = || ProcessFigures::of(broker.pid()).expect("the broker runs");
+    let figures = || ProcessUsage::of(broker.pid()).expect("the broker runs");
     wait::observe(SETTLING, || None::<()>);
     let before = figures();
     wait::observe(REST, || None::<()>);
@@ -179,6 +179,6 @@ fn a_thousand_partitions_are_served_soon_after_a_restart() {
     let mut client = broker.client().expect("the broker listens");
     write_to_each(&mut client, &requests::batch(Compression::None, [b"small".as_slice()]));
     read_from_each(&mut client);
-    println!("with a thousand partitions in use: {:?}", ProcessFigures::of(broker.pid()).expect("the broker runs"));
+    println!("with a thousand partitions in use: {:?}", ProcessUsage::of(broker.pid()).expect("the broker runs"));
     assert!(broker.is_running());
 }

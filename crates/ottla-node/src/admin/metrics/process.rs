@@ -8,15 +8,15 @@ use super::exposition::Exposition;
 
 /// The kernel's metrics of this process.
 #[derive(Debug, PartialEq)]
-struct Figures {
+struct ProcessUsage {
     cpu_seconds: f64,
     start_time_seconds: f64,
     resident_bytes: u64,
 }
 
 pub(super) fn write(text: &mut Exposition, open_files_max: u64) {
-    if let Some(figures) = Figures::read() {
-        let Figures { cpu_seconds, start_time_seconds, resident_bytes } = figures;
+    if let Some(usage) = ProcessUsage::read() {
+        let ProcessUsage { cpu_seconds, start_time_seconds, resident_bytes } = usage;
         text.counter("process_cpu_seconds_total", "User and system CPU time.", cpu_seconds);
         text.gauge(
             "process_start_time_seconds",
@@ -32,24 +32,24 @@ pub(super) fn write(text: &mut Exposition, open_files_max: u64) {
     text.gauge("process_max_fds", "Maximum number of open file descriptors.", open_files_max);
 }
 
-impl Figures {
-    fn read() -> Option<Figures> {
+impl ProcessUsage {
+    fn read() -> Option<ProcessUsage> {
         let stat = fs::read_to_string("/proc/self/stat").ok()?;
         let boot = fs::read_to_string("/proc/stat").ok()?;
         let ticks_per_second = rustix::param::clock_ticks_per_second();
-        Figures::parse(&stat, &boot, ticks_per_second, rustix::param::page_size() as u64)
+        ProcessUsage::parse(&stat, &boot, ticks_per_second, rustix::param::page_size() as u64)
     }
 
     /// Parses `/proc/self/stat` and `/proc/stat` (proc(5)). The second field of the former is the program's name, which may contain any
     /// character.
-    fn parse(stat: &str, boot: &str, ticks_per_second: u64, page_bytes: u64) -> Option<Figures> {
+    fn parse(stat: &str, boot: &str, ticks_per_second: u64, page_bytes: u64) -> Option<ProcessUsage> {
         let (_, after_name) = stat.rsplit_once(')')?;
         let fields: Vec<&str> = after_name.split_whitespace().collect();
         // proc(5) numbers the fields from 1, and the first of `fields` is the third.
         let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
         let seconds = |ticks: u64| ticks as f64 / ticks_per_second as f64;
         let booted_at: f64 = boot.lines().find_map(|line| line.strip_prefix("btime "))?.trim().parse().ok()?;
-        Some(Figures {
+        Some(ProcessUsage {
             cpu_seconds: seconds(field(14)? + field(15)?),
             start_time_seconds: booted_at + seconds(field(22)?),
             resident_bytes: field(24)? * page_bytes,
@@ -66,10 +66,10 @@ mod tests {
         let stat =
             "17 (a) b (c) S 1 17 17 0 -1 4194304 100 0 0 0 250 50 0 0 20 0 5 0 12345 1000000 300 18446744073709551615";
         let boot = "cpu 1 2 3\nbtime 1700000000\nprocesses 5\n";
-        let figures = Figures { cpu_seconds: 3.0, start_time_seconds: 1_700_000_123.45, resident_bytes: 300 * 4096 };
-        assert_eq!(Figures::parse(stat, boot, 100, 4096), Some(figures));
-        assert_eq!(Figures::parse("17 (cut", boot, 100, 4096), None);
-        assert_eq!(Figures::parse(stat, "", 100, 4096), None);
+        let usage = ProcessUsage { cpu_seconds: 3.0, start_time_seconds: 1_700_000_123.45, resident_bytes: 300 * 4096 };
+        assert_eq!(ProcessUsage::parse(stat, boot, 100, 4096), Some(usage));
+        assert_eq!(ProcessUsage::parse("17 (cut", boot, 100, 4096), None);
+        assert_eq!(ProcessUsage::parse(stat, "", 100, 4096), None);
     }
 
     #[test]

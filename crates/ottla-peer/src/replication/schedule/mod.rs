@@ -19,7 +19,7 @@ use ottla_protocol::ErrorCode;
 use ottla_replica::{Allowance, FetchPosition};
 
 use super::lag::Lag;
-use super::wire::Answer;
+use super::wire::PartitionResponse;
 
 /// A partition, by its topic's id and its number.
 pub(super) type Key = (TopicId, PartitionIndex);
@@ -137,7 +137,7 @@ pub(super) struct Work<P> {
     pub(super) key: Key,
     pub(super) partition: P,
     pub(super) position: FetchPosition,
-    pub(super) answer: Answer,
+    pub(super) answer: PartitionResponse,
     /// The number of the request.
     pub(super) number: u64,
     /// The number of errors since the last success.
@@ -277,7 +277,7 @@ impl<P: Clone> Schedule<P> {
         &mut self,
         number: u64,
         session_id: i32,
-        answers: BTreeMap<Key, Answer>,
+        answers: BTreeMap<Key, PartitionResponse>,
         now: Instant,
     ) -> FetchOutcome<P> {
         self.session.id = session_id;
@@ -285,7 +285,7 @@ impl<P: Clone> Schedule<P> {
         if self.flight.1 == 0 {
             self.flight = (0, 0);
         }
-        let throttled_bytes = self.rationed.and_then(|key| answers.get(&key)).map_or(0, Answer::bytes);
+        let throttled_bytes = self.rationed.and_then(|key| answers.get(&key)).map_or(0, PartitionResponse::bytes);
         let (mut work, mut refused) = (Vec::new(), Vec::new());
         // If a later request has named a partition, the answer may be for another position.
         let is_awaited = |turn: &&mut Turn<P>| matches!(turn.step, Step::Requested(named_by) if named_by <= number);
@@ -294,7 +294,7 @@ impl<P: Clone> Schedule<P> {
                 continue;
             };
             match answer {
-                Answer::Refused(error) => {
+                PartitionResponse::Refused(error) => {
                     turn.fail(now);
                     self.unrequested.insert(key);
                     refused.push((turn.partition.clone(), error, turn.failures));

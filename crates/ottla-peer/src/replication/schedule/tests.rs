@@ -25,9 +25,9 @@ fn position(offset: i64) -> FetchPosition {
     }
 }
 
-fn fetched(records: &'static [u8], high_watermark: i64) -> Answer {
+fn fetched(records: &'static [u8], high_watermark: i64) -> PartitionResponse {
     let (records, high_watermark) = (Bytes::from_static(records), Offset(high_watermark));
-    Answer::Fetched(Fetched { records, high_watermark, log_start_offset: Offset::ZERO })
+    PartitionResponse::Fetched(Fetched { records, high_watermark, log_start_offset: Offset::ZERO })
 }
 
 /// The partitions 0, 1 and 2 of a leader, each of which stands for itself.
@@ -66,7 +66,7 @@ impl Story {
     }
 
     /// Takes a response for `partitions`, of which each gets a copy of `answer`. Returns those that have work, and those refused.
-    fn respond(&mut self, number: u64, partitions: &[i32], answer: &Answer) -> (Vec<i32>, Vec<i32>) {
+    fn respond(&mut self, number: u64, partitions: &[i32], answer: &PartitionResponse) -> (Vec<i32>, Vec<i32>) {
         let answers = partitions.iter().map(|index| (key(*index), answer.clone())).collect();
         let FetchOutcome { work, refused, .. } = self.schedule.on_response(number, self.session_id, answers, self.now);
         let work = work.into_iter().map(|work| work.partition);
@@ -82,14 +82,14 @@ impl Story {
 
 #[test]
 fn an_answer_is_work_unless_it_says_nothing_new() {
-    let diverging = Answer::Diverging(Divergence { epoch: LeaderEpoch(1), end_offset: Offset(5) });
+    let diverging = PartitionResponse::Diverging(Divergence { epoch: LeaderEpoch(1), end_offset: Offset(5) });
     let table = [
         (fetched(b"", 7), "ready"),
         (fetched(b"", 8), "work"),
         (fetched(b"records", 7), "work"),
         (diverging, "work"),
-        (Answer::OutOfRange { log_start_offset: Offset(9) }, "work"),
-        (Answer::Refused(ErrorCode::NotLeaderOrFollower), "refused"),
+        (PartitionResponse::OutOfRange { log_start_offset: Offset(9) }, "work"),
+        (PartitionResponse::Refused(ErrorCode::NotLeaderOrFollower), "refused"),
     ];
     for (answer, expected) in table {
         let mut story = Story::new();
@@ -124,7 +124,7 @@ fn a_partition_that_becomes_ready_ends_the_wait_of_the_others_once() {
     story.schedule.follow(key(4), 4, position(0));
     assert_eq!(story.request(), None, "two requests are under way");
     story.schedule.unfollow(key(0));
-    story.respond(1, &[0, 1, 2], &Answer::Refused(ErrorCode::UnknownLeaderEpoch));
+    story.respond(1, &[0, 1, 2], &PartitionResponse::Refused(ErrorCode::UnknownLeaderEpoch));
     assert_eq!(story.request(), None, "the second one is about to be answered");
     story.respond(2, &[3], &fetched(b"", 0));
     story.apply(2, 3, 0, Ok(position(0)));
@@ -173,7 +173,7 @@ fn pauses_grow_to_a_second_and_end_with_a_success() {
     story.pass(20);
     assert_eq!(story.request(), Some((3, vec![0], 0)));
     story.respond(2, &[2], &fetched(b"", 1));
-    story.respond(3, &[0], &Answer::Refused(ErrorCode::NotLeaderOrFollower));
+    story.respond(3, &[0], &PartitionResponse::Refused(ErrorCode::NotLeaderOrFollower));
     story.pass(39);
     assert_eq!(story.request(), Some((4, vec![2], 500)));
     story.pass(1);

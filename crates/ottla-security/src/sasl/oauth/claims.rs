@@ -5,7 +5,7 @@ use std::time::Duration;
 use ottla_base::Timestamp;
 use serde_json::Value;
 
-use crate::sasl::{Identity, Refusal, Settings};
+use crate::sasl::{Identity, LoginFailure, Settings};
 
 /// The default of `sasl.oauthbearer.clock.skew.seconds`.
 const SKEW: Duration = Duration::from_secs(30);
@@ -40,9 +40,9 @@ impl Expectations {
     }
 
     /// Checks the `claims` of a token whose signature is right.
-    pub(super) fn check(&self, claims: &Value, now: Timestamp) -> Result<Identity, Refusal> {
-        let demand = |holds: bool, otherwise| if holds { Ok(()) } else { Err(Refusal::Invalid(otherwise)) };
-        let end = time(&claims["exp"]).ok_or(Refusal::Invalid("the token has no expiration time"))?;
+    pub(super) fn check(&self, claims: &Value, now: Timestamp) -> Result<Identity, LoginFailure> {
+        let demand = |holds: bool, otherwise| if holds { Ok(()) } else { Err(LoginFailure::Invalid(otherwise)) };
+        let end = time(&claims["exp"]).ok_or(LoginFailure::Invalid("the token has no expiration time"))?;
         let end = Timestamp(end.0.saturating_add(self.skew_ms));
         demand(now < end, "the token has expired")?;
         let has_begun =

@@ -11,7 +11,7 @@ use tokio::sync::{Notify, watch};
 use super::Jwt;
 use super::key_set::KeySet;
 use super::location::Location;
-use crate::sasl::{Error, Refusal, Seams, Settings, jaas, read_text};
+use crate::sasl::{Error, LoginFailure, Seams, Settings, jaas, read_text};
 
 const URL_SETTING: &str = "sasl.oauthbearer.jwks.endpoint.url";
 
@@ -70,19 +70,19 @@ impl Keys {
     }
 
     /// Checks the signature of `token`. The first token with a new key waits for that.
-    pub(super) async fn verify(&self, token: &Jwt<'_>) -> Result<(), Refusal> {
+    pub(super) async fn verify(&self, token: &Jwt<'_>) -> Result<(), LoginFailure> {
         let mut current = self.current.subscribe();
         let is_known = current.borrow().as_ref().is_some_and(|keys| keys.knows_key_of(token));
         if !is_known {
             self.wanted.notify_one();
-            timer::timeout(WAIT_MAX, current.changed()).await.map(drop).map_err(|_| Refusal::NoKeys)?;
+            timer::timeout(WAIT_MAX, current.changed()).await.map(drop).map_err(|_| LoginFailure::NoKeys)?;
         }
-        let keys = current.borrow().clone().ok_or(Refusal::NoKeys)?;
+        let keys = current.borrow().clone().ok_or(LoginFailure::NoKeys)?;
         if keys.has_signed(token) {
             return Ok(());
         }
         // Some providers give a new key the old one's id, or none.
         self.wanted.notify_one();
-        Err(Refusal::Invalid("the identity provider has not signed the token"))
+        Err(LoginFailure::Invalid("the identity provider has not signed the token"))
     }
 }

@@ -23,11 +23,11 @@ use self::claims::Expectations;
 pub(super) use self::claims::unverified_claims;
 use self::keys::Keys;
 pub(super) use self::tokens::Tokens;
-use super::{Error, Identity, Refusal, Settings, jaas, scram};
+use super::{Error, Identity, LoginFailure, Settings, jaas, scram};
 
-const NO_JWT: Refusal = Refusal::Invalid("the token is not a signed JWT");
+const NO_JWT: LoginFailure = LoginFailure::Invalid("the token is not a signed JWT");
 
-/// The most bytes of a token's signature, algorithm and key id together. They are kept for a stranger while the keys are fetched.
+/// The most bytes of a token's signature, algorithm and key id together. They are kept for a client while the keys are fetched.
 const SEAL_BYTES_MAX: usize = 2048;
 
 /// Checks the tokens of one listener.
@@ -61,15 +61,16 @@ impl Validator {
     }
 
     /// Checks a client's message. Its extensions (KIP-342) are ignored.
-    pub(super) async fn check(&self, message: &str, clock: &dyn Clock) -> Result<Identity, Refusal> {
+    pub(super) async fn check(&self, message: &str, clock: &dyn Clock) -> Result<Identity, LoginFailure> {
         let (acts_for, fields) = scram::split_header(message)?;
         let auth = fields.split('\x01').find_map(|field| field.strip_prefix("auth=")?.split_once(' '));
-        let (_, token) = auth.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).ok_or(Refusal::MALFORMED)?;
+        let (_, token) =
+            auth.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).ok_or(LoginFailure::MALFORMED)?;
         let token = Jwt::parse(token.trim()).ok_or(NO_JWT)?;
         self.keys.verify(&token).await?;
         let identity = self.expectations.check(&token.claims().ok_or(NO_JWT)?, clock.wall())?;
         if acts_for.is_some_and(|other| other != identity.principal.name()) {
-            return Err(Refusal::ACTS_FOR_OTHER);
+            return Err(LoginFailure::ACTS_FOR_OTHER);
         }
         Ok(identity)
     }

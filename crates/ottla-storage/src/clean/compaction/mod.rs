@@ -64,7 +64,7 @@ pub enum CompactionStep {
     Done,
 }
 
-/// The figures of a compaction so far.
+/// The counts of a compaction so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CompactionReport {
     /// The bytes that were read and written.
@@ -146,7 +146,7 @@ impl Compaction {
         }
     }
 
-    /// The figures so far.
+    /// The counts so far.
     pub fn report(&self) -> CompactionReport {
         self.report
     }

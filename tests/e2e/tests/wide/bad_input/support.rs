@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 
 use bytes::{BufMut as _, BytesMut};
 use ottla_protocol::ApiKey;
-use testkit::{Broker, Client, ProcessFigures, Reply};
+use testkit::{Broker, Client, ProcessUsage, Reply};
 
 use super::samples::{Sample, samples};
 
@@ -65,7 +65,7 @@ pub(crate) fn send_alone(address: SocketAddr, frame: &[u8]) -> Reply {
 pub(crate) fn assert_healthy(broker: &mut Broker) -> u64 {
     assert!(broker.is_running(), "the broker has ended");
     broker.client().and_then(|mut client| client.api_versions()).expect("the broker answers");
-    let figures = ProcessFigures::of(broker.pid()).expect("the broker runs");
+    let figures = ProcessUsage::of(broker.pid()).expect("the broker runs");
     assert!(figures.peak_bytes < BUDGET_BYTES, "{figures:?}");
     figures.peak_bytes
 }
@@ -73,6 +73,6 @@ pub(crate) fn assert_healthy(broker: &mut Broker) -> u64 {
 /// Starts a broker and resets its memory peak.
 pub(crate) fn start() -> Broker {
     let broker = Broker::start_default().expect("the broker starts");
-    ProcessFigures::reset_peak(broker.pid()).expect("the broker runs");
+    ProcessUsage::reset_peak(broker.pid()).expect("the broker runs");
     broker
 }

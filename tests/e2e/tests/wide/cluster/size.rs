@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use e2e::{wait_until_led, write_to_each};
-use testkit::{Cluster, ClusterPlan, CpuTime, ProcessFigures, proof, requests, wait};
+use testkit::{Cluster, ClusterPlan, CpuTime, ProcessUsage, proof, requests, wait};
 
 const TOPIC: &str = "wide";
 const PARTITIONS: i32 = 3_000;
@@ -31,7 +31,7 @@ fn rest(cluster: &mut Cluster) -> Duration {
     let used = pids.iter().zip(&before).map(|(pid, before)| cpu_time(pid).since(before));
     let busiest = used.max().expect("there are nodes").div_f64(REST.as_secs_f64());
     proof::report("µs of CPU a second on the busiest node at rest", busiest.as_micros());
-    let memory = pids.iter().map(|pid| ProcessFigures::of(*pid).expect("the node runs").anonymous_bytes);
+    let memory = pids.iter().map(|pid| ProcessUsage::of(*pid).expect("the node runs").anonymous_bytes);
     proof::report("MB of memory on the largest node", (memory.max().expect("there are nodes") / 1_000_000).into());
     busiest
 }

@@ -9,7 +9,7 @@ mod records;
 
 use std::time::Duration;
 
-use testkit::{Broker, ProcessFigures, wait};
+use testkit::{Broker, ProcessUsage, wait};
 
 const MIB: u64 = 1 << 20;
 
@@ -18,7 +18,7 @@ const OWN_BYTES: u64 = 16 * MIB;
 
 /// The anonymous memory of the broker's process.
 fn anonymous_bytes(broker: &Broker) -> u64 {
-    ProcessFigures::of(broker.pid()).expect("the broker runs").anonymous_bytes
+    ProcessUsage::of(broker.pid()).expect("the broker runs").anonymous_bytes
 }
 
 /// The maximum of the broker's anonymous memory during `span`.

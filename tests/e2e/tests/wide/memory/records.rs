@@ -9,7 +9,7 @@ use ottla_base::Offset;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::FetchRequest;
 use ottla_records::{Compression, batches};
-use testkit::{Broker, Client, Launcher, ProcessFigures, Reply, requests, wait};
+use testkit::{Broker, Client, Launcher, ProcessUsage, Reply, requests, wait};
 
 use super::{MIB, OWN_BYTES, peak_during};
 
@@ -110,7 +110,7 @@ fn segments_have_half_of_the_descriptors() {
         assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
     }
     // A sync holds the files of its logs beyond that, until it ends.
-    let open_files = || ProcessFigures::of(broker.pid()).expect("the broker runs").open_files;
+    let open_files = || ProcessUsage::of(broker.pid()).expect("the broker runs").open_files;
     let settled = wait::for_up_to(wait::TIMEOUT, || (50..=150).contains(&open_files()).then_some(()));
     assert!(settled.is_some(), "{} of {FILES_MAX} descriptors are used", open_files());
 }

@@ -2,14 +2,14 @@
 
 use ottla_base::Offset;
 use ottla_records::Compression;
-use testkit::{Broker, Client, ProcessFigures, proof, requests, wait};
+use testkit::{Broker, Client, ProcessUsage, proof, requests, wait};
 
 use super::{VALUE, judge_neighbour, neighbours_p99, start, write};
 
 const KIB: u64 = 1024;
 
-fn figures(broker: &Broker) -> ProcessFigures {
-    ProcessFigures::of(broker.pid()).expect("the broker runs")
+fn figures(broker: &Broker) -> ProcessUsage {
+    ProcessUsage::of(broker.pid()).expect("the broker runs")
 }
 
 /// Opens `count` connections in a proof, else a fifth of them.

@@ -6,7 +6,7 @@ mod member;
 use std::time::Duration;
 
 use member::Member;
-use testkit::{Broker, Launcher, ProcessFigures, proof, requests, wait};
+use testkit::{Broker, Launcher, ProcessUsage, proof, requests, wait};
 
 const TOPIC: &str = "many";
 const MEMBERS: usize = 5;
@@ -48,9 +48,9 @@ fn groups(broker: &Broker, count: usize) -> Vec<Vec<Member>> {
 fn groups_of_five_commit_once_a_second() {
     let (count, seconds) = size();
     let broker = broker_with_topic(i32::try_from(MEMBERS).expect("a few"));
-    let before = ProcessFigures::of(broker.pid()).expect("the broker runs");
+    let before = ProcessUsage::of(broker.pid()).expect("the broker runs");
     let mut groups = groups(&broker, count);
-    let joined = ProcessFigures::of(broker.pid()).expect("the broker runs");
+    let joined = ProcessUsage::of(broker.pid()).expect("the broker runs");
     let began_at = wait::now();
     let mut slowest = Duration::ZERO;
     for second in 1..=seconds {
@@ -63,7 +63,7 @@ fn groups_of_five_commit_once_a_second() {
         wait::observe(next.saturating_duration_since(wait::now()), || None::<()>);
     }
     let took = wait::now() - began_at;
-    let after = ProcessFigures::of(broker.pid()).expect("the broker runs");
+    let after = ProcessUsage::of(broker.pid()).expect("the broker runs");
     let commits = count * MEMBERS * seconds as usize;
     let cpu = after.cpu_time - joined.cpu_time;
     println!(

@@ -8,7 +8,7 @@ use ottla_protocol::messages::{
     ApiVersionsRequest, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
 };
 use serde_json::{Value, json};
-use testkit::{Client, Launcher, OttlaCli, ProcessFigures, TlsClient, free_port, wait};
+use testkit::{Client, Launcher, OttlaCli, ProcessUsage, TlsClient, free_port, wait};
 
 use super::support::{PASSWORD, Site, Way, local, metric};
 
@@ -80,7 +80,7 @@ fn a_long_token_fits_into_the_64_kib_of_a_stranger() -> Result<()> {
         };
         assert_eq!([log_in(frame_bytes - 1024).ok(), log_in(frame_bytes).ok()], [Some(0), None]);
 
-        let memory = || ProcessFigures::of(site.broker.pid()).expect("the node runs").anonymous_bytes;
+        let memory = || ProcessUsage::of(site.broker.pid()).expect("the node runs").anonymous_bytes;
         let received = || metric(&site.broker, "ottla_network_received_bytes_total");
         let all_but_a_byte = [&(frame_bytes as u32).to_be_bytes()[..], &[0, 36], &vec![0; frame_bytes - 3]].concat();
         let (expected, before) = (received() + STRANGERS * all_but_a_byte.len() as u64, memory());

@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use ottla_records::Compression;
-use testkit::{Client, ProcessFigures, Reply, TlsClient, proof, requests, wait};
+use testkit::{Client, ProcessUsage, Reply, TlsClient, proof, requests, wait};
 
 use super::Node;
 
@@ -28,7 +28,7 @@ fn stall(listener: &str) {
         client.send_bytes(&[&head[..], &[0; 16_370]].concat()).expect("the socket takes it");
         (client, wait::now())
     };
-    let memory = || ProcessFigures::of(node.broker.pid()).expect("the node runs").anonymous_bytes;
+    let memory = || ProcessUsage::of(node.broker.pid()).expect("the node runs").anonymous_bytes;
     let (before, mut peak) = (memory(), 0);
     let mut clients: Vec<_> = (0..count).map(|_| connect()).collect();
     let (mut last, connected_at) = clients.pop().expect("there are many");

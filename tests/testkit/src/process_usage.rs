@@ -1,4 +1,4 @@
-//! [`ProcessFigures`]: the kernel's figures of a process.
+//! [`ProcessUsage`]: the kernel's figures of a process.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result};
 
 /// Figures of one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ProcessFigures {
+pub struct ProcessUsage {
     /// Resident memory without files, in bytes: what the process itself uses.
     pub anonymous_bytes: u64,
     /// The maximum of resident memory, including files, since the process began or since [`reset_peak`](Self::reset_peak).
@@ -23,7 +23,7 @@ pub struct ProcessFigures {
     pub open_files: usize,
 }
 
-impl ProcessFigures {
+impl ProcessUsage {
     /// Reads the figures from `/proc`.
     #[expect(clippy::disallowed_methods, reason = "the kernel's figures of the process under test")]
     pub fn of(pid: u32) -> Result<Self> {
@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn figures_of_this_process_can_be_read() {
-        let figures = ProcessFigures::of(std::process::id()).unwrap();
+        let figures = ProcessUsage::of(std::process::id()).unwrap();
         assert!(figures.anonymous_bytes > 0 && figures.threads > 0 && figures.open_files > 0, "{figures:?}");
     }
 

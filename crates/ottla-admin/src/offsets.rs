@@ -43,7 +43,7 @@ impl Admin {
     /// Resolves `spec` in a single attempt, for reports. A partition is left out if it is offline, or if no record matches.
     pub async fn available_offsets(&self, partitions: &Partitions, spec: OffsetSpec) -> Result<ByPartition<i64>> {
         let names: Vec<&str> = partitions.keys().map(String::as_str).collect();
-        self.cluster.metadata(Topics::Named(&names)).await?;
+        self.metadata(Topics::Named(&names)).await?;
         let mut offsets = ByPartition::new();
         for (topic, partitions) in partitions {
             for (partition, offset) in self.look_up_available(topic, partitions, spec).await {

@@ -67,8 +67,16 @@ impl Admin {
                 ResetTarget::ShiftBy(count) => shift(topic, partitions, &committed, count)?,
                 ResetTarget::Current => BTreeMap::new(),
             };
-            let starts = self.list_offsets(topic, partitions, OffsetSpec::Earliest).await?;
-            let ends = self.list_offsets(topic, partitions, OffsetSpec::Latest).await?;
+            // A position that the leader has just resolved is within the log.
+            let (starts, ends) = match target {
+                ResetTarget::To(spec) if !matches!(spec, OffsetSpec::Offset(_)) => {
+                    (requested.clone(), requested.clone())
+                }
+                _ => (
+                    self.list_offsets(topic, partitions, OffsetSpec::Earliest).await?,
+                    self.list_offsets(topic, partitions, OffsetSpec::Latest).await?,
+                ),
+            };
             for ((&partition, &start), &end) in starts.iter().zip(ends.values()) {
                 let name = TopicPartition::new(topic, partition);
                 let committed_offset = committed.get(&name).copied();

@@ -50,19 +50,21 @@ impl<'p, 'a> Delivery<'p, 'a> {
         Delivery { producer, queues, in_doubt: BTreeSet::new(), report: DeliveryReport::default() }
     }
 
-    /// Sends rounds of requests until every batch is written or has failed.
-    pub(super) async fn run(mut self) -> DeliveryReport {
+    /// Sends rounds of requests until every batch is written or has failed, and reports after each round.
+    pub(super) async fn run(mut self, mut on_report: impl FnMut(DeliveryReport)) {
         let (cluster, topic) = (self.producer.cluster, [self.producer.topic]);
         let mut retry = Retry::within(cluster.timeout());
         while !self.queues.is_empty() {
-            match self.send_round(&retry).await {
+            let round = self.send_round(&retry).await;
+            on_report(std::mem::take(&mut self.report));
+            match round {
                 Ok(()) => retry = Retry::within(cluster.timeout()),
                 Err(error) if !retry.pause().await => self.expire(error),
                 // A failed refresh is ignored, because the next round reports the error.
                 Err(_) => drop(timer::timeout(retry.remaining(), cluster.metadata(Topics::Named(&topic))).await),
             }
         }
-        self.report
+        on_report(self.report);
     }
 
     /// Sends the first batch of each partition, in one request for each leader. Errors: the last one after which a batch is to be retried.

@@ -90,13 +90,24 @@ impl<'a> Producer<'a> {
     ///
     /// If the future is dropped, the producer must be dropped too: its sequence numbers may be behind those of the brokers.
     pub async fn send(&mut self, records: Vec<ProducerRecord>) -> DeliveryReport {
+        let mut total = DeliveryReport::default();
+        let add = |report: DeliveryReport| {
+            total.written += report.written;
+            total.failures.extend(report.failures);
+        };
+        self.send_reporting(records, add).await;
+        total
+    }
+
+    /// Like [`Producer::send`], but reports results as they become known: one partition may fail while another is still being retried.
+    pub async fn send_reporting(&mut self, records: Vec<ProducerRecord>, on_report: impl FnMut(DeliveryReport)) {
         let mut queues = Queues::new();
         for record in records {
             let partition = record.partition.unwrap_or_else(|| self.partitioner.partition(record.key.as_deref()));
             ProducerBatch::enqueue(queues.entry(partition).or_default(), record);
         }
         self.partitioner.rotate();
-        Delivery::new(self, queues).run().await
+        Delivery::new(self, queues).run(on_report).await;
     }
 
     /// Waits until the brokers have received everything that was sent with `acks=0`. They do not respond to such requests, but a response

@@ -171,8 +171,11 @@ async fn send_input(
     while let Some(available) = lines.next().await? {
         let mut records = Vec::with_capacity(available.len());
         let parsed = produce.parse(available, clock.wall(), &mut records);
-        let report = lines.read_during(session.timeout() / 2, producer.send(records)).await;
-        if let Some(reason) = account(session, report, tally)
+        let mut timeout_reason = None;
+        // A timeout fails all remaining batches, so it is in the last report.
+        let sending = producer.send_reporting(records, |report| timeout_reason = account(session, report, tally));
+        lines.read_during(session.timeout() / 2, sending).await;
+        if let Some(reason) = timeout_reason
             && lines.are_waiting()
         {
             let is_counted = lines.skip(COUNTING_MAX).await;

@@ -1,7 +1,8 @@
 # The number of nodes. A node's id is the ordinal of its pod. Decommission a node before you lower this.
 replicas: 3
 
-# The first so many nodes are the voters of the metadata quorum (1, 3 or 5), and the others are brokers only. Fixed at installation.
+# The number of controllers: 1, 3 or 5. The nodes with the lowest ids have this role, and the others are brokers only.
+# Fixed at installation.
 voters: 3
 
 image:
@@ -13,12 +14,13 @@ image:
   pullSecrets: []
 
 # Broker settings under Kafka's names, such as `log.retention.hours: 72`. A change restarts the nodes one by one.
+# Cluster-wide settings, such as min.insync.replicas, are read only when the cluster bootstraps. Later, use `ottla config alter --cluster`.
 config: {}
 
-# Further variables of the container, such as `{name: OTTLA_LOG_FORMAT, value: json}`. `config` can refer to one as ${env:NAME}.
+# Additional environment variables, such as `{name: OTTLA_LOG_FORMAT, value: json}`. `config` can refer to one as ${env:NAME}.
 extraEnv: []
 
-# The volume of each node. Its claim outlives the release. Fixed at installation.
+# The volume of each node. Its claim outlives the release. `helm upgrade` cannot change these: see docs/operating/kubernetes.md.
 persistence:
   size: 10Gi
   # Defaults to the cluster's default class.
@@ -30,8 +32,8 @@ resources:
     memory: 1Gi
 
 tls:
-  # Turns on TLS for all listeners. The Secret has tls.crt, tls.key and ca.crt, as cert-manager writes them. The certificate covers
-  # *.NAME-nodes.NAMESPACE.svc.CLUSTER_DOMAIN, the names under which clients reach the service NAME, and the external hosts.
+  # Turns on TLS for all listeners. The Secret has tls.crt, tls.key and ca.crt, as cert-manager writes them. The certificate must cover
+  # *.NAME-nodes.NAMESPACE.svc.CLUSTER_DOMAIN, the DNS names of the Service NAME, and the external hosts. For NAME, see fullnameOverride.
   existingSecret: ""
 
 sasl:
@@ -62,7 +64,7 @@ topologySpread:
   zone: ScheduleAnyway
   host: ScheduleAnyway
 
-# The pause between two nodes of a rolling update. A new pod has a new address, and DNS caches keep the old one for this long.
+# The pause after each pod of a rolling update. A new pod has a new IP address, so this must cover the TTL of the cluster's DNS.
 minReadySeconds: 30
 
 # A node usually stops within seconds, but waits up to a minute and a half for slow disks.
@@ -70,7 +72,7 @@ terminationGracePeriodSeconds: 120
 
 clusterDomain: cluster.local
 
-# NAME, with which the names of all objects begin. Defaults to the release's name, followed by -ottla unless it contains that.
+# The prefix of all object names (NAME above). Defaults to RELEASE-ottla, or to the release name if that contains "ottla".
 fullnameOverride: ""
 
 podAnnotations: {}
@@ -80,7 +82,8 @@ tolerations: []
 affinity: {}
 priorityClassName: ""
 
-# Both contexts meet the `restricted` Pod Security Standard. Where the platform assigns ids, set the three ids to null.
+# Both contexts meet the `restricted` Pod Security Standard.
+# If the platform assigns ids, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000

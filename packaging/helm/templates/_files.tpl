@@ -1,4 +1,4 @@
-{{/* The files in /etc/ottla. None depends on `replicas`, so scaling restarts no node. */}}
+{{/* The files in /etc/ottla. None depends on `replicas`, so scaling restarts no node unless `external.addresses` changes too. */}}
 
 {{- define "ottla.start.sh" -}}
 # Derives the node's identity from the name of its pod, and starts the node.

@@ -38,6 +38,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if ne $voters $installedVoters }}
   {{- fail (printf "voters cannot change after installation: set it to %d" $installedVoters) }}
 {{- end }}
+{{- $protocol := include "ottla.protocol" . }}
+{{- $installedProtocol := dig "metadata" "annotations" "ottla/protocol" $protocol $installed }}
+{{- if ne $protocol $installedProtocol }}
+  {{- fail (printf "the nodes use %s, and a rolling update to %s would stall: uninstall first, which keeps the data" $installedProtocol $protocol) }}
+{{- end }}
 {{- with .Values.external.addresses }}
   {{- if lt (len .) $replicas }}
     {{- fail (printf "external.addresses needs an address for each of the %d replicas" $replicas) }}
@@ -46,7 +51,9 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
     {{- fail "external.addresses would give anybody full access: set sasl.existingSecret, or external.allowUnauthenticated" }}
   {{- end }}
 {{- end }}
-{{- range list "node.id" "process.roles" "controller.quorum.voters" "listeners" "advertised.listeners" "admin.listeners" "log.dirs" }}
+{{- $listeners := list "listeners" "advertised.listeners" "admin.listeners" "listener.security.protocol.map" }}
+{{- $names := list "controller.listener.names" "inter.broker.listener.name" }}
+{{- range concat $listeners $names (list "node.id" "process.roles" "controller.quorum.voters" "log.dirs" "config.providers") }}
   {{- if hasKey $.Values.config . }}
     {{- fail (printf "config must not contain %s, which the chart sets" .) }}
   {{- end }}

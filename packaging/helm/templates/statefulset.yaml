@@ -8,6 +8,7 @@ metadata:
     {{- include "ottla.labels" . | nindent 4 }}
   annotations:
     ottla/voters: {{ .Values.voters | quote }}
+    ottla/protocol: {{ include "ottla.protocol" . }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "ottla.name" . }}-nodes

@@ -135,6 +135,7 @@ fn invalid_values_are_rejected(api: &ApiServer) {
         ("voters=2", "voters"),
         ("replicas=2", "must be at least voters"),
         ("voters=1", "voters cannot change"),
+        ("sasl.existingSecret=passwords", "uninstall first"),
         ("external.addresses={a:1}", "an address for each"),
         ("external.addresses={a:1,b:1,c:1}", "set sasl.existingSecret"),
         (r"config.node\.id=7", "which the chart sets"),

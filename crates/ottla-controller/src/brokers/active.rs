@@ -153,7 +153,7 @@ impl Active {
     /// Returns what is due. Expects to be called each [`INTERVAL`]: after a standstill everything begins anew.
     fn due(&mut self, image: &Arc<Image>, now: Instant) -> Due {
         if self.looked_at.is_some_and(|looked_at| now - looked_at > INTERVAL + STANDSTILL) {
-            tracing::info!("controller pause detected; reset all broker sessions");
+            tracing::info!("controller pause detected; restarted the session timers of all brokers");
             self.begin(now);
         }
         let is_first = self.looked_at.replace(now).is_none();

@@ -45,6 +45,6 @@ pub(crate) fn empty_if_marked(disk: &Arc<dyn Disk>, directory: &Path) -> disk::R
     disk.sync_dir(directory)?;
     disk.remove_file(&directory.join(MARK))?;
     disk.sync_dir(directory)?;
-    tracing::info!("discarded the local metadata log to replicate that of the recovered quorum");
+    tracing::info!("the quorum was recovered without this node; discarded the local metadata log");
     Ok(())
 }

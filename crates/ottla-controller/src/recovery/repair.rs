@@ -122,7 +122,7 @@ impl Handle {
                 outcome => tracing::warn!(
                     code = "metadata-repair-not-recorded",
                     ?outcome,
-                    "failed to record the metadata repair; after a restart, this node votes only once it has reached the quorum"
+                    "failed to remove the metadata repair marker; after a restart, this node will not vote until it has caught up"
                 ),
             }
         });

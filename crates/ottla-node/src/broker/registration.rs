@@ -164,7 +164,7 @@ pub(super) async fn wait_for_high_watermarks(replicas: &Replicas, image: &Image)
     if timer::timeout(HIGH_WATERMARK_WAIT_MAX, settled).await.is_err() {
         tracing::warn!(
             code = "slow-disk",
-            "timed out flushing recovered logs; consumers see the last records from before the restart once they are on disk"
+            "timed out flushing recovered logs; their newest records stay invisible to consumers until they are flushed"
         );
     }
 }

@@ -58,7 +58,7 @@ fn advice(voters: usize, missing: &[String]) -> String {
     }
     format!(
         "the quorum needs {majority} of the {voters} voters, and there is no connection to {}; start them or, if they are permanently \
-         lost, stop this node and run `ottla quorum recover`",
+         lost, stop this node and run `ottla quorum recover`, which can lose recent metadata changes",
         listed(missing)
     )
 }
@@ -72,6 +72,6 @@ mod tests {
         let missing = ["voter 2 (down)".to_owned(), "voter 3 (down)".to_owned()];
         assert!(!advice(3, &missing[..1]).contains("recover"));
         assert!(advice(3, &missing).contains("no connection to voter 2 (down) and voter 3 (down); start them"));
-        assert!(advice(3, &missing).ends_with("`ottla quorum recover`"));
+        assert!(advice(3, &missing).contains("`ottla quorum recover`"));
     }
 }

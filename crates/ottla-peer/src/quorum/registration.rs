@@ -76,7 +76,7 @@ pub async fn keep_registered(
         };
         if let Some(problem) = problem.filter(|_| timer::now() >= reminder) {
             reminder = timer::now() + REMINDER_INTERVAL;
-            tracing::info!("this controller is not a voter: {problem}");
+            tracing::info!("this controller is not a voter yet: {problem}");
         }
         tokio::select! {
             biased;

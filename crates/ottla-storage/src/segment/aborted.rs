@@ -85,7 +85,7 @@ impl Segment {
                 tracing::warn!(
                     code = "index-corrupt",
                     index = %path.display(),
-                    "transaction index lacks aborted transactions; read them from the log instead"
+                    "transaction index lacks aborted transactions; recovered them from the log"
                 );
                 check.needs_rebuild = true;
             }

@@ -22,7 +22,7 @@ pub(super) struct Add {
 /// The arguments of `ottla quorum remove`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "A controller that has lost its disk has a new directory id: remove it, and add it again once it is running. If a
+    after_help = "A voter that has lost its disk needs no removal: it regains its vote after it restarts with an empty one. If a
 majority of the voters is permanently lost, this command cannot succeed: see `ottla quorum recover`.
 
 Example:

@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 /// Shows `warning` and asks if the command shall go on. Errors: the answer is not yes, or there is nobody to ask.
 pub(in crate::cli) fn confirm(warning: &str) -> anyhow::Result<()> {
     ensure!(can_ask(), "{warning}. If that is what you want, add --yes");
-    ensure!(ask(&format!("{warning}.\nGo on?"))?, "nothing was changed");
+    ensure!(ask(&format!("{warning}.\nContinue?"))?, "nothing was changed");
     Ok(())
 }
 

@@ -211,10 +211,10 @@ mod tests {
             assert_eq!(warnings(&examination), "", "{line}");
         }
         for (variable, value, right) in [
-            ("KAFKA_SSL_CLIENT_AUT", "required", "write KAFKA_SSL_CLIENT_AUTH"),
-            ("KAFKA_CFG_AUTHORIZER_CLASS", "x", "write KAFKA_AUTHORIZER_CLASS_NAME"),
-            ("KAFKA_SSL_ENABLED_PROTOCOL", "TLSv1.3", "write KAFKA_SSL_ENABLED_PROTOCOLS"),
-            ("KAFKA_TLS_OUTSDE_CLIENT_AUTH", "required", "write KAFKA_LISTENER_NAME_OUTSIDE_SSL_CLIENT_AUTH"),
+            ("KAFKA_SSL_CLIENT_AUT", "required", "use KAFKA_SSL_CLIENT_AUTH"),
+            ("KAFKA_CFG_AUTHORIZER_CLASS", "x", "use KAFKA_AUTHORIZER_CLASS_NAME"),
+            ("KAFKA_SSL_ENABLED_PROTOCOL", "TLSv1.3", "use KAFKA_SSL_ENABLED_PROTOCOLS"),
+            ("KAFKA_TLS_OUTSDE_CLIENT_AUTH", "required", "use KAFKA_LISTENER_NAME_OUTSIDE_SSL_CLIENT_AUTH"),
         ] {
             let refused = errors(&examine_with(LISTENERS, &[(variable, value)], &[]));
             assert!(refused.starts_with(variable) && refused.ends_with(right), "{variable}: {refused}");

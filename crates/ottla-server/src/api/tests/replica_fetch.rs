@@ -460,12 +460,10 @@ fn the_leader_sends_a_consumer_only_to_a_replica_that_can_serve_it() {
 }
 
 #[test]
-fn a_follower_reports_an_offset_out_of_range_unless_it_is_still_copying() {
+fn a_follower_reports_an_offset_out_of_range_in_and_outside_the_isr() {
     run(async {
         let story = story_with_deleted_records().await;
-        for (epoch, is_in_sync, beyond_the_end) in
-            [(10, true, ErrorCode::OffsetOutOfRange), (11, false, ErrorCode::NotLeaderOrFollower)]
-        {
+        for (epoch, is_in_sync) in [(10, true), (11, false)] {
             let mut follows = Assignment {
                 leader: Some(FOLLOWER),
                 leader_epoch: LeaderEpoch(EPOCH.0 + 1),
@@ -476,7 +474,7 @@ fn a_follower_reports_an_offset_out_of_range_unless_it_is_still_copying() {
             story.partitions[0].partition.apply_role(&follows, Instant::default());
             assert_eq!(error(&consume_near_follower(&story, 1, -1).await), ErrorCode::OffsetOutOfRange);
             assert_eq!(error(&consume_near_follower(&story, 2, -1).await), ErrorCode::None);
-            assert_eq!(error(&consume_near_follower(&story, 5, -1).await), beyond_the_end);
+            assert_eq!(error(&consume_near_follower(&story, 5, -1).await), ErrorCode::OffsetOutOfRange);
         }
     });
 }

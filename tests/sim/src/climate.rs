@@ -9,6 +9,9 @@ use crate::options::Options;
 /// The window of a connection over a distance, in bytes. TCP grows its own in the same way.
 const DISTANT_WINDOW_BYTES: usize = 1 << 20;
 
+/// The syncs and round trips that a transaction's timeout must cover: half a dozen requests, each of which is also replicated.
+const TRANSACTION_DELAYS: u32 = 12;
+
 /// The delays of a world that last for its whole run. The default is that of loopback with a fast disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Climate {
@@ -36,6 +39,9 @@ impl Climate {
     /// Gives a world this climate.
     pub fn apply(self, options: &mut Options) {
         options.node.sync_time = self.sync;
+        if let Some(plan) = &mut options.transactions {
+            plan.timeout = plan.timeout.max((self.sync + self.round_trip) * TRANSACTION_DELAYS);
+        }
         if !self.round_trip.is_zero() {
             let one_way_ms = self.round_trip.as_millis() as u64 / 2;
             let network = &mut options.network;

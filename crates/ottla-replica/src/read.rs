@@ -1,11 +1,11 @@
-//! Reads by consumers, and the limits on what they may see. A read takes the partition's lock only if the reader names the epoch of its
-//! last record, to check that its log has not diverged.
+//! Reads by consumers, and the limits on what they may see. A read takes the partition's lock only if it is out of range, or if the
+//! reader names the epoch of its last record, to check that its log has not diverged.
 
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset};
-use ottla_storage::{AbortedTxn, Access, ActiveProducer, ReadRequest as LogReadRequest};
+use ottla_storage::{AbortedTxn, Access, ActiveProducer, Condition, ReadRequest as LogReadRequest};
 
 use crate::leader::replication::find_divergence;
 use crate::partition::compare_epochs;
@@ -75,15 +75,23 @@ impl Partition {
     /// Like [`Partition::read`], from the leader or from a follower, for consumers that may read from the replica in their rack (KIP-392).
     /// A follower knows the high watermark a little later than its leader.
     ///
-    /// An offset beyond a follower's log is out of range, as in Kafka: consumers then go back to the leader. But a follower outside the ISR
-    /// reports no divergence and returns `NotLeader`. It may be copying its log anew, and the consumer would give up a valid position.
+    /// An offset beyond a follower's log is out of range, as in Kafka: consumers then go back to the leader. There are two exceptions
+    /// outside the ISR, which return `NotLeader` because the consumer might give up a valid position: a divergence, and a log that is being
+    /// re-replicated. A consumer may still take such a replica for the leader, which it was until it found its log corrupt.
     pub fn read_from_replica(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
         compare_epochs(request.leader_epoch, self.replica_epoch()?)?;
-        let read = self.read_visible(request)?;
-        if read.diverging.is_some() && !self.is_in_sync.load(Ordering::Relaxed) {
+        let read = self.read_visible(request);
+        let is_misleading = match &read {
+            Ok(read) => read.diverging.is_some(),
+            Err(Error::OffsetOutOfRange { .. } | Error::Log(ottla_storage::Error::OffsetOutOfRange { .. })) => {
+                self.with_log(|log| log.condition() == Condition::Lacking && request.from >= log.log_start_offset())
+            }
+            Err(_) => false,
+        };
+        if is_misleading && !self.is_in_sync.load(Ordering::Relaxed) {
             self.leader_epoch()?;
         }
-        Ok(read)
+        read
     }
 
     /// The producers that this replica knows, as leader or as follower. Errors: `NotLeader`, `Deleted`, `DirectoryOffline`.

@@ -20,7 +20,7 @@ use tokio::task::JoinHandle;
 
 use crate::client::Phase;
 use crate::client::group::messages::Versions;
-use crate::client::group::{Behaviour, Coordinator, Member, MemberStatus, TopicPartition};
+use crate::client::group::{Behaviour, Coordinator, Member, MemberStatus, Refusal, TopicPartition};
 use crate::group_options::MemberPlan;
 use crate::group_run::GroupRun;
 use crate::nemesis::Nemesis;
@@ -332,10 +332,11 @@ impl<'a> Finale<'a> {
         }
         let left_at = self.world.elapsed();
         for identity in standings {
-            self.observer
-                .leave(&identity)
-                .await
-                .map_err(|refusal| format!("{identity:?} cannot leave: {refusal:?}"))?;
+            match self.observer.leave(&identity).await {
+                // While responses wait for slow syncs, the short session of an aborted member can expire first.
+                Err(Refusal::UnknownMember) if !self.world.options.node.sync_time.is_zero() => {}
+                left => left.map_err(|refusal| format!("{identity:?} cannot leave: {refusal:?}"))?,
+            }
         }
         let begin = timer::now();
         while self.describe(&group).await?.0 != "Empty" {

@@ -12,7 +12,7 @@ mod observer;
 mod topic_deleter;
 
 pub(crate) use committer::Committer;
-pub(crate) use coordinator::Coordinator;
+pub(crate) use coordinator::{Coordinator, Refusal};
 pub(crate) use member::{Behaviour, Member, MemberStatus};
 pub(crate) use observer::Observer;
 pub(crate) use topic_deleter::TopicDeleter;

@@ -30,16 +30,12 @@ const RECORD_INTERVAL: Duration = Duration::from_millis(100);
 /// The longest time for which a rolling restart may stop a partition: from its revocation to the first record that its next owner gets.
 const STOP_MS_MAX: u64 = 1000;
 
-/// A broker with the settings for short pauses that `docs/using/groups.md` names, which also permits a short session.
-fn start_broker() -> Broker {
-    // librdkafka's heartbeats time out after one interval, and only a proof has an idle machine.
-    let heartbeat_interval_ms = if proof::is_proving() { 200 } else { 300 };
-    let launcher = Launcher::default()
-        .setting("group.consumer.heartbeat.interval.ms", heartbeat_interval_ms)
-        .setting("group.consumer.assignment.interval.ms", 0)
-        .setting("group.consumer.min.session.timeout.ms", 1);
-    launcher.start().expect("it starts")
-}
+/// The settings for short stops that `docs/using/groups.md` names, and room for a short session.
+const QUICK_GROUPS: [&str; 3] = [
+    "group.consumer.heartbeat.interval.ms=300",
+    "group.consumer.assignment.interval.ms=0",
+    "group.consumer.min.session.timeout.ms=1",
+];
 
 /// The processes that hold the members, and the one file to which they append their events. An event that a member prints before it calls
 /// the broker comes before any event that another member prints as a result.
@@ -252,7 +248,7 @@ fn write(bootstrap: &str, partition_count: usize, is_done: &AtomicBool) {
 #[test]
 fn a_group_migrates_restarts_and_loses_members_and_no_partition_has_two_owners() {
     let (member_count, partition_count) = if proof::is_proving() { (50, 200) } else { (10, 40) };
-    let broker = start_broker();
+    let broker = Launcher::default().settings(QUICK_GROUPS).start().expect("it starts");
     let cli = |arguments: &[&str]| OttlaCli::new(broker.bootstrap()).run(arguments, b"").expect("it succeeds");
     let time_sessions =
         |ms: u32| cli(&["config", "alter", "--group", GROUP, "--set", &format!("consumer.session.timeout.ms={ms}")]);
@@ -295,7 +291,7 @@ fn a_group_migrates_restarts_and_loses_members_and_no_partition_has_two_owners()
 #[test]
 fn a_member_whose_group_was_deleted_joins_again() {
     for program in [ClientProgram::ConfluentKafka, ClientProgram::Java] {
-        let broker = start_broker();
+        let broker = Launcher::default().settings(QUICK_GROUPS).start().expect("it starts");
         OttlaCli::new(broker.bootstrap()).run(&["topic", "create", TOPIC], b"").expect("created");
         let mut fleet = Fleet::new(&broker, 1);
         let process = fleet.spawn(program);

@@ -23,6 +23,8 @@ pub type Job = Box<dyn FnOnce() -> Completion + Send>;
 pub enum Lane {
     /// Makes data durable. Each log directory has at most one such job under way.
     Flush,
+    /// Syncs the segments behind a journal. Each log directory has at most one such job under way.
+    WriteBack,
     /// Makes the metadata quorum's log durable, without waiting behind jobs of [`Lane::Flush`].
     QuorumFlush,
     /// Reads data that is not in memory, for a waiting client.
@@ -59,17 +61,20 @@ pub trait Workers: Send + Sync + fmt::Debug {
     /// Errors: [`Saturated`] with the job when [`ThreadWorkers::QUEUE_MAX`] jobs of its lane are waiting. A caller that keeps fewer jobs
     /// than that under way may rely on success.
     fn submit(&self, lane: Lane, job: Job) -> Result<(), Saturated>;
+
+    /// Delays the job that calls it by `span`. Simulated workers choose the times of their jobs themselves, and do nothing.
+    fn pause(&self, _span: Duration) {}
 }
 
 /// A pool of threads for each lane, started with the lane's first job and parked when there is none.
 ///
 /// All log directories share a lane. If one of their disks hangs, its jobs may come to hold every thread; the lane then gets one more
 /// thread each time that no job has started for [`PATIENCE`]. Once the directory is offline, its remaining jobs fail without touching the
-/// disk. The two lanes for syncs never get more threads: a directory has one sync under way at most, and the quorum's syncs follow one
-/// another.
+/// disk. The lanes for syncs never get more threads: a directory has one job in each at most, and the quorum's syncs follow one another.
 #[derive(Debug)]
 pub struct ThreadWorkers {
     flush: Pool,
+    write_back: Pool,
     quorum_flush: Pool,
     cold_read: Pool,
     append: Pool,
@@ -90,7 +95,7 @@ impl ThreadWorkers {
     }
 
     /// Creates the pools of a process with `directories` log directories. The flush lane has one thread per directory: a disk syncs no
-    /// faster when it is asked twice, and a disk that hangs holds up no other. The groups lane has one thread per directory too, the
+    /// faster when it is asked twice, and a disk that hangs holds up no other. So have the lanes for write-back and groups. The
     /// quorum's flush and the roles have one, authentication has one for every two cores, and every other lane has `threads` per directory.
     /// Counts below 1 are taken as 1.
     pub fn for_directories(directories: usize, threads: usize) -> ThreadWorkers {
@@ -98,6 +103,7 @@ impl ThreadWorkers {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         ThreadWorkers {
             flush: Pool::of_fixed_size("flush", directories),
+            write_back: Pool::of_fixed_size("write-back", directories),
             quorum_flush: Pool::of_fixed_size("quorum-flush", 1),
             cold_read: Pool::new("cold-read", threads.saturating_mul(directories)),
             append: Pool::new("append", threads.saturating_mul(directories)),
@@ -114,6 +120,7 @@ impl Workers for ThreadWorkers {
     fn submit(&self, lane: Lane, job: Job) -> Result<(), Saturated> {
         match lane {
             Lane::Flush => self.flush.submit(job),
+            Lane::WriteBack => self.write_back.submit(job),
             Lane::QuorumFlush => self.quorum_flush.submit(job),
             Lane::ColdRead => self.cold_read.submit(job),
             Lane::Append => self.append.submit(job),
@@ -123,6 +130,11 @@ impl Workers for ThreadWorkers {
             Lane::Authentication => self.authentication.submit(job),
             Lane::Background => self.background.submit(job),
         }
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "this is the seam")]
+    fn pause(&self, span: Duration) {
+        std::thread::sleep(span);
     }
 }
 

@@ -4,6 +4,7 @@
 //! - `segment/`, `index/`, `producers/`: the parts of a log. `formats/`: Kafka's small files, and the names of files.
 //! - `recovery/`: opens a log after a crash. `clean/`: retention and compaction.
 //! - [`directory`]: one entry of `log.dirs`, with its lock, health and disk space. [`flush`]: makes its writes durable.
+//! - `journal/`: [`Journal`], with which one sync serves small appends to many logs.
 //! - [`disk`]: the seam to the file system. [`inspect`]: reads a log's files for command-line tools.
 //!
 //! **Architecture invariant:** storage knows no leader, ISR, group or request; its callers check leadership and epochs first. It reads
@@ -19,6 +20,7 @@ pub mod flush;
 mod formats;
 mod index;
 pub mod inspect;
+mod journal;
 mod log;
 mod producers;
 mod reader;
@@ -45,6 +47,7 @@ pub use formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 pub use formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties, MetaProperties};
 pub use formats::partition_metadata::read_topic_id;
 pub use index::txn::AbortedTxn;
+pub use journal::{Journal, Replayed, Tail};
 pub use log::{AppendInfo, Condition, FutureLog, Log, LogOpenOptions, RecoveryPoint};
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadRequest, TimestampOffset};

@@ -24,6 +24,7 @@ enum Judge {
 const RECORDS: Judge = Judge::World { name: "node_records" };
 const GROUPS: Judge = Judge::World { name: "node_groups" };
 const TRANSACTIONS: Judge = Judge::World { name: "cluster_transactions" };
+const JOURNAL: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::crashes" };
 const REPLICATION: Judge = Judge::Unit { package: "ottla-replica", module: "tests" };
 
 /// The known bugs, by the names of their patches.
@@ -44,6 +45,10 @@ const PLANTED: &[(&str, Judge)] = &[
     ("new-folder-counts-as-sound", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),
     // A lone leader never truncates its log, so the simulation of one node cannot find this bug. A test of the storage crate does.
     ("flush-after-truncation", Judge::Unit { package: "ottla-storage", module: "log::tests" }),
+    ("journal-outlives-truncation", JOURNAL),
+    ("journal-outlives-compaction", JOURNAL),
+    ("journal-recycled-early", JOURNAL),
+    ("journal-counts-as-segment-sync", JOURNAL),
     ("join-by-log-end", REPLICATION),
     ("truncate-to-high-watermark", REPLICATION),
     ("flush-of-an-earlier-role", REPLICATION),

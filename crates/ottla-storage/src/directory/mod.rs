@@ -5,7 +5,8 @@
 //!
 //! ```text
 //! read meta.properties -> lock -> read meta.properties again
-//!     -> raise the start counter -> write meta.properties if new -> remove the clean-shutdown mark -> open the logs
+//!     -> raise the start counter -> write meta.properties if new -> remove the clean-shutdown mark
+//!     -> replay the journal -> open the logs
 //! ```
 
 pub(crate) mod ballast;
@@ -15,11 +16,11 @@ pub(crate) mod health;
 pub(crate) mod lock;
 pub(crate) mod partition_folder;
 pub(crate) mod space_guard;
+mod start_counter;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use ottla_base::{BrokerId, DirectoryId, Entropy, Offset, TopicPartition, Uuid};
 use parking_lot::Mutex;
@@ -29,6 +30,7 @@ use crate::directory::health::{DirectoryFailure, DirectoryHealth};
 use crate::directory::lock::LockedDirectory;
 use crate::directory::partition_folder::PartitionFolder;
 use crate::directory::space_guard::SpaceGuard;
+use crate::directory::start_counter::StartCounter;
 use crate::disk::{self, Disk, FileSystem, Lock, LockError, TEMPORARY_SUFFIX, atomic_write, read_file};
 use crate::formats::checkpoint_file;
 use crate::formats::checkpoint_file::{CHECKPOINT_LEN_MAX, MalformedCheckpoint};
@@ -209,7 +211,7 @@ pub struct LogDirectory {
     directory_id: DirectoryId,
     /// `None` in a new directory until the node's cluster is known.
     cluster_id: Mutex<Option<String>>,
-    start_counter: AtomicU64,
+    start_counter: StartCounter,
     is_new: bool,
     clean_shutdown: Option<CleanShutdown>,
     /// The last field, so that the lock is released last.
@@ -251,7 +253,7 @@ impl LogDirectory {
 
         let ballast = Arc::new(Ballast::new(disk.clone(), file_system.clone(), &path, ballast_bytes)?);
         // Written before meta.properties, since a directory with meta.properties and no counter is taken for Apache Kafka's.
-        let start_counter = count_start(&*disk, &ballast, &path)?;
+        let start_counter = StartCounter::count_start(&*disk, &ballast, &path)?;
         if let Some(cluster_id) = cluster_id.as_ref().filter(|_| existing_id.is_none()) {
             let properties =
                 MetaProperties { cluster_id: cluster_id.clone(), node_id, directory_id: Some(directory_id) };
@@ -270,7 +272,7 @@ impl LogDirectory {
             node_id,
             directory_id,
             cluster_id: Mutex::new(cluster_id),
-            start_counter: AtomicU64::new(start_counter),
+            start_counter,
             is_new,
             clean_shutdown,
             _lock: lock,
@@ -327,21 +329,6 @@ impl LogDirectory {
     /// The cluster that the directory belongs to; `None` for a new directory whose cluster is not known yet.
     pub fn cluster_id(&self) -> Option<String> {
         self.cluster_id.lock().clone()
-    }
-
-    /// The number of this start. It is larger than that of every earlier start on this directory.
-    pub fn start_counter(&self) -> u64 {
-        self.start_counter.load(Ordering::Acquire)
-    }
-
-    /// Raises the start counter to `start_counter`, durably; does nothing if it is that high already. A node gives all its directories the
-    /// same counter, so that the counter does not go back when one of them is removed. Calls follow one another.
-    pub fn raise_start_counter(&self, start_counter: u64) -> disk::Result<()> {
-        if self.start_counter() < start_counter {
-            write_start_counter(&*self.disk, &self.ballast, &self.path, start_counter)?;
-            self.start_counter.store(start_counter, Ordering::Release);
-        }
-        Ok(())
     }
 
     /// Returns true if the directory had no `meta.properties` before this start.
@@ -472,27 +459,6 @@ fn check_cluster(path: &Path, found: &str, expected: &str) -> Result<(), OpenErr
         return Ok(());
     }
     Err(OpenError::OtherCluster { path: path.into(), found: found.to_owned(), expected: expected.to_owned() })
-}
-
-fn count_start(disk: &dyn Disk, ballast: &Ballast, directory: &Path) -> Result<u64, OpenError> {
-    let path = directory.join(START_COUNTER_FILE);
-    let last = match read_file(disk, &path, SMALL_FILE_LEN_MAX)? {
-        None => 0,
-        Some(bytes) => {
-            let text = String::from_utf8_lossy(&bytes);
-            let number: Option<u64> = text.trim().parse().ok().filter(|number| *number < u64::MAX);
-            number
-                .ok_or_else(|| OpenError::StartCounter { path: path.clone(), found: text.chars().take(80).collect() })?
-        }
-    };
-    let counter = last + 1;
-    write_start_counter(disk, ballast, directory, counter)?;
-    Ok(counter)
-}
-
-fn write_start_counter(disk: &dyn Disk, ballast: &Ballast, directory: &Path, counter: u64) -> disk::Result<()> {
-    let path = directory.join(START_COUNTER_FILE);
-    ballast.with_room(|| atomic_write(disk, &path, format!("{counter}\n").as_bytes()))
 }
 
 fn read_kept_id(disk: &dyn Disk, directory: &Path) -> disk::Result<Option<DirectoryId>> {

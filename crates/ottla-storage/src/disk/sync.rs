@@ -11,6 +11,11 @@ pub fn sync_each(disk: &dyn Disk, files: &[Arc<dyn File>], directories: &[PathBu
     directories.iter().try_for_each(|directory| sync_if_there(disk, directory).map(drop))
 }
 
+/// Starts writing all `files` side by side, so that their syncs have less to wait for. An error shows again in the sync.
+pub(crate) fn start_write_back(files: &[Arc<dyn File>]) {
+    files.iter().for_each(|file| _ = file.start_write_back(0..i64::MAX as u64));
+}
+
 /// Syncs a folder. Returns false if there is none.
 fn sync_if_there(disk: &dyn Disk, directory: &Path) -> Result<bool> {
     match disk.sync_dir(directory) {

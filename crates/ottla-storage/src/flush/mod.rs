@@ -1,9 +1,14 @@
 //! [`Flusher`]: makes written data durable, for all logs of one log directory.
 //!
 //! A log with unsynced data requests a flush. At most one sync runs at a time; requests that arrive meanwhile share the next one, so a
-//! busy directory syncs back to back and an idle one not at all. A single file is synced by fdatasync, several by
-//! [`sync_together`](disk::sync_together). A sync that fails, or that takes longer than `log.dir.failure.timeout.ms`, takes the directory
-//! offline until the next start. The flusher does not interpret offsets: it returns each log's ticket to that log.
+//! busy directory syncs back to back and an idle one not at all. Small appends go through the directory's [`Journal`], if it has one
+//! (`route.rs`). Otherwise a single file is synced by fdatasync, and several by [`sync_together`](disk::sync_together) (`syncer.rs`).
+//!
+//! A sync that fails, or that takes longer than `log.dir.failure.timeout.ms`, takes the directory offline until the next start. The flusher
+//! does not interpret offsets: it returns each log's ticket to that log.
+
+mod route;
+mod syncer;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,8 +19,10 @@ use std::time::Duration;
 use ottla_base::{Clock, Completion, DurationCounts, DurationHistogram, Instant, Job, Lane, Offset, Workers};
 use parking_lot::Mutex;
 
+use self::syncer::Syncer;
 use crate::directory::health::{DirectoryFailure, DirectoryHealth};
 use crate::disk::{self, Disk, File, FileSystem};
+use crate::journal::{Journal, Tail};
 
 /// The data of a log that one sync makes durable: the records below `up_to`, as of `generation` of the log.
 ///
@@ -27,6 +34,8 @@ pub struct FlushTicket {
     pub generation: u64,
     /// The log end offset at that time. The sync makes all records below it durable.
     pub up_to: Offset,
+    /// True if the flusher has journaled the plan's [tail](FlushPlan::tail) instead of syncing its files.
+    pub is_journaled: bool,
 }
 
 /// The files and folders that must be synced before the records of a ticket are durable.
@@ -38,6 +47,8 @@ pub struct FlushPlan {
     pub files: Vec<Arc<dyn File>>,
     /// The folders with file names that are not durable yet, such as the name of a new segment.
     pub directories: Vec<PathBuf>,
+    /// The new bytes, if a copy of them in the journal would do as well as the syncs.
+    pub tail: Option<Tail>,
 }
 
 impl FlushPlan {
@@ -79,8 +90,7 @@ pub struct Flusher {
 struct Shared {
     lane: Lane,
     sync_age_max: Duration,
-    disk: Arc<dyn Disk>,
-    file_system: Arc<dyn FileSystem>,
+    syncer: Syncer,
     health: DirectoryHealth,
     workers: Arc<dyn Workers>,
     clock: Arc<dyn Clock>,
@@ -104,7 +114,7 @@ struct PendingSync {
     participants: Participants,
 }
 
-type Participants = Vec<(Arc<dyn Flushable>, FlushTicket)>;
+type Participants = Vec<Arc<dyn Flushable>>;
 
 /// The disk, workers and clock that a flusher uses.
 #[derive(Debug)]
@@ -124,9 +134,9 @@ impl Flusher {
     /// `sync_age_max` (`log.dir.failure.timeout.ms`).
     pub fn new(lane: Lane, sync_age_max: Duration, health: DirectoryHealth, seams: FlusherSeams) -> Flusher {
         let FlusherSeams { disk, file_system, workers, clock } = seams;
-        let (sync_times, state) = Default::default();
-        let shared =
-            Arc::new(Shared { lane, sync_age_max, disk, file_system, health, workers, clock, sync_times, state });
+        let (journal, history, sync_times, state) = Default::default();
+        let syncer = Syncer { disk, file_system, clock: clock.clone(), journal, history };
+        let shared = Arc::new(Shared { lane, sync_age_max, syncer, health, workers, clock, sync_times, state });
         let weak = Arc::downgrade(&shared);
         shared.health.on_failure(Box::new(move |_| {
             if let Some(shared) = weak.upgrade() {
@@ -134,6 +144,16 @@ impl Flusher {
             }
         }));
         Flusher { shared }
+    }
+
+    /// Uses `journal` from now on. Only the first call has an effect.
+    pub fn use_journal(&self, journal: Journal) {
+        _ = self.shared.syncer.journal.set(journal);
+    }
+
+    /// The journal, if the flusher has one.
+    pub fn journal(&self) -> Option<&Journal> {
+        self.shared.syncer.journal.get()
     }
 
     /// Returns a key for a new [`Flushable`].
@@ -205,25 +225,19 @@ impl Shared {
 
     /// The sync job: collects the plans and syncs their files. The completion that it returns notifies the flushables.
     fn run_sync(self: Arc<Shared>) -> Completion {
+        self.workers.pause(self.syncer.delay());
         let dirty = std::mem::take(&mut self.state.lock().dirty);
-        let mut participants = Vec::with_capacity(dirty.len());
-        let mut files = Vec::new();
-        let mut directories = Vec::new();
-        for flushable in dirty.into_values() {
-            if let Some(plan) = flushable.begin_flush() {
-                files.extend(plan.files);
-                directories.extend(plan.directories);
-                participants.push((flushable, plan.ticket));
-            }
-        }
-        directories.sort();
-        directories.dedup();
+        let begin = |flushable: Arc<dyn Flushable>| flushable.begin_flush().map(|plan| (flushable, plan));
+        let (participants, mut plans): (Participants, Vec<_>) = dirty.into_values().filter_map(begin).unzip();
         if let Err(participants) = self.register(participants) {
             return Box::new(move || self.notify_failed(participants));
         }
         let began_at = self.clock.now();
-        let synced = self.sync(&files, &directories);
+        let synced = self.syncer.sync(&mut plans).map(|()| plans.iter().map(|plan| plan.ticket).collect());
         self.sync_times.record(self.clock.now().since(began_at));
+        if let Some(job) = self.syncer.journal.get().filter(|_| synced.is_ok()).and_then(Journal::write_back) {
+            self.workers.submit(Lane::WriteBack, job).expect("a journal has one write-back under way at most");
+        }
         Box::new(move || Shared::finish_sync(&self, synced))
     }
 
@@ -237,27 +251,23 @@ impl Shared {
         Ok(())
     }
 
-    fn sync(&self, files: &[Arc<dyn File>], directories: &[PathBuf]) -> disk::Result<()> {
-        match files.len() + directories.len() {
-            0 | 1 => disk::sync_each(&*self.disk, files, directories),
-            _ => disk::sync_together(&*self.disk, &*self.file_system, files, directories),
-        }
-    }
-
     /// The completion of the sync job. A successful sync is ignored if the directory has failed in the meantime.
-    fn finish_sync(shared: &Arc<Shared>, synced: disk::Result<()>) {
-        match synced {
+    fn finish_sync(shared: &Arc<Shared>, synced: disk::Result<Vec<FlushTicket>>) {
+        let tickets = match synced {
+            Ok(tickets) => tickets,
             Err(error) if error.is_out_of_descriptors() => return shared.put_back(&error),
-            Err(error) => shared.health.mark_failed(DirectoryFailure::SyncFailed(error)),
-            Ok(()) => {}
-        }
+            Err(error) => {
+                shared.health.mark_failed(DirectoryFailure::SyncFailed(error));
+                return shared.notify_all();
+            }
+        };
         if shared.health.failure().is_some() {
             return shared.notify_all();
         }
         let Some(sync) = shared.state.lock().sync.take() else {
             return; // The directory has failed since the check above, and the flushables were notified then.
         };
-        for (flushable, ticket) in sync.participants {
+        for (flushable, ticket) in sync.participants.into_iter().zip(tickets) {
             flushable.finish_flush(ticket);
         }
         Shared::start_sync(shared, shared.state.lock());
@@ -269,7 +279,7 @@ impl Shared {
         tracing::warn!(code = "open-files-limit", %error, "postponed flush: too many open files");
         let mut state = self.state.lock();
         let participants = state.sync.take().map(|sync| sync.participants).unwrap_or_default();
-        for (flushable, _) in participants {
+        for flushable in participants {
             state.dirty.entry(flushable.key()).or_insert(flushable);
         }
     }
@@ -289,14 +299,14 @@ impl Shared {
         let dirty = std::mem::take(&mut state.dirty);
         let participants = state.sync.take().map(|sync| sync.participants).unwrap_or_default();
         drop(state);
-        for flushable in dirty.into_values().chain(participants.into_iter().map(|(flushable, _)| flushable)) {
+        for flushable in dirty.into_values().chain(participants) {
             flushable.directory_failed(&failure);
         }
     }
 
     fn notify_failed(&self, participants: Participants) {
         let failure = self.health.failure().expect("only a failure ends a sync before its completion");
-        for (flushable, _) in participants {
+        for flushable in participants {
             flushable.directory_failed(&failure);
         }
     }

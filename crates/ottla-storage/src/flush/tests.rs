@@ -82,9 +82,9 @@ impl Flushable for TestLog {
 
     fn begin_flush(&self) -> Option<FlushPlan> {
         let mut state = self.state.lock();
-        let ticket = FlushTicket { generation: state.generation, up_to: Offset(state.end) };
+        let ticket = FlushTicket { generation: state.generation, up_to: Offset(state.end), is_journaled: false };
         let directories = std::mem::take(&mut state.new_folders);
-        (state.end > 0).then(|| FlushPlan { ticket, files: vec![self.file.clone()], directories })
+        (state.end > 0).then(|| FlushPlan { ticket, files: vec![self.file.clone()], directories, tail: None })
     }
 
     fn finish_flush(&self, ticket: FlushTicket) {
@@ -162,7 +162,7 @@ impl Bench {
 }
 
 fn durable(generation: u64, up_to: i64) -> Notification {
-    Notification::Durable(FlushTicket { generation, up_to: Offset(up_to) })
+    Notification::Durable(FlushTicket { generation, up_to: Offset(up_to), is_journaled: false })
 }
 
 #[test]

@@ -129,7 +129,7 @@ impl Log {
         let disk = &*environment.disk;
         let active = self.active.clone();
         let position = active.published().size;
-        self.dirty_files.add_segment(&active);
+        self.dirty_files.add_append(&active, position);
         active.write(disk, &environment.segment_cache, slices)?;
         if let Some(aborted) = marker.and_then(|marker| self.producers.would_abort(header, &marker)) {
             active.index_aborted(disk, aborted)?;
@@ -244,7 +244,7 @@ impl Log {
         let environment = self.environment.clone();
         let disk = &*environment.disk;
         let base_offset = self.log_end_offset();
-        self.drop_unpublished()?;
+        self.seal_active()?;
         self.write_indexes(true)?;
         self.active.release_allocation(disk, &environment.segment_cache)?;
         self.failed_roll_offset = Some(base_offset);

@@ -23,7 +23,7 @@ impl Log {
     /// Returns the next flush that closing the log needs. After it the caller calls [`Log::on_flushed`] and then this again. Returns `None`
     /// once the log is closed and everything is durable.
     pub fn closing_flush(&mut self) -> Result<Option<FlushPlan>> {
-        self.drop_unpublished()?;
+        self.seal_active()?;
         if self.active.write_indexes(self.disk(), true)? {
             self.dirty_files.add_indexes(&self.active);
         }
@@ -58,17 +58,19 @@ impl Log {
         Ok(true)
     }
 
-    /// Cuts the active segment's file to its published size. A failed append may have left bytes behind that size, which a start
-    /// would take for a torn batch, or for one whose offsets the next segment has too.
+    /// Has the next flush sync the active segment, also its journaled bytes, and cuts its file to the published size. A failed append may have
+    /// left bytes behind that size, which a start would take for a torn batch, or for one whose offsets the next segment has too.
     ///
     /// Errors: `Disk`, also if the file is no longer in its folder although its handle still works.
-    pub(super) fn drop_unpublished(&mut self) -> Result<()> {
+    pub(super) fn seal_active(&mut self) -> Result<()> {
         let size = self.active.published().size;
         let path = self.active.path(LOG);
         let len = file_len(self.disk(), &path)?.ok_or_else(|| disk::Error::not_found("finish", &path))?;
         if self.rot.is_none() && len != size {
             self.active.file(self.disk(), &self.environment.segment_cache)?.set_len(size)?;
             self.active.set_dirty(true);
+        }
+        if self.active.is_dirty() {
             self.dirty_files.add_segment(&self.active);
         }
         Ok(())

@@ -43,7 +43,9 @@ impl Log {
 
     /// True if a closed segment cannot be compacted before the next flush.
     pub fn has_unsynced_closed_segment(&self) -> bool {
+        let segments = self.segments();
         self.durable_offset() < self.active.base_offset()
+            || segments.iter().nth_back(1).is_some_and(|last| self.is_unsynced(last))
     }
 
     /// The end of the part of the log that a follower may keep if it cuts off the records from `offset` on. That is nothing if these have
@@ -63,6 +65,7 @@ impl Log {
         segments.truncate(self.due_segment_count(&segments, &config, &options)?);
         let first_dirty = self.compacted.first_dirty.max(self.log_start_offset());
         let Some(end) = segments.last().map(|last| last.published().end_offset) else { return Ok(None) };
+        self.leave_journal_below(end)?;
         // The producers count as they were at the end of these segments, because their later batches may still be lost.
         let at_end =
             snapshot_file::read(self.disk(), &self.directory, end)?.map(|then| then.of_those_in(&self.producers));
@@ -70,8 +73,8 @@ impl Log {
         Ok(Some(Compaction::new(self, self.environment.clone(), segments, first_dirty, filter, &options)))
     }
 
-    /// The closed segments whose records are decided and old enough. They also lie below the checkpointed recovery point, because recovery
-    /// expects a batch to end there.
+    /// The closed and synced segments whose records are decided and old enough. They also lie below the checkpointed recovery point,
+    /// because recovery expects a batch to end there.
     fn cleanable_segments(
         &mut self,
         high_watermark: Offset,
@@ -83,7 +86,7 @@ impl Log {
         let (_active, closed) =
             segments_from(&segments, self.log_start_offset()).split_last().expect("a log has a segment");
         let mut cleanable = Vec::new();
-        for segment in closed.iter().take_while(|segment| segment.published().end_offset <= end) {
+        for segment in closed.iter().take_while(|it| it.published().end_offset <= end && !self.is_unsynced(it)) {
             let may_be_young = config.lag_ms_min > 0 && segment.published().end_offset > self.compacted.first_dirty;
             if may_be_young && self.has_younger_record(segment, config.lag_ms_min, now)? {
                 break;

@@ -16,7 +16,7 @@ use crate::recovery::RecoveryReport;
 pub enum Condition {
     /// The log has everything that was durable, and no sign of a loss above that.
     Sound,
-    /// A damaged batch, with whole ones behind it, was cut off above the recovery point.
+    /// A damaged batch, with whole ones behind it, was cut off above the recovery point, or the journal was damaged.
     Suspect,
     /// Durable records are missing: the log was created anew, has gaps, or cannot be read to its end.
     Lacking,
@@ -37,6 +37,13 @@ impl Log {
     /// The condition of the log since it was opened.
     pub fn condition(&self) -> Condition {
         self.condition
+    }
+
+    /// Makes a sound log [`Condition::Suspect`], because the journal that was replayed into it is damaged.
+    pub fn suspect(&mut self) {
+        if self.condition == Condition::Sound {
+            self.condition = Condition::Suspect;
+        }
     }
 
     /// The end of the records that are all there: the log end offset, or the first gap. A segment with rot does not count at all, because

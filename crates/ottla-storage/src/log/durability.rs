@@ -2,6 +2,9 @@
 //!
 //! A flush covers everything that is dirty when it begins; later writes wait for the next flush. The result of a flush only counts if the
 //! log's generation is still the same; otherwise its files stay dirty.
+//!
+//! A flush through the journal raises the durable offset too, but the active segment stays [dirty](Segment::is_dirty), so that a roll, a
+//! truncation or the log's closing syncs it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -15,6 +18,7 @@ use crate::disk::file_by_name::FileByName;
 use crate::disk::{File, remove_if_there};
 use crate::flush::{FlushPlan, FlushTicket};
 use crate::formats::file_names::{LOG, OFFSET_INDEX, TIME_INDEX, TXN_INDEX};
+use crate::journal::Tail;
 use crate::segment::Segment;
 
 use super::truncation_path;
@@ -40,17 +44,24 @@ struct Unsynced {
 struct DirtySegment {
     segment: Arc<Segment>,
     indexes: bool,
+    /// The position of the first byte that is not durable, if the file has only been appended to.
+    appended_at: Option<u64>,
 }
 
 impl DirtyFiles {
     /// Adds a segment whose `.log` file has bytes that are not synced.
     pub(crate) fn add_segment(&mut self, segment: &Arc<Segment>) {
-        self.entry(segment);
+        self.entry(segment, None).appended_at = None;
+    }
+
+    /// Adds a segment that is appended to at `position`.
+    pub(crate) fn add_append(&mut self, segment: &Arc<Segment>, position: u64) {
+        self.entry(segment, Some(position));
     }
 
     /// Adds a segment whose `.log` file and indexes have bytes that are not synced. The names of the index files may be new.
     pub(crate) fn add_indexes(&mut self, segment: &Arc<Segment>) {
-        self.entry(segment).indexes = true;
+        self.entry(segment, None).indexes = true;
         self.mark_folder();
     }
 
@@ -74,6 +85,12 @@ impl DirtyFiles {
     pub(crate) fn has_segments(&self) -> bool {
         let in_flight = self.flushing.iter().map(|(_, unsynced)| unsynced);
         in_flight.chain([&self.unflushed]).any(|unsynced| !unsynced.segments.is_empty())
+    }
+
+    /// True if the segment at `base_offset` is not known to be durable.
+    pub(crate) fn has_segment(&self, base_offset: Offset) -> bool {
+        let in_flight = self.flushing.iter().map(|(_, unsynced)| unsynced);
+        in_flight.chain([&self.unflushed]).any(|unsynced| unsynced.segments.contains_key(&base_offset))
     }
 
     /// The offset up to which the flush under way makes the log durable; zero if there is none.
@@ -101,15 +118,17 @@ impl DirtyFiles {
             return;
         };
         for (base_offset, dirty) in in_flight.segments {
-            let indexes = dirty.indexes;
-            self.unflushed.segments.entry(base_offset).or_insert(dirty).indexes |= indexes;
+            let (indexes, appended_at) = (dirty.indexes, dirty.appended_at);
+            let merged = self.unflushed.segments.entry(base_offset).or_insert(dirty);
+            merged.indexes |= indexes;
+            merged.appended_at = merged.appended_at.min(appended_at);
         }
         self.unflushed.files.extend(in_flight.files);
         self.unflushed.names |= in_flight.names;
     }
 
-    fn entry(&mut self, segment: &Arc<Segment>) -> &mut DirtySegment {
-        let new = || DirtySegment { segment: segment.clone(), indexes: false };
+    fn entry(&mut self, segment: &Arc<Segment>, appended_at: Option<u64>) -> &mut DirtySegment {
+        let new = || DirtySegment { segment: segment.clone(), indexes: false, appended_at };
         self.unflushed.segments.entry(segment.base_offset()).or_insert_with(new)
     }
 }
@@ -118,12 +137,18 @@ impl Unsynced {
     fn is_empty(&self) -> bool {
         self.segments.is_empty() && self.files.is_empty() && !self.names
     }
+
+    /// True if nothing has changed but for appends. Only the active segment has them then, because a roll changes the folder.
+    fn has_only_appends(&self) -> bool {
+        let is_appended = |dirty: &DirtySegment| dirty.appended_at.is_some() && !dirty.indexes;
+        self.files.is_empty() && !self.names && self.segments.values().all(is_appended)
+    }
 }
 
 /// A recovery point to write to the checkpoint, with the log's generation at that time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecoveryPoint {
-    /// All records below are durable, and so are the indexes as far as recovery trusts them.
+    /// All records below are durable, in their segments or in the journal, and so are the indexes as far as recovery trusts them.
     pub offset: Offset,
     generation: u64,
 }
@@ -147,21 +172,30 @@ impl Log {
             return None;
         }
         let unsynced = std::mem::take(&mut self.dirty_files.unflushed);
-        let ticket = FlushTicket { generation: self.generation(), up_to: self.log_end_offset() };
+        let ticket = FlushTicket { generation: self.generation(), up_to: self.log_end_offset(), is_journaled: false };
         let mut directories = if unsynced.names { vec![self.directory.to_path_buf()] } else { Vec::new() };
         if self.is_new {
             // The parent folder holds the name of the log's folder.
             directories.extend(self.directory.parent().map(Path::to_path_buf));
         }
         let files = self.files_to_sync(&unsynced);
+        let tail = files.first().and_then(|file| self.tail(&unsynced, file));
         self.dirty_files.flushing = Some((ticket, unsynced));
-        Some(FlushPlan { ticket, files, directories })
+        Some(FlushPlan { ticket, files, directories, tail })
+    }
+
+    /// The new bytes in the active segment's `file`, if they are all that is `unsynced` and the log has joined the journal.
+    fn tail(&self, unsynced: &Unsynced, file: &Arc<dyn File>) -> Option<Tail> {
+        let log_id = self.journaling.log_id().filter(|_| unsynced.has_only_appends())?;
+        let (folder, base_offset) = (self.directory.clone(), self.active.base_offset());
+        let start = unsynced.segments.get(&base_offset)?.appended_at?;
+        Some(Tail { log_id, folder, base_offset, file: file.clone(), bytes: start..self.active.published().size })
     }
 
     fn files_to_sync(&self, unsynced: &Unsynced) -> Vec<Arc<dyn File>> {
         let by_name = |path| FileByName::open_when_used(self.environment.disk.clone(), path);
         let mut files = Vec::with_capacity(1);
-        for DirtySegment { segment, indexes } in unsynced.segments.values() {
+        for DirtySegment { segment, indexes, .. } in unsynced.segments.values() {
             if segment.is_dirty() {
                 files.push(segment.open_file().unwrap_or_else(|| by_name(segment.path(LOG))));
             }
@@ -176,15 +210,17 @@ impl Log {
     /// Reports that the flush of `ticket` has succeeded, and raises the durable offset. Returns true if the offset changed. The flush of an
     /// older generation changes nothing.
     pub fn on_flushed(&mut self, ticket: FlushTicket) -> bool {
-        if ticket.generation != self.generation()
-            || self.dirty_files.flushing.as_ref().is_none_or(|(in_flight, _)| *in_flight != ticket)
-        {
+        let is_its_flush = |(in_flight, unsynced): &(FlushTicket, Unsynced)| {
+            *in_flight == FlushTicket { is_journaled: false, ..ticket }
+                && (!ticket.is_journaled || unsynced.has_only_appends())
+        };
+        if ticket.generation != self.generation() || !self.dirty_files.flushing.as_ref().is_some_and(is_its_flush) {
             return false;
         }
         let (_, synced) = self.dirty_files.flushing.take().expect("a flush is under way, as checked above");
         self.is_new = false;
         for (base_offset, dirty) in &synced.segments {
-            if !self.dirty_files.unflushed.segments.contains_key(base_offset) {
+            if !ticket.is_journaled && !self.dirty_files.unflushed.segments.contains_key(base_offset) {
                 dirty.segment.set_dirty(false);
             }
         }

@@ -13,7 +13,7 @@
 //! - `truncate.rs`: removing records at the end. `clean/retention.rs`: deleting segments at the beginning. `recovery.rs`: opening a log.
 //! - `condition.rs`: lost records. `damage.rs`: damaged ones, which another replica has whole. `compact.rs`: the log's part in compaction.
 //! - `future.rs`: the copy of a log that moves to another directory. `copy_epoch.rs`: the mark of a log that a follower still fills.
-//! - `start_checkpoint.rs`: a checkpointed log start that is above that of the log.
+//! - `start_checkpoint.rs`: a checkpointed log start that is above that of the log. `journaling.rs`: the log's part in the journal.
 
 mod append;
 mod closing;
@@ -24,6 +24,7 @@ mod damage;
 mod durability;
 pub(crate) mod epochs;
 mod future;
+mod journaling;
 mod start_checkpoint;
 #[cfg(test)]
 mod tests;
@@ -46,7 +47,9 @@ use crate::formats::file_names;
 use crate::formats::file_names::{EPOCHS, SNAPSHOT, TRUNCATION};
 use crate::formats::partition_metadata;
 use crate::formats::partition_metadata::PartitionMetadata;
+use crate::journal::marker::Marker;
 use crate::log::epochs::LeaderEpochs;
+use crate::log::journaling::Journaling;
 use crate::producers::snapshot_file;
 use crate::producers::{ActiveProducer, Producers};
 use crate::reader::{AtomicOffset, Checks, LogReader, Shared};
@@ -107,6 +110,7 @@ pub struct Log {
     /// The epochs in the temporary file that takes the place of the epochs' file when the log is closed.
     epochs_to_rename: Option<LeaderEpochs>,
     dirty_files: DirtyFiles,
+    journaling: Journaling,
     /// True from the log's creation until its first successful flush.
     is_new: bool,
     /// The base offset of a segment whose creation failed during a roll. Its file may exist, and the next start would take it for the
@@ -215,6 +219,7 @@ impl Log {
         });
         let compacted = CleanerCheckpoint::read(disk, &directory)?;
         let copy_epoch = copy_epoch::read(disk, &directory)?;
+        let journaling = Journaling::found(Marker::list(disk, &directory)?);
         let mut log = Log {
             environment: environment.clone(),
             directory,
@@ -232,6 +237,7 @@ impl Log {
             epochs_on_file: restored.epochs_on_file,
             epochs_to_rename: None,
             dirty_files: restored.dirty_files,
+            journaling,
             is_new,
             failed_roll_offset: None,
             truncated_to: restored.truncated_to,
@@ -245,6 +251,9 @@ impl Log {
             condition: Condition::of(&recovered, is_lacking),
             is_marked_lacking: stored.or(created).is_some_and(|metadata| metadata.is_lacking),
         };
+        if recovered.cut.is_some() || is_new {
+            log.leave_journal()?;
+        }
         log.forget_compaction_above(log.active.base_offset())?;
         log.producers.expire(options.now, log.config.producer_id_expiration_ms);
         if is_new {

@@ -5,7 +5,8 @@
 //! - Readers never see changed bytes. The log's offsets are lowered and a new generation begins before any file changes. If readers may
 //!   hold mapped bytes above the cut, their file stays as it is and the log continues in a copy.
 //! - A crash never brings truncated records back, nor makes later records look durable. If the checkpointed recovery point is above the
-//!   cut, the file `truncation-checkpoint` voids it durably first. When the call returns, the truncation is durable.
+//!   cut, the file `truncation-checkpoint` voids it durably first, and the log's entries in the journal are voided too. When the call
+//!   returns, the truncation is durable.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -46,7 +47,7 @@ impl Log {
     /// Producer state, leader epochs, indexes and last stable offset are afterwards as if the removed records had never been appended. A
     /// log with rot at or above `offset` accepts appends again.
     ///
-    /// Errors: `Disk`, which leaves the records as they were, and `HalfRemoved`.
+    /// Errors: `Disk`, which leaves the records as they were, `Sync` and `HalfRemoved`.
     pub fn truncate_to(&mut self, offset: Offset, now: Timestamp) -> Result<bool> {
         if offset >= self.log_end_offset() && self.rot.is_none() {
             return Ok(false);
@@ -59,6 +60,7 @@ impl Log {
         let kept = segments.partition_point(|segment| segment.base_offset() <= offset);
         let last = &segments[kept - 1];
         let cut = self.find_cut_point(last, offset)?;
+        self.leave_journal()?;
         self.mark_if_lacking()?;
         self.void_recovery_point(cut.end_offset)?;
         self.forget_compaction_above(last.base_offset())?;
@@ -99,9 +101,10 @@ impl Log {
     /// Removes all segments and continues at `offset` with an empty log, durably. A follower does this if its leader's log starts above the
     /// follower's log end offset.
     ///
-    /// Errors: `Disk`, which leaves the records as they were, and `HalfRemoved`.
+    /// Errors: `Disk`, which leaves the records as they were, `Sync` and `HalfRemoved`.
     pub fn truncate_fully_and_start_at(&mut self, offset: Offset, now: Timestamp) -> Result<()> {
         let segments = self.segments();
+        self.leave_journal()?;
         self.mark_if_lacking()?;
         // A crash can bring back any of the removed files, so there may be gaps between the remaining segments. The void recovery point
         // makes recovery treat none of them as durable.

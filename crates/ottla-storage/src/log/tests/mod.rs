@@ -10,6 +10,7 @@ mod fixture;
 mod flipping;
 mod flushing;
 mod indexes;
+mod journal;
 mod model;
 mod reading;
 mod recovering;

@@ -1,0 +1,85 @@
+//! [`Syncer`]: the I/O of a flush. It journals what [`route`] chooses, and syncs the files of the other logs.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use ottla_base::{Clock, Instant};
+use parking_lot::Mutex;
+
+use super::{FlushPlan, route};
+use crate::disk::{self, Disk, FileSystem};
+use crate::journal::Journal;
+
+/// The least time from the start of a flush that has journaled several logs to the start of the next. Many writers then share each sync
+/// even on a fast disk, while a lone writer never waits.
+const GROUP_COMMIT_INTERVAL: Duration = Duration::from_millis(1);
+
+/// The time after the journal's last use for which segments are assumed to have many unsynced pages.
+const JOURNAL_BUSY: Duration = Duration::from_secs(1);
+
+/// The longest time that syncs of single files may be expected to take in one flush.
+const ONE_BY_ONE_MAX: Duration = Duration::from_millis(50);
+
+/// The disk of a flusher, and what its last flushes have shown.
+pub(super) struct Syncer {
+    pub(super) disk: Arc<dyn Disk>,
+    pub(super) file_system: Arc<dyn FileSystem>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) journal: OnceLock<Journal>,
+    pub(super) history: Mutex<History>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct History {
+    /// The start of the last flush.
+    began_at: Instant,
+    /// The number of logs that it has journaled.
+    journaled_logs: usize,
+    /// The start and the duration of the last sync of the journal.
+    journal_sync: Option<(Instant, Duration)>,
+}
+
+impl Syncer {
+    /// The time for which the next flush should wait for more requests.
+    pub(super) fn delay(&self) -> Duration {
+        let History { began_at, journaled_logs, .. } = *self.history.lock();
+        let interval = if journaled_logs > 1 { GROUP_COMMIT_INTERVAL } else { Duration::ZERO };
+        interval.saturating_sub(self.clock.now().since(began_at))
+    }
+
+    /// Makes `plans` durable, and marks the tickets of those that it has journaled.
+    pub(super) fn sync(&self, plans: &mut [FlushPlan]) -> disk::Result<()> {
+        let (now, mut history) = (self.clock.now(), *self.history.lock());
+        let span = now.since(history.began_at);
+        (history.began_at, history.journaled_logs) = (now, 0);
+        if let Some(journal) = self.journal.get() {
+            let tails = route::for_journal(plans, span);
+            if !tails.is_empty() && journal.append(&tails, now)? {
+                history.journaled_logs = tails.len();
+                history.journal_sync = Some((now, self.clock.now().since(now)));
+                plans.iter_mut().for_each(|plan| plan.ticket.is_journaled = route::short_tail(plan).is_some());
+            }
+        }
+        *self.history.lock() = history;
+        let direct: Vec<_> = plans.iter().filter(|plan| !plan.ticket.is_journaled).collect();
+        let files: Vec<_> = direct.iter().flat_map(|plan| &plan.files).cloned().collect();
+        let folders: BTreeSet<_> = direct.iter().flat_map(|plan| &plan.directories).cloned().collect();
+        let (folders, disk) = (Vec::from_iter(folders), &*self.disk);
+        let syncs = files.len() + folders.len();
+        if syncs <= 1 {
+            return disk::sync_each(disk, &files, &folders);
+        }
+        // A sync of the file system would also write the pages of all journaled logs, while acks wait.
+        let are_few = |(at, took): (Instant, Duration)| {
+            now.since(at) < JOURNAL_BUSY
+                && direct.len() <= route::DIRECT_LOGS_MAX
+                && took * syncs as u32 <= ONE_BY_ONE_MAX
+        };
+        if history.journal_sync.is_some_and(are_few) {
+            disk::start_write_back(&files);
+            return disk::sync_each(disk, &files, &folders);
+        }
+        disk::sync_together(disk, &*self.file_system, &files, &folders)
+    }
+}

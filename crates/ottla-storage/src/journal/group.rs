@@ -1,0 +1,109 @@
+//! The journal's format. A *group* is what one flush writes. It begins at a page boundary and is padded with zeros to the next one, so a
+//! torn write never damages an earlier group. Numbers are big-endian.
+//!
+//! ```text
+//! group   journal id: 8 | CRC-32C of all that follows: 4 | length of the entries: 4 | sequence: 8 | first needed sequence: 8 | entries
+//! entry   log id: 8 | base offset of the segment: 8 | position in the segment: 4 | length: 4 | bytes
+//! ```
+//!
+//! Sequence numbers count the groups of a journal. The groups below the *first needed* one are synced in their segments.
+
+use bytes::{Buf, BufMut};
+use ottla_base::Offset;
+
+use super::marker::LogId;
+use super::{JournalId, Tail};
+use crate::disk::{self, File};
+
+/// The unit in which groups are aligned, in bytes.
+pub(super) const PAGE: u64 = 4096;
+
+/// The largest length of a group, in bytes.
+pub(super) const LEN_MAX: u64 = 16 << 20;
+
+const HEADER_LEN: usize = 32;
+const CRC: std::ops::Range<usize> = 8..12;
+const ENTRY_HEADER_LEN: usize = 24;
+
+/// A group's place in the order of its journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Header {
+    pub(super) sequence: u64,
+    pub(super) first_needed: u64,
+}
+
+/// Bytes for a segment.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Entry<'a> {
+    pub(super) log_id: LogId,
+    pub(super) base_offset: Offset,
+    pub(super) position: u64,
+    pub(super) bytes: &'a [u8],
+}
+
+/// The length of a group of `tails`, with its padding.
+pub(super) fn len_of(tails: &[&Tail]) -> u64 {
+    let entries: u64 = tails.iter().map(|tail| ENTRY_HEADER_LEN as u64 + tail.len()).sum();
+    (HEADER_LEN as u64 + entries).next_multiple_of(PAGE)
+}
+
+/// Replaces the content of `buffer` by a group of `tails`, which it reads from their segments. Its length is at most [`LEN_MAX`].
+pub(super) fn encode(id: JournalId, header: Header, tails: &[&Tail], buffer: &mut Vec<u8>) -> disk::Result<()> {
+    buffer.clear();
+    buffer.resize(HEADER_LEN, 0);
+    for tail in tails {
+        buffer.put_u64(tail.log_id.0);
+        buffer.put_i64(tail.base_offset.0);
+        buffer.put_u32(tail.bytes.start as u32);
+        buffer.put_u32(tail.len() as u32);
+        let start = buffer.len();
+        buffer.resize(start + tail.len() as usize, 0);
+        tail.file.read_exact_at(&mut buffer[start..], tail.bytes.start)?;
+    }
+    let entries_len = buffer.len() - HEADER_LEN;
+    let mut fields = &mut buffer[..HEADER_LEN];
+    fields.put_u64(id.0);
+    fields.put_u32(0);
+    fields.put_u32(entries_len as u32);
+    fields.put_u64(header.sequence);
+    fields.put_u64(header.first_needed);
+    let crc = crc32c::crc32c(&buffer[CRC.end..]);
+    buffer[CRC].copy_from_slice(&crc.to_be_bytes());
+    buffer.resize(buffer.len().next_multiple_of(PAGE as usize), 0);
+    Ok(())
+}
+
+/// Reads the group at `position` into `buffer`, without its padding. Returns `None` if no intact group of journal `id` begins there.
+pub(super) fn read(
+    file: &dyn File,
+    position: u64,
+    id: JournalId,
+    buffer: &mut Vec<u8>,
+) -> disk::Result<Option<Header>> {
+    buffer.resize(HEADER_LEN, 0);
+    if file.read_at(buffer, position)? < HEADER_LEN {
+        return Ok(None);
+    }
+    let mut fields = &buffer[..];
+    let (found_id, crc, entries_len) = (fields.get_u64(), fields.get_u32(), fields.get_u32() as usize);
+    let header = Header { sequence: fields.get_u64(), first_needed: fields.get_u64() };
+    if found_id != id.0 || entries_len as u64 > LEN_MAX {
+        return Ok(None);
+    }
+    buffer.resize(HEADER_LEN + entries_len, 0);
+    let is_complete = file.read_at(&mut buffer[HEADER_LEN..], position + HEADER_LEN as u64)? == entries_len;
+    Ok((is_complete && crc32c::crc32c(&buffer[CRC.end..]) == crc).then_some(header))
+}
+
+/// The entries of a group that [`read`] has returned.
+pub(super) fn entries(group: &[u8]) -> impl Iterator<Item = Entry<'_>> {
+    let mut rest = &group[HEADER_LEN..];
+    std::iter::from_fn(move || {
+        let (mut fields, after) = rest.split_at_checked(ENTRY_HEADER_LEN)?;
+        let (log_id, base_offset) = (LogId(fields.get_u64()), Offset(fields.get_i64()));
+        let position = u64::from(fields.get_u32());
+        let (bytes, after) = after.split_at_checked(fields.get_u32() as usize)?;
+        rest = after;
+        Some(Entry { log_id, base_offset, position, bytes })
+    })
+}

@@ -1,0 +1,117 @@
+//! [`WriteBack`]: syncs the segments that have entries in the journal's previous file, so that it can be recycled.
+//!
+//! The syncs keep pace with the file that is being written, a few at a time, so that no flush waits behind a burst of them. If they fall
+//! behind, one sync of the file system does the rest. They take no log's lock, and find each segment by its name.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ottla_base::{Job, Offset};
+use parking_lot::Mutex;
+
+use super::marker::LogId;
+use crate::disk::file_by_name::FileByName;
+use crate::disk::{self, Disk, FileSystem, sync_each, sync_together};
+use crate::formats::file_names::{self, LOG};
+use crate::{DirectoryFailure, DirectoryHealth, LogDirectory};
+
+/// The number of segments that one job syncs while the syncs keep pace.
+const BATCH: usize = 16;
+
+/// The share of the current file that is filled when the last sync is due.
+const DUE_AT: f64 = 0.85;
+
+/// The share of the current file from which on the syncs are late.
+const LATE_AT: f64 = 0.92;
+
+/// Segments by log and base offset, each with its folder.
+pub(super) type Segments = BTreeMap<(LogId, Offset), Arc<Path>>;
+
+/// The syncs that must succeed before the journal's previous file is recycled.
+#[derive(Debug)]
+pub(super) struct WriteBack {
+    disk: Arc<dyn Disk>,
+    /// A handle of its own, because a failed write is reported once to each.
+    file_system: Arc<dyn FileSystem>,
+    directory: PathBuf,
+    health: DirectoryHealth,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The files that are not synced yet. A running job's are the last ones.
+    unsynced: Vec<PathBuf>,
+    total: usize,
+    is_running: bool,
+}
+
+impl WriteBack {
+    pub(super) fn new(directory: &LogDirectory) -> disk::Result<Arc<WriteBack>> {
+        let (disk, health) = (directory.disk().clone(), directory.health().clone());
+        let (file_system, directory) = (disk.file_system(directory.path())?, directory.path().to_owned());
+        Ok(Arc::new(WriteBack { disk, file_system, directory, health, state: Mutex::default() }))
+    }
+
+    /// Takes on the `segments` of a file that is full. Those of the file before it must be [done](WriteBack::is_done).
+    pub(super) fn begin(&self, segments: Segments) {
+        let path = |((_, base_offset), folder): (_, Arc<Path>)| file_names::path(&folder, base_offset, LOG);
+        let unsynced: Vec<_> = segments.into_iter().map(path).collect();
+        *self.state.lock() = State { total: unsynced.len(), unsynced, is_running: false };
+    }
+
+    /// True if all segments are synced. A failed sync by anybody else may have been one of theirs, and is not reported again.
+    pub(super) fn is_done(&self) -> bool {
+        self.state.lock().unsynced.is_empty() && self.health.failure().is_none()
+    }
+
+    /// Returns the next job, if none is running and one is due now that the share `filled` of the current file is written.
+    pub(super) fn next_job(self: &Arc<Self>, filled: f64) -> Option<Job> {
+        let mut state = self.state.lock();
+        let left = state.unsynced.len();
+        let is_due = (state.total - left) as f64 <= state.total as f64 * filled / DUE_AT;
+        if left == 0 || state.is_running || !is_due {
+            return None;
+        }
+        state.is_running = true;
+        let kept = if filled >= LATE_AT { 0 } else { left.saturating_sub(BATCH) };
+        let (this, paths) = (self.clone(), state.unsynced[kept..].to_vec());
+        Some(Box::new(move || {
+            let synced = this.sync(&paths);
+            if let Some(error) = synced.as_ref().err().filter(|error| !error.is_out_of_descriptors()) {
+                // At once, because a flush of the same segment would not see the error.
+                this.health.mark_failed(DirectoryFailure::SyncFailed(error.clone()));
+            }
+            Box::new(move || this.finish(synced.ok().map(|()| kept)))
+        }))
+    }
+
+    fn sync(&self, paths: &[PathBuf]) -> disk::Result<()> {
+        let by_name = |path: &PathBuf| FileByName::open_when_used(self.disk.clone(), path.clone());
+        let files: Vec<_> = paths.iter().map(by_name).collect();
+        if files.len() > BATCH {
+            sync_together(&*self.disk, &*self.file_system, &files, &[])?;
+        } else {
+            disk::start_write_back(&files);
+            sync_each(&*self.disk, &files, &[])?;
+        }
+        // A segment that is gone must stay gone: a crash would bring it back without the journaled bytes.
+        let mut folders = BTreeSet::new();
+        for path in paths {
+            if self.disk.entry(path)?.is_none() {
+                folders.extend(path.parent().into_iter().chain([&*self.directory]).map(Path::to_owned));
+            }
+        }
+        sync_each(&*self.disk, &[], &Vec::from_iter(folders))
+    }
+
+    /// Ends a job, which has left the first `kept` files unsynced, or has failed.
+    fn finish(&self, kept: Option<usize>) {
+        let mut state = self.state.lock();
+        state.is_running = false;
+        state.unsynced.truncate(kept.unwrap_or(usize::MAX));
+        drop(state);
+        self.health.notify_listeners();
+    }
+}

@@ -1,0 +1,137 @@
+//! [`Writer`]: appends groups to one of the journal's two files, and recycles the other once its segments are synced.
+
+use std::io::IoSlice;
+use std::sync::Arc;
+
+use ottla_base::Job;
+
+use super::group::{self, Header, PAGE};
+use super::write_back::{Segments, WriteBack};
+use super::{JournalId, Tail, paths};
+use crate::LogDirectory;
+use crate::disk::{self, File, Open};
+
+/// The most zeros that are written ahead of a group when a file grows, in bytes. A sync of overwritten blocks changes no metadata, so it
+/// takes one write less.
+const GROWTH_MAX: u64 = 1 << 20;
+
+/// The capacity that the buffer keeps between groups, in bytes.
+const BUFFER_KEPT: usize = 256 << 10;
+
+/// The open files of a journal.
+#[derive(Debug)]
+pub(super) struct Writer {
+    id: JournalId,
+    file_len_max: u64,
+    current: JournalFile,
+    previous: JournalFile,
+    /// The end of the last group in the current file.
+    position: u64,
+    /// The header of the last group.
+    last: Header,
+    /// The segments that have entries in the current file.
+    segments: Segments,
+    /// True if a group did not fit into the current file.
+    is_full: bool,
+    write_back: Arc<WriteBack>,
+    buffer: Vec<u8>,
+}
+
+#[derive(Debug)]
+struct JournalFile {
+    file: Arc<dyn File>,
+    len: u64,
+    /// The sequence number of its first group.
+    first_sequence: u64,
+}
+
+impl Writer {
+    /// Creates the files of a journal of `bytes` in `directory`, durably, and reserves their disk space.
+    pub(super) fn create(directory: &LogDirectory, id: JournalId, bytes: u64) -> disk::Result<Writer> {
+        let file_len_max = bytes / 2 / PAGE * PAGE;
+        let [current, previous] = paths(directory.path()).map(|path| {
+            let file = directory.disk().open(&path, Open::CreateIfMissing)?;
+            match file.allocate(file_len_max) {
+                Err(error) if error.is_no_space() => Err(error),
+                // Not every file system can reserve space.
+                _ => Ok(JournalFile { len: file.len()?, file, first_sequence: 1 }),
+            }
+        });
+        let (current, previous) = (current?, previous?);
+        directory.sync_names()?;
+        Ok(Writer {
+            id,
+            file_len_max,
+            current,
+            previous,
+            position: 0,
+            last: Header { sequence: 0, first_needed: 1 },
+            segments: Segments::new(),
+            is_full: false,
+            write_back: WriteBack::new(directory)?,
+            buffer: Vec::new(),
+        })
+    }
+
+    /// Writes and syncs a group of `tails`. Returns false if it cannot be written now.
+    pub(super) fn append(&mut self, tails: &[&Tail]) -> disk::Result<bool> {
+        // The last page of a file is kept for the group that `recycle` may need.
+        let (len, capacity) = (group::len_of(tails), self.file_len_max - PAGE);
+        if len > capacity.min(group::LEN_MAX) {
+            return Ok(false);
+        }
+        self.is_full |= self.position + len > capacity;
+        if (self.is_full && !self.recycle()?) || !self.write(tails)? {
+            return Ok(false);
+        }
+        for tail in tails {
+            self.segments.entry((tail.log_id, tail.base_offset)).or_insert_with(|| tail.folder.clone());
+        }
+        Ok(true)
+    }
+
+    /// Returns the job that syncs the next segments of the previous file, if one is due.
+    pub(super) fn write_back(&self) -> Option<Job> {
+        let filled = if self.is_full { 1.0 } else { self.position as f64 / self.file_len_max as f64 };
+        self.write_back.next_job(filled)
+    }
+
+    /// Continues at the beginning of the previous file. Returns false if its groups are still needed.
+    fn recycle(&mut self) -> disk::Result<bool> {
+        if !self.write_back.is_done() {
+            return Ok(false);
+        }
+        // A replay must know that those groups are not needed before it can find one of them overwritten.
+        if self.last.first_needed < self.current.first_sequence && !self.write(&[])? {
+            return Ok(false);
+        }
+        std::mem::swap(&mut self.current, &mut self.previous);
+        self.current.first_sequence = self.last.sequence + 1;
+        (self.position, self.is_full) = (0, false);
+        self.write_back.begin(std::mem::take(&mut self.segments));
+        Ok(true)
+    }
+
+    /// Writes and syncs the next group. Returns false if a tail cannot be read, as after a truncation, or if the disk is full.
+    fn write(&mut self, tails: &[&Tail]) -> disk::Result<bool> {
+        let oldest = if self.write_back.is_done() { &self.current } else { &self.previous };
+        let header = Header { sequence: self.last.sequence + 1, first_needed: oldest.first_sequence };
+        if group::encode(self.id, header, tails, &mut self.buffer).is_err() {
+            return Ok(false);
+        }
+        let end = self.position + self.buffer.len() as u64;
+        let grown = if end > self.current.len { (end + end.min(GROWTH_MAX)).min(self.file_len_max) } else { end };
+        self.buffer.resize((grown - self.position) as usize, 0);
+        let written = self.current.file.write_all_at(&[IoSlice::new(&self.buffer)], self.position);
+        self.buffer.clear();
+        self.buffer.shrink_to(BUFFER_KEPT);
+        match written {
+            Err(error) if error.is_no_space() => return Ok(false),
+            written => written?,
+        }
+        self.current.file.sync_data()?;
+        self.current.len = self.current.len.max(grown);
+        (self.position, self.last) = (end, header);
+        Ok(true)
+    }
+}

@@ -1,0 +1,86 @@
+//! The log's part in the journal: it keeps its [`Marker`], and syncs its segments before it lets the marker void their entries.
+
+use std::sync::Arc;
+
+use ottla_base::Offset;
+
+use super::Log;
+use crate::disk::{self, Open, remove_if_there};
+use crate::error::{Error, Result};
+use crate::journal::marker::{LogId, Marker};
+use crate::segment::Segment;
+
+/// The marker in a log's folder.
+#[derive(Debug, Default)]
+pub(super) struct Journaling {
+    /// The marker under which the log is journaled. Its name may not be durable yet.
+    marker: Option<Marker>,
+    /// Markers that are out of use, and whose removal is not known to be durable.
+    void: Vec<Marker>,
+}
+
+impl Journaling {
+    pub(super) fn found(mut markers: Vec<Marker>) -> Journaling {
+        Journaling { marker: markers.pop(), void: markers }
+    }
+
+    pub(super) fn log_id(&self) -> Option<LogId> {
+        self.marker.map(|marker| marker.log_id)
+    }
+}
+
+impl Log {
+    /// Lets a flusher with a journal use it for this log, after the next flush. Does nothing if that is so already. If the marker cannot be
+    /// created, flushes sync the segments.
+    pub fn join_journal(&mut self) {
+        if self.journaling.marker.is_some() {
+            return;
+        }
+        let marker = Marker { log_id: LogId(self.environment.entropy.next_u64()), from: self.active.base_offset() };
+        match self.disk().open(&marker.path(&self.directory), Open::CreateNew) {
+            Ok(_) => {
+                self.journaling.marker = Some(marker);
+                self.dirty_files.mark_folder();
+            }
+            Err(error) => tracing::debug!(%error, "failed to create journal marker; syncing segments instead"),
+        }
+    }
+
+    /// True if `segment` has bytes that may be durable only in the journal, or not at all.
+    pub(super) fn is_unsynced(&self, segment: &Arc<Segment>) -> bool {
+        segment.is_dirty()
+            && (Arc::ptr_eq(segment, &self.active) || self.dirty_files.has_segment(segment.base_offset()))
+    }
+
+    /// Syncs the segments and voids the log's entries in the journal, durably. Errors: `Sync`, `Disk`.
+    pub(super) fn leave_journal(&mut self) -> Result<()> {
+        if self.journaling.marker.is_none() && self.journaling.void.is_empty() {
+            return Ok(());
+        }
+        let segments = self.segments();
+        for segment in segments.iter().filter(|segment| self.is_unsynced(segment)) {
+            segment.file(self.disk(), &self.environment.segment_cache)?.sync_data().map_err(Error::Sync)?;
+        }
+        self.journaling.void.extend(self.journaling.marker.take());
+        self.journaling
+            .void
+            .iter()
+            .try_for_each(|marker| remove_if_there(self.disk(), &marker.path(&self.directory)))?;
+        self.disk().sync_dir(&self.directory).map_err(Error::Sync)?;
+        self.journaling.void.clear();
+        Ok(())
+    }
+
+    /// Voids the entries of the segments below `offset`, which must be synced. That is durable after the next sync of the folder.
+    pub(super) fn leave_journal_below(&mut self, offset: Offset) -> disk::Result<()> {
+        self.journaling
+            .void
+            .iter()
+            .try_for_each(|marker| remove_if_there(self.disk(), &marker.path(&self.directory)))?;
+        let Some(old) = self.journaling.marker.filter(|marker| marker.from < offset) else { return Ok(()) };
+        let new = Marker { from: offset, ..old };
+        self.disk().rename(&old.path(&self.directory), &new.path(&self.directory))?;
+        self.journaling.marker = Some(new);
+        Ok(())
+    }
+}

@@ -1,0 +1,222 @@
+//! The journal against a model, with a power cut at every I/O: no durable record is lost, and none comes back that was truncated or deleted.
+//!
+//! Three logs, one of them compacted, share a journal of a few pages, which is recycled many times. A seed chooses appends, truncations,
+//! retention, compaction, deletions, a full disk and restarts, and how far flushes and the syncs behind them lag.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ottla_base::{Entropy, LeaderEpoch, Offset, SeededEntropy};
+use ottla_records::BatchBuilder;
+
+use super::node::Node;
+use crate::disk::sim::judge::{Judge, Promises, Verdict};
+use crate::disk::sim::{SimDisk, SimOptions};
+use crate::log::tests::compacting::{EAGER, compact, options};
+use crate::log::tests::crashes::seeds_to_prove;
+use crate::log::tests::fixture::*;
+use crate::{Condition, Log, LogConfig};
+
+const LOGS: usize = 3;
+const COMPACTED: usize = 2;
+const JOURNAL_BYTES: u64 = 32 << 10;
+const STEPS: usize = 70;
+
+/// What one log must have after a crash.
+#[derive(Clone, Debug, Default)]
+struct Model {
+    /// The key and value of the record at each offset, also of deleted ones.
+    records: Vec<(u64, String)>,
+    durable: usize,
+    log_start_max: i64,
+}
+
+type Models = [Model; LOGS];
+
+struct Workload {
+    disk: Arc<SimDisk>,
+    /// `None` only during a restart.
+    node: Option<Node>,
+    models: Promises<Models>,
+    entropy: SeededEntropy,
+    appended: u64,
+}
+
+fn start(disk: Arc<SimDisk>, seed: u64) -> Result<Node, String> {
+    let plain = LogConfig { retention_ms: None, retention_bytes: Some(1000), ..small_segments(2500) };
+    let compacted = LogConfig { compaction: Some(EAGER), delete_old_segments: false, ..plain.clone() };
+    Node::start(disk, &[plain.clone(), plain, compacted], JOURNAL_BYTES, seed).map_err(|error| error.to_string())
+}
+
+impl Workload {
+    fn node(&self) -> &Node {
+        self.node.as_ref().unwrap()
+    }
+
+    fn step(&mut self) {
+        let index = self.entropy.below(LOGS as u64) as usize;
+        match self.entropy.below(50) {
+            0..22 => self.append(index),
+            22..28 => self.advance_flush(),
+            28..34 => self.node().workers.write_back.run_all(),
+            34..36 => self.node().checkpoint(),
+            36 => self.node().log(index).roll(NOW).unwrap(),
+            37..41 => self.truncate(index),
+            41..43 => self.retain(index),
+            43..46 => self.compact(),
+            46 => self.recreate(index),
+            47..49 => self.append_on_full_disk(index),
+            _ => self.restart(),
+        }
+        if !self.entropy.one_in(3) {
+            self.finish_flushes();
+        }
+        let durable = [0, 1, 2].map(|index| self.node().log(index).durable_offset().0 as usize);
+        self.models
+            .update(|models| models.iter_mut().zip(durable).for_each(|(it, end)| it.durable = it.durable.max(end)));
+    }
+
+    fn append(&mut self, index: usize) {
+        self.appended += 1;
+        let key = if index == COMPACTED { self.entropy.below(2) } else { self.appended };
+        let value = "v".repeat(self.entropy.below(500) as usize) + &self.appended.to_string();
+        let mut builder = BatchBuilder::default();
+        builder.append(NOW, Some(&key.to_be_bytes()[..]), Some(value.as_bytes()));
+        self.models.update(|models| models[index].records.push((key, value)));
+        if let Err(error) = self.node().log(index).append(&validated(builder.build()), LeaderEpoch(0), NOW) {
+            assert!(error.is_no_space(), "{error}");
+            self.models.update(|models| drop(models[index].records.pop()));
+        }
+        self.node().request(index);
+    }
+
+    fn append_on_full_disk(&mut self, index: usize) {
+        self.disk.set_capacity(Some(0));
+        self.append(index);
+        self.finish_flushes();
+        self.disk.set_capacity(None);
+    }
+
+    /// Runs a flush or delivers its result, so that other steps come between the two.
+    fn advance_flush(&self) {
+        match &self.node().workers.flush {
+            flush if flush.completions_waiting() > 0 => flush.complete(),
+            flush if flush.jobs_waiting() > 0 => flush.run_job(),
+            _ => {}
+        }
+    }
+
+    fn finish_flushes(&self) {
+        let flush = &self.node().workers.flush;
+        while flush.jobs_waiting() + flush.completions_waiting() > 0 {
+            self.advance_flush();
+        }
+    }
+
+    fn truncate(&self, index: usize) {
+        let mut log = self.node().log(index);
+        let first =
+            if index == COMPACTED { log.compacted.first_dirty } else { Offset::ZERO }.max(log.log_start_offset());
+        let offset = (log.log_end_offset().0 - 1 - self.entropy.below(3) as i64).max(first.0);
+        self.models.update(|models| models[index].durable = models[index].durable.min(offset as usize));
+        log.truncate_to(Offset(offset), NOW).unwrap();
+        self.models.update(|models| models[index].records.truncate(offset as usize));
+    }
+
+    fn retain(&self, index: usize) {
+        let mut log = self.node().log(index);
+        let durable = log.durable_offset();
+        let deletion = log.delete_old_segments(durable, NOW).unwrap();
+        self.models.update(|models| models[index].log_start_max = log.log_start_offset().0);
+        deletion.rename().unwrap();
+        deletion.remove().unwrap();
+    }
+
+    /// Compacts all but the next records, with or without the flush that a roll asks for.
+    fn compact(&self) {
+        self.finish_flushes();
+        self.node().log(COMPACTED).roll(NOW).unwrap();
+        if !self.entropy.one_in(3) {
+            self.node().request(COMPACTED);
+            self.finish_flushes();
+        }
+        self.node().checkpoint();
+        compact(&self.node().logs[COMPACTED].log, options(NOW)).unwrap();
+    }
+
+    fn recreate(&mut self, index: usize) {
+        self.finish_flushes();
+        self.models.update(|models| models[index].durable = 0);
+        self.node.as_mut().unwrap().recreate(index);
+        self.models.update(|models| models[index] = Model::default());
+    }
+
+    /// Stops cleanly or kills the process, and starts again.
+    fn restart(&mut self) {
+        let node = self.node.take().unwrap();
+        if self.entropy.one_in(2) {
+            node.close();
+        }
+        drop(node);
+        self.node = Some(start(self.disk.clone(), self.entropy.next_u64()).unwrap());
+    }
+}
+
+fn check(image: Arc<SimDisk>, models: &Models) -> Result<(), String> {
+    let node = start(image, 0)?;
+    if node.replayed.is_damaged {
+        return Err("the journal counts as damaged, and the disk has kept what was durable".to_owned());
+    }
+    let check_log =
+        |(index, model)| check_log(&node.log(index), model).map_err(|problem| format!("log {index}: {problem}"));
+    models.iter().enumerate().try_for_each(check_log)
+}
+
+fn check_log(log: &Log, model: &Model) -> Result<(), String> {
+    let (start, end) = (log.log_start_offset().0, log.log_end_offset().0 as usize);
+    if log.condition() == Condition::Lacking && end > 0 || log.rot().is_some() {
+        return Err(format!("it lacks durable records, and has {start}..{end}"));
+    }
+    if !(model.durable..=model.records.len()).contains(&end) || start > model.log_start_max {
+        return Err(format!(
+            "it has {start}..{end}; {} of {} records were durable",
+            model.durable,
+            model.records.len()
+        ));
+    }
+    let found: BTreeMap<_, _> = read_all(&log.reader()).into_iter().collect();
+    if let Some((offset, _)) = found.iter().find(|(offset, value)| model.records[**offset as usize].1 != **value) {
+        return Err(format!("the record at {offset} is another"));
+    }
+    let newest_of_key: BTreeMap<_, _> =
+        (start..end as i64).map(|offset| (model.records[offset as usize].0, offset)).collect();
+    match newest_of_key.values().find(|offset| !found.contains_key(offset)) {
+        Some(offset) => Err(format!("the record at {offset} is missing")),
+        None => log.check_indexes(),
+    }
+}
+
+fn judge(seed: u64) -> Verdict {
+    let (has_syncfs, has_allocate) = (seed.is_multiple_of(2), !seed.is_multiple_of(3));
+    let disk = SimDisk::new(SimOptions { seed, has_syncfs, has_allocate, ..SimOptions::default() });
+    let node = Some(start(disk.clone(), seed).unwrap());
+    let scenario = |disk: &Arc<SimDisk>, models: &Promises<Models>| {
+        let (disk, models, entropy) = (disk.clone(), models.clone(), SeededEntropy::new(seed));
+        let mut workload = Workload { disk, node, models, entropy, appended: 0 };
+        (0..STEPS).for_each(|_| workload.step());
+    };
+    Judge { seed, tries_per_point: 5 }.run(&disk, Models::default(), scenario, check)
+}
+
+#[test]
+fn a_power_cut_loses_no_journaled_record_and_brings_back_none() {
+    let mut all = Verdict::default();
+    for seed in seeds_to_prove().unwrap_or(0..12) {
+        let verdict = judge(seed);
+        assert!(verdict.violations.is_empty(), "seed {seed}: {}", verdict.violations[0]);
+        all.absorb(verdict);
+    }
+    println!("proved: images {}", all.images.len());
+    println!("proved: crash points {}", all.crash_points);
+    all.assert_kept(100);
+}

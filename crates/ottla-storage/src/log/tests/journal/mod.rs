@@ -1,0 +1,197 @@
+//! Tests of the journal, with real logs and a real flusher in a log directory on a simulated disk. `crashes.rs` cuts the power at every I/O.
+
+mod crashes;
+mod node;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use ottla_base::Offset;
+
+use self::node::{DATA, Node, partition};
+use super::fixture::*;
+use crate::disk::sim::{Fate, PAGE_SIZE, SimDisk, SimOptions, SyncFault};
+use crate::disk::{Disk, read_file};
+use crate::{Condition, DirectoryFailure, Journal, LogConfig};
+
+const JOURNAL_0: &str = "/data/journal-0";
+const SEGMENT_0: &str = "/data/t-0/00000000000000000000.log";
+
+fn start(disk: &Arc<SimDisk>, logs: usize) -> Node {
+    Node::start(disk.clone(), &vec![LogConfig::default(); logs], 1 << 20, 1).unwrap()
+}
+
+fn new_disk() -> Arc<SimDisk> {
+    SimDisk::new(SimOptions::default())
+}
+
+/// Appends one record to each log and flushes, `rounds` times.
+fn write(node: &Node, rounds: usize) {
+    for _ in 0..rounds {
+        for index in 0..node.logs.len() {
+            append_numbers(&mut node.log(index), 1);
+            node.request(index);
+        }
+        node.workers.flush.run_all();
+    }
+}
+
+/// The disk after a power cut in which nothing unsynced has survived.
+fn after_total_loss(disk: &SimDisk) -> Arc<SimDisk> {
+    SimDisk::from_image(disk.crash_point().image_of(Fate::Lost), disk.options())
+}
+
+fn len_of(disk: &SimDisk, path: &str) -> Option<usize> {
+    read_file(disk, Path::new(path), u64::MAX).unwrap().map(|bytes| bytes.len())
+}
+
+fn start_counter(disk: &SimDisk) -> String {
+    String::from_utf8(read_file(disk, Path::new("/data/.start_counter"), 100).unwrap().unwrap()).unwrap()
+}
+
+#[test]
+fn small_appends_survive_a_power_cut_without_a_sync_of_their_segments() {
+    let disk = new_disk();
+    let node = start(&disk, 50);
+    write(&node, 3);
+    assert!((0..50).all(|index| node.log(index).durable_offset() == Offset(3)));
+    node.checkpoint();
+
+    let disk = after_total_loss(&disk);
+    assert_eq!(len_of(&disk, SEGMENT_0), Some(0));
+    let node = start(&disk, 50);
+    assert!(!node.replayed.is_damaged);
+    assert!((0..50).all(|index| read_all(&node.log(index).reader()) == numbers(0..3)));
+    assert_eq!(len_of(&disk, JOURNAL_0), None, "the replayed journal is removed");
+}
+
+#[test]
+fn bulk_data_is_written_once() {
+    for (logs, len) in [(1, 16_000), (3, 300_000)] {
+        let disk = new_disk();
+        let node = start(&disk, logs);
+        for index in 0..logs {
+            append(&mut node.log(index), &[&"x".repeat(len)]);
+            node.request(index);
+        }
+        node.workers.flush.run_all();
+        assert_eq!((node.log(0).durable_offset(), len_of(&disk, JOURNAL_0)), (Offset(1), None));
+    }
+}
+
+#[test]
+fn only_a_journal_that_counts_keeps_older_versions_from_starting() {
+    let disk = new_disk();
+    let node = start(&disk, 2);
+    assert_eq!(start_counter(&disk), "1\n");
+    write(&node, 1);
+    node.directory.raise_start_counter(7).unwrap();
+    let text = start_counter(&after_total_loss(&disk));
+    assert!(text.starts_with("7 journal=") && text.trim().parse::<u64>().is_err(), "{text}");
+
+    node.close();
+    let disk = after_total_loss(&disk);
+    assert_eq!(start_counter(&disk), "7\n");
+    assert_eq!(read_all(&start(&disk, 2).log(1).reader()), numbers(0..1));
+}
+
+#[test]
+fn segments_are_synced_a_few_at_a_time_while_the_other_file_fills() {
+    let disk = new_disk();
+    let node = start(&disk, 40);
+    let jobs: Vec<_> = (0..256)
+        .filter(|_| {
+            write(&node, 1);
+            let has_job = node.workers.write_back.jobs_waiting() > 0;
+            node.workers.write_back.run_all();
+            has_job
+        })
+        .collect();
+    // A file takes 127 groups of one page, and a job syncs 16 segments.
+    assert_eq!(jobs, [127, 170, 214, 254]);
+}
+
+#[test]
+fn a_full_journal_leaves_the_syncs_to_the_segments() {
+    let disk = new_disk();
+    let node = start(&disk, 2);
+    write(&node, 300);
+    assert_eq!((node.workers.write_back.jobs_waiting(), node.log(1).durable_offset()), (1, Offset(300)));
+    assert_eq!(len_of(&after_total_loss(&disk), SEGMENT_0), len_of(&disk, SEGMENT_0));
+
+    node.workers.write_back.run_all();
+    write(&node, 1);
+    let after = after_total_loss(&disk);
+    assert!(len_of(&after, SEGMENT_0) < len_of(&disk, SEGMENT_0), "the journal is in use again");
+    assert_eq!(read_all(&start(&after, 2).log(0).reader()), numbers(0..301));
+}
+
+#[test]
+fn a_disk_without_space_for_a_journal_syncs_segments() {
+    let disk = SimDisk::new(SimOptions { capacity: Some(512 << 10), ..SimOptions::default() });
+    let node = start(&disk, 2);
+    write(&node, 2);
+    assert_eq!((node.log(0).durable_offset(), len_of(&disk, JOURNAL_0)), (Offset(2), None));
+}
+
+#[test]
+fn a_failed_sync_of_the_journal_or_behind_it_takes_the_directory_offline() {
+    for is_behind in [false, true] {
+        let disk = new_disk();
+        let node = start(&disk, 2);
+        write(&node, 128);
+        disk.fail_next_sync(SyncFault::DropsPages);
+        if is_behind {
+            node.workers.write_back.run_all();
+        } else {
+            write(&node, 1);
+        }
+        assert!(matches!(node.directory.health().failure(), Some(DirectoryFailure::SyncFailed(_))));
+        assert_eq!(node.log(0).durable_offset(), Offset(128));
+
+        // The page cache still shows the dropped pages to the next process.
+        let disk = disk.kill();
+        drop(start(&disk, 2));
+        assert_eq!(read_all(&start(&after_total_loss(&disk), 2).log(0).reader())[..128], numbers(0..128));
+    }
+}
+
+#[test]
+fn only_the_last_group_may_be_torn() {
+    for (group, is_damaged, end) in [(0, true, 0), (1, true, 1), (2, false, 2)] {
+        let disk = new_disk();
+        write(&start(&disk, 2), 3);
+        let disk = after_total_loss(&disk);
+        disk.rot(Path::new(JOURNAL_0), (group * PAGE_SIZE + 100) as u64, 1).unwrap();
+        let node = start(&disk, 2);
+        assert_eq!((node.replayed.is_damaged, node.log(0).log_end_offset()), (is_damaged, Offset(end)));
+    }
+}
+
+#[test]
+fn records_of_a_deleted_journal_count_as_lost() {
+    let disk = new_disk();
+    let node = start(&disk, 2);
+    write(&node, 3);
+    node.checkpoint();
+    let disk = after_total_loss(&disk);
+    disk.remove_file(Path::new(JOURNAL_0)).unwrap();
+    let node = start(&disk, 2);
+    assert_eq!((node.replayed.is_damaged, node.log(0).condition()), (true, Condition::Lacking));
+}
+
+#[test]
+fn a_partition_that_cannot_take_its_part_gets_it_in_a_later_replay() {
+    let disk = new_disk();
+    write(&start(&disk, 2), 3);
+    let disk = after_total_loss(&disk);
+    let directory = Node::open_directory(disk.clone()).unwrap();
+    disk.fail_next_write();
+    let replayed = Journal::replay(&directory, &[partition(0), partition(1)]);
+    assert_eq!(replayed.failed.len(), 1, "{replayed:?}");
+    drop(directory);
+
+    let node = start(&disk, 2);
+    assert!((0..2).all(|index| read_all(&node.log(index).reader()) == numbers(0..3)));
+    assert!(disk.list(Path::new(DATA)).unwrap().iter().all(|entry| !entry.name.starts_with("journal")));
+}

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 use std::task::Waker;
 
 use ottla_storage::{
-    DirectoryFailure, DirectoryHealth, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, SpaceGuard,
+    DirectoryFailure, DirectoryHealth, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, Journal, SpaceGuard,
 };
 
 use crate::Partition;
@@ -55,7 +55,13 @@ impl Flushable for LogDirBinding {
     fn begin_flush(&self) -> Option<FlushPlan> {
         let partition = self.partition.upgrade()?;
         let mut state = partition.lock();
-        if self.is_current(&partition) { state.log.begin_flush() } else { None }
+        if !self.is_current(&partition) {
+            return None;
+        }
+        if self.durability.flusher.journal().is_some_and(Journal::is_enabled) {
+            state.log.join_journal();
+        }
+        state.log.begin_flush()
     }
 
     fn finish_flush(&self, ticket: FlushTicket) {

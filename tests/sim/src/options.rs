@@ -156,6 +156,11 @@ impl Options {
         if disk.seed.is_multiple_of(4) {
             settings.push("log.dirs=/data,/more".to_owned());
         }
+        // Small journals are recycled many times in a run.
+        settings.push(format!(
+            "log.journal.bytes={}",
+            [0, 32 << 10, 128 << 10, 128 << 10, 1 << 20][(disk.seed % 5) as usize]
+        ));
         let (mut topics, producers) = (draw_topics(entropy, nodes), draw_producers(entropy));
         let faults = draw_faults(entropy, nodes);
         if faults.contains(&Fault::LoseMachine) {

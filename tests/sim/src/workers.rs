@@ -122,7 +122,7 @@ impl Shared {
     /// Waits for the syncs of a job. Those of the quorum have one for entries and two for a vote, and cannot be told apart here.
     async fn sync(&self, lane: Lane) {
         let sync_time = self.state.lock().sync_time;
-        if !sync_time.is_zero() && matches!(lane, Lane::Flush | Lane::QuorumFlush) {
+        if !sync_time.is_zero() && matches!(lane, Lane::Flush | Lane::WriteBack | Lane::QuorumFlush) {
             let is_twice = lane == Lane::QuorumFlush && self.entropy.one_in(2);
             ottla_net::timer::sleep(sync_time * if is_twice { 2 } else { 1 }).await;
         }

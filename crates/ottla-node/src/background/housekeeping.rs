@@ -204,6 +204,7 @@ impl Housekeeping {
         let written = self.write_all_checkpoints();
         closed?;
         written?;
+        self.logs.close_journal()?;
         self.logs.check_all_are_whole(&self.replicas)
     }
 

@@ -11,9 +11,9 @@ use super::directory_logs::DirectoryLogs;
 use super::node_logs::NodeLogs;
 use super::removals::Removal;
 
-/// Opens the log of every partition's directory, in all directories at the same time, and schedules the removal of partition directories
-/// that the previous process had not finished deleting. At most `at_once` logs of a directory are opened at a time, so that a slow disk
-/// does not take the workers of the others.
+/// Replays the journal and opens the log of every partition's directory, in all directories at the same time, and schedules the removal of
+/// partition directories that the previous process had not finished deleting. At most `at_once` logs of a directory are opened at a time,
+/// so that a slow disk does not take the workers of the others.
 pub(super) async fn recover(logs: &NodeLogs, workers: &dyn Workers, at_once: usize) -> anyhow::Result<()> {
     let recovered = logs.all().iter().map(|logs| recover_directory(logs, workers, at_once));
     try_join_all(recovered).await.map(drop)
@@ -32,6 +32,8 @@ async fn recover_directory(logs: &Arc<DirectoryLogs>, workers: &dyn Workers, at_
             "found partition directories ending in -stray; they are neither served nor deleted"
         );
     }
+    let (replaying, live) = (logs.clone(), folders.live.clone());
+    offload(workers, Lane::Background, move || replaying.start_journal(&live)).await;
     let partitions = stream::iter(folders.live);
     partitions.for_each_concurrent(at_once, |partition| recover_one(logs.clone(), workers, partition)).await;
     Ok(())

@@ -24,6 +24,7 @@ mod exactly_once;
 mod fetch_cost;
 mod first_hour;
 mod helm;
+mod journal;
 mod kafka_reads_groups;
 mod kill;
 mod log_dirs;

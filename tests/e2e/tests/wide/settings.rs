@@ -79,6 +79,7 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "cluster.id",
         "java.security.auth.login.config",
         "log.dir.min.free.bytes",
+        "log.journal.bytes",
         "log.write.caching",
         "max.decompressed.message.bytes",
         "sasl.oauthbearer.expected.scope",

@@ -47,6 +47,18 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 100,
     },
     Proof {
+        name: "crash-images-journal",
+        shows: "After a crash at any disk operation, the journal restores every acknowledged record, and none that was truncated, \
+                compacted or deleted.",
+        method: Method::Unit {
+            package: "ottla-storage",
+            test: "log::tests::journal::crashes::a_power_cut_loses_no_journaled_record_and_brings_back_none",
+        },
+        counted: "images",
+        goal: 100_000,
+        round: 50,
+    },
+    Proof {
         name: "crash-images-controller",
         shows: "After a crash at any disk operation, the metadata log has its vote and every acknowledged entry, and no truncated entry \
                 reappears.",
@@ -219,6 +231,15 @@ pub(crate) const PROOFS: &[Proof] = &[
         shows: "A topic with 10,000 partitions and three replicas is back in sync within 15 s of a node's restart, without a controller \
                 election, while two busy loops compete for the CPU.",
         method: Method::RealBinary { module: "cluster::wide_topic" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "journal",
+        shows: "After `kill -9` with a full journal and 10,000 partitions, a node acknowledges records within 10 s. The previous release \
+                rejects a directory with a journal, and starts on it after a clean shutdown.",
+        method: Method::RealBinary { module: "journal" },
         counted: "cases",
         goal: 1,
         round: 1,

@@ -1,4 +1,6 @@
-//! [`DirectoryLogs`]: the logs of one log directory, opened, deleted and moved aside.
+//! [`DirectoryLogs`]: the logs of one log directory, opened, deleted and moved aside. `journal.rs`: the replay, start and end of its journal.
+
+mod journal;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -13,8 +15,8 @@ use ottla_server::is_internal;
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{self, remove_tree, sync_each, sync_together};
 use ottla_storage::{
-    Checkpoint, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Log, LogConfig, LogDirectory, LogEnvironment,
-    LogOpenOptions, RecoveryReport, read_topic_id,
+    Checkpoint, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
+    LogEnvironment, LogOpenOptions, RecoveryReport, Replayed, read_topic_id,
 };
 use parking_lot::Mutex;
 
@@ -47,6 +49,10 @@ pub(crate) struct DirectoryLogs {
     unclaimed: Mutex<BTreeMap<TopicPartition, RecoveredLog>>,
     /// The partitions whose log is in this directory, with their topic's id.
     claimed: Mutex<BTreeMap<TopicPartition, TopicId>>,
+    /// `log.journal.bytes`.
+    journal_bytes: u64,
+    /// The outcome of the journal's replay at startup.
+    replayed: Mutex<Replayed>,
     /// True once every partition that existed before the restart has been claimed.
     has_started: AtomicBool,
 }
@@ -87,6 +93,8 @@ impl DirectoryLogs {
             config_until_claimed: LogConfig { producer_id_expiration_ms, ..LogConfig::default() },
             unclaimed: Mutex::default(),
             claimed: Mutex::default(),
+            journal_bytes: settings.storage.log_journal_bytes,
+            replayed: Mutex::default(),
             has_started: AtomicBool::new(false),
         }
     }
@@ -195,9 +203,13 @@ impl DirectoryLogs {
             was_clean: self.directory.clean_shutdown().is_some(),
             now: self.clock.wall(),
         };
-        let opened = Log::open(&self.environment, &self.directory.partition_path(topic_partition), options);
+        let folder = self.directory.partition_path(topic_partition);
+        let opened = self.finish_replay(topic_partition).and_then(|()| Log::open(&self.environment, &folder, options));
         self.checkpoints.set_unopened(topic_partition, opened.is_err());
-        let (log, recovered) = opened?;
+        let (mut log, recovered) = opened?;
+        if self.replayed.lock().is_damaged {
+            log.suspect();
+        }
         self.unclaimed.lock().insert(topic_partition.clone(), RecoveredLog { log, recovered });
         Ok(())
     }
@@ -470,7 +482,11 @@ impl DirectoryLogs {
         };
         // A partition that was assigned before the restart may have had records.
         let open = if self.has_started.load(Ordering::Relaxed) { Log::open } else { Log::recreate };
-        let (log, recovered) = open(&self.environment, folder, options)?;
+        let (mut log, recovered) = open(&self.environment, folder, options)?;
+        if self.flusher.journal().is_some_and(Journal::is_enabled) {
+            // The sync of the new log covers the marker, so that the first record can be journaled.
+            log.join_journal();
+        }
         Ok(RecoveredLog { log, recovered })
     }
 

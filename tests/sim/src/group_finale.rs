@@ -101,13 +101,13 @@ impl<'a> Finale<'a> {
             self.start(plan);
         }
         // The coordinator still answers a join whose client has gone, and the session of that member begins only then.
-        let generation = self.settle("the members of old are gone", 2 * self.run.plan.takeover()).await?;
+        let generation = self.settle("the members of old are gone", 2 * self.takeover()).await?;
         self.step("a restart of the coordinator");
         self.restart_coordinator(generation).await?;
         // In a cluster the group may have rebalanced while its coordinator moved.
         let generation = match self.world.nodes.len() {
             1 => generation,
-            _ => self.settle("the coordinator has moved", self.run.plan.takeover()).await?,
+            _ => self.settle("the coordinator has moved", self.takeover()).await?,
         };
         let (index, name) = self.a_static_member();
         self.step(&format!("{name} comes back"));
@@ -127,6 +127,11 @@ impl<'a> Finale<'a> {
         self.world.journal.trace(format_args!("finale: {what}"));
     }
 
+    /// The maximum time in which the group recovers from the loss of members, old or new.
+    fn takeover(&self) -> Duration {
+        self.members.iter().map(|member| member.plan.takeover()).fold(self.run.plan.takeover(), Duration::max)
+    }
+
     fn static_member(&self) -> MemberPlan {
         let instance_id = format!("{}-static", self.run.plan.groups[0].name);
         self.run.ledger.add_instance(&instance_id);
@@ -134,7 +139,8 @@ impl<'a> Finale<'a> {
         MemberPlan { instance_id: Some(instance_id), versions: Versions::NEWEST, ..first.clone() }
     }
 
-    fn start(&mut self, plan: MemberPlan) {
+    fn start(&mut self, mut plan: MemberPlan) {
+        plan.fit_timeouts(&self.world.options);
         let group = self.run.plan.groups[0].name.clone();
         self.started += 1;
         let name = format!("steady-{}", self.started);

@@ -14,6 +14,9 @@ const RETENTION_MIN: Duration = Duration::from_secs(60);
 /// More than the total by which a fault may shift a world's wall clock.
 const CLOCK_JUMPS: Duration = Duration::from_secs(4 * 3600);
 
+/// The requests that can pass between a member's heartbeat and its next join: that heartbeat, a commit, a fetch and another heartbeat.
+const REQUESTS_BEFORE_REJOIN: u32 = 4;
+
 /// The groups of a world, and the clients that commit without being members.
 #[derive(Clone, Debug)]
 pub struct GroupsPlan {
@@ -57,11 +60,28 @@ pub struct MemberPlan {
     pub versions: Versions,
 }
 
+impl MemberPlan {
+    /// The maximum time in which a group of such members recovers from the loss of one.
+    pub(crate) fn takeover(&self) -> Duration {
+        self.session_timeout + self.rebalance_timeout
+    }
+
+    /// Raises the timeouts to what a working member can meet in the world of `options`. With shorter ones the coordinator must evict it,
+    /// and its return starts a rebalance that evicts the next member, so the group may never settle.
+    pub(crate) fn fit_timeouts(&mut self, options: &Options) {
+        let round_trip = Duration::from_millis(2 * options.network.latency_ms_max);
+        // A response waits for the sync that is under way and for the next, and for the round trips to the client and to the followers.
+        let request = 2 * (options.node.sync_time + round_trip);
+        let timeout_min = self.heartbeat_interval + REQUESTS_BEFORE_REJOIN * request;
+        self.session_timeout = self.session_timeout.max(timeout_min);
+        self.rebalance_timeout = self.rebalance_timeout.max(timeout_min);
+    }
+}
+
 impl GroupsPlan {
     /// The maximum time in which a group recovers from the loss of members.
     pub(crate) fn takeover(&self) -> Duration {
-        let members = self.groups.iter().flat_map(|group| &group.members);
-        members.map(|member| member.session_timeout + member.rebalance_timeout).max().unwrap_or_default()
+        self.groups.iter().flat_map(|group| &group.members).map(MemberPlan::takeover).max().unwrap_or_default()
     }
 
     /// True if offsets expire during the run.

@@ -302,8 +302,8 @@ pub(crate) const PROOFS: &[Proof] = &[
     Proof {
         name: "consumer-groups",
         shows: "With 50 librdkafka and Java members that join, leave and are killed, none of 200 partitions ever has two owners. The \
-                group migrates from the classic protocol to KIP-848 and back without fencing a member. With a 300 ms heartbeat interval \
-                and no assignment interval, a rolling restart pauses no partition for more than a second.",
+                group migrates from the classic protocol to KIP-848 and back without fencing a member. With a 300 ms heartbeat interval, \
+                no assignment interval and a 20 ms poll timeout in Java, a rolling restart pauses no partition for more than a second.",
         method: Method::RealBinary { module: "every_client::consumer_groups" },
         counted: "cases",
         goal: 1,

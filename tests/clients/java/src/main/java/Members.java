@@ -16,6 +16,9 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /** Members of one group, each in a thread of its own, that join and leave as standard input says. */
 final class Members {
+    /** A KIP-848 consumer takes over a partition in up to six steps, and each of them waits for the next call of poll. */
+    private static final Duration POLL_TIMEOUT = Duration.ofMillis(20);
+
     private final String bootstrap;
     private final String group;
     private final String topic;
@@ -63,7 +66,7 @@ final class Members {
             try (var consumer = new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
                 consumer.subscribe(List.of(topic), this);
                 while (!isLeaving) {
-                    var read = consumer.poll(Duration.ofMillis(100)).partitions().stream().filter(unread::remove).toList();
+                    var read = consumer.poll(POLL_TIMEOUT).partitions().stream().filter(unread::remove).toList();
                     if (!read.isEmpty()) {
                         print("reading", read);
                     }

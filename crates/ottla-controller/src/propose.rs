@@ -35,8 +35,9 @@ pub(crate) const QUEUE_MAX: usize = 1024;
 /// entry stays well below the size of a segment.
 const ENTRY_BYTES_MAX: usize = 8 << 20;
 
-/// The least time between two transfers of the active role because the disk is full.
-const HAND_OVER_INTERVAL: Duration = Duration::from_secs(60);
+/// The bounds of the pause between two attempts to give up the active role because the disk is full. It doubles with each attempt.
+const HAND_OVER_PAUSE_MIN: Duration = Duration::from_millis(500);
+const HAND_OVER_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// A request that waits for its response.
 pub(crate) trait PendingRequest: Send {
@@ -90,8 +91,8 @@ pub(crate) struct Proposer {
     pub(crate) entropy: Arc<dyn Entropy>,
     /// The reserve for the metadata log on a full disk.
     pub(crate) ballast: Option<Arc<Ballast>>,
-    /// The last time at which this controller gave up the active role because its disk was full.
-    pub(crate) handed_over_at: Option<timer::Instant>,
+    /// The time of the last attempt to give up the active role since the disk is full, and the pause before the next one.
+    pub(crate) last_hand_over: Option<(timer::Instant, Duration)>,
 }
 
 impl Proposer {
@@ -131,6 +132,7 @@ impl Proposer {
             if !self.has_room(encoded.len()) {
                 return batch.refuse(&self.on_full_disk().await);
             }
+            self.last_hand_over = None;
         }
         let deadline = self.options.request_timeout;
         let Ok(outcome) = timer::timeout(deadline, self.commit(batch.decided_on, encoded.into())).await else {
@@ -149,12 +151,16 @@ impl Proposer {
     }
 
     /// Hands the active role to another voter, which may have room. Returns the error for the callers.
+    ///
+    /// The first pauses are short, because an attempt can fail, and no replica leaves an ISR until one has succeeded. They grow, so that
+    /// the role does not go round in circles if the other disks are full too.
     async fn on_full_disk(&mut self) -> Error {
-        // If the other disks are full too, the role does not go round in circles.
-        if self.handed_over_at.is_some_and(|at| at.elapsed() < HAND_OVER_INTERVAL) {
-            return Error::DiskFull;
-        }
-        self.handed_over_at = Some(timer::now());
+        let pause = match self.last_hand_over {
+            Some((at, pause)) if at.elapsed() < pause => return Error::DiskFull,
+            Some((_, pause)) => HAND_OVER_PAUSE_MAX.min(pause * 2),
+            None => HAND_OVER_PAUSE_MIN,
+        };
+        self.last_hand_over = Some((timer::now(), pause));
         let successor = hand_over(&self.raft, self.options.election_timeout).await;
         successor.map_or(Error::DiskFull, |successor| Error::NotActive { active: Some(successor) })
     }

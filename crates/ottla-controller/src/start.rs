@@ -94,7 +94,7 @@ impl Handle {
             requests: queue,
             entropy: scope.entropy().clone(),
             ballast: seams.ballast.clone(),
-            handed_over_at: None,
+            last_hand_over: None,
         };
         scope.spawn(proposer.run());
         let incoming_snapshot = Mutex::default();

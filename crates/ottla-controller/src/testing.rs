@@ -412,9 +412,14 @@ impl Cluster {
 
     pub(crate) async fn of_three(seed: u64) -> Cluster {
         let cluster = Cluster::start(seed, [1, 2, 3].map(|node_id| (node_id, new_disk())).into()).await;
-        let voters = [1, 2, 3].map(|id| (BrokerId(id), directory_id(id))).into();
-        assert!(cluster.nodes[&1].handle.found(&voters).await.expect("its disk is sound"));
+        cluster.found().await;
         cluster
+    }
+
+    /// Founds the quorum of voters 1, 2 and 3.
+    pub(crate) async fn found(&self) {
+        let voters = [1, 2, 3].map(|id| (BrokerId(id), directory_id(id))).into();
+        assert!(self.nodes[&1].handle.found(&voters).await.expect("its disk is sound"));
     }
 
     pub(crate) async fn boot(&mut self, node_id: i32, disk: Arc<SimDisk>) {
@@ -423,8 +428,19 @@ impl Cluster {
 
     /// Starts a node whose log lies in the directory `directory_id`.
     pub(crate) async fn boot_in(&mut self, directory_id: DirectoryId, node_id: i32, disk: Arc<SimDisk>) {
+        self.boot_with_ballast(directory_id, node_id, disk, None).await;
+    }
+
+    pub(crate) async fn boot_with_ballast(
+        &mut self,
+        directory_id: DirectoryId,
+        node_id: i32,
+        disk: Arc<SimDisk>,
+        ballast: Option<Arc<Ballast>>,
+    ) {
         self.network.trace(format_args!("boot {node_id}"));
         let (scope, seams) = Node::surroundings(&disk, self.entropy.next_u64());
+        let seams = Seams { ballast, ..seams };
         let peers = Arc::new(Port { node_id, network: self.network.clone() });
         let options = Options {
             directory_id,

@@ -2,6 +2,7 @@
 
 mod brokers;
 mod controller;
+mod full_disk;
 mod membership;
 mod os_disk;
 mod quorum;

@@ -12,6 +12,7 @@
 //! - `coordinators.rs`: the group and transaction coordinators.
 //! - `server.rs`: the handlers of Kafka requests.
 //! - `listeners/`: sockets, advertised addresses, connection limits, and the [`DataThreads`].
+//! - `descriptors.rs`: the shares of segments and connections in the limit on open files.
 //! - `security/`: TLS, SASL, the authorizer, initial users and delegation tokens.
 //! - `background/`: checkpoints, retention, compaction, moves between log directories, and the clock check.
 //! - `admin/`: `/metrics`, `/healthz` and `/readyz`.
@@ -25,6 +26,7 @@ mod audit;
 mod background;
 mod broker;
 mod coordinators;
+mod descriptors;
 mod lifecycle;
 mod listeners;
 mod logs;

@@ -4,17 +4,8 @@ use ottla_net::{Acceptor, ExemptListener, Limits};
 use ottla_server::PublishedImage;
 use ottla_settings::{BrokerSettings, LiveSettings};
 
-use crate::logs::open_segments_max;
+use crate::descriptors::DescriptorShares;
 use crate::quorum::MULTI_NODE_LEVEL;
-
-/// Share of the process's descriptors that segments and connections may have together, in eighths. The rest is for everything else.
-const SHARED_EIGHTHS: u64 = 7;
-
-/// One in so many descriptors, out of that rest, is reserved for connections from other brokers.
-const BROKERS_ONE_IN: u64 = 32;
-
-/// Smallest limit on connections, however few descriptors there are.
-const CONNECTIONS_MIN: usize = 64;
 
 /// The limits on clients from the settings. Whatever number of connections the settings allow, the logs and the quorum keep their part
 /// of the `open_files_max` descriptors, so that clients cannot keep the node from writing.
@@ -25,23 +16,17 @@ pub(super) fn limits(settings: &BrokerSettings, open_files_max: u64) -> Limits {
         record_frame_bytes_max: network.socket_request_max_bytes,
         plain_frame_bytes_max: defaults.plain_frame_bytes_max.min(network.socket_request_max_bytes),
         idle_max: network.connections_max_idle.unwrap_or(std::time::Duration::MAX),
-        connections_max: network.max_connections.min(connections_share(open_files_max)),
+        connections_max: network.max_connections.min(DescriptorShares::of(open_files_max).connections),
         connections_per_ip_max: network.max_connections_per_ip,
         ..defaults
     }
 }
 
-/// The descriptors that clients' connections may have.
-fn connections_share(open_files_max: u64) -> usize {
-    let share = usize::try_from(open_files_max / 8 * SHARED_EIGHTHS).unwrap_or(usize::MAX);
-    share.saturating_sub(open_segments_max(open_files_max)).max(CONNECTIONS_MIN)
-}
-
 /// The inter-broker listener, which is exempt from `max.connections`. As in Kafka, it is not exempt if it is the only client listener.
 fn exempt_listener(settings: &BrokerSettings, open_files_max: u64) -> Option<ExemptListener> {
     let name = settings.inter_broker_listener()?.listener.clone();
-    let reserve = usize::try_from(open_files_max / BROKERS_ONE_IN).unwrap_or(usize::MAX);
-    let connections_max = connections_share(open_files_max).saturating_add(reserve);
+    let shares = DescriptorShares::of(open_files_max);
+    let connections_max = shares.connections.saturating_add(shares.brokers);
     settings.client_listeners().any(|other| other.listener != name).then_some(ExemptListener { name, connections_max })
 }
 
@@ -72,7 +57,7 @@ mod tests {
         let settings = |settings: &[String]| ottla_settings::load(None, settings).unwrap().broker;
         assert_eq!(limits(&settings(&[]), 1024).connections_max, 384);
         assert_eq!(limits(&settings(&[]), 16_384).connections_max, 10_240);
-        assert_eq!(limits(&settings(&[]), 24).connections_max, CONNECTIONS_MIN);
+        assert_eq!(limits(&settings(&[]), 24).connections_max, 64);
         assert_eq!(limits(&settings(&["max.connections=10".to_owned()]), 1024).connections_max, 10);
     }
 

@@ -33,7 +33,7 @@ use crate::quorum::Quorum;
 
 pub(crate) use directories::LogDirectories;
 pub(crate) use directory_logs::{DirectoryLogs, RecoveredLog};
-pub(crate) use node_logs::{NodeLogs, PlacementError, open_segments_max};
+pub(crate) use node_logs::{NodeLogs, PlacementError};
 pub(crate) use removals::Removal;
 
 /// The data of a node.

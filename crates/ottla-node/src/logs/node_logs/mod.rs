@@ -16,12 +16,7 @@ use ottla_storage::{Checkpoint, DirectoryFailure, LogDirectory, LogEnvironment};
 use super::directories::LogDirectories;
 use super::directory_logs::DirectoryLogs;
 use crate::Environment;
-
-/// Descriptors of the process for each segment that may be open. Connections, the quorum and everything else use the others.
-const OPEN_FILES_PER_SEGMENT: u64 = 2;
-
-/// Largest number of open segments, whatever the limit on open files, because their maps cost page tables.
-const OPEN_SEGMENTS_MAX: u64 = 4096;
+use crate::descriptors::DescriptorShares;
 
 /// The logs of a node's log directories.
 #[derive(Debug)]
@@ -56,7 +51,7 @@ impl NodeLogs {
         let log_environment = LogEnvironment::new(
             environment.disk.clone(),
             environment.entropy.clone(),
-            open_segments_max(environment.open_files_max),
+            DescriptorShares::of(environment.open_files_max).segments,
         );
         let directory_logs = |directory: &Arc<LogDirectory>| {
             Arc::new(DirectoryLogs::new(directory.clone(), log_environment.clone(), environment, settings))
@@ -205,12 +200,6 @@ fn free(logs: &Arc<DirectoryLogs>) -> Option<u64> {
     let room = health.room();
     let is_usable = health.failure().is_none() && room.full.is_none();
     is_usable.then(|| room.space.map_or(0, |space| space.free))
-}
-
-/// The most segments that are open at a time, each with one descriptor.
-pub(crate) fn open_segments_max(open_files_max: u64) -> usize {
-    let share = open_files_max / OPEN_FILES_PER_SEGMENT;
-    usize::try_from(share.clamp(1, OPEN_SEGMENTS_MAX)).expect("it is clamped")
 }
 
 #[cfg(test)]

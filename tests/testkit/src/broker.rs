@@ -22,6 +22,10 @@ use crate::{Client, binary, wait};
 /// Time limit for a stop after SIGTERM: Docker kills after ten seconds.
 const STOP_LIMIT: Duration = Duration::from_secs(10);
 
+/// A line of bash that closes all descriptors but the standard streams. librdkafka does not close its pipes on exec, so a process inherits
+/// dozens from the clients of other tests, and they would count towards its limit.
+const CLOSE_INHERITED_FILES: &str = "for fd in /proc/$$/fd/*; do fd=${fd##*/}; ((fd > 2)) && exec {fd}>&-; done";
+
 /// The command line, environment and folders with which a broker is started.
 #[derive(Debug, Default, Clone)]
 pub struct Launcher {
@@ -95,7 +99,7 @@ impl Launcher {
         self
     }
 
-    /// Limits the number of files that the process may have open, as `ulimit -n` does.
+    /// Limits the number of files that the process may have open, as `ulimit -n` does. It inherits none but the standard streams.
     #[must_use]
     pub fn open_files_max(mut self, files: u32) -> Self {
         self.open_files_max = Some(files);
@@ -135,7 +139,8 @@ impl Launcher {
     fn command(&self, data_dir: &Path, address: SocketAddr) -> Command {
         let mut words: Vec<OsString> = self.prefix.iter().map(OsString::from).collect();
         if let Some(files) = self.open_files_max {
-            words.extend(["sh", "-c", &format!("ulimit -n {files} && exec \"$0\" \"$@\"")].map(OsString::from));
+            let script = format!("{CLOSE_INHERITED_FILES}; ulimit -n {files} && exec \"$0\" \"$@\"");
+            words.extend(["bash", "-c", &script].map(OsString::from));
         }
         words.push(self.binary.clone().unwrap_or_else(binary).into());
         let mut command = Command::new(&words[0]);

@@ -1,8 +1,10 @@
 """A client program on kafka-python, which is written in pure Python. It runs on 2.0.2 and on the newest version."""
 
 import sys
+import time
 
 from kafka import ConsumerRebalanceListener, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
+from kafka.errors import KafkaConnectionError, NodeNotReadyError
 
 try:
     from kafka.net.sasl.oauth import AbstractTokenProvider
@@ -69,14 +71,27 @@ def group(bootstrap, group_id, topic, member, instance_id=None):
     consumer.subscribe([topic], listener=RebalancePrinter(member))
     ended = input_end()
     while not ended.is_set():
-        for part, batch in consumer.poll(timeout_ms=100, max_records=1).items():
+        for part, batch in retrying(consumer.poll, timeout_ms=100, max_records=1).items():
             for record in batch:
                 print_line(member=member, event="record", partition=part.partition, offset=record.offset)
                 # The offset to commit is that of the next record to read.
-                consumer.commit({part: with_metadata(record.offset + 1, f"read by {member}")})
+                retrying(consumer.commit, {part: with_metadata(record.offset + 1, f"read by {member}")})
                 print_line(member=member, event="committed", partition=part.partition, offset=record.offset + 1)
     print_line(member=member, event="leaving")
     consumer.close()
+
+
+def retrying(call, *arguments, **options):
+    """Repeats a call for which the library has asked a dead broker.
+
+    If the search for the coordinator meets one, version 3 refreshes its metadata, and raises the error if that meets one too.
+    """
+    while True:
+        try:
+            return call(*arguments, **options)
+        except (KafkaConnectionError, NodeNotReadyError) as error:
+            print(f"retrying after {error!r}", file=sys.stderr)
+            time.sleep(0.1)
 
 
 def committed(bootstrap, group_id, topic, partitions):

@@ -81,6 +81,7 @@ fn every_library_goes_on_with_the_next_leader() {
     requests::make_replicated_topic(&mut client, TOPIC, 1, 3, &[("min.insync.replicas", "2"), ("retention.ms", "-1")]);
     let mut groups = PROGRAMS.map(|program| Group::new(program, &bootstrap, program.name(), TOPIC));
     groups.iter_mut().for_each(|group| group.join("member"));
+    groups.iter_mut().for_each(|group| drop(group.wait_until_shared(&["member"], 1)));
 
     for kill in 0..KILLS {
         cluster.wait_until_in_sync(TOPIC);

@@ -1,25 +1,22 @@
-//! [`Outbox`]: the frames that wait to be sent, gathered so that they leave in one vectored write. Long record data goes from its
-//! file to the socket instead (decision 0004).
+//! [`Outbox`]: the frames that wait to be sent, gathered so that they leave in one vectored write. Record data comes from its file,
+//! and not through its map, whose pages would stay in the process's resident memory (decision 0004).
 
 use std::collections::VecDeque;
-use std::io::{self, IoSlice};
+use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ottla_protocol::{Chunk, Encoded};
 
-use crate::gather::gather;
+use crate::gather::{SLICES_MAX, gather, gather_slices};
 use crate::transport::{FilePosition, Stream};
 
 /// Chunks of up to this many bytes are copied together, which is cheaper than one more slice in the write.
 const COPY_MAX: usize = 1024;
 
-/// Shared chunks of at least this many bytes are sent from their file, which is worth two more system calls.
-const FROM_FILE_MIN: usize = 128 * 1024;
-
-/// The most slices in one write.
-const SLICES_MAX: usize = 64;
+/// Shared chunks of at least this many bytes are sent with `sendfile`, which is worth its additional system calls.
+const FROM_FILE_MIN: usize = 48 * 1024;
 
 /// The initial size of the buffer for small chunks. The buffer is reused unless it grew beyond four times that.
 const TAIL_BYTES: usize = 4 * 1024;
@@ -110,6 +107,25 @@ impl Outbox {
         bytes_max: &mut usize,
         file_of: &dyn Fn(&[u8]) -> Option<FilePosition>,
     ) -> Poll<io::Result<()>> {
+        // `sendfile` passes 64 KiB at a time to the socket. A client that keeps up would get the end of each portion in a packet of its
+        // own, and be woken for it at this thread's expense. A cork is only a hint, but one that stays would delay the reply.
+        let is_long = |chunk: &Chunk| chunk.is_shared && chunk.bytes.len() >= FROM_FILE_MIN;
+        let sends_file = stream.encrypts().is_none() && self.slices.iter().take(SLICES_MAX).any(is_long);
+        let is_corked = sends_file && stream.set_corked(true).is_ok();
+        let sent = self.poll_write_all(context, stream, bytes_max, file_of);
+        if is_corked {
+            stream.set_corked(false)?;
+        }
+        sent
+    }
+
+    fn poll_write_all(
+        &mut self,
+        context: &mut Context<'_>,
+        stream: &mut dyn Stream,
+        bytes_max: &mut usize,
+        file_of: &dyn Fn(&[u8]) -> Option<FilePosition>,
+    ) -> Poll<io::Result<()>> {
         while self.bytes > 0 && *bytes_max > 0 {
             let sent = ready!(self.poll_write(context, stream, *bytes_max, file_of))?;
             if sent == 0 {
@@ -130,17 +146,17 @@ impl Outbox {
         &self,
         context: &mut Context<'_>,
         stream: &mut dyn Stream,
-        mut bytes_max: usize,
+        bytes_max: usize,
         file_of: &dyn Fn(&[u8]) -> Option<FilePosition>,
     ) -> Poll<io::Result<usize>> {
         let Some(first) = self.slices.front() else {
             return Pin::new(stream).poll_write(context, &self.tail[..self.tail.len().min(bytes_max)]);
         };
+        let parts =
+            self.slices.iter().map(|chunk| (&chunk.bytes[..], chunk.is_shared)).chain([(&self.tail[..], false)]);
         if let Some(write_bytes_max) = stream.encrypts().filter(|_| self.has_shared_chunks()) {
             // Nothing is copied for a stream that would not take it.
             ready!(Pin::new(&mut *stream).poll_flush(context))?;
-            let parts =
-                self.slices.iter().map(|chunk| (&chunk.bytes[..], chunk.is_shared)).chain([(&self.tail[..], false)]);
             return gather(parts, bytes_max.min(write_bytes_max), file_of, |copy| {
                 Pin::new(stream).poll_write(context, copy)
             })?;
@@ -155,24 +171,9 @@ impl Outbox {
             }
         }
         let next_file = (1..self.slices.len().min(SLICES_MAX)).find(|at| file_to_send(&self.slices[*at], 0).is_some());
-        let mut slices = [IoSlice::new(&[]); SLICES_MAX];
-        let unsent = self
-            .slices
-            .iter()
-            .map(|slice| &slice.bytes[..])
-            .chain([&self.tail[..]])
-            .take(next_file.unwrap_or(SLICES_MAX));
-        let mut count = 0;
-        for (slot, bytes) in slices.iter_mut().zip(unsent) {
-            let len = bytes.len().min(bytes_max);
-            if len == 0 {
-                break;
-            }
-            *slot = IoSlice::new(&bytes[..len]);
-            bytes_max -= len;
-            count += 1;
-        }
-        Pin::new(stream).poll_write_vectored(context, &slices[..count])
+        gather_slices(parts.take(next_file.unwrap_or(SLICES_MAX)), bytes_max, file_of, |slices| {
+            Pin::new(stream).poll_write_vectored(context, slices)
+        })?
     }
 
     fn advance(&mut self, mut sent: usize) {

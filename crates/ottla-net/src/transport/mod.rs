@@ -54,7 +54,7 @@ pub trait Listener: Send + fmt::Debug {
 
 /// One connection. Bytes arrive in order or not at all. An orderly close by the peer reads as end of file, a reset as an error.
 ///
-/// Written bytes are sent at once, and not held back to be sent with later ones. A stream that [encrypts](Stream::encrypts) keeps
+/// Written bytes are sent at once, unless the stream is [corked](Stream::set_corked). A stream that [encrypts](Stream::encrypts) keeps
 /// what its socket does not take until it is flushed.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + fmt::Debug {
     /// This side's address.
@@ -77,6 +77,11 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + fmt::Debug {
         _len: usize,
     ) -> Poll<io::Result<usize>> {
         Poll::Ready(Err(io::ErrorKind::Unsupported.into()))
+    }
+
+    /// While `is_corked`, the stream sends only full packets (TCP_CORK). Uncorking sends the rest.
+    fn set_corked(&mut self, _is_corked: bool) -> io::Result<()> {
+        Ok(())
     }
 
     /// Returns true if this side has authenticated for a limited time, and has to [renew](Stream::renew) that before its next request.

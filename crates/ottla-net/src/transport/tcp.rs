@@ -135,6 +135,10 @@ impl Stream for TcpStream {
         self.peer_address
     }
 
+    fn set_corked(&mut self, is_corked: bool) -> io::Result<()> {
+        SockRef::from(&self.stream).set_tcp_cork(is_corked)
+    }
+
     fn poll_send_file(
         &mut self,
         context: &mut Context<'_>,

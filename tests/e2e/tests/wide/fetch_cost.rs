@@ -1,12 +1,13 @@
-//! Cost of a consumer that reads a log once, in slices of 4 MB from the page cache: the broker's CPU time and resident memory. In a proof,
-//! Apache Kafka takes turns with it.
+//! Cost of a consumer that reads a log once, from the page cache: the broker's CPU time and resident memory. In a proof, Apache Kafka takes
+//! turns with it.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use e2e::MeasuredBroker;
 use ottla_base::Offset;
 use ottla_records::{Compression, batches};
-use testkit::{Client, proof, requests};
+use testkit::{Broker, Client, proof, requests};
 
 const TOPIC: &str = "once";
 const RECORDS_PER_BATCH: usize = 960;
@@ -16,11 +17,11 @@ const BATCHES_PER_FETCH: usize = 4;
 const SHARE_MAX: f64 = 0.6;
 const RESIDENT_BYTES_MAX: u64 = 16 << 20;
 
-/// Reads `count` batches of `batch_len` bytes, from that with the number `first` on.
-fn read(client: &mut Client, first: usize, count: usize, batch_len: usize) {
-    let [mut from, end] = [first, first + count].map(|batch| Offset((batch * RECORDS_PER_BATCH) as i64));
+/// Reads the records at `offsets`, with at most `fetch_bytes` in a response.
+fn read(client: &mut Client, offsets: Range<usize>, fetch_bytes: usize) {
+    let [mut from, end] = [offsets.start, offsets.end].map(|offset| Offset(offset as i64));
     while from < end {
-        let fetch = requests::fetch(TOPIC, 0, from, (BATCHES_PER_FETCH * batch_len) as i32, 1_000);
+        let fetch = requests::fetch(TOPIC, 0, from, fetch_bytes as i32, 1_000);
         let mut response = client.call(requests::FETCH_VERSION, &fetch).expect("Fetch is answered");
         let partition = response.responses[0].partitions.remove(0);
         assert_eq!(partition.error_code, 0);
@@ -49,7 +50,8 @@ fn a_log_that_is_read_once_costs_little_and_stays_out_of_resident_memory() {
                 // Kafka syncs a closed segment in the background, which is no cost of reading.
                 rustix::fs::sync();
             }
-            let cost = broker.cost_of(|| read(&mut client, round * count, count, batch.len()));
+            let offsets = round * count * RECORDS_PER_BATCH..(round + 1) * count * RECORDS_PER_BATCH;
+            let cost = broker.cost_of(|| read(&mut client, offsets, BATCHES_PER_FETCH * batch.len()));
             println!("round {round}, {}: {cost:?}", broker.name());
             // The first round is a warm-up.
             costs.extend((round > 0).then_some(cost));
@@ -67,4 +69,20 @@ fn a_log_that_is_read_once_costs_little_and_stays_out_of_resident_memory() {
     if let [ottla, kafka] = brokers.iter().zip(costs).map(median).collect::<Vec<_>>()[..] {
         assert!(ottla <= kafka.mul_f64(SHARE_MAX), "{ottla:?} and {kafka:?} a GB");
     }
+}
+
+#[test]
+fn small_fetches_stay_out_of_resident_memory() {
+    const RECORDS: usize = 24;
+    const BATCHES: usize = 1600;
+    let batch = requests::batch(Compression::None, [[b'v'; 1024].as_slice(); RECORDS]);
+    let broker = MeasuredBroker::Ottla(Box::new(Broker::start_default().expect("the broker starts")));
+    let mut client = broker.client();
+    requests::make_topic(&mut client, TOPIC, 1, &[("retention.ms", "-1"), ("write.caching", "true")]);
+    for _ in 0..BATCHES {
+        let response = client.call(requests::PRODUCE_VERSION, &requests::produce(TOPIC, 0, batch.clone(), -1));
+        assert_eq!(response.expect("Produce is answered").responses[0].partition_responses[0].error_code, 0);
+    }
+    let (_, resident_bytes) = broker.cost_of(|| read(&mut client, 0..BATCHES * RECORDS, batch.len()));
+    assert!(resident_bytes < RESIDENT_BYTES_MAX, "{resident_bytes} bytes");
 }

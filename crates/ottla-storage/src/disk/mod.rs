@@ -131,6 +131,12 @@ pub trait File: Send + Sync + fmt::Debug {
     /// Reads exactly `buffer.len()` bytes. Errors: [`Cause::UnexpectedEnd`] if the file is shorter.
     fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> Result<()>;
 
+    /// Brings `bytes` into the page cache without copying them, and waits for the disk. Returns false if that has failed or this disk
+    /// cannot do it; the caller then reads them, which tells the error.
+    fn prefetch(&self, _bytes: Range<u64>) -> bool {
+        false
+    }
+
     /// Writes all `slices`, one after the other, from `position` on. A gap between the file's end and `position` reads as zeros.
     ///
     /// Not atomic: after an error any part may have been written. Errors: [`Error::is_no_space`] and any other error of the disk.

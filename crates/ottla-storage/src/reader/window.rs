@@ -34,8 +34,8 @@ pub(super) struct Window<'a> {
     size: u64,
     /// True if the segment is the one that is appended to.
     is_active: bool,
-    /// The bytes that were in memory a moment ago.
-    checked: Range<u64>,
+    /// Bytes that were in memory a moment ago.
+    resident: Range<u64>,
 }
 
 impl<'a> Window<'a> {
@@ -46,7 +46,7 @@ impl<'a> Window<'a> {
         size: u64,
         is_active: bool,
     ) -> Window<'a> {
-        Window { file, map, access, size, is_active, checked: 0..0 }
+        Window { file, map, access, size, is_active, resident: 0..0 }
     }
 
     /// The most bytes to return, but for a first batch that is larger.
@@ -71,15 +71,27 @@ impl<'a> Window<'a> {
         if !matches!(self.access, Access::Map { may_block: false, .. }) {
             return Ok(());
         }
-        let end = range.end.min(self.size);
-        let range = range.start.min(end)..end;
-        let is_in_memory = match &self.map {
-            Some(_) if self.checked.start <= range.start && range.end <= self.checked.end => return Ok(()),
-            Some(map) => map.is_resident(range.clone()),
-            None => self.is_active,
-        };
-        self.checked = range;
+        let is_in_memory = if self.map.is_some() { self.is_resident(range) } else { self.is_active };
         if is_in_memory { Ok(()) } else { Err(Error::NotInMemory) }
+    }
+
+    /// True if `range` was in the page cache a moment ago; false if there is no map to tell.
+    pub(super) fn is_resident(&mut self, range: Range<u64>) -> bool {
+        let Some(map) = &self.map else { return false };
+        let start = if self.resident.contains(&range.start) { self.resident.end } else { range.start };
+        let end = range.end.min(self.size);
+        if start >= end {
+            return true;
+        }
+        if !map.is_resident(start..end) {
+            return false;
+        }
+        if self.resident.is_empty() {
+            self.resident = start..end;
+        } else if self.resident.end == start {
+            self.resident.end = end;
+        }
+        true
     }
 
     /// Checks that the read may look at all of `bytes` bytes: it may wait, or they are among those that must be in memory.
@@ -133,6 +145,9 @@ impl<'a> Window<'a> {
 
 /// Reads `range`, so that it is in memory. A map of it could not tell an error without killing the process.
 fn load(file: &dyn File, range: Range<u64>) -> disk::Result<()> {
+    if file.prefetch(range.clone()) {
+        return Ok(());
+    }
     let mut buffer = vec![0; LOAD_CHUNK.min((range.end - range.start) as usize)];
     for position in range.clone().step_by(LOAD_CHUNK) {
         let len = (range.end - position).min(LOAD_CHUNK as u64) as usize;

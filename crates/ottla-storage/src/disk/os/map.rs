@@ -16,6 +16,8 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::io::Errno;
 use rustix::mm::{Advice, madvise};
 
+use super::prefetch::prefetch;
+
 /// A read-only shared map of a file's first bytes. It has its full size from the start, and shows bytes that are written later.
 ///
 /// While a slice of the map exists, the caller must guarantee two things. The slice covers only published bytes, which are written and do
@@ -110,6 +112,9 @@ pub fn is_in_memory(bytes: &[u8]) -> bool {
 /// process.
 #[expect(unsafe_code, reason = "this is the seam")]
 pub fn load(bytes: &[u8]) -> io::Result<()> {
+    if file_of(bytes).is_some_and(|(file, position)| prefetch(&file, position..position + bytes.len() as u64)) {
+        return Ok(());
+    }
     let pages = whole_pages(bytes);
     let (start, len) = (std::ptr::without_provenance_mut(pages.start), pages.len());
     // SAFETY: every page of the range has a byte of `bytes`, so it is mapped. No call changes a byte: pages are dropped only from the

@@ -1,8 +1,9 @@
-//! [`OsDisk`]: the operating system's file system. This is the only module in the project that calls `std::fs`, and only it and its
-//! submodule [`map`] map memory.
+//! [`OsDisk`]: the operating system's file system. This is the only module in the project that calls `std::fs`, with its
+//! submodules; only [`map`] maps memory.
 #![expect(clippy::disallowed_methods, reason = "this is the seam")]
 
 mod map;
+mod prefetch;
 mod process;
 
 use std::fs;
@@ -217,6 +218,10 @@ impl File for OsFile {
             read if read == buffer.len() => Ok(()),
             _ => Err(Error::new("read", &self.path, Cause::UnexpectedEnd)),
         }
+    }
+
+    fn prefetch(&self, bytes: Range<u64>) -> bool {
+        prefetch::prefetch(&self.file, bytes)
     }
 
     fn write_all_at(&self, slices: &[IoSlice<'_>], mut position: u64) -> Result<()> {

@@ -120,6 +120,16 @@ fn pages_that_have_left_memory_can_be_loaded() {
     assert!(is_in_memory(&bytes));
 }
 
+#[test]
+fn a_prefetch_succeeds_only_if_all_bytes_are_in_memory() {
+    let folder = folder();
+    let file = file_with(&folder, &vec![7; 1 << 20]);
+    forget_pages(&*file, &folder.path().join("a"));
+    assert!(file.prefetch(5000..1 << 20));
+    assert!(file.map(1 << 20).expect("no error").expect("this system has maps").is_resident(5000..1 << 20));
+    assert!(!file.prefetch(5000..2 << 20));
+}
+
 /// The kernel treats a page behind a file's end like one that the disk cannot read.
 #[test]
 fn pages_that_cannot_be_read_are_an_error_and_do_not_kill_the_process() {

@@ -5,13 +5,19 @@
 //!
 //! Records that were appended a moment ago are *fresh*: they were checked then and are still in memory. So followers and consumers that
 //! keep up pay nothing.
+//!
+//! For some minutes after an append or a check, the records are *verified*: a consumer gets them without another check if it finds them in
+//! the page cache. Whatever comes from the disk is checked again.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
 use ottla_base::Offset;
+use parking_lot::Mutex;
 
+use super::verified::VerifiedRanges;
 use super::{AtomicOffset, Extent, LogReader, ReadRequest, Shared};
 use crate::disk::File;
 use crate::error::{Error, Result};
@@ -30,6 +36,7 @@ pub(crate) struct Checks {
     fresh_from: AtomicOffset,
     /// The log end offset at the last [`LogReader::age_records`].
     aging_end: AtomicOffset,
+    verified: Mutex<VerifiedRanges>,
     /// The leader epochs of all published batches.
     pub(crate) epochs: ArcSwap<LeaderEpochs>,
     /// The lowest offset from which on damage was found; [`Offset::MAX`] if none was.
@@ -43,6 +50,7 @@ impl Checks {
             is_on: AtomicBool::new(false),
             fresh_from: AtomicOffset::new(end),
             aging_end: AtomicOffset::new(end),
+            verified: Mutex::default(),
             epochs: ArcSwap::from_pointee(epochs),
             damaged_from: AtomicOffset::new(Offset::MAX),
         }
@@ -60,9 +68,12 @@ impl LogReader {
         self.shared.checks.is_on.load(Ordering::Relaxed)
     }
 
-    /// Ends the freshness of the records that the log had at the last call. The owner calls this at intervals.
+    /// Ends the freshness of the records that the log had at the last call. The owner calls this once a second.
     pub fn age_records(&self) {
         let checks = &self.shared.checks;
+        let mut verified = checks.verified.lock();
+        verified.age();
+        verified.insert(checks.fresh_from.get()..checks.aging_end.get());
         checks.fresh_from.set(checks.aging_end.get());
         checks.aging_end.set(self.log_end_offset());
     }
@@ -70,6 +81,13 @@ impl LogReader {
     /// True if the records from `offset` on, if there are any, were appended a moment ago. Reading them does not wait for the disk.
     pub fn is_fresh(&self, offset: Offset) -> bool {
         offset >= self.shared.checks.fresh_from.get().min(self.log_end_offset())
+    }
+
+    /// True if all of `offsets` are verified or fresh. Nothing is in a log that has shown damage.
+    pub(super) fn is_verified(&self, offsets: Range<Offset>) -> bool {
+        let checks = &self.shared.checks;
+        let aged = offsets.start..offsets.end.min(checks.fresh_from.get());
+        self.damaged_from().is_none() && checks.verified.lock().covers(aged)
     }
 
     /// The offset from which on damage was found. `None` if there is none, or if the damaged records have been deleted or given up.
@@ -88,11 +106,17 @@ pub(super) fn sound_extent(
     file: &Arc<dyn File>,
     request: &ReadRequest,
 ) -> Result<Extent> {
+    // The kernel reads ahead, so later records may come from the disk now, and then look as if they had never left the page cache.
+    log.checks.verified.lock().remove(request.from..segment.published().end_offset);
     let mut extent = Extent::Absent;
-    match extend(&mut extent, log, segment, file, request) {
-        Err(error) if !matches!(extent, Extent::Batches { .. }) => Err(error),
-        _ => Ok(extent),
+    let extended = extend(&mut extent, log, segment, file, request);
+    match &extent {
+        Extent::Batches { first, end, .. } => {
+            log.checks.verified.lock().insert(request.from.min(first.header.base_offset)..end.offset);
+        }
+        Extent::Absent | Extent::Empty => extended?,
     }
+    Ok(extent)
 }
 
 /// Adds one sound batch after the other to `extent`, until the request is fulfilled or a batch is not sound.

@@ -29,6 +29,7 @@ use crate::segment::{BatchEnd, Published, Segment, segments_from};
 mod aborted;
 mod checked;
 mod timestamps;
+pub(crate) mod verified;
 mod window;
 
 use window::Window;
@@ -153,7 +154,7 @@ const RETRIES_MAX: usize = 8;
 /// The most segments in one [`LogReader::read_across_segments`].
 const JOINED_SEGMENTS_MAX: usize = 32;
 
-/// A handle for reading a log. Cheap to clone. Takes no locks except the short ones of a segment's handles and indexes.
+/// A handle for reading a log. Cheap to clone. Takes only short locks: of a segment's handles and indexes, and of the verified ranges.
 #[derive(Clone, Debug)]
 pub struct LogReader {
     shared: Arc<Shared>,
@@ -312,11 +313,14 @@ impl LogReader {
         let search_from = segment.search_position(disk, request.from, published.size)?;
         let bytes_possible = request.bytes_max.min((published.size - search_from) as usize);
         window.require(search_from..search_from + (LOOKUP_CHUNK + window.loaded_bytes(bytes_possible)) as u64)?;
-        let extent = if self.is_checked() && !self.is_fresh(request.from) {
+        let searched = search_from..search_from + (LOOKUP_CHUNK + bytes_possible) as u64;
+        let extent = if !self.is_checked() || self.is_fresh(request.from) {
+            self.extent(segment, &file, published, &mut window, &request)?
+        } else if let Some(extent) = self.verified_extent(segment, &file, published, &mut window, &request, searched)? {
+            extent
+        } else {
             window.require_loaded(bytes_possible)?;
             checked::sound_extent(&self.shared, segment, &file, &request)?
-        } else {
-            self.extent(segment, &file, published, &mut window, &request)?
         };
         let (first, (bytes, end)) = match extent {
             Extent::Absent => return Ok(None),
@@ -356,6 +360,32 @@ impl LogReader {
         };
         let bytes = walk.and_then(|walk| walk.buffered(first.position..end.position).map(Bytes::copy_from_slice));
         Ok(Extent::Batches { first, end, bytes })
+    }
+
+    /// Like [`LogReader::extent`], but returns `None` unless the batches are verified and in the page cache. They probably lie within the
+    /// bytes `searched`.
+    fn verified_extent(
+        &self,
+        segment: &Segment,
+        file: &Arc<dyn File>,
+        published: Published,
+        window: &mut Window<'_>,
+        request: &ReadRequest,
+        searched: Range<u64>,
+    ) -> Result<Option<Extent>> {
+        // The page cache is examined before the search, which may load pages.
+        if !self.is_verified(request.from..request.from + 1) || !window.is_resident(searched) {
+            return Ok(None);
+        }
+        let extent = self.extent(segment, file, published, window, request)?;
+        let is_sound = match &extent {
+            // The ranges come last: a reader that loads pages removes their offsets first.
+            Extent::Batches { first, end, .. } => {
+                window.is_resident(first.position..end.position) && self.is_verified(request.from..end.offset)
+            }
+            Extent::Absent | Extent::Empty => true,
+        };
+        Ok(is_sound.then_some(extent))
     }
 
     /// The end of the batches in `segment` that end at `bound` or before.

@@ -17,3 +17,4 @@ mod recovering;
 mod retaining;
 mod rotting;
 mod truncating;
+mod verifying;

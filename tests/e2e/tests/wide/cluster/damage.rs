@@ -19,7 +19,7 @@ use testkit::{Cluster, ClusterPlan, OttlaCli, proof, requests, wait};
 const RECORDS: i64 = 150;
 const RECORD_BYTES: usize = 8_000;
 
-/// The time after which a node no longer trusts records for having just written them.
+/// The time after which a node no longer assumes that the records it has written are in the page cache.
 const FRESH_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +28,7 @@ enum Place {
     ActiveSegment,
     /// The fields of a batch that its CRC does not cover.
     BatchHeader,
-    /// A segment, while the node runs.
+    /// A segment on the disk, while the node runs.
     ServedSegment,
     OffsetIndex,
     TimeIndex,
@@ -78,6 +78,9 @@ impl Place {
         println!("{topic}, {self:?}: bit {bit} of byte {position} in {}", path.display());
         let file = fs::File::options().write(true).open(path).expect("it can be opened");
         file.write_all_at(&[bytes[position as usize] ^ 1 << bit], position).expect("it can be written");
+        // A bit that flips on a disk shows only once the page cache has lost its copy.
+        file.sync_data().expect("it can be synced");
+        rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).expect("it is a hint");
     }
 }
 

@@ -2,9 +2,11 @@
 //!
 //! - `isr.rs`: [`IsrProposer`], which proposes ISR changes to the controller.
 //! - `replica_monitor.rs`: [`ReplicaMonitor`], which takes full and corrupt replicas out of the ISR.
+//! - `scrub.rs`: the slow read of all replicas that finds corruption.
 
 mod isr;
 mod replica_monitor;
+mod scrub;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,18 +1,18 @@
 //! [`ReplicaMonitor`]: takes the faulty replicas of this broker out of the ISR, so that other brokers take over.
 //!
 //! A replica on a full disk would delay producers for `replica.lag.time.max.ms` as a follower, and indefinitely as a leader. A corrupt one
-//! is replicated again once it is out of the ISR. No client reads the log of a follower, so a slow *scrub* reads all replicas while the
-//! others are still intact.
+//! is replicated again once it is out of the ISR. Readers find corruption, and so does the [`Scrub`].
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, BrokerId, Lane, PartitionIndex, TopicId, Workers};
+use ottla_base::{BrokerEpoch, BrokerId, PartitionIndex, TopicId};
 use ottla_controller::Answer;
 use ottla_metadata::{ReplicaFault, ResignReplicas, Resignation};
-use ottla_net::{offload, timer};
-use ottla_replica::{Partition, Replicas};
+use ottla_net::timer;
+use ottla_replica::Replicas;
 
+use super::scrub::Scrub;
 use crate::lifecycle::NodeContext;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
@@ -21,18 +21,8 @@ use crate::reconcile::MetadataPublisher;
 /// The interval between checks for faulty replicas.
 const INTERVAL: Duration = Duration::from_millis(250);
 
-/// The least time for which appended records are read without a check. After twice this time they are checked.
+/// The least time for which appended records are fresh. After twice this time they no longer are.
 const FRESH_MIN: Duration = Duration::from_secs(1);
-
-/// The bytes that the scrub reads at once, and its pause after so many: 4 MiB a second, or 360 GB a day.
-const SCRUB_BYTES: usize = 1 << 20;
-const SCRUB_PAUSE: Duration = Duration::from_millis(250);
-
-/// The pause after a read of a few bytes, which costs the disk a seek all the same.
-const SCRUB_PAUSE_MIN: Duration = Duration::from_millis(20);
-
-/// The time from the end of one scrub to the next.
-const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The monitor of the replicas of one registration of this broker.
 #[derive(Debug)]
@@ -42,7 +32,7 @@ pub(crate) struct ReplicaMonitor {
     replicas: Arc<Replicas>,
     publisher: Arc<MetadataPublisher>,
     quorum: Quorum,
-    workers: Arc<dyn Workers>,
+    scrub: Scrub,
 }
 
 impl ReplicaMonitor {
@@ -60,7 +50,11 @@ impl ReplicaMonitor {
             replicas: storage.replicas.clone(),
             publisher,
             quorum: quorum.clone(),
-            workers: context.environment.workers.clone(),
+            scrub: Scrub {
+                replicas: storage.replicas.clone(),
+                directory: storage.directories.metadata().clone(),
+                workers: context.environment.workers.clone(),
+            },
         };
         context.scope.spawn(monitor.run());
     }
@@ -68,7 +62,7 @@ impl ReplicaMonitor {
     async fn run(self) {
         let has_others = self.quorum.images().wait_for(|image| image.brokers.iter().count() > 1).await.is_ok();
         if has_others {
-            tokio::join!(self.resign_faulty_replicas(), self.age_records(), self.scrub_all());
+            tokio::join!(self.resign_faulty_replicas(), self.age_records(), self.scrub.run());
         }
     }
 
@@ -113,31 +107,6 @@ impl ReplicaMonitor {
         loop {
             self.replicas.all().iter().for_each(|replica| replica.log().age_records());
             timer::sleep(FRESH_MIN).await;
-        }
-    }
-
-    async fn scrub_all(&self) {
-        loop {
-            // A scrub may take days, and must not keep the files of deleted partitions open meanwhile.
-            let replicas: Vec<_> = self.replicas.all().iter().map(Arc::downgrade).collect();
-            for replica in replicas {
-                if let Some(replica) = replica.upgrade().filter(|replica| replica.log().is_checked()) {
-                    self.scrub(replica).await;
-                }
-            }
-            timer::sleep(SCRUB_INTERVAL).await;
-        }
-    }
-
-    /// Reads the records that `replica` has now.
-    async fn scrub(&self, replica: Arc<Partition>) {
-        let (mut from, end) = (replica.log().log_start_offset(), replica.log().log_end_offset());
-        while from < end {
-            let replica = replica.clone();
-            let read = offload(&*self.workers, Lane::Background, move || replica.scrub(from, SCRUB_BYTES)).await;
-            let Some((bytes, next)) = read else { return };
-            from = next;
-            timer::sleep(SCRUB_PAUSE.mul_f64(bytes as f64 / SCRUB_BYTES as f64).max(SCRUB_PAUSE_MIN)).await;
         }
     }
 }

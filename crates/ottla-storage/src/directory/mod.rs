@@ -15,6 +15,7 @@ pub(crate) mod handover;
 pub(crate) mod health;
 pub(crate) mod lock;
 pub(crate) mod partition_folder;
+mod scrub_checkpoint;
 pub(crate) mod space_guard;
 mod start_counter;
 

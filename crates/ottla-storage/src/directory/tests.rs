@@ -225,6 +225,19 @@ fn checkpoints_read_back_after_a_crash() {
 }
 
 #[test]
+fn the_scrub_checkpoint_survives_a_crash_and_is_ignored_if_corrupt() {
+    let disk = SimDisk::new(SimOptions::default());
+    let directory = open(&disk);
+    assert_eq!(directory.read_scrub_checkpoint(), None);
+    directory.write_scrub_checkpoint(partition("orders", 3), Offset(500)).expect("the disk works");
+    let disk = disk.crash(1);
+    let directory = open(&disk);
+    assert_eq!(directory.read_scrub_checkpoint(), Some((partition("orders", 3), Offset(500))));
+    disk.rot(&directory.path().join("scrub-checkpoint"), 13, 1).expect("the file exists");
+    assert_eq!(directory.read_scrub_checkpoint(), None);
+}
+
+#[test]
 fn folders_are_listed_by_kind_after_they_are_moved_aside() {
     let disk = SimDisk::new(SimOptions::default());
     let (directory, entropy) = (open(&disk), SeededEntropy::new(5));

@@ -23,7 +23,10 @@ pub(crate) fn write(disk: &dyn Disk, directory: &Path, offset: Offset, producers
 
 fn write_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> disk::Result<()> {
     let file = disk.open(path, Open::CreateIfMissing)?;
-    file.set_len(0)?;
+    // ext4 writes a truncated file when it is closed, and must later free its block. An append would wait for both.
+    if file.len()? > 0 {
+        file.set_len(0)?;
+    }
     file.write_all_at(&[IoSlice::new(bytes)], 0)
 }
 

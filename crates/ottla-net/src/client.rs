@@ -175,7 +175,7 @@ impl Client {
             self.enqueue(QueuedRequest { message, correlation_id, response: Some(response) }).await?;
             answered.await.map_err(|_| CallError::Closed)
         };
-        timer::timeout(within, exchange).await.map_err(|_| CallError::TimedOut { within })?
+        timer::rare_timeout(within, exchange).await.map_err(|_| CallError::TimedOut { within })?
     }
 
     async fn enqueue(&self, request: QueuedRequest) -> Result<(), CallError> {

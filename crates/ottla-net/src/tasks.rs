@@ -129,6 +129,13 @@ impl TaskScope {
         timer::sleep_until(deadline)
     }
 
+    /// Runs `make` so that its timers are on the outermost runtime of the current scope, or on the current runtime outside of any scope.
+    pub(crate) fn with_outermost_runtime<T>(make: impl FnOnce() -> T) -> T {
+        let scope = TaskScope::current();
+        let _entered = scope.as_ref().map(|scope| scope.inner.outermost.enter());
+        make()
+    }
+
     /// The node's entropy.
     pub fn entropy(&self) -> &Arc<dyn Entropy> {
         &self.inner.entropy

@@ -8,6 +8,8 @@ use std::time::Duration;
 pub use tokio::time::Instant;
 pub use tokio::time::error::Elapsed;
 
+use crate::TaskScope;
+
 /// The runtime's time, by which waits are measured. For deadlines and durations only; the time of day comes from a `Clock`.
 #[expect(clippy::disallowed_methods, reason = "this is the seam")]
 pub fn now() -> Instant {
@@ -30,4 +32,16 @@ pub fn sleep_until(deadline: Instant) -> tokio::time::Sleep {
 #[expect(clippy::disallowed_methods, reason = "this is the seam")]
 pub async fn timeout<F: Future>(span: Duration, future: F) -> Result<F::Output, Elapsed> {
     tokio::time::timeout(span, future).await
+}
+
+/// Like [`timeout`], for the path of a request, where the time is hardly ever up. The timer is on the outermost runtime of the current
+/// [`TaskScope`]. On a thread with few timers, each new one would cost two system calls: tokio wakes the thread to have it look at them.
+#[expect(clippy::disallowed_methods, reason = "this is the seam")]
+pub async fn rare_timeout<F: Future>(span: Duration, future: F) -> Result<F::Output, Elapsed> {
+    TaskScope::with_outermost_runtime(|| tokio::time::timeout(span, future)).await
+}
+
+/// Like [`sleep`], for a wait that is nearly always dropped before its end. See [`rare_timeout`].
+pub fn rare_sleep(span: Duration) -> tokio::time::Sleep {
+    TaskScope::with_outermost_runtime(|| sleep(span))
 }

@@ -241,7 +241,7 @@ impl Connections {
     async fn gone(&self, node_id: BrokerId, connection: &Connection) {
         let _probe = connection.probe.lock().await;
         while !connection.is_gone.load(Ordering::Relaxed) {
-            timer::sleep(PROBE_INTERVAL).await;
+            timer::rare_sleep(PROBE_INTERVAL).await;
             let found = self.meet(&connection.endpoint, Some(node_id)).await;
             if found.is_ok_and(|found| found.incarnation == connection.incarnation) {
                 *connection.silent_since.lock() = Some(timer::now());

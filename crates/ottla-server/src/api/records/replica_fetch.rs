@@ -80,7 +80,7 @@ pub(crate) fn handle(broker: &Arc<Broker>, call: &Call<'_>, request: FetchReques
     Outcome::later(async move {
         let ended = poll_fn(|context| fetch.session.lock().poll_ended(number, context));
         // What was appended a moment ago is in memory, and producers wait for it to be copied.
-        let ended = timer::timeout(wait_max, ended).await.unwrap_or_default();
+        let ended = timer::rare_timeout(wait_max, ended).await.unwrap_or_default();
         let ended = fetch.throttle(ended);
         fetch.read(ended);
         fetch.response()

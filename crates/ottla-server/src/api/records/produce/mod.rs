@@ -246,9 +246,12 @@ fn respond_when_acknowledged(mut outcomes: Vec<TopicOutcome>, timeout_ms: i32) -
     Outcome::later(async move {
         let deadline = timer::now() + wire::millis(timeout_ms);
         for outcome in outcomes.iter_mut().flat_map(|topic| &mut topic.partitions) {
-            if let Ok((partition, appended)) = &outcome.result {
+            // Most batches of a request are acknowledged together with its first one, and need no timer.
+            if let Ok((partition, appended)) = &outcome.result
+                && !matches!(partition.is_acknowledged(appended), Ok(true))
+            {
                 let acknowledged = acknowledged(partition, appended);
-                let waited = timer::timeout(deadline.duration_since(timer::now()), acknowledged).await;
+                let waited = timer::rare_timeout(deadline.duration_since(timer::now()), acknowledged).await;
                 if let Err(failure) = waited.unwrap_or_else(|_| Err(ErrorCode::RequestTimedOut.into())) {
                     outcome.result = Err(failure);
                 }

@@ -1,8 +1,8 @@
 //! [`Replicas`]: the partitions that this node has, by name.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ottla_base::{Instant, PartitionIndex, TopicName, TopicPartition};
@@ -19,6 +19,8 @@ pub struct Replicas {
     /// The time of the last Fetch of any follower, in milliseconds since the clock's start, plus one. Zero if there was none.
     fetched_at: AtomicU64,
     throttles: Arc<Throttles>,
+    /// The partitions whose ISR is to be checked.
+    isr_checks: Mutex<BTreeMap<TopicPartition, Weak<Partition>>>,
 }
 
 impl Replicas {
@@ -77,6 +79,19 @@ impl Replicas {
     /// The throttles that all partitions share.
     pub fn throttles(&self) -> &Arc<Throttles> {
         &self.throttles
+    }
+
+    /// Has the ISR of `partition` checked soon, if this node leads it. Call this after each change of its role or its settings.
+    pub fn request_isr_check(&self, partition: &Arc<Partition>) {
+        if partition.leader_epoch().is_ok() {
+            self.isr_checks.lock().insert(partition.topic_partition().clone(), Arc::downgrade(partition));
+        }
+    }
+
+    /// Takes the partitions of [`Replicas::request_isr_check`], by name and number.
+    pub fn take_isr_checks(&self) -> Vec<Arc<Partition>> {
+        let requested = std::mem::take(&mut *self.isr_checks.lock());
+        requested.values().filter_map(Weak::upgrade).collect()
     }
 
     /// All partitions, by name and number.

@@ -293,6 +293,7 @@ impl MetadataPublisher {
             let config = LazyCell::new(|| self.store.config_of(topic));
             for replica in self.assigned(topic).filter_map(|assigned| self.replica_of(&assigned)) {
                 replica.reconfigure(PartitionConfig::clone(&config));
+                self.store.replicas.request_isr_check(&replica);
             }
         }
     }
@@ -353,6 +354,7 @@ impl MetadataPublisher {
 
     fn take_role(&self, replica: &Arc<Partition>, image: &Image, Assigned { topic, partition, .. }: &Assigned<'_>) {
         self.roles.take(replica, image, topic, partition);
+        self.store.replicas.request_isr_check(replica);
         if partition.replicas.len() > 1 {
             self.pending_reports.lock().extend(needed_report(replica, partition));
         }

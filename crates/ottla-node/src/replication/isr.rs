@@ -3,6 +3,8 @@
 //! A replica that falls behind leaves the ISR, so that producers do not wait for it, and joins again once it has caught up. The metadata
 //! also has a flag for what a partition's acks promise (`durable_acks`), apart from the setting `write.caching`. It may say "on disk" only
 //! once every record that was acknowledged from the page cache is on disk.
+//!
+//! Only partitions with new metadata, or whose ISR is not steady, are checked often. A rare sweep finds followers that are falling behind.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +18,14 @@ use crate::lifecycle::NodeContext;
 use crate::logs::Storage;
 use crate::quorum::{MULTI_NODE_LEVEL, Quorum};
 
-/// The interval between checks of the partitions. Until the next one, the high watermark waits for a replica that is gone.
+/// The interval between checks of a partition that is not steady. Until the next one, the high watermark waits for a replica that is gone.
 const INTERVAL: Duration = Duration::from_millis(250);
 
 /// The interval on a single node, where only the acks can change.
 const INTERVAL_ALONE: Duration = Duration::from_secs(5);
+
+/// The longest interval between sweeps of all partitions.
+const SWEEP_INTERVAL_MAX: Duration = Duration::from_secs(5);
 
 /// The task that proposes the changes, for one registration of this broker.
 #[derive(Debug)]
@@ -51,22 +56,33 @@ impl IsrProposer {
     }
 
     async fn run(self) {
+        // A steady ISR stays so for half of the lag time.
+        let sweep_interval = (self.lag_time_max / 4).min(SWEEP_INTERVAL_MAX);
+        let mut sweep_at = timer::now();
         loop {
             let is_alone = self.quorum.is_sole_voter() && self.quorum.image().metadata_level() < MULTI_NODE_LEVEL;
             timer::sleep(if is_alone { INTERVAL_ALONE } else { INTERVAL }).await;
-            let proposals = self.proposals();
+            let mut due = self.replicas.take_isr_checks();
+            if timer::now() >= sweep_at {
+                sweep_at = timer::now() + sweep_interval;
+                due = self.replicas.all();
+            }
+            let proposals = self.proposals(due);
             if !proposals.is_empty() {
                 self.propose(&proposals).await;
             }
         }
     }
 
-    fn proposals(&self) -> Vec<Proposal> {
+    fn proposals(&self, due: Vec<Arc<Partition>>) -> Vec<Proposal> {
         let now = self.clock.now();
-        let led = self.replicas.all().into_iter().filter(|partition| partition.leader_epoch().is_ok());
+        let led = due.into_iter().filter(|partition| partition.leader_epoch().is_ok());
         led.filter_map(|partition| {
-            let change = partition.isr_change(self.lag_time_max, now)?;
-            Some((partition, change))
+            let change = partition.isr_change(self.lag_time_max, now);
+            if change.is_some() || !partition.is_isr_steady(self.lag_time_max, now) {
+                self.replicas.request_isr_check(&partition);
+            }
+            Some((partition, change?))
         })
         .collect()
     }

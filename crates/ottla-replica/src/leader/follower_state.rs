@@ -193,6 +193,13 @@ impl FollowerState {
         !is_lagging && !is_gone
     }
 
+    /// True if only new metadata can change this follower's place in the ISR within half of `lag_time_max`.
+    pub(crate) fn is_steady(&self, lag_time_max: Duration, now: Instant) -> bool {
+        let AssignedReplica { is_in_sync, is_active, may_join, .. } = self.replica;
+        let keeps_up = self.caught_up_at.is_some_and(|at| now.since(at) <= lag_time_max / 2);
+        !self.is_proposed && if is_in_sync { is_active && keeps_up } else { !may_join }
+    }
+
     /// True if an ISR with this follower has been proposed, and the metadata may have accepted it.
     pub(crate) fn is_proposed(&self) -> bool {
         self.is_proposed

@@ -315,6 +315,11 @@ impl Leader {
         Some(IsrChange { leader_epoch, partition_epoch, isr, make_durable })
     }
 
+    /// See [`FollowerState::is_steady`].
+    pub(crate) fn is_isr_steady(&self, lag_time_max: Duration, now: Instant) -> bool {
+        self.followers.iter().all(|follower| follower.is_steady(lag_time_max, now))
+    }
+
     /// Lets another ISR be proposed. The high watermark goes on waiting for the proposed members until the metadata moves on, because this
     /// proposal or an earlier one may be accepted all the same.
     pub(crate) fn on_isr_change_failed(&mut self, change: &IsrChange) {

@@ -7,6 +7,7 @@ use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, Wait};
 use ottla_storage::{Access, Log, ReadRequest};
 
 use crate::leader::follower_state::LogProgress;
+use crate::partition::State;
 use crate::{AckLevel, Divergence, Error, FetchPosition, Fetched, IsrChange, Partition};
 
 /// A follower's Fetch.
@@ -160,11 +161,11 @@ impl Partition {
     /// [`Partition::on_isr_change_failed`]. Returns nothing if the partition is busy, since the caller must not wait for a disk that hangs.
     ///
     /// A member leaves if it has not been caught up for `lag_time_max` (`replica.lag.time.max.ms`), or inactive for a second. Call this a
-    /// few times a second for each partition that this node leads: it also ends the wait for replicas that were about to join.
+    /// few times a second unless [`Partition::is_isr_steady`]: it also ends the wait for replicas that were about to join.
     pub fn isr_change(&self, lag_time_max: Duration, now: Instant) -> Option<IsrChange> {
         let mut state = self.try_lock()?;
         let (local, high_watermark) = (state.progress(), state.high_watermark);
-        let wants_durable_acks = state.assigned_ack_level != AckLevel::Durable && state.ack_level == AckLevel::Durable;
+        let wants_durable_acks = state.wants_durable_acks();
         let change = state.leader()?.isr_change(local, high_watermark, wants_durable_acks, lag_time_max, now);
         self.publish_progress(state);
         change
@@ -175,6 +176,21 @@ impl Partition {
         if let Some(leader) = self.lock().leader() {
             leader.on_isr_change_failed(change);
         }
+    }
+
+    /// True if [`Partition::isr_change`] has nothing to do within half of `lag_time_max`, unless the role or the settings change. False if
+    /// the partition is busy.
+    pub fn is_isr_steady(&self, lag_time_max: Duration, now: Instant) -> bool {
+        let Some(mut state) = self.try_lock() else { return false };
+        let wants_durable_acks = state.wants_durable_acks();
+        state.leader().is_none_or(|leader| !wants_durable_acks && leader.is_isr_steady(lag_time_max, now))
+    }
+}
+
+impl State {
+    /// True if only durable records count, and the metadata does not promise that yet.
+    fn wants_durable_acks(&self) -> bool {
+        self.assigned_ack_level != AckLevel::Durable && self.ack_level == AckLevel::Durable
     }
 }
 

@@ -273,3 +273,23 @@ fn a_replica_that_still_has_deleted_records_does_not_join() {
     fixture.starts_at(3, 8);
     assert_eq!(fixture.proposal(0), Some(vec![1, 2, 3]));
 }
+
+#[test]
+fn an_isr_is_steady_while_no_change_can_become_due() {
+    let is_steady = |fixture: &Fixture, millis| fixture.leader.is_isr_steady(LAG_TIME_MAX, at(millis));
+    let mut fixture = Fixture::new(assignment(1, &[1, 2, 3], 1, AckLevel::Durable));
+    assert!(is_steady(&fixture, 5000));
+    assert_eq!(fixture.proposal(10_000), None, "half of the lag time later");
+    fixture.fetches(2, 0, progress(10, 10), 5000);
+    assert!(!is_steady(&fixture, 5001), "broker 3 is falling behind");
+
+    let with_third = |is_in_sync, is_active| {
+        let mut assignment = assignment(1, &[1, 2], 1, AckLevel::Durable);
+        assignment.replicas[2] =
+            AssignedReplica { is_in_sync, is_active, may_join: is_active, ..assignment.replicas[2] };
+        is_steady(&Fixture::new(assignment), 0)
+    };
+    assert!(!with_third(true, false), "it is about to leave");
+    assert!(with_third(false, false), "only new metadata lets it join");
+    assert!(!with_third(false, true), "it may join");
+}

@@ -64,7 +64,9 @@ pub(crate) fn start(
         scope: replication.scope.clone(),
     }));
     context.scope.spawn(broker.quotas.follow_metadata());
-    replication.scope.spawn(ottla_server::end_transactions(broker.clone()));
+    for thread in &*replication.threads {
+        thread.spawn(ottla_server::end_transactions(broker.clone()));
+    }
     broker
 }
 

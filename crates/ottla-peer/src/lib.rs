@@ -39,5 +39,5 @@ pub use quorum::diagnosis::report_lost_quorum;
 pub use quorum::registration::keep_registered;
 pub use quorum::submissions::Submissions;
 pub use replication::progress::ProgressReports;
-pub use replication::{Follower, LeaderAddress, Replication};
+pub use replication::{FetchSettings, Follower, LeaderAddress, Replication};
 pub use service::{PeerService, limits};

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ottla_base::{Instant, PartitionIndex};
@@ -134,7 +133,7 @@ impl Partition {
 
     /// True if the follower's throttle applies to this replica for as long as it is behind. Takes no lock.
     pub fn is_throttled_as_follower(&self) -> bool {
-        !self.is_in_sync.load(Ordering::Relaxed) && self.config().throttled.as_follower.contains(self)
+        !self.is_in_sync() && self.config().throttled.as_follower.contains(self)
     }
 }
 

@@ -89,6 +89,11 @@ impl Layers {
         allowed.map(|(name, text)| (name.clone(), RawValue { text: text.clone(), origin: Origin::Request })).collect()
     }
 
+    /// True if the broker setting `name` is configured under this name, even if to its default.
+    pub fn is_set(&self, name: &str) -> bool {
+        self.by_precedence().iter().any(|(_, layer)| layer.contains_key(name))
+    }
+
     /// Drops the node's static values of the settings that a cluster shares.
     pub(crate) fn drop_shared_statics(&mut self) {
         self.statics.retain(|name, _| !self.table.broker(name).is_some_and(|setting| setting.is_shared));

@@ -183,7 +183,7 @@ impl SimNode {
             open_files_max: OPEN_FILES_MAX,
             loggers: None,
             transport: Arc::new(self.transport.clone()),
-            data: Arc::new([Handle::current()]),
+            data: Arc::new([Handle::current(), Handle::current()]),
             control: Handle::current(),
         }
     }

@@ -161,6 +161,9 @@ impl Options {
             "log.journal.bytes={}",
             [0, 32 << 10, 128 << 10, 128 << 10, 1 << 20][(disk.seed % 5) as usize]
         ));
+        if nodes > 1 && disk.seed.is_multiple_of(3) {
+            settings.push("num.replica.fetchers=3".to_owned());
+        }
         let (mut topics, producers) = (draw_topics(entropy, nodes), draw_producers(entropy));
         let faults = draw_faults(entropy, nodes);
         if faults.contains(&Fault::LoseMachine) {

@@ -10,14 +10,16 @@ mod scrub;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId};
-use ottla_metadata::Broker;
+use ottla_metadata::{Broker, Image};
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{TaskScope, timer};
-use ottla_peer::{Connections, Follower, LeaderAddress, ProgressReports, Replication};
+use ottla_peer::{Connections, FetchSettings, Follower, LeaderAddress, ProgressReports, Replication};
 use ottla_replica::Partition;
 use ottla_server::LostLeaders;
+use ottla_settings::LiveSettings;
 use tokio::sync::watch;
 
 use crate::Environment;
@@ -35,6 +37,8 @@ pub(crate) struct ReplicationService {
     pub(crate) transport: Arc<dyn Transport>,
     /// Runs on a data thread, apart from the quorum, because its tasks wait for partitions whose disk may hang.
     pub(crate) scope: TaskScope,
+    /// A child of `scope` on each data thread.
+    pub(crate) threads: Arc<[TaskScope]>,
     /// The leaders to which the fetchers have lost their connection, each with the time of the loss.
     lost_leaders: watch::Sender<BTreeMap<BrokerId, timer::Instant>>,
 }
@@ -42,8 +46,9 @@ pub(crate) struct ReplicationService {
 /// The follower side of replication.
 #[derive(Debug)]
 pub(crate) struct Fetchers {
-    replication: Replication,
-    progress: ProgressReports,
+    replication: Arc<Replication>,
+    /// One for each data thread. The reports to a leader are sent from the thread of its first fetcher.
+    progress: Vec<ProgressReports>,
     /// The name of the inter-broker listener.
     listener: String,
 }
@@ -51,8 +56,11 @@ pub(crate) struct Fetchers {
 impl ReplicationService {
     /// Errors: the TLS or SASL settings for connections to other brokers are invalid.
     pub(crate) fn start(context: &NodeContext, security: &Security) -> anyhow::Result<ReplicationService> {
+        let data = &context.environment.data;
+        let scope = context.scope.child("replication", data[0].clone());
         Ok(ReplicationService {
-            scope: context.scope.child("replication", context.environment.data[0].clone()),
+            threads: data.iter().map(|runtime| scope.child("replication", runtime.clone())).collect(),
+            scope,
             transport: security.to_brokers()?,
             lost_leaders: watch::Sender::default(),
         })
@@ -70,8 +78,12 @@ impl ReplicationService {
         let Environment { workers, clock, .. } = &context.environment;
         node.serve_followers(storage.replicas.clone(), clock.clone());
         // Progress reports have their own connections: a detour over the quorum's thread would delay every acknowledgement.
-        let connections = Connections::new(self.transport.clone(), self.scope.clone());
-        connections.introduce(node.clone());
+        let progress_reports = |scope: &TaskScope| {
+            let connections = Connections::new(self.transport.clone(), scope.clone());
+            connections.introduce(node.clone());
+            ProgressReports::new(connections, broker_epoch, scope.clone())
+        };
+        let settings = &context.settings.replication;
         let follower = Follower {
             broker_id: context.node_id,
             broker_epoch,
@@ -80,13 +92,20 @@ impl ReplicationService {
             has_several_disks: storage.directories.data().len() > 1,
             lost_leaders: self.lost_leaders.clone(),
             transport: self.transport.clone(),
-            scope: self.scope.clone(),
+            threads: self.threads.clone(),
+            settings: FetchSettings {
+                partition_bytes_max: settings.replica_fetch_max_bytes,
+                response_bytes_max: settings.replica_fetch_response_max_bytes,
+                lag_time_max: settings.replica_lag_time_max.unwrap_or(Duration::MAX),
+            },
             workers: workers.clone(),
             clock: clock.clone(),
         };
+        let replication = Arc::new(Replication::new(follower));
+        self.scope.spawn(balance_fetchers(replication.clone(), context.live_settings.clone(), quorum.images()));
         Some(Fetchers {
-            replication: Replication::new(follower),
-            progress: ProgressReports::new(connections, broker_epoch, self.scope.clone()),
+            replication,
+            progress: self.threads.iter().map(progress_reports).collect(),
             listener: context.settings.inter_broker_listener().map_or_else(String::new, |own| own.listener.clone()),
         })
     }
@@ -108,7 +127,7 @@ impl Fetchers {
         match leader.and_then(|leader| self.address(leader)) {
             Some(leader) => {
                 self.replication.follow(replica, &leader);
-                self.progress.follow(replica, &leader);
+                self.progress[self.replication.thread_of(leader.broker_id)].follow(replica, &leader);
             }
             None => self.unfollow(replica),
         }
@@ -122,5 +141,21 @@ impl Fetchers {
     fn address(&self, leader: &Broker) -> Option<LeaderAddress> {
         let listener = leader.listener(&self.listener)?;
         Some(LeaderAddress { broker_id: leader.broker_id, endpoint: Endpoint::new(&listener.host, listener.port) })
+    }
+}
+
+/// Adapts the number of fetchers to the setting or the load, once the cluster has another broker.
+async fn balance_fetchers(
+    replication: Arc<Replication>,
+    settings: LiveSettings,
+    mut images: watch::Receiver<Arc<Image>>,
+) {
+    if images.wait_for(|image| image.brokers.iter().count() > 1).await.is_err() {
+        return;
+    }
+    loop {
+        timer::sleep(Replication::BALANCE_INTERVAL).await;
+        let is_set = settings.layers().is_set("num.replica.fetchers");
+        replication.balance(is_set.then(|| settings.get().replication.num_replica_fetchers));
     }
 }

@@ -1,8 +1,9 @@
-//! [`Fetcher`]: the conversation with one leader.
+//! [`Fetcher`]: one connection to a leader, and the partitions that are fetched over it.
 
 use std::fmt::Display;
 use std::future::{Future, pending};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,24 +11,30 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use ottla_base::{Lane, Timestamp};
 use ottla_net::timer::{self, Instant};
-use ottla_net::{CallError, Client, ClientOptions, offload};
+use ottla_net::{CallError, Client, ClientOptions, TaskScope, offload};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{FetchResponse, StrBytes};
 use ottla_replica::{Error, FetchPosition, Partition};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::schedule::{Applied, Key, Next, Round, Schedule, Work, pause};
+use super::schedule::{Applied, Key, Next, Replica, Round, Schedule, Work, pause};
 use super::wire::{PartitionResponse, VERSION, answers, request};
 use super::{Follower, LeaderAddress};
 
 /// The time to connect. It takes a few milliseconds unless the leader or the network is gone.
 const CONNECTING_MAX: Duration = Duration::from_secs(1);
-/// The time for a response. A full one takes this long at 8 Mbit/s.
+/// The time for a response. On a slow network they become small enough for it.
 const RESPONSE_MAX: Duration = Duration::from_secs(10);
 
 /// The longest time that one response keeps the thread, which serves clients too. Workers append the rest.
 const TURN_MAX: Duration = Duration::from_millis(5);
+
+/// The most bytes of one partition that the thread appends itself, which takes about as long.
+const INLINE_BYTES_MAX: usize = 4 << 20;
+
+/// The bytes that take as much CPU as the work for one partition in a response.
+const WORK_BYTES: usize = 16 << 10;
 
 /// The number of errors in a row, a few seconds of them, after which the operator should know.
 const FAILURES_TO_REPORT: u32 = 8;
@@ -36,6 +43,10 @@ const FAILURES_TO_REPORT: u32 = 8;
 pub(super) struct Fetcher {
     follower: Arc<Follower>,
     leader: LeaderAddress,
+    /// The scope of its tasks, which are all on one thread.
+    scope: TaskScope,
+    /// The work since [`Fetcher::take_load`], in bytes.
+    load: AtomicUsize,
     /// Never locked over a wait or together with a partition.
     schedule: Mutex<Schedule<Arc<Partition>>>,
     /// Notified when a partition may have become ready.
@@ -43,8 +54,14 @@ pub(super) struct Fetcher {
 }
 
 impl Fetcher {
-    pub(super) fn new(follower: Arc<Follower>, leader: LeaderAddress) -> Arc<Fetcher> {
-        Arc::new(Fetcher { follower, leader, schedule: Mutex::default(), changed: Notify::new() })
+    pub(super) fn new(
+        follower: Arc<Follower>,
+        leader: LeaderAddress,
+        scope: TaskScope,
+        memory_bytes: usize,
+    ) -> Arc<Fetcher> {
+        let schedule = Mutex::new(Schedule::new(follower.settings, memory_bytes));
+        Arc::new(Fetcher { follower, leader, scope, load: AtomicUsize::new(0), schedule, changed: Notify::new() })
     }
 
     pub(super) fn follow(&self, key: Key, partition: Arc<Partition>, position: FetchPosition) {
@@ -52,21 +69,39 @@ impl Fetcher {
         self.changed.notify_one();
     }
 
-    /// Returns true if no partition is left.
-    pub(super) fn unfollow(&self, key: Key) -> bool {
-        let mut schedule = self.schedule.lock();
-        schedule.unfollow(key);
-        schedule.partition_count() == 0
+    /// Returns the partition with its last known position, if this fetcher had it.
+    pub(super) fn unfollow(&self, key: Key) -> Option<(Arc<Partition>, FetchPosition)> {
+        self.schedule.lock().unfollow(key)
+    }
+
+    pub(super) fn contains(&self, key: Key) -> bool {
+        self.schedule.lock().contains(key)
+    }
+
+    pub(super) fn keys(&self) -> Vec<Key> {
+        self.schedule.lock().keys()
+    }
+
+    /// Changes the fetcher's share of the memory.
+    pub(super) fn set_memory(&self, bytes: usize) {
+        if self.schedule.lock().set_memory(bytes) {
+            self.changed.notify_one();
+        }
+    }
+
+    /// The work since the last call, in bytes.
+    pub(super) fn take_load(&self) -> usize {
+        self.load.swap(0, Ordering::Relaxed)
     }
 
     pub(super) fn partition_count(&self) -> usize {
         self.schedule.lock().partition_count()
     }
 
-    /// Fetches until the node stops. The owner aborts this task when no partition is left.
+    /// Fetches until the node stops. The owner aborts this task when it needs the fetcher no more.
     pub(super) async fn run(self: Arc<Fetcher>) {
         tokio::select! {
-            () = self.follower.scope.stopping() => (),
+            () = self.scope.stopping() => (),
             () = self.fetch_for_ever() => (),
         }
     }
@@ -90,10 +125,10 @@ impl Fetcher {
     }
 
     async fn connect(&self) -> std::io::Result<Client> {
-        let Follower { broker_id, transport, scope, .. } = &*self.follower;
+        let Follower { broker_id, transport, .. } = &*self.follower;
         let client_id = StrBytes::from_string(format!("broker-{broker_id}-fetcher"));
         let options = ClientOptions { client_id, ..ClientOptions::default() };
-        Client::connect(&**transport, &self.leader.endpoint, options, CONNECTING_MAX, scope).await
+        Client::connect(&**transport, &self.leader.endpoint, options, CONNECTING_MAX, &self.scope).await
     }
 
     /// Sends requests and hands out the work that follows, until a request fails, and returns why. A response sets `failures` to zero.
@@ -101,7 +136,7 @@ impl Fetcher {
         let mut calls = FuturesOrdered::new();
         loop {
             let allowance = self.follower.throttles.follower.allowance(self.follower.clock.now());
-            let next = self.schedule.lock().next(allowance, |it| it.is_throttled_as_follower(), timer::now());
+            let next = self.schedule.lock().next(allowance, timer::now());
             let look_again_at = match next {
                 Next::Request(round) => {
                     calls.push_back(self.call(client, round));
@@ -133,15 +168,13 @@ impl Fetcher {
     fn call<'a>(
         &self,
         client: &'a Client,
-        round: Round<Arc<Partition>>,
+        round: Round,
     ) -> impl Future<Output = Result<(u64, FetchResponse), CallError>> + use<'a> {
-        let Round { number, session, partitions, throttled_fetch, wait } = round;
-        let positions = partitions.iter().map(|(key, partition, position)| (*key, with_durable(partition, *position)));
+        let number = round.number;
         let Follower { broker_id, broker_epoch, images, .. } = &*self.follower;
         let generation = images.borrow().generation.clone();
         let secret = generation.as_ref().map(|generation| &generation.secret);
-        let request = request((*broker_id, *broker_epoch), secret, positions, throttled_fetch, wait);
-        let request = request.with_session_id(session.id).with_session_epoch(session.epoch);
+        let request = request((*broker_id, *broker_epoch), secret, round);
         async move { Ok((number, client.call(VERSION, &request, RESPONSE_MAX).await?)) }
     }
 
@@ -153,23 +186,42 @@ impl Fetcher {
             let (name, leader) = (partition.topic_partition(), self.leader.broker_id);
             report(failures, format_args!("failed to fetch {name} from broker {leader}: {error}"));
         }
-        let (now, turn_ends_at) = (self.follower.clock.wall(), timer::now() + TURN_MAX);
+        for (key, partition, position, high_watermark) in consequences.high_watermarks {
+            if !partition.try_take_high_watermark(&position, high_watermark) {
+                self.schedule.lock().repeat(key);
+            }
+        }
+        let response_bytes: usize = consequences.work.iter().map(|work| work.answer.bytes()).sum();
+        self.load.fetch_add(response_bytes + consequences.work.len() * WORK_BYTES, Ordering::Relaxed);
+        let mut reached = timer::now();
+        let (now, turn_ends_at) = (self.follower.clock.wall(), reached + TURN_MAX);
         for work in consequences.work {
             let Work { partition, position, answer, .. } = &work;
-            let is_quick = matches!(answer, PartitionResponse::Fetched(fetched) if partition.takes_at_once(position, fetched, now));
-            if is_quick && !self.follower.has_several_disks && timer::now() < turn_ends_at {
+            let is_quick = !self.follower.has_several_disks
+                && reached < turn_ends_at
+                && answer.bytes() <= INLINE_BYTES_MAX
+                && matches!(answer, PartitionResponse::Fetched(fetched) if partition.takes_at_once(position, fetched, now));
+            if is_quick {
                 let applied = carry_out(work, now);
-                self.schedule.lock().on_applied(applied, timer::now());
+                reached = timer::now();
+                self.schedule.lock().on_applied(applied, reached);
             } else {
-                self.follower.scope.spawn(self.clone().carry_out_on_worker(work, now));
+                self.scope.spawn(self.clone().carry_out_on_worker(work, response_bytes, now));
             }
         }
     }
 
     /// A task of its own, because the connection may end before a slow disk has done the work.
-    async fn carry_out_on_worker(self: Arc<Fetcher>, mut work: Work<Arc<Partition>>, now: Timestamp) {
-        if let PartitionResponse::Fetched(fetched) = &mut work.answer {
-            // A slice would keep the whole response in memory for as long as one partition's disk is slow.
+    async fn carry_out_on_worker(
+        self: Arc<Fetcher>,
+        mut work: Work<Arc<Partition>>,
+        response_bytes: usize,
+        now: Timestamp,
+    ) {
+        if let PartitionResponse::Fetched(fetched) = &mut work.answer
+            && fetched.records.len() <= response_bytes / 2
+        {
+            // A small slice would keep the whole response in memory for as long as one partition's disk is slow.
             fetched.records = Bytes::copy_from_slice(&fetched.records);
         }
         let applied = offload(&*self.follower.workers, Lane::Replication, move || carry_out(work, now)).await;
@@ -199,15 +251,30 @@ fn carry_out(work: Work<Arc<Partition>>, now: Timestamp) -> Applied {
     Applied { key, number, bytes, is_ok: error.is_none(), position: next }
 }
 
-/// The position with what has become durable since, and with the state of the disk.
-fn with_durable(partition: &Partition, position: FetchPosition) -> FetchPosition {
-    let (durable_log_start, waits_for_disk_space) =
-        (Some(partition.durable_log_start()), partition.waits_for_disk_space());
-    let position = FetchPosition { durable_log_start, waits_for_disk_space, ..position };
-    let log = partition.log();
-    let durable_offset = log.durable_offset().min(position.offset);
-    // If the log has been cut since, it can have other records there.
-    if log.generation() == position.generation { FetchPosition { durable_offset, ..position } } else { position }
+impl Replica for Arc<Partition> {
+    fn is_throttled(&self) -> bool {
+        self.is_throttled_as_follower()
+    }
+
+    fn refreshed(&self, position: FetchPosition) -> FetchPosition {
+        let (durable_log_start, waits_for_disk_space) = (Some(self.durable_log_start()), self.waits_for_disk_space());
+        let position = FetchPosition { durable_log_start, waits_for_disk_space, ..position };
+        let durable_offset = self.log().durable_offset().min(position.offset);
+        // If the log has been cut since, it can have other records there.
+        if self.log().generation() == position.generation {
+            FetchPosition { durable_offset, ..position }
+        } else {
+            position
+        }
+    }
+
+    fn is_settled(&self, named: &FetchPosition) -> bool {
+        self.is_in_sync()
+            && self.high_watermark() >= named.offset
+            && self.log().generation() == named.generation
+            && Some(self.durable_log_start()) == named.durable_log_start
+            && self.waits_for_disk_space() == named.waits_for_disk_space
+    }
 }
 
 /// Changes the partition as the leader says. Blocks for the disk.

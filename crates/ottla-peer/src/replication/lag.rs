@@ -1,4 +1,4 @@
-//! [`Lag`]: tells a throttled follower when it has caught up.
+//! [`Lag`]: tells a follower if it is behind, and a throttled one when it has caught up.
 //!
 //! The leader has producers wait for a replica that is less than a second behind, so that it can join the ISR. From then on the follower
 //! must not hold it back. It finds that moment as the leader does: by the time that it took to reach an offset.
@@ -34,6 +34,11 @@ impl Lag {
 
     pub(super) fn records(&self) -> Option<i64> {
         self.records
+    }
+
+    /// True if the log lacks records below the high watermark, which that of an in-sync replica never does.
+    pub(super) fn is_behind(&self) -> bool {
+        self.records > Some(0)
     }
 
     pub(super) fn has_caught_up(&self, now: Instant) -> bool {

@@ -1,7 +1,6 @@
 //! A follower's Fetch, and the meaning of the response for each partition.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId, Uuid};
 use ottla_metadata::ClusterSecret;
@@ -11,17 +10,10 @@ use ottla_protocol::messages::{self, FetchRequest, FetchResponse};
 use ottla_protocol::{ErrorCode, FollowerLog, prove_follower};
 use ottla_replica::{Divergence, FetchPosition, Fetched};
 
-use super::schedule::{Key, ThrottledFetch};
+use super::schedule::{Key, Round};
 
 /// The version of all requests. Every node serves it. From version 15 on, a field of its own has the follower's id and epoch (KIP-903).
 pub(super) const VERSION: i16 = 17;
-
-/// `replica.fetch.max.bytes`: the most bytes of a partition, apart from a first batch that is larger.
-const PARTITION_BYTES_MAX: i32 = 1 << 20;
-/// The same for the one throttled partition of a request.
-const RATION_BYTES_MAX: usize = 4 << 20;
-/// `replica.fetch.response.max.bytes`: the most bytes of a response, apart from a first batch that is larger.
-const RESPONSE_BYTES_MAX: i32 = 10 << 20;
 
 /// The meaning of a response for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,22 +53,17 @@ impl PartitionResponse {
     }
 }
 
-/// The Fetch of a follower for `positions`, whose response may wait up to `wait` for records. No leader answers it without the `secret` of
-/// the cluster. The partition of `throttled_fetch` gets no more than that.
+/// The Fetch of a follower for `round`. No leader answers it without the `secret` of the cluster.
 pub(super) fn request(
     (broker_id, broker_epoch): (BrokerId, BrokerEpoch),
     secret: Option<&ClusterSecret>,
-    positions: impl IntoIterator<Item = (Key, FetchPosition)>,
-    throttled_fetch: Option<ThrottledFetch>,
-    wait: Duration,
+    round: Round,
 ) -> FetchRequest {
+    let int = |number: usize| i32::try_from(number).unwrap_or(i32::MAX);
     let mut topics: Vec<FetchTopic> = Vec::new();
-    for ((topic_id, index), position) in positions {
-        let throttled_fetch = throttled_fetch.filter(|throttled_fetch| throttled_fetch.key == (topic_id, index));
-        let bytes_max = throttled_fetch
-            .map_or(PARTITION_BYTES_MAX, |throttled_fetch| throttled_fetch.bytes.clamp(1, RATION_BYTES_MAX) as i32);
+    for ((topic_id, index), position, bytes_max) in round.partitions {
         // Asking for no bytes tells the leader that the follower is not to join the ISR.
-        let bytes_max = if position.waits_for_disk_space { 0 } else { bytes_max };
+        let bytes_max = if position.waits_for_disk_space { 0 } else { int(bytes_max) };
         let topic_id = messages::Uuid::from_bytes(topic_id.0.0);
         // The order of the partitions is that in which the leader reads them, so a topic can occur again.
         if topics.last().is_none_or(|last| last.topic_id != topic_id) {
@@ -91,9 +78,11 @@ pub(super) fn request(
     };
     FetchRequest::default()
         .with_replica_state(replica)
-        .with_max_wait_ms(i32::try_from(wait.as_millis()).unwrap_or(i32::MAX))
+        .with_max_wait_ms(i32::try_from(round.wait.as_millis()).unwrap_or(i32::MAX))
         .with_min_bytes(1)
-        .with_max_bytes(RESPONSE_BYTES_MAX)
+        .with_max_bytes(int(round.bytes_max))
+        .with_session_id(round.session.id)
+        .with_session_epoch(round.session.epoch)
         .with_topics(topics)
 }
 
@@ -139,7 +128,10 @@ fn answer(data: PartitionData) -> PartitionResponse {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
+    use crate::replication::schedule::Session;
     use bytes::Bytes;
     use ottla_protocol::messages::fetch_response::{EpochEndOffset, FetchableTopicResponse};
     use ottla_protocol::{ApiKey, Request, RequestHeader, Response, is_proven_follower};
@@ -161,21 +153,16 @@ mod tests {
     fn a_request_names_the_follower_and_the_end_of_each_log() {
         let [one, other] = [1, 2].map(|byte| TopicId(Uuid([byte; 16])));
         let empty = position(0, None);
-        let positions = [
-            ((one, PartitionIndex(0)), empty),
-            ((one, PartitionIndex(5)), position(7, Some(LeaderEpoch(3)))),
-            ((other, PartitionIndex(0)), empty),
-            ((one, PartitionIndex(1)), empty),
+        let partitions = vec![
+            ((one, PartitionIndex(0)), empty, 100),
+            ((one, PartitionIndex(5)), position(7, Some(LeaderEpoch(3))), 900),
+            ((other, PartitionIndex(0)), empty, 100),
+            ((one, PartitionIndex(1)), empty, 100),
         ];
-        let throttled_fetch = Some(ThrottledFetch { key: positions[1].0, bytes: 900 });
+        let (session, wait) = (Session { id: 1, epoch: 8 }, Duration::from_millis(500));
+        let round = Round { number: 1, session, partitions, bytes_max: usize::MAX, wait };
         let secret = ClusterSecret([3; 32]);
-        let request = request(
-            (BrokerId(6), BrokerEpoch(77)),
-            Some(&secret),
-            positions,
-            throttled_fetch,
-            Duration::from_millis(500),
-        );
+        let request = request((BrokerId(6), BrokerEpoch(77)), Some(&secret), round);
         let header = RequestHeader { api_key: ApiKey::Fetch, api_version: VERSION, correlation_id: 1, client_id: None };
         let mut frame = request.encode(&header).expect("it can be encoded").into_bytes();
         RequestHeader::decode(&mut frame).expect("whole");
@@ -183,6 +170,7 @@ mod tests {
 
         let replica = (decoded.replica_state.replica_id.0, decoded.replica_state.replica_epoch);
         assert_eq!((replica, decoded.min_bytes, decoded.max_wait_ms), ((6, 77), 1, 500));
+        assert_eq!((decoded.max_bytes, decoded.session_id, decoded.session_epoch), (i32::MAX, 1, 8));
         assert!(is_proven_follower(&secret.0, &decoded.replica_state));
         let partitions = decoded.topics.iter().map(|topic| topic.partitions.len());
         assert_eq!(partitions.collect::<Vec<_>>(), [2, 1, 1], "the order stays");

@@ -127,11 +127,13 @@ impl State {
     }
 
     /// Moves the high watermark to that of the leader, but not past the own log end, and not before a Fetch has shown that the records
-    /// below are those of the leader.
-    fn learn_high_watermark(&mut self, high_watermark: Offset) {
+    /// below are those of the leader. Returns true if it has moved.
+    fn learn_high_watermark(&mut self, high_watermark: Offset) -> bool {
+        let before = self.high_watermark;
         if matches!(&self.replica_role, ReplicaRole::Follow(following) if following.is_aligned) {
             self.high_watermark = self.high_watermark.max(high_watermark.min(self.log.log_end_offset()));
         }
+        self.high_watermark > before
     }
 }
 
@@ -141,11 +143,20 @@ impl Partition {
         self.lock().fetch_position()
     }
 
-    /// Waits until this follower's records below `target` are durable, or until the leader epoch ends or the log is cut. The leader should
-    /// then hear of it at once.
-    pub fn wait_for_durable_offset(&self, target: Offset) -> Option<Wait> {
-        let ReplicaRole::Follow(following) = &self.lock().replica_role else { return None };
-        Some(following.durable_offset.wait(target))
+    /// True if the metadata has this replica in the ISR. Takes no lock.
+    pub fn is_in_sync(&self) -> bool {
+        self.is_in_sync.load(Ordering::Relaxed)
+    }
+
+    /// The current position, and a wait until more of its records are durable, the log is cut, or the leader epoch ends. The leader should
+    /// then hear of it at once. `None` if this node does not follow in `leader_epoch`.
+    pub fn watch_durable_offset(&self, leader_epoch: LeaderEpoch) -> Option<(FetchPosition, Wait)> {
+        let state = self.lock();
+        let ReplicaRole::Follow(following) = &state.replica_role else { return None };
+        let position = state.fetch_position().filter(|position| position.leader_epoch == leader_epoch)?;
+        // The watch does not go back when damaged records are given up, and a wait below it would end at once.
+        let watch = &following.durable_offset;
+        Some((position, watch.wait(position.durable_offset.max(watch.get()) + 1)))
     }
 
     /// True if [`Partition::append_fetched`] is expected to wait neither for a sync nor for a lock, so that it needs no worker.
@@ -215,11 +226,28 @@ impl Partition {
         is_awaited && guard.is_some_and(|guard| guard.leaves_half_of_reserve(fetched.records.len(), now))
     }
 
+    /// Takes the high watermark from an answer for `position` that has no other news. Returns false if that needs a wait or more work,
+    /// which [`Partition::append_fetched`] does.
+    pub fn try_take_high_watermark(&self, position: &FetchPosition, high_watermark: Offset) -> bool {
+        let Some(mut state) = self.try_lock() else { return false };
+        let is_ready = |(log, following): (&mut Log, &mut Following)| {
+            following.is_aligned && position.offset == log.log_end_offset()
+        };
+        if !state.following_from(position).is_some_and(is_ready) {
+            return false;
+        }
+        if state.learn_high_watermark(high_watermark) {
+            self.publish_progress(state);
+        }
+        true
+    }
+
     /// Takes the high watermark from the leader's answer to a report of progress in `leader_epoch`.
     pub fn on_leader_high_watermark(&self, leader_epoch: LeaderEpoch, high_watermark: Offset) {
         let mut state = self.lock();
-        if matches!(&state.replica_role, ReplicaRole::Follow(following) if following.leader_epoch == leader_epoch) {
-            state.learn_high_watermark(high_watermark);
+        if matches!(&state.replica_role, ReplicaRole::Follow(following) if following.leader_epoch == leader_epoch)
+            && state.learn_high_watermark(high_watermark)
+        {
             self.publish_progress(state);
         }
     }

@@ -47,7 +47,8 @@ impl Endings {
     }
 }
 
-/// Ends the transactions that the coordinators of `broker` decide, each at its own pace. Never returns.
+/// Ends the transactions that the coordinators of `broker` decide, each at its own pace. Never returns. Several tasks may run this, one on
+/// each thread: they take new transactions in turn.
 pub async fn end_transactions(broker: Arc<Broker>) {
     let endings = &broker.coordinators.transactions.shared().endings;
     let mut under_way = FuturesUnordered::new();

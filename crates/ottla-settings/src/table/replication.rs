@@ -17,6 +17,18 @@ settings! {
         /// Time after which a follower that has not caught up is removed from the ISR; -1 means no limit.
         replica_lag_time_max: Option<Duration> = Setting::long("replica.lag.time.max.ms").default("30000");
 
+        /// Number of connections over which a follower fetches from each leader, up to 64. If unset, it is one at low load, and grows with
+        /// the load until all cores are used.
+        num_replica_fetchers: usize = Setting::int("num.replica.fetchers").default("1").at_least(1).cluster_wide();
+
+        /// Maximum bytes that a follower fetches of one partition per round trip; 16 times as many while it is catching up. A larger batch
+        /// is still replicated.
+        replica_fetch_max_bytes: usize = Setting::int("replica.fetch.max.bytes").default("1048576").at_least(0);
+
+        /// Maximum bytes that a follower fetches per request. A larger batch is still replicated.
+        replica_fetch_response_max_bytes: usize =
+            Setting::int("replica.fetch.response.max.bytes").default("10485760").at_least(0);
+
         /// Returns leadership to the preferred replicas automatically.
         auto_leader_rebalance_enable: bool = Setting::boolean("auto.leader.rebalance.enable").default("true");
 
@@ -41,21 +53,9 @@ settings! {
     }
 
     names {
-        /// Fetchers for each broker that replicas are read from.
-        _ = Setting::int("num.replica.fetchers").default("1").at_least(1).cluster_wide()
-            .without_effect("one connection fetches all partitions from a leader");
-
         /// Maximum time that a replica's Fetch waits for records.
         _ = Setting::int("replica.fetch.wait.max.ms").default("500")
             .without_effect("a follower's Fetch waits for at most 500 ms");
-
-        /// Bytes that a replica asks for of one partition.
-        _ = Setting::int("replica.fetch.max.bytes").default("1048576").at_least(0)
-            .without_effect("followers fetch 1 MiB per partition, or one larger batch");
-
-        /// Bytes that a replica asks for in one Fetch.
-        _ = Setting::int("replica.fetch.response.max.bytes").default("10485760").at_least(0)
-            .without_effect("followers fetch up to 10 MiB per request");
 
         /// Backoff of a replica after a failed Fetch.
         _ = Setting::int("replica.fetch.backoff.ms").default("1000").at_least(0)

@@ -8,6 +8,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use ottla_base::{BrokerEpoch, BrokerId, Clock, LeaderEpoch, Offset, PartitionIndex, TopicId};
 use ottla_metadata::Image;
 use ottla_net::TaskScope;
@@ -36,13 +38,16 @@ struct Shared {
     scope: TaskScope,
     /// The leader epoch in which each partition is followed.
     followed: Mutex<BTreeMap<Key, LeaderEpoch>>,
-    unreported: Mutex<BTreeMap<BrokerId, Arc<UnreportedProgress>>>,
+    inboxes: Mutex<BTreeMap<BrokerId, Arc<Inbox>>>,
 }
 
-/// The progress of which one leader has not been told.
+/// A partition, and the position that its leader knows.
+type Reported = (Arc<Partition>, FetchPosition);
+
+/// The partitions that the task for one leader has not taken over yet.
 #[derive(Default)]
-struct UnreportedProgress {
-    positions: Mutex<BTreeMap<Key, (Arc<Partition>, FetchPosition)>>,
+struct Inbox {
+    partitions: Mutex<Vec<Reported>>,
     arrived: Notify,
 }
 
@@ -50,8 +55,8 @@ impl ProgressReports {
     /// Follows nothing yet. `connections` knows the addresses of the leaders, and `broker_epoch` is that of this broker's registration.
     /// `scope` must not be on the runtime of the quorum, since its tasks take the locks of partitions.
     pub fn new(connections: Connections, broker_epoch: BrokerEpoch, scope: TaskScope) -> ProgressReports {
-        let (followed, unreported) = (Mutex::default(), Mutex::default());
-        ProgressReports { shared: Arc::new(Shared { connections, broker_epoch, scope, followed, unreported }) }
+        let (followed, inboxes) = (Mutex::default(), Mutex::default());
+        ProgressReports { shared: Arc::new(Shared { connections, broker_epoch, scope, followed, inboxes }) }
     }
 
     /// Tells `leader` what becomes durable in `partition`, until the leader epoch ends. Call this after each [`Partition::apply_role`] that
@@ -61,73 +66,80 @@ impl ProgressReports {
         let Some(position) = partition.fetch_position() else { return };
         let before = self.shared.followed.lock().insert(key(partition), position.leader_epoch);
         if before != Some(position.leader_epoch) {
-            let (shared, partition) = (self.shared.clone(), partition.clone());
-            let unreported = self.shared.news_for(leader.broker_id);
-            self.shared.scope.spawn(async move {
-                watch(&partition, position, &unreported).await;
-                let mut followed = shared.followed.lock();
-                if followed.get(&key(&partition)) == Some(&position.leader_epoch) {
-                    followed.remove(&key(&partition));
-                }
-            });
+            let inbox = self.shared.inbox_for(leader.broker_id);
+            inbox.partitions.lock().push((partition.clone(), position));
+            inbox.arrived.notify_one();
         }
     }
 }
 
 impl Shared {
-    /// The news for `leader`, which a task sends.
-    fn news_for(self: &Arc<Self>, leader: BrokerId) -> Arc<UnreportedProgress> {
+    /// The inbox of the task for `leader`.
+    fn inbox_for(self: &Arc<Self>, leader: BrokerId) -> Arc<Inbox> {
         let begin = || {
-            let unreported = Arc::new(UnreportedProgress::default());
-            self.scope.spawn(self.clone().report(leader, unreported.clone()));
-            unreported
+            let inbox = Arc::new(Inbox::default());
+            self.scope.spawn(self.clone().watch(leader, inbox.clone()));
+            inbox
         };
-        self.unreported.lock().entry(leader).or_insert_with(begin).clone()
+        self.inboxes.lock().entry(leader).or_insert_with(begin).clone()
     }
 
-    /// Sends one report after the other. What becomes durable meanwhile goes into the next one.
-    async fn report(self: Arc<Self>, leader: BrokerId, unreported: Arc<UnreportedProgress>) {
+    /// Sends one report after the other. What becomes durable meanwhile goes into the next one. One task waits for all partitions of the
+    /// leader, so that a sync wakes it once.
+    async fn watch(self: Arc<Self>, leader: BrokerId, inbox: Arc<Inbox>) {
+        let mut waits = FuturesUnordered::new();
         loop {
-            unreported.arrived.notified().await;
-            let positions = std::mem::take(&mut *unreported.positions.lock());
-            let progress = positions.iter().map(|((topic_id, partition), (_, position))| PartitionProgress {
-                topic_id: *topic_id,
-                partition: *partition,
-                leader_epoch: position.leader_epoch,
-                generation: position.generation,
-                durable_offset: position.durable_offset,
-            });
-            let Some(proof) = self.connections.follower_proof(self.broker_epoch) else { continue };
-            let report = encode_progress(self.broker_epoch, proof, progress);
-            let purpose = Purpose::ReplicaProgress;
-            match self.connections.call(leader, purpose, REPLICA_PROGRESS, &report, ANSWER_MAX).await {
-                Ok(answer) => {
-                    for ((partition, position), committed) in positions.values().zip(decode_high_watermarks(answer)) {
-                        if let Some(high_watermark) = committed {
-                            partition.on_leader_high_watermark(position.leader_epoch, high_watermark);
-                        }
-                    }
+            let mut due = tokio::select! {
+                biased;
+                () = inbox.arrived.notified() => std::mem::take(&mut *inbox.partitions.lock()),
+                Some(first) = waits.next() => vec![first],
+            };
+            due.extend(std::iter::from_fn(|| waits.next().now_or_never().flatten()));
+            let mut news = Vec::with_capacity(due.len());
+            for (partition, reported) in due {
+                let Some((position, wait)) = partition.watch_durable_offset(reported.leader_epoch) else {
+                    self.forget(&partition, reported.leader_epoch);
+                    continue;
+                };
+                if position.generation != reported.generation || position.durable_offset > reported.durable_offset {
+                    news.push((partition.clone(), position));
                 }
-                Err(error) => tracing::debug!(%error, "failed to report flushed offsets to the leader"),
+                waits.push(wait.map(move |_| (partition, position)));
+            }
+            if !news.is_empty() {
+                self.report(leader, &news).await;
             }
         }
     }
-}
 
-/// Notes whatever becomes durable in the leader epoch of `reported`. Returns when that has ended.
-async fn watch(partition: &Arc<Partition>, mut reported: FetchPosition, unreported: &UnreportedProgress) {
-    // The wait begins before the look at the log, so that it ends if the log is cut after that.
-    while let Some(progress) = partition.wait_for_durable_offset(reported.durable_offset + 1) {
-        let Some(position) = partition.fetch_position().filter(|now| now.leader_epoch == reported.leader_epoch) else {
-            return;
-        };
-        if position.generation == reported.generation && position.durable_offset <= reported.durable_offset {
-            progress.await;
-            continue;
+    async fn report(&self, leader: BrokerId, news: &[Reported]) {
+        let progress = news.iter().map(|(partition, position)| PartitionProgress {
+            topic_id: partition.topic_id(),
+            partition: partition.topic_partition().partition,
+            leader_epoch: position.leader_epoch,
+            generation: position.generation,
+            durable_offset: position.durable_offset,
+        });
+        let Some(proof) = self.connections.follower_proof(self.broker_epoch) else { return };
+        let report = encode_progress(self.broker_epoch, proof, progress);
+        match self.connections.call(leader, Purpose::ReplicaProgress, REPLICA_PROGRESS, &report, ANSWER_MAX).await {
+            Ok(answer) => {
+                for ((partition, position), committed) in news.iter().zip(decode_high_watermarks(answer)) {
+                    if let Some(high_watermark) = committed {
+                        partition.on_leader_high_watermark(position.leader_epoch, high_watermark);
+                    }
+                }
+            }
+            Err(error) => tracing::debug!(%error, "failed to report flushed offsets to the leader"),
         }
-        reported = position;
-        unreported.positions.lock().insert(key(partition), (partition.clone(), position));
-        unreported.arrived.notify_one();
+    }
+
+    /// Notes that `partition` is not followed in `leader_epoch` any more.
+    fn forget(&self, partition: &Partition, leader_epoch: LeaderEpoch) {
+        let mut followed = self.followed.lock();
+        if followed.get(&key(partition)) == Some(&leader_epoch) {
+            followed.remove(&key(partition));
+        }
     }
 }
 

@@ -4,11 +4,14 @@
 //! was slow, or a pause is over, it goes into a second request, which does not wait. The leader then answers the first one too, and the
 //! next request has them all. A leader that takes one request after the other, as Kafka does, answers both a little later.
 //!
-//! The leader keeps the partitions without news in a fetch session (KIP-227), and requests name only the others. Every second or so a
-//! full request begins a new session: it tells the leader that the follower is still there, and repeats what a lost report did not tell.
+//! The leader keeps the partitions without news in a fetch session (KIP-227), and requests name only the others. `renewal.rs` says when
+//! those are named again, and `sizes.rs` how many bytes a request asks for.
 //!
 //! Throttled partitions catch up one at a time, the one that lacks the fewest records first. Once it is in sync, its new records take no
 //! more of the rate, and the replica that it replaces is deleted.
+
+mod renewal;
+mod sizes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,8 +19,11 @@ use std::time::Duration;
 use ottla_base::{Offset, PartitionIndex, TopicId};
 use ottla_net::timer::Instant;
 use ottla_protocol::ErrorCode;
-use ottla_replica::{Allowance, FetchPosition};
+use ottla_replica::{Allowance, FetchPosition, Fetched};
 
+use self::renewal::{Renew, Renewal};
+use self::sizes::FetchSizes;
+use super::FetchSettings;
 use super::lag::Lag;
 use super::wire::PartitionResponse;
 
@@ -26,15 +32,10 @@ pub(super) type Key = (TopicId, PartitionIndex);
 
 /// `replica.fetch.wait.max.ms`: the time that the leader may wait for new records.
 pub(super) const WAIT_MAX: Duration = Duration::from_millis(500);
-/// The age of a session from which on the next request is a full one. It grows with the partitions, since full requests are
-/// most of what an idle node does.
-const SESSION_AGE_PER_PARTITION: Duration = Duration::from_millis(2);
-const SESSION_AGE_MIN: Duration = Duration::from_millis(400);
-const SESSION_AGE_MAX: Duration = Duration::from_millis(1400);
 /// The time that the next request waits for partitions that are about to be ready. An append takes less, a sync can take longer.
 const GATHERING_MAX: Duration = Duration::from_millis(10);
-/// While workers hold more bytes of records, there is no further request.
-const HELD_BYTES_MAX: usize = 16 << 20;
+/// The most bytes of the one throttled partition of a request.
+const RATION_BYTES_MAX: usize = 4 << 20;
 
 /// The pause after a first error. It doubles with each further one.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -46,7 +47,20 @@ pub(super) fn pause(failures: u32) -> Duration {
     PAUSE_MIN.saturating_mul(1 << (failures.clamp(1, 10) - 1)).min(PAUSE_MAX)
 }
 
-/// The partitions that are fetched from one leader. `P` is the partition itself, which is not looked at.
+/// The facts about a partition that change without a response. None of them takes the partition's lock.
+pub(super) trait Replica: Clone {
+    /// True if the follower's throttle applies while the replica is behind.
+    fn is_throttled(&self) -> bool;
+
+    /// `position` with what has become durable since, and with the state of the disk.
+    fn refreshed(&self, position: FetchPosition) -> FetchPosition;
+
+    /// True if follower and leader have nothing to tell each other after a request for `named`: the replica is in the ISR, knows that all
+    /// its records are below the high watermark, and is otherwise as it was then.
+    fn is_settled(&self, named: &FetchPosition) -> bool;
+}
+
+/// The partitions that one fetcher gets from a leader.
 #[derive(Debug)]
 pub(super) struct Schedule<P> {
     turns: BTreeMap<Key, Turn<P>>,
@@ -54,8 +68,10 @@ pub(super) struct Schedule<P> {
     unrequested: BTreeSet<Key>,
     /// The session of the next request. Its id is zero until the leader has named one.
     session: Session,
-    /// The time from which on the next request is a full one.
-    renew_at: Option<Instant>,
+    renewal: Renewal,
+    sizes: FetchSizes,
+    /// The time of the last request.
+    requested_at: Option<Instant>,
     /// The number of requests so far.
     requests: u64,
     /// The number of requests since there was none under way, and of those the ones without a response.
@@ -105,30 +121,32 @@ enum Step {
 
 /// The next thing to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Next<P> {
+pub(super) enum Next {
     /// Send a request.
-    Request(Round<P>),
+    Request(Round),
     /// Look again when something has happened, or at this time.
     Wait(Option<Instant>),
 }
 
 /// The contents of one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Round<P> {
+pub(super) struct Round {
     /// The request's number.
     pub(super) number: u64,
     pub(super) session: Session,
-    pub(super) partitions: Vec<(Key, P, FetchPosition)>,
-    pub(super) throttled_fetch: Option<ThrottledFetch>,
+    /// The partitions, each with its position and the most bytes that it may get.
+    pub(super) partitions: Vec<(Key, FetchPosition, usize)>,
+    /// The most bytes of the response.
+    pub(super) bytes_max: usize,
     /// The time that the leader may wait for records.
     pub(super) wait: Duration,
 }
 
 /// The throttled partition of a request, and the bytes that it may get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ThrottledFetch {
-    pub(super) key: Key,
-    pub(super) bytes: usize,
+struct ThrottledFetch {
+    key: Key,
+    bytes: usize,
 }
 
 /// An answer to apply to a partition.
@@ -148,6 +166,8 @@ pub(super) struct Work<P> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FetchOutcome<P> {
     pub(super) work: Vec<Work<P>>,
+    /// The partitions whose only news is a high watermark. They stay in the session, unless the caller has to [`Schedule::repeat`] one.
+    pub(super) high_watermarks: Vec<(Key, P, FetchPosition, Offset)>,
     /// The partitions that got no answer, each with the cause and the number of errors since its last success.
     pub(super) refused: Vec<(P, ErrorCode, u32)>,
     /// The size of the records that count towards the throttle.
@@ -166,13 +186,16 @@ pub(super) struct Applied {
     pub(super) position: Option<FetchPosition>,
 }
 
-impl<P> Default for Schedule<P> {
-    fn default() -> Schedule<P> {
+impl<P: Replica> Schedule<P> {
+    /// A schedule without partitions, whose responses may take `memory_bytes` together.
+    pub(super) fn new(settings: FetchSettings, memory_bytes: usize) -> Schedule<P> {
         Schedule {
             turns: BTreeMap::new(),
             unrequested: BTreeSet::new(),
             session: Session::default(),
-            renew_at: None,
+            renewal: Renewal::new(settings.lag_time_max),
+            sizes: FetchSizes::new(settings, memory_bytes),
+            requested_at: None,
             requests: 0,
             flight: (0, 0),
             jobs: 0,
@@ -181,9 +204,12 @@ impl<P> Default for Schedule<P> {
             rationed: None,
         }
     }
-}
 
-impl<P: Clone> Schedule<P> {
+    /// Changes the memory for responses. Returns true if it has grown.
+    pub(super) fn set_memory(&mut self, bytes: usize) -> bool {
+        std::mem::replace(&mut self.sizes.memory_bytes, bytes) < bytes
+    }
+
     /// Adds a partition, or replaces one whose leader epoch has changed.
     pub(super) fn follow(&mut self, key: Key, partition: P, position: FetchPosition) {
         if self.turns.get(&key).is_some_and(|turn| turn.position.leader_epoch == position.leader_epoch) {
@@ -195,24 +221,32 @@ impl<P: Clone> Schedule<P> {
         self.unrequested.insert(key);
     }
 
-    /// Removes a partition. Responses and results that still come for it change nothing.
-    pub(super) fn unfollow(&mut self, key: Key) {
-        self.turns.remove(&key);
+    /// Removes a partition, and returns it with its last known position. Responses and results that still come for it change nothing.
+    pub(super) fn unfollow(&mut self, key: Key) -> Option<(P, FetchPosition)> {
         self.unrequested.remove(&key);
+        self.turns.remove(&key).map(|turn| (turn.partition, turn.position))
+    }
+
+    pub(super) fn contains(&self, key: Key) -> bool {
+        self.turns.contains_key(&key)
+    }
+
+    pub(super) fn keys(&self) -> Vec<Key> {
+        self.turns.keys().copied().collect()
     }
 
     pub(super) fn partition_count(&self) -> usize {
         self.turns.len()
     }
 
-    /// Decides on the next request. `allowance` is for the partitions that are behind and for which `is_throttled` is true.
-    pub(super) fn next(&mut self, allowance: Allowance, is_throttled: impl Fn(&P) -> bool, now: Instant) -> Next<P> {
+    /// Decides on the next request. `allowance` is for the partitions that are behind and throttled.
+    pub(super) fn next(&mut self, allowance: Allowance, now: Instant) -> Next {
         let wait = match self.flight {
             (0, _) => WAIT_MAX,
             (1, _) => Duration::ZERO,
             _ => return Next::Wait(None),
         };
-        if self.held_bytes >= HELD_BYTES_MAX {
+        if self.held_bytes >= self.sizes.memory_bytes {
             return Next::Wait(None);
         }
         if self.jobs > 0
@@ -221,20 +255,16 @@ impl<P: Clone> Schedule<P> {
             return Next::Wait(Some(until));
         }
         let is_first = self.flight.0 == 0;
-        if is_first && (self.session.id == 0 || self.renew_at.is_some_and(|at| now >= at)) {
-            self.end_session();
-            let age = SESSION_AGE_PER_PARTITION * self.turns.len() as u32;
-            self.renew_at = Some(now + age.clamp(SESSION_AGE_MIN, SESSION_AGE_MAX));
+        if is_first {
+            self.renew(now);
         }
-        let is_free = |turn: &Turn<P>| {
-            allowance == Allowance::Unlimited || !is_throttled(&turn.partition) || turn.lag.has_caught_up(now)
-        };
+        let is_free = |turn: &Turn<P>| !turn.is_limited(allowance) || turn.lag.has_caught_up(now);
         let ready = self.unrequested.iter().copied().filter(|key| self.turns[key].is_ready(now));
         let (mut ready, held): (Vec<_>, Vec<_>) = ready.partition(|key| is_free(&self.turns[key]));
         if let Some(throttled_fetch) = self.throttled_fetch(&held, allowance) {
             ready.push(throttled_fetch.key);
             // If the partition has no records, the next one should not have to wait.
-            return Next::Request(self.request(ready, Some(throttled_fetch), Duration::ZERO));
+            return Next::Request(self.request(ready, Some(throttled_fetch), allowance, Duration::ZERO, now));
         }
         // The partitions in the session need a request to be answered by.
         if ready.is_empty() && !(is_first && self.session.id != 0) {
@@ -245,7 +275,15 @@ impl<P: Clone> Schedule<P> {
             };
             return Next::Wait(paused.filter(|until| now < *until).chain(throttled).min());
         }
-        Next::Request(self.request(ready, None, wait))
+        Next::Request(self.request(ready, None, allowance, wait, now))
+    }
+
+    fn renew(&mut self, now: Instant) {
+        match self.renewal.take(self.session.id != 0, self.turns.len(), now) {
+            Renew::None => {}
+            Renew::Unsettled => self.name_again(|turn| !turn.partition.is_settled(&turn.position)),
+            Renew::All => self.end_session(),
+        }
     }
 
     /// Gives the allowance to one of the `held` partitions, unless the last one still waits for its records.
@@ -257,9 +295,21 @@ impl<P: Clone> Schedule<P> {
         self.rationed.map(|key| ThrottledFetch { key, bytes })
     }
 
-    fn request(&mut self, mut ready: Vec<Key>, throttled_fetch: Option<ThrottledFetch>, wait: Duration) -> Round<P> {
-        ready.sort_by_cached_key(|key| self.turns[key].served_by);
+    fn request(
+        &mut self,
+        mut ready: Vec<Key>,
+        throttled_fetch: Option<ThrottledFetch>,
+        allowance: Allowance,
+        wait: Duration,
+        now: Instant,
+    ) -> Round {
+        // A partition that is behind can fill the response, and no producer waits for it.
+        ready.sort_by_cached_key(|key| {
+            let turn = &self.turns[key];
+            (turn.lag.is_behind(), turn.served_by)
+        });
         self.requests += 1;
+        self.requested_at = Some(now);
         self.flight = (self.flight.0 + 1, self.flight.1 + 1);
         let (number, session) = (self.requests, self.session);
         self.session.epoch += 1;
@@ -267,9 +317,15 @@ impl<P: Clone> Schedule<P> {
             self.unrequested.remove(&key);
             let turn = self.turns.get_mut(&key).expect("it is ready");
             turn.step = Step::Requested(number);
-            (key, turn.partition.clone(), turn.position)
+            turn.position = turn.partition.refreshed(turn.position);
+            let bytes_max = match throttled_fetch {
+                Some(throttled) if throttled.key == key => throttled.bytes.clamp(1, RATION_BYTES_MAX),
+                _ => self.sizes.partition_bytes(turn.lag.is_behind() && !turn.is_limited(allowance)),
+            };
+            (key, turn.position, bytes_max)
         });
-        Round { number, session, partitions: partitions.collect(), throttled_fetch, wait }
+        let partitions = partitions.collect();
+        Round { number, session, partitions, bytes_max: self.sizes.response_bytes(self.held_bytes), wait }
     }
 
     /// Takes the response to the request with this number. `session_id` is zero if the leader keeps no session.
@@ -280,13 +336,14 @@ impl<P: Clone> Schedule<P> {
         answers: BTreeMap<Key, PartitionResponse>,
         now: Instant,
     ) -> FetchOutcome<P> {
+        self.sizes.on_response(self.requested_at.map_or(Duration::ZERO, |at| now - at));
         self.session.id = session_id;
         self.flight.1 -= 1;
         if self.flight.1 == 0 {
             self.flight = (0, 0);
         }
         let throttled_bytes = self.rationed.and_then(|key| answers.get(&key)).map_or(0, PartitionResponse::bytes);
-        let (mut work, mut refused) = (Vec::new(), Vec::new());
+        let (mut work, mut high_watermarks, mut refused) = (Vec::new(), Vec::new(), Vec::new());
         // If a later request has named a partition, the answer may be for another position.
         let is_awaited = |turn: &&mut Turn<P>| matches!(turn.step, Step::Requested(named_by) if named_by <= number);
         for (key, answer) in answers {
@@ -299,8 +356,15 @@ impl<P: Clone> Schedule<P> {
                     self.unrequested.insert(key);
                     refused.push((turn.partition.clone(), error, turn.failures));
                 }
-                answer if answer.bytes() == 0 && answer.offsets().is_some_and(|new| turn.taken_over == Some(new)) => {
+                PartitionResponse::Fetched(Fetched { records, high_watermark, log_start_offset })
+                    if records.is_empty() && turn.taken_over.is_some_and(|(_, start)| start == log_start_offset) =>
+                {
                     turn.failures = 0;
+                    let offsets = Some((high_watermark, log_start_offset));
+                    if std::mem::replace(&mut turn.taken_over, offsets) != offsets {
+                        turn.lag.on_answer(turn.position.offset, high_watermark, now);
+                        high_watermarks.push((key, turn.partition.clone(), turn.position, high_watermark));
+                    }
                 }
                 answer => {
                     turn.step = Step::Applying(number);
@@ -317,7 +381,15 @@ impl<P: Clone> Schedule<P> {
                 }
             }
         }
-        FetchOutcome { work, refused, throttled_bytes }
+        FetchOutcome { work, high_watermarks, refused, throttled_bytes }
+    }
+
+    /// Has a partition requested again that could not take its high watermark at once. The next answer for it is work.
+    pub(super) fn repeat(&mut self, key: Key) {
+        if let Some(turn) = self.turns.get_mut(&key).filter(|turn| matches!(turn.step, Step::Requested(_))) {
+            (turn.step, turn.taken_over) = (Step::Ready, None);
+            self.unrequested.insert(key);
+        }
     }
 
     /// Takes the result of a job.
@@ -337,26 +409,37 @@ impl<P: Clone> Schedule<P> {
                 self.unrequested.insert(applied.key);
             }
             // The partition has another role or another leader epoch, in which it is followed anew.
-            _ => self.unfollow(applied.key),
+            _ => drop(self.unfollow(applied.key)),
         }
     }
 
     /// Has all partitions requested again that wait for a response, because the connection is lost.
     pub(super) fn on_connection_lost(&mut self) {
         self.flight = (0, 0);
+        self.sizes.on_connection_lost();
         self.end_session();
     }
 
     fn end_session(&mut self) {
         self.session = Session::default();
-        for (key, turn) in self.turns.iter_mut().filter(|(_, turn)| matches!(turn.step, Step::Requested(_))) {
+        self.name_again(|_| true);
+    }
+
+    /// Has the partitions of the session for which `is_due` is true named in the next request.
+    fn name_again(&mut self, is_due: impl Fn(&Turn<P>) -> bool) {
+        let is_due = |turn: &Turn<P>| matches!(turn.step, Step::Requested(_)) && is_due(turn);
+        for (key, turn) in self.turns.iter_mut().filter(|(_, turn)| is_due(turn)) {
             turn.step = Step::Ready;
             self.unrequested.insert(*key);
         }
     }
 }
 
-impl<P> Turn<P> {
+impl<P: Replica> Turn<P> {
+    fn is_limited(&self, allowance: Allowance) -> bool {
+        allowance != Allowance::Unlimited && self.partition.is_throttled()
+    }
+
     fn is_ready(&self, now: Instant) -> bool {
         self.step == Step::Ready || self.paused_until().is_some_and(|until| until <= now)
     }

@@ -4,9 +4,25 @@ use super::*;
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Uuid};
 use ottla_net::timer;
-use ottla_replica::{Divergence, Fetched};
+use ottla_replica::Divergence;
 
 const EPOCH: LeaderEpoch = LeaderEpoch(3);
+const MEMORY_BYTES: usize = 24 << 20;
+
+/// All partitions but 0 are throttled, and all but 7 are settled.
+impl Replica for i32 {
+    fn is_throttled(&self) -> bool {
+        *self != 0
+    }
+
+    fn refreshed(&self, position: FetchPosition) -> FetchPosition {
+        position
+    }
+
+    fn is_settled(&self, _: &FetchPosition) -> bool {
+        *self != 7
+    }
+}
 
 fn key(index: i32) -> Key {
     (TopicId(Uuid([1; 16])), PartitionIndex(index))
@@ -42,7 +58,7 @@ struct Story {
 
 impl Story {
     fn new() -> Story {
-        let mut schedule = Schedule::default();
+        let mut schedule = Schedule::new(FetchSettings::KAFKA_DEFAULTS, MEMORY_BYTES);
         (0..3).for_each(|index| schedule.follow(key(index), index, position(0)));
         Story { schedule, session_id: 0, allowance: Allowance::Unlimited, now: timer::now() }
     }
@@ -51,15 +67,15 @@ impl Story {
         self.now += Duration::from_millis(millis);
     }
 
-    fn next(&mut self) -> Next<i32> {
-        self.schedule.next(self.allowance, |partition| *partition != 0, self.now)
+    fn next(&mut self) -> Next {
+        self.schedule.next(self.allowance, self.now)
     }
 
     /// The next request: its number, its partitions, and the wait in milliseconds.
     fn request(&mut self) -> Option<(u64, Vec<i32>, u128)> {
         match self.next() {
             Next::Request(Round { number, partitions, wait, .. }) => {
-                Some((number, partitions.into_iter().map(|(_, partition, _)| partition).collect(), wait.as_millis()))
+                Some((number, partitions.into_iter().map(|((_, index), ..)| index.0).collect(), wait.as_millis()))
             }
             Next::Wait(_) => None,
         }
@@ -81,11 +97,19 @@ impl Story {
 }
 
 #[test]
-fn an_answer_is_work_unless_it_says_nothing_new() {
+fn an_answer_is_work_unless_it_has_only_a_high_watermark() {
     let diverging = PartitionResponse::Diverging(Divergence { epoch: LeaderEpoch(1), end_offset: Offset(5) });
     let table = [
         (fetched(b"", 7), "ready"),
-        (fetched(b"", 8), "work"),
+        (fetched(b"", 8), "ready"),
+        (
+            PartitionResponse::Fetched(Fetched {
+                records: Bytes::new(),
+                high_watermark: Offset(7),
+                log_start_offset: Offset(2),
+            }),
+            "work",
+        ),
         (fetched(b"records", 7), "work"),
         (diverging, "work"),
         (PartitionResponse::OutOfRange { log_start_offset: Offset(9) }, "work"),
@@ -259,11 +283,59 @@ fn a_partition_with_another_role_is_left_alone() {
 fn no_request_is_sent_while_workers_hold_many_records() {
     let mut story = Story::new();
     story.request();
-    (1..3).for_each(|index| story.schedule.unfollow(key(index)));
-    story.respond(1, &[0], &fetched(&[0; HELD_BYTES_MAX], 1));
+    (1..3).for_each(|index| _ = story.schedule.unfollow(key(index)));
+    story.respond(1, &[0], &fetched(b"records", 1));
+    story.schedule.set_memory(7);
     story.schedule.follow(key(3), 3, position(0));
     story.pass(60_000);
     assert_eq!(story.request(), None);
-    story.apply(1, 0, HELD_BYTES_MAX, Ok(position(1)));
+    story.apply(1, 0, 7, Ok(position(1)));
     assert_eq!(story.request(), Some((2, vec![3, 0], 500)));
+}
+
+#[test]
+fn a_new_high_watermark_needs_no_request_unless_the_partition_cannot_take_it() {
+    let mut story = Story { session_id: 1, ..Story::new() };
+    story.request();
+    story.respond(1, &[0], &fetched(b"records", 0));
+    story.apply(1, 0, 7, Ok(position(1)));
+    story.request();
+    let outcome = story.schedule.on_response(2, 1, [(key(0), fetched(b"", 1))].into(), story.now);
+    assert_eq!((outcome.high_watermarks, outcome.work), (vec![(key(0), 0, position(1), Offset(1))], vec![]));
+    assert_eq!(story.request(), Some((3, vec![], 500)));
+    story.schedule.repeat(key(0));
+    assert_eq!(story.request(), Some((4, vec![0], 0)));
+    story.respond(3, &[], &fetched(b"", 1));
+    assert_eq!(story.respond(4, &[0], &fetched(b"", 1)).0, [0]);
+}
+
+#[test]
+fn a_large_session_names_its_settled_partitions_rarely() {
+    let mut story = Story { session_id: 1, ..Story::new() };
+    (3..1000).for_each(|index| story.schedule.follow(key(index), index, position(0)));
+    let named = [0, 1399, 1, 1400, 1400, 800].map(|millis| {
+        story.pass(millis);
+        let (number, partitions, _) = story.request().expect("none is under way");
+        story.respond(number, &[], &fetched(b"", 0));
+        partitions.len()
+    });
+    assert_eq!(named, [1000, 0, 1, 1, 1, 1000]);
+}
+
+#[test]
+fn a_partition_that_is_behind_comes_last_and_gets_more_unless_it_is_throttled() {
+    let limits = |allowance| {
+        let mut story = Story::new();
+        story.request();
+        story.respond(1, &[0, 1, 2], &fetched(b"records", 9));
+        for (partition, end) in [(0, 1), (1, 1), (2, 9)] {
+            story.apply(1, partition, 7, Ok(position(end)));
+        }
+        story.allowance = allowance;
+        let Next::Request(round) = story.next() else { panic!("all are ready") };
+        assert_eq!(round.bytes_max, 10 << 20);
+        round.partitions.into_iter().map(|((_, index), _, bytes)| (index.0, bytes)).collect::<Vec<_>>()
+    };
+    assert_eq!(limits(Allowance::Unlimited), [(2, 1 << 20), (0, 16 << 20), (1, 16 << 20)]);
+    assert_eq!(limits(Allowance::Bytes(100)), [(2, 1 << 20), (0, 16 << 20), (1, 100)]);
 }

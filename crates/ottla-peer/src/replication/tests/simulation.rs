@@ -39,7 +39,7 @@ use parking_lot::Mutex;
 use tokio::runtime;
 use tokio::sync::{Notify, watch};
 
-use crate::replication::{Follower, LeaderAddress, Replication};
+use crate::replication::{FetchSettings, Follower, LeaderAddress, Replication};
 
 const PORT: u16 = 9092;
 const BROKERS: usize = 3;
@@ -280,7 +280,8 @@ impl World {
                 has_several_disks: broker_id.0 == 0,
                 lost_leaders: watch::Sender::default(),
                 transport,
-                scope,
+                threads: Arc::new([scope.clone(), scope]),
+                settings: FetchSettings::KAFKA_DEFAULTS,
                 workers: workers.clone(),
                 clock: clock.clone(),
             };
@@ -326,7 +327,7 @@ impl World {
             let endpoint = Endpoint::new(format!("broker-{leader}"), PORT);
             replication.follow(&partitions[index], &LeaderAddress { broker_id: broker_id(leader), endpoint });
             let followed = partitions.iter().filter(|partition| partition.fetch_position().is_some()).count();
-            assert_eq!(replication.followed().values().sum::<usize>(), followed, "each has one leader");
+            assert_eq!(replication.followed().values().flatten().sum::<usize>(), followed, "each has one leader");
             self.pause(self.entropy.below(20)).await;
         }
     }
@@ -349,12 +350,13 @@ impl World {
     async fn step(&mut self) {
         let index = self.entropy.below(PARTITIONS as u64) as usize;
         let [one, other] = [(); 2].map(|()| self.entropy.below(BROKERS as u64) as usize);
-        match self.entropy.below(20) {
+        match self.entropy.below(22) {
             0..10 => self.append(index),
             10..12 => self.elect(index, one).await,
             12 => self.network.reset(address(one), address(other)),
             13..16 if one != other => self.network.cut(address(one), address(other)),
             16..18 => self.network.heal(address(one), address(other)),
+            20..22 => self.brokers[one].replication.balance(Some(1 + other)),
             _ => {
                 let (leader, _) = self.leaders[index];
                 let deletion = self.brokers[leader].partitions[index].retain(self.clock.wall());
@@ -484,5 +486,24 @@ fn a_partition_that_comes_while_a_request_waits_is_fetched_at_once() {
         world.elect(1, 0).await;
         world.append(1);
         world.until_end_is_equal(1, Duration::from_millis(100)).await;
+    });
+}
+
+#[test]
+fn partitions_are_dealt_out_to_the_configured_fetchers_and_to_one_at_low_load() {
+    simulate(3, async {
+        let mut world = World::new(3);
+        for index in 0..PARTITIONS {
+            world.elect(index, 0).await;
+        }
+        for (configured, expected) in [(Some(2), vec![2, 1]), (Some(9), vec![1, 1, 1]), (None, vec![3])] {
+            (0..PARTITIONS).for_each(|index| world.append(index));
+            let replication = &world.brokers[1].replication;
+            replication.balance(configured);
+            assert_eq!(replication.followed().into_values().collect::<Vec<_>>(), [expected]);
+            world.heal().await;
+        }
+        let replication = &world.brokers[1].replication;
+        assert_eq!([0, 2, 0].map(|leader| replication.thread_of(broker_id(leader))), [0, 1, 0]);
     });
 }

@@ -12,12 +12,17 @@ use crate::case::BatchShape;
 
 /// One batch of `shape`, with base offset 0.
 pub(crate) fn build(shape: BatchShape) -> Result<Bytes> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).context("read the clock")?;
-    let timestamp = Timestamp(i64::try_from(now.as_millis()).context("read the clock")?);
+    let timestamp = now()?;
     let value: Vec<u8> = (0..shape.value_bytes).map(|at| (at * 31 % 251) as u8).collect();
     let mut builder = BatchBuilder::new(Compression::None);
     for _ in 0..shape.records {
         builder.append(timestamp, None, Some(&value));
     }
     Ok(builder.build().bytes())
+}
+
+/// The timestamp of a record that is created now.
+pub(crate) fn now() -> Result<Timestamp> {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).context("read the clock")?;
+    Ok(Timestamp(i64::try_from(now.as_millis()).context("read the clock")?))
 }

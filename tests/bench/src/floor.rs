@@ -11,12 +11,18 @@
 
 use std::fs::File;
 use std::io::{IoSlice, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use memmap2::Mmap;
+
+use crate::case::{Case, Load};
+use crate::disk;
+use crate::process::ChildGuard;
+use crate::workload::Workload;
 
 /// The correlation id in a frame, after the length prefix. The floor reads nothing else of a request.
 const CORRELATION_ID: std::ops::Range<usize> = 4..8;
@@ -42,6 +48,28 @@ pub(crate) struct Options {
     /// Length of those slices
     #[arg(long)]
     slice_bytes: Option<usize>,
+}
+
+/// Starts the floor for the requests of `workload`. It writes into the directory `written`, or responds from the file `served`.
+pub(crate) fn start(
+    case: &Case,
+    workload: &Workload,
+    written: &Path,
+    served: &Path,
+) -> Result<(ChildGuard, SocketAddr)> {
+    let first = workload.requests.first().context("no requests")?;
+    let mut command = Command::new(std::env::current_exe().context("find this program")?);
+    command.arg("floor").arg("--directory").arg(written);
+    command.arg("--answer-bytes").arg(first.expected.length.to_string());
+    if let Load::Fetch { .. } = case.load {
+        command.arg("--serve").arg(served);
+        command.arg("--slice-bytes").arg(workload.bytes_per_request.to_string());
+    }
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("start the floor")?;
+    let output = child.stdout.take().context("take the floor's output")?;
+    let floor = ChildGuard::new(child);
+    let port: u16 = disk::first_line(output)?.trim().parse().context("read the floor's port")?;
+    Ok((floor, SocketAddr::from(([127, 0, 0, 1], port))))
 }
 
 /// Serves until standard input ends, so that a floor never outlives the run that started it. Prints the port on 127.0.0.1 as the first line

@@ -8,7 +8,6 @@
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
@@ -18,11 +17,10 @@ use crate::broker::{Broker, Kind};
 use crate::case::{CASES, Case, Load};
 use crate::machine::{self, Machine};
 use crate::measurement::Measurement;
-use crate::process::ChildGuard;
 use crate::profile::Profiler;
 use crate::report::{CaseReport, Report, Subject};
 use crate::workload::{self, Workload};
-use crate::{batches, disk, topics, window};
+use crate::{batches, disk, floor, topics, window};
 
 /// The number of appends in each round of the fdatasync probe.
 const PROBE_APPENDS: usize = 500;
@@ -174,7 +172,7 @@ impl Bench {
         let written = self.data.path().join("floor");
         disk::create(&written)?;
         self.levelled &= reset_page_cache(self.data.path(), case, 1)?;
-        let (floor, address) = self.start_floor(case, &workload, &written)?;
+        let (floor, address) = floor::start(case, &workload, &written, &self.served_file(case))?;
         let measurement = window::measure(case, &[(address, floor.pid())], &workload)
             .with_context(|| format!("measure the floor, {}", case.name))?
             .remove(0);
@@ -226,22 +224,6 @@ impl Bench {
 
     fn is_counted(&self, round: usize) -> bool {
         (1..=self.runs).contains(&round)
-    }
-
-    fn start_floor(&self, case: &Case, workload: &Workload, written: &Path) -> Result<(ChildGuard, SocketAddr)> {
-        let first = workload.requests.first().context("no requests")?;
-        let mut command = Command::new(std::env::current_exe().context("find this program")?);
-        command.arg("floor").arg("--directory").arg(written);
-        command.arg("--answer-bytes").arg(first.expected.length.to_string());
-        if let Load::Fetch { .. } = case.load {
-            command.arg("--serve").arg(self.served_file(case));
-            command.arg("--slice-bytes").arg(workload.bytes_per_request.to_string());
-        }
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("start the floor")?;
-        let output = child.stdout.take().context("take the floor's output")?;
-        let floor = ChildGuard::new(child);
-        let port: u16 = disk::first_line(output)?.trim().parse().context("read the floor's port")?;
-        Ok((floor, SocketAddr::from(([127, 0, 0, 1], port))))
     }
 
     fn served_file(&self, case: &Case) -> PathBuf {

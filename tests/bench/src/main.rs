@@ -1,9 +1,10 @@
-//! Benchmarks of the broker as a process: a replayer of prebuilt requests, the floor that the broker is compared with, and the cost of
-//! single functions.
+//! Benchmarks of the broker. `docs/benchmarks.md` describes the method and has the results.
 //!
-//! `hot_path` runs the benchmark. For each `case` it prepares the `workload` and `topics`, starts a `broker` or the `floor`, and drives it
-//! with `replay` for a `window`. It reads CPU time and the state of the `machine`, and passes the measurements to `report`. `micro`
-//! measures single functions in this process. `docs/benchmarks.md` describes the method and has the figures.
+//! The `suite` compares whole clusters with Apache Kafka under many loads, and writes that page.
+//!
+//! `hot_path` is for work on the cost of a single request. For each `case` it prepares the `workload` and `topics`, starts a `broker` or
+//! the `floor`, and drives it with `replay` for a `window`. It reads CPU time and the state of the `machine`, and passes the measurements
+//! to `report`. `micro` measures single functions in this process.
 
 mod batches;
 mod broker;
@@ -19,6 +20,7 @@ mod process;
 mod profile;
 mod replay;
 mod report;
+mod suite;
 mod table;
 mod topics;
 mod window;
@@ -26,16 +28,20 @@ mod workload;
 
 use clap::{Parser, Subcommand};
 
-/// Measures the broker's hot path.
+/// Measures Ottla beside Apache Kafka, and writes docs/benchmarks.md.
 #[derive(Debug, Parser)]
-#[command(version)]
+#[command(version, args_conflicts_with_subcommands = true)]
 struct Arguments {
     #[command(subcommand)]
-    command: Command,
+    command: Option<Command>,
+    #[command(flatten)]
+    suite: suite::Options,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Write the documents and print the verdicts from stored results, without measuring
+    Render(suite::RenderOptions),
     /// Measure produce and fetch on the floor, on Ottla and on an Apache Kafka
     HotPath(hot_path::Options),
     /// Measure what single steps of the hot path cost inside a process
@@ -45,9 +51,12 @@ enum Command {
 }
 
 fn main() -> anyhow::Result<()> {
-    match Arguments::parse().command {
-        Command::HotPath(options) => hot_path::run(&options),
-        Command::Micro(options) => micro::run(&options),
-        Command::Floor(options) => floor::run(&options),
+    let arguments = Arguments::parse();
+    match arguments.command {
+        None => suite::run(&arguments.suite),
+        Some(Command::Render(options)) => suite::render(&options),
+        Some(Command::HotPath(options)) => hot_path::run(&options),
+        Some(Command::Micro(options)) => micro::run(&options),
+        Some(Command::Floor(options)) => floor::run(&options),
     }
 }

@@ -1,4 +1,4 @@
-//! The run as a Markdown table. `docs/benchmarks.md` has its CPU figures.
+//! The run as a Markdown table.
 
 use std::fmt::{self, Write as _};
 

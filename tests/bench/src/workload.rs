@@ -19,19 +19,23 @@ pub(crate) struct Workload {
 impl Workload {
     /// The requests of `case` in `round`.
     pub(crate) fn new(case: &Case, round: usize) -> Result<Workload> {
-        let topic = topic(case, round);
+        Workload::on_topic(case, &topic(case, round))
+    }
+
+    /// The requests of `case` for any topic.
+    pub(crate) fn on_topic(case: &Case, topic: &str) -> Result<Workload> {
         match case.load {
             Load::Produce { batch, partitions, acks } => {
                 let bytes = batches::build(batch)?;
                 let requests = (0..partitions)
-                    .map(|partition| prebuilt::produce(&topic, partition, bytes.clone(), acks.wire()))
+                    .map(|partition| prebuilt::produce(topic, partition, bytes.clone(), acks.wire()))
                     .collect::<Result<_>>()?;
                 Ok(Workload { requests, bytes_per_request: bytes.len() as u64 })
             }
             Load::Fetch { .. } => {
                 let Fetches { offsets, bytes } = fetches(case)?;
                 let requests =
-                    offsets.iter().map(|&offset| prebuilt::fetch(&topic, offset, bytes)).collect::<Result<_>>()?;
+                    offsets.iter().map(|&offset| prebuilt::fetch(topic, offset, bytes)).collect::<Result<_>>()?;
                 Ok(Workload { requests, bytes_per_request: bytes as u64 })
             }
         }

@@ -1,6 +1,5 @@
 //! [`MeasuredBroker`]: Ottla, and in a proof Apache Kafka beside it, both with their default settings.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use testkit::{Broker, Client, CpuTime, Kafka, KafkaTools, ProcessUsage, proof};
@@ -47,14 +46,6 @@ impl MeasuredBroker {
         match self {
             MeasuredBroker::Ottla(broker) => broker.pid(),
             MeasuredBroker::Kafka(kafka) => kafka.pid(),
-        }
-    }
-
-    /// The log directory.
-    pub fn data_dir(&self) -> PathBuf {
-        match self {
-            MeasuredBroker::Ottla(broker) => broker.data_dir().to_owned(),
-            MeasuredBroker::Kafka(kafka) => kafka.data_dir(),
         }
     }
 

@@ -71,6 +71,22 @@ impl Client {
         Ok(response)
     }
 
+    /// Does the same as [`Client::call`], and reads the response into `buffer`. Its memory is reused if the previous response is dropped,
+    /// which lets the client read large responses as fast as a real consumer.
+    pub fn call_into<R: Request>(&mut self, version: i16, request: &R, buffer: &mut Bytes) -> Result<R::Response> {
+        let (sent, mut length) = (self.send(version, request)?, [0; 4]);
+        self.read_exact(&mut length).context("read from the broker")?;
+        let length = u32::from_be_bytes(length) as usize;
+        ensure!(length <= FRAME_BYTES_MAX, "a frame of {length} bytes");
+        let mut memory = BytesMut::from(std::mem::take(buffer));
+        memory.resize(memory.len().max(length), 0);
+        self.read_exact(&mut memory[..length]).context("read a frame from the broker")?;
+        *buffer = memory.freeze();
+        let (correlation_id, response) = R::Response::decode(version, buffer.slice(..length))?;
+        ensure!(correlation_id == sent, "answer {correlation_id} to request {sent}");
+        Ok(response)
+    }
+
     /// Waits for the response to the oldest unanswered request, which must be of type `R`. Responses come in the order of the requests.
     pub fn receive<R: Request>(&mut self, version: i16) -> Result<R::Response> {
         Ok(self.read_answer::<R>(version)?.1)

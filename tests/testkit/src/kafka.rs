@@ -30,17 +30,13 @@ pub struct Kafka {
 impl Kafka {
     /// Starts a cluster of one node and waits until it answers ApiVersions.
     pub fn start(tools: &KafkaTools) -> Result<Kafka> {
-        Ok(Kafka::start_cluster(tools, 1)?.remove(0))
+        Ok(Kafka::start_cluster(tools, 1, "")?.remove(0))
     }
 
-    /// The same with the lines of `properties`. One that begins with `listeners+=` adds listeners.
-    pub fn start_with(tools: &KafkaTools, properties: &str) -> Result<Kafka> {
-        Ok(Kafka::launch(tools, 1, &SERVER, properties)?.remove(0))
-    }
-
-    /// Starts a cluster of so many nodes, with the ids from 1 on, and waits until each answers ApiVersions.
-    pub fn start_cluster(tools: &KafkaTools, nodes: u8) -> Result<Vec<Kafka>> {
-        Kafka::launch(tools, nodes, &SERVER, "")
+    /// Starts a cluster of so many nodes, with the ids from 1 on, and waits until each answers ApiVersions. Each node also has the lines of
+    /// `properties`, in which `{node}` stands for its id. One that begins with `listeners+=` adds listeners.
+    pub fn start_cluster(tools: &KafkaTools, nodes: u8, properties: &str) -> Result<Vec<Kafka>> {
+        Kafka::launch(tools, nodes, &SERVER, properties)
     }
 
     /// Starts a cluster for questions instead of measurements: its JVMs are small, and each node also has the lines of `properties`.
@@ -86,7 +82,7 @@ impl Kafka {
             "offsets.topic.replication.factor=1".to_owned(),
             "transaction.state.log.replication.factor=1".to_owned(),
             "transaction.state.log.min.isr=1".to_owned(),
-            properties.replace("listeners+=", &format!("{listeners},")),
+            properties.replace("listeners+=", &format!("{listeners},")).replace("{node}", &node_id.to_string()),
         ];
         write_file(&settings, &lines.join("\n"))?;
         let format = [

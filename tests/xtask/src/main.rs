@@ -1,9 +1,9 @@
 //! The project's chores, one file for each: `cargo xtask test`, `prove`, `planted`, `parity`, `bench`, `docs`, `deny`, `image`,
 //! `package`.
 //!
-//! Chores that check something never write to the tree; `docs`, `prove` and `parity record` do. They share `command` (running programs),
-//! `harness` (selecting tests), `packages` and `clients` (what the wide tests need), `static_binary` (what is shipped) and `workspace`
-//! (paths and files).
+//! Chores that check something never write to the tree; `docs`, `prove`, `bench` and `parity record` do. They share `command` (running
+//! programs), `harness` (selecting tests), `packages` and `clients` (what the wide tests need), `static_binary` (what is shipped) and
+//! `workspace` (paths and files).
 
 use std::process::ExitCode;
 
@@ -36,7 +36,7 @@ enum Chore {
     Planted,
     /// Records Apache Kafka's answers to the conversations of tests/parity, or compares Ottla's with them
     Parity(parity::Options),
-    /// Runs a benchmark against the release binary
+    /// Measures the release binary beside Apache Kafka, and writes docs/benchmarks.md
     Bench(bench::Options),
     /// Regenerates the settings pages and the tables of APIs, permissions and proofs
     Docs,

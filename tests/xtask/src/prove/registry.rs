@@ -326,15 +326,6 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
-        name: "transaction-cost",
-        shows: "With librdkafka transactions of 100 records, a node handles at least 3 times as many records per CPU second as Apache \
-                Kafka, with 1 and with 32 producers.",
-        method: Method::RealBinary { module: "exactly_once::cost" },
-        counted: "cases",
-        goal: 1,
-        round: 1,
-    },
-    Proof {
         name: "cluster-times",
         shows: "Acknowledging one record on three disks takes at most 3 times as long as three concurrent syncs (p99: 5 times). After \
                 `kill -9` of a leader, a default librdkafka producer gets its next acknowledgement within 0.5 s (p99: 1.5 s); within 1.5 \
@@ -364,37 +355,11 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
-        name: "cluster-cost",
-        shows: "With three replicas and `acks=all`, in the page cache or on disk, three nodes use at most 1/3 of Apache Kafka's CPU time \
-                for a single 100-byte record, 1/2 for 16 KB batches, and 2/3 for 1 MB batches.",
-        method: Method::RealBinary { module: "cluster::cost" },
-        counted: "cases",
-        goal: 1,
-        round: 1,
-    },
-    Proof {
         name: "start",
         shows: "A node acknowledges its first record within 30 ms of process start. It serves 1,000 partitions within 2 s after a clean \
                 shutdown, and within 5 s after `kill -9`. When idle, it uses less than 6 MB of anonymous memory and wakes up at most 5 \
                 times a second.",
         method: Method::RealBinary { module: "start" },
-        counted: "cases",
-        goal: 1,
-        round: 1,
-    },
-    Proof {
-        name: "fetch-cost",
-        shows: "A consumer that reads an unreplicated log once, in 4 MB fetches, costs at most 0.6 times Apache Kafka's CPU time, and the \
-                node's resident memory does not grow with the data read.",
-        method: Method::RealBinary { module: "fetch_cost" },
-        counted: "cases",
-        goal: 1,
-        round: 1,
-    },
-    Proof {
-        name: "tls-cost",
-        shows: "Over TLS, producing 1 MB batches or consuming 4 MB fetches costs at most 0.7 times Apache Kafka's CPU time.",
-        method: Method::RealBinary { module: "security::tls::cost" },
         counted: "cases",
         goal: 1,
         round: 1,
@@ -418,10 +383,9 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
-        name: "compaction-cost",
-        shows: "Compacting 5 GB of 1 KiB records with a million keys takes less than 200 MB of memory and less CPU time than in Apache \
-                Kafka. With 1,000 groups, `__consumer_offsets` is no larger after ten million commits than after five million.",
-        method: Method::RealBinary { module: "compaction_cost" },
+        name: "offsets-size",
+        shows: "With 1,000 groups, `__consumer_offsets` is no larger after ten million commits than after five million.",
+        method: Method::RealBinary { module: "offsets_size" },
         counted: "cases",
         goal: 1,
         round: 1,

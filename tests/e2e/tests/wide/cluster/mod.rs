@@ -1,7 +1,6 @@
 //! Several nodes under load, with faults.
 
 mod clients;
-mod cost;
 mod damage;
 mod distance;
 mod faults;

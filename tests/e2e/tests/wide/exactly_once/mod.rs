@@ -1,6 +1,5 @@
 //! Records that are written exactly once: by idempotent producers, in transactions, and by applications that are built on them.
 
-mod cost;
 mod pipeline;
 mod retries;
 mod stable_offsets;

@@ -1,8 +1,8 @@
 //! TLS on one node and between several, and the limits on clients that have not authenticated.
 #![expect(clippy::disallowed_methods, reason = "files for the process under test, outside of any simulation")]
 
+mod bulk;
 mod cluster;
-mod cost;
 mod handshakes;
 mod reload;
 mod rolling;

@@ -14,10 +14,11 @@ use ottla_base::{BrokerId, DirectoryId, Entropy};
 
 use crate::directory::{
     LogDirectory, LogDirectoryOptions, OpenError, PartitionFolders, SMALL_FILE_LEN_MAX, START_COUNTER_FILE,
-    list_folders,
+    list_folders, start_counter,
 };
 use crate::disk::{self, Disk, Lock, ensure_dir, read_file};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
+use crate::journal;
 
 const LOCK_FILE: &str = ".lock";
 
@@ -84,6 +85,9 @@ fn read_identity(disk: &dyn Disk, path: &Path, node_id: BrokerId) -> Result<Opti
     };
     // The counter is looked for after the properties were read, because a first start writes the counter before the properties.
     if disk.entry(&path.join(START_COUNTER_FILE))?.is_none() {
+        if let Some(id) = journal::id_in_files(disk, path) {
+            return Err(OpenError::StartCounterLost { path: path.into(), journal: start_counter::journal_text(id) });
+        }
         let MetaProperties { cluster_id, node_id, .. } = properties;
         let partitions = list_folders(disk, path)?.live.len();
         return Err(OpenError::Foreign { path: path.into(), node_id, cluster_id, partitions });

@@ -106,6 +106,18 @@ pub enum OpenError {
         /// The number of partitions in the directory.
         partitions: usize,
     },
+    /// The directory has a journal but no start counter, as after a copy that left out hidden files.
+    #[error(
+        "log directory {} has a journal but no {START_COUNTER_FILE}: restore that file, or recreate it with the text \"N{journal}\", where N \
+         is a number larger than its last value",
+        path.display()
+    )]
+    StartCounterLost {
+        /// The directory.
+        path: PathBuf,
+        /// The text that names the journal in the start counter.
+        journal: String,
+    },
     /// The directory has partitions but no `meta.properties`, so their owner is unknown.
     #[error("log directory {} holds partitions but no {META_PROPERTIES_FILE}: put it back, or move the partitions away", path.display())]
     Anonymous {

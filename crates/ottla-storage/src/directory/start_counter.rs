@@ -87,8 +87,13 @@ impl LogDirectory {
 fn encode(counter: u64, journal: Option<JournalId>) -> String {
     match journal {
         None => format!("{counter}\n"),
-        Some(JournalId(id)) => format!("{counter}{JOURNAL}{id:016x}: start and stop the newer Ottla first\n"),
+        Some(id) => format!("{counter}{} start and stop the newer Ottla first\n", journal_text(id)),
     }
+}
+
+/// The text that must follow the number for journal `id` to count.
+pub(super) fn journal_text(id: JournalId) -> String {
+    format!("{JOURNAL}{:016x}:", id.0)
 }
 
 fn decode(text: &str) -> Option<(u64, Option<JournalId>)> {

@@ -26,7 +26,7 @@ const CRC: std::ops::Range<usize> = 8..12;
 const ENTRY_HEADER_LEN: usize = 24;
 
 /// A group's place in the order of its journal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Header {
     pub(super) sequence: u64,
     pub(super) first_needed: u64,

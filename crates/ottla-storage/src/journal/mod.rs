@@ -32,7 +32,7 @@ use parking_lot::Mutex;
 
 use self::marker::LogId;
 use self::writer::Writer;
-use crate::disk::{self, File, remove_if_there};
+use crate::disk::{self, Disk, File, Open, remove_if_there};
 use crate::{LogDirectory, ReplaceError};
 
 pub use replay::Replayed;
@@ -154,6 +154,13 @@ impl Journal {
             }
         }
     }
+}
+
+/// The id of the journal whose files are in `directory`, whether it counts or not; `None` if there is none, or it cannot be read.
+pub(crate) fn id_in_files(disk: &dyn Disk, directory: &Path) -> Option<JournalId> {
+    let mut id = [0; 8];
+    disk.open(&paths(directory)[0], Open::Read).ok()?.read_exact_at(&mut id, 0).ok()?;
+    Some(JournalId(u64::from_be_bytes(id)))
 }
 
 fn paths(directory: &Path) -> [PathBuf; 2] {

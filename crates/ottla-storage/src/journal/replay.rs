@@ -99,26 +99,29 @@ impl<'a> Replay<'a> {
     /// Returns the groups that the newest one calls needed, in order. A group is synced before the next is written, so only the newest can
     /// be torn, and one that is missing before it is damage.
     fn find_needed_groups(&mut self, id: JournalId) -> disk::Result<Vec<Found>> {
-        let mut groups = BTreeMap::new();
+        let mut groups = Vec::new();
         for path in paths(self.directory.path()) {
             match self.directory.disk().open(&path, Open::Read) {
                 Err(error) if error.is_not_found() => self.outcome.is_damaged = true,
                 file => self.scan(&file?, id, &mut groups)?,
             }
         }
-        let Some(newest) = groups.values().next_back().map(|found| found.header) else { return Ok(Vec::new()) };
-        let needed = groups.split_off(&newest.first_needed);
-        self.outcome.is_damaged |= !needed.keys().copied().eq(newest.first_needed..=newest.sequence);
-        Ok(needed.into_values().collect())
+        // A write that has failed for lack of disk space can leave a second group with the same sequence number.
+        groups.sort_by_key(|found| found.header);
+        let Some(newest) = groups.last().map(|found| found.header) else { return Ok(groups) };
+        groups.retain(|found| found.header.sequence >= newest.first_needed);
+        let sequences: BTreeSet<_> = groups.iter().map(|found| found.header.sequence).collect();
+        self.outcome.is_damaged |= !sequences.into_iter().eq(newest.first_needed..=newest.sequence);
+        Ok(groups)
     }
 
-    fn scan(&mut self, file: &Arc<dyn File>, id: JournalId, groups: &mut BTreeMap<u64, Found>) -> disk::Result<()> {
+    fn scan(&mut self, file: &Arc<dyn File>, id: JournalId, groups: &mut Vec<Found>) -> disk::Result<()> {
         let (len, mut position, mut buffer) = (file.len()?, 0, Vec::new());
         while position < len {
             let read = group::read(&**file, position, id, &mut buffer);
             self.outcome.is_damaged |= read.is_err();
             if let Ok(Some(header)) = read {
-                groups.insert(header.sequence, Found { header, file: file.clone(), position });
+                groups.push(Found { header, file: file.clone(), position });
                 position += (buffer.len() as u64).next_multiple_of(PAGE);
             } else {
                 position += PAGE;
@@ -142,7 +145,8 @@ impl<'a> Replay<'a> {
             let targets = self.targets.get(&log_id).into_iter().flatten();
             for (partition, _) in targets.filter(|(_, from)| base_offset >= *from) {
                 let path = file_names::path(&self.directory.partition_path(partition), base_offset, LOG);
-                let written = self.directory.disk().open(&path, Open::Write).and_then(|file| {
+                let written = self.directory.ballast().with_room(|| {
+                    let file = self.directory.disk().open(&path, Open::Write)?;
                     runs.iter().try_for_each(|(position, run)| file.write_all_at(&[IoSlice::new(run)], *position))
                 });
                 match written {

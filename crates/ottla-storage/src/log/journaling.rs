@@ -24,6 +24,11 @@ impl Journaling {
         Journaling { marker: markers.pop(), void: markers }
     }
 
+    /// False if the marker would keep entries out of the segment at `base_offset`, as after the removal of later segments.
+    pub(super) fn admits(&self, base_offset: Offset) -> bool {
+        self.marker.is_none_or(|marker| marker.from <= base_offset)
+    }
+
     pub(super) fn log_id(&self) -> Option<LogId> {
         self.marker.map(|marker| marker.log_id)
     }

@@ -251,7 +251,7 @@ impl Log {
             condition: Condition::of(&recovered, is_lacking),
             is_marked_lacking: stored.or(created).is_some_and(|metadata| metadata.is_lacking),
         };
-        if recovered.cut.is_some() || is_new {
+        if recovered.cut.is_some() || is_new || !log.journaling.admits(log.active.base_offset()) {
             log.leave_journal()?;
         }
         log.forget_compaction_above(log.active.base_offset())?;

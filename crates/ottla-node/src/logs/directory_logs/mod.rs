@@ -16,10 +16,11 @@ use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{self, remove_tree, sync_each, sync_together};
 use ottla_storage::{
     Checkpoint, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
-    LogEnvironment, LogOpenOptions, RecoveryReport, Replayed, read_topic_id,
+    LogEnvironment, LogOpenOptions, RecoveryReport, read_topic_id,
 };
 use parking_lot::Mutex;
 
+use self::journal::ReplayState;
 use super::checkpoints::{Checkpoints, LogStartSignal};
 use super::removals::{Removal, Removals};
 use crate::Environment;
@@ -51,8 +52,7 @@ pub(crate) struct DirectoryLogs {
     claimed: Mutex<BTreeMap<TopicPartition, TopicId>>,
     /// `log.journal.bytes`.
     journal_bytes: u64,
-    /// The outcome of the journal's replay at startup.
-    replayed: Mutex<Replayed>,
+    replay: Mutex<ReplayState>,
     /// True once every partition that existed before the restart has been claimed.
     has_started: AtomicBool,
 }
@@ -94,7 +94,7 @@ impl DirectoryLogs {
             unclaimed: Mutex::default(),
             claimed: Mutex::default(),
             journal_bytes: settings.storage.log_journal_bytes,
-            replayed: Mutex::default(),
+            replay: Mutex::default(),
             has_started: AtomicBool::new(false),
         }
     }
@@ -207,7 +207,7 @@ impl DirectoryLogs {
         let opened = self.finish_replay(topic_partition).and_then(|()| Log::open(&self.environment, &folder, options));
         self.checkpoints.set_unopened(topic_partition, opened.is_err());
         let (mut log, recovered) = opened?;
-        if self.replayed.lock().is_damaged {
+        if self.replay.lock().is_damaged {
             log.suspect();
         }
         self.unclaimed.lock().insert(topic_partition.clone(), RecoveredLog { log, recovered });

@@ -11,7 +11,8 @@ use ottla_base::Offset;
 use self::node::{DATA, Node, partition};
 use super::fixture::*;
 use crate::disk::sim::{Fate, PAGE_SIZE, SimDisk, SimOptions, SyncFault};
-use crate::disk::{Disk, read_file};
+use crate::disk::{Disk, atomic_write, read_file};
+use crate::journal::marker::Marker;
 use crate::{Condition, DirectoryFailure, Journal, LogConfig};
 
 const JOURNAL_0: &str = "/data/journal-0";
@@ -194,4 +195,26 @@ fn a_partition_that_cannot_take_its_part_gets_it_in_a_later_replay() {
     let node = start(&disk, 2);
     assert!((0..2).all(|index| read_all(&node.log(index).reader()) == numbers(0..3)));
     assert!(disk.list(Path::new(DATA)).unwrap().iter().all(|entry| !entry.name.starts_with("journal")));
+}
+
+#[test]
+fn the_advice_for_a_lost_start_counter_keeps_the_journal() {
+    let disk = new_disk();
+    write(&start(&disk, 2), 3);
+    let (disk, path) = (after_total_loss(&disk), Path::new("/data/.start_counter"));
+    disk.remove_file(path).unwrap();
+    let advice = Node::open_directory(disk.clone()).unwrap_err().to_string();
+    atomic_write(&*disk, path, advice.split('"').nth(1).unwrap().replace('N', "9").as_bytes()).unwrap();
+    assert_eq!(read_all(&start(&disk, 2).log(0).reader()), numbers(0..3));
+}
+
+#[test]
+fn a_marker_above_the_active_segment_is_replaced() {
+    let disk = new_disk();
+    start(&disk, 1).close();
+    let (disk, folder) = (disk.kill(), Path::new("/data/t-0"));
+    let marker = Marker::list(&*disk, folder).unwrap()[0];
+    disk.rename(&marker.path(folder), &Marker { from: Offset(50), ..marker }.path(folder)).unwrap();
+    write(&start(&disk, 1), 3);
+    assert_eq!(read_all(&start(&after_total_loss(&disk), 1).log(0).reader()), numbers(0..3));
 }

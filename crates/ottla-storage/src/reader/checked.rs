@@ -7,7 +7,7 @@
 //! keep up pay nothing.
 //!
 //! For some minutes after an append or a check, the records are *verified*: a consumer gets them without another check if it finds them in
-//! the page cache. Whatever comes from the disk is checked again.
+//! the page cache. Records that a fetch or a lookup by time has to read from the disk are checked again.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -44,6 +44,12 @@ pub(crate) struct Checks {
 }
 
 impl Checks {
+    /// Called before `segment` is read at `from`, perhaps from the disk. The kernel reads ahead, and later records would then look as if
+    /// they had never left the page cache.
+    pub(super) fn before_read(&self, segment: &Segment, from: Offset) {
+        self.verified.lock().remove(from..segment.published().end_offset);
+    }
+
     /// The checks of a log that was opened with the records below `end`. They are off.
     pub(crate) fn new(end: Offset, epochs: LeaderEpochs) -> Checks {
         Checks {
@@ -106,8 +112,7 @@ pub(super) fn sound_extent(
     file: &Arc<dyn File>,
     request: &ReadRequest,
 ) -> Result<Extent> {
-    // The kernel reads ahead, so later records may come from the disk now, and then look as if they had never left the page cache.
-    log.checks.verified.lock().remove(request.from..segment.published().end_offset);
+    log.checks.before_read(segment, request.from);
     let mut extent = Extent::Absent;
     let extended = extend(&mut extent, log, segment, file, request);
     match &extent {

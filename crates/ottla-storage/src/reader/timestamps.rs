@@ -147,6 +147,7 @@ impl LogReader {
         let environment = &*self.shared.environment;
         let disk: &dyn Disk = &*environment.disk;
         let file = segment.file(disk, &environment.segment_cache)?;
+        self.shared.checks.before_read(segment, offsets.start);
         let mut walk = segment.walk_before(disk, &file, offsets.start, SCAN_CHUNK)?;
         while let Some(found) = walk.next()? {
             let found = found.map_err(|_| Error::CorruptBatch { offset: offsets.start })?;

@@ -41,11 +41,12 @@ impl DataThreads {
     }
 
     /// Ends the threads, with the tasks that still run on them. A thread that does not end within `grace`, because a disk blocks it, is
-    /// left behind.
-    pub fn stop(self, grace: Duration) {
+    /// left behind; the result is then false.
+    #[must_use]
+    pub fn stop(self, grace: Duration) -> bool {
         drop(self.running);
-        // Nothing is ever sent, so this returns an error whether the threads have ended or the time is up.
-        let _ = self.gone.recv_timeout(grace);
+        // Nothing is ever sent, so the error tells whether the threads have ended or the time is up.
+        self.gone.recv_timeout(grace) == Err(mpsc::RecvTimeoutError::Disconnected)
     }
 }
 

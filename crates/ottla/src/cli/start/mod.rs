@@ -85,8 +85,12 @@ pub(super) fn in_environment<T>(
         control: control.handle().clone(),
     };
     let outcome = work(environment, &control).map_err(explain_conflict);
-    data.stop(RUNTIME_SHUTDOWN_MAX);
-    control.shutdown_timeout(RUNTIME_SHUTDOWN_MAX);
+    if data.stop(RUNTIME_SHUTDOWN_MAX) {
+        control.shutdown_timeout(RUNTIME_SHUTDOWN_MAX);
+    } else {
+        // A data thread may still poll a timer of this runtime, which would panic after its shutdown.
+        std::mem::forget(control);
+    }
     outcome
 }
 

@@ -59,7 +59,6 @@ pub struct FetchSettings {
     pub lag_time_max: Duration,
 }
 
-#[cfg(test)]
 impl FetchSettings {
     const KAFKA_DEFAULTS: FetchSettings = FetchSettings {
         partition_bytes_max: 1 << 20,

@@ -21,11 +21,11 @@ settings! {
         /// the load until all cores are used.
         num_replica_fetchers: usize = Setting::int("num.replica.fetchers").default("1").at_least(1).cluster_wide();
 
-        /// Maximum bytes that a follower fetches of one partition per round trip; 16 times as many while it is catching up. A larger batch
-        /// is still replicated.
+        /// Maximum bytes that a follower fetches of one partition per round trip; up to 16 times as many while it is catching up. A larger
+        /// batch is still replicated. 0 stands for the default.
         replica_fetch_max_bytes: usize = Setting::int("replica.fetch.max.bytes").default("1048576").at_least(0);
 
-        /// Maximum bytes that a follower fetches per request. A larger batch is still replicated.
+        /// Maximum bytes that a follower fetches per request. A larger batch is still replicated. 0 stands for the default.
         replica_fetch_response_max_bytes: usize =
             Setting::int("replica.fetch.response.max.bytes").default("10485760").at_least(0);
 

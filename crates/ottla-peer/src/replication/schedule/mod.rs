@@ -308,6 +308,11 @@ impl<P: Replica> Schedule<P> {
             let turn = &self.turns[key];
             (turn.lag.is_behind(), turn.served_by)
         });
+        let response_bytes = self.sizes.response_bytes(self.held_bytes);
+        let is_catching_up = |turn: &Turn<P>| turn.lag.is_behind() && !turn.is_limited(allowance);
+        // Only a request with such a partition pays for a count of them all.
+        let has_any = ready.last().is_some_and(|key| self.turns[key].lag.is_behind());
+        let behind = if has_any { self.turns.values().filter(|turn| is_catching_up(turn)).count() } else { 0 };
         self.requests += 1;
         self.requested_at = Some(now);
         self.flight = (self.flight.0 + 1, self.flight.1 + 1);
@@ -320,12 +325,13 @@ impl<P: Replica> Schedule<P> {
             turn.position = turn.partition.refreshed(turn.position);
             let bytes_max = match throttled_fetch {
                 Some(throttled) if throttled.key == key => throttled.bytes.clamp(1, RATION_BYTES_MAX),
-                _ => self.sizes.partition_bytes(turn.lag.is_behind() && !turn.is_limited(allowance)),
+                _ if is_catching_up(turn) => self.sizes.catch_up_bytes(behind, response_bytes),
+                _ => self.sizes.partition_bytes(),
             };
             (key, turn.position, bytes_max)
         });
         let partitions = partitions.collect();
-        Round { number, session, partitions, bytes_max: self.sizes.response_bytes(self.held_bytes), wait }
+        Round { number, session, partitions, bytes_max: response_bytes, wait }
     }
 
     /// Takes the response to the request with this number. `session_id` is zero if the leader keeps no session.

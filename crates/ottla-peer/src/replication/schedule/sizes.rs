@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::replication::FetchSettings;
 
-/// A partition that is behind gets this many times `replica.fetch.max.bytes`. It gets one response for each round trip, so the default
+/// A partition that is behind gets up to this many times `replica.fetch.max.bytes`. It gets one response for each round trip, so the default
 /// alone would hold it to 50 MB/s at 20 ms.
 const CATCH_UP_FACTOR: usize = 16;
 
@@ -27,12 +27,27 @@ pub(super) struct FetchSizes {
 
 impl FetchSizes {
     pub(super) fn new(settings: FetchSettings, memory_bytes: usize) -> FetchSizes {
+        // A limit of zero would allow one batch per round trip for all partitions, and a leader takes it for a full disk.
+        let or_default = |bytes, default| if bytes == 0 { default } else { bytes };
+        let defaults = FetchSettings::KAFKA_DEFAULTS;
+        let settings = FetchSettings {
+            partition_bytes_max: or_default(settings.partition_bytes_max, defaults.partition_bytes_max),
+            response_bytes_max: or_default(settings.response_bytes_max, defaults.response_bytes_max),
+            ..settings
+        };
         FetchSizes { settings, memory_bytes, network_bytes: settings.response_bytes_max }
     }
 
-    /// The limit of one partition. It is never zero, which a leader takes for a full disk.
-    pub(super) fn partition_bytes(&self, is_behind: bool) -> usize {
-        self.settings.partition_bytes_max.saturating_mul(if is_behind { CATCH_UP_FACTOR } else { 1 }).max(1)
+    /// The limit of a partition that keeps up.
+    pub(super) fn partition_bytes(&self) -> usize {
+        self.settings.partition_bytes_max
+    }
+
+    /// The limit of each of `behind` partitions that are catching up. They share one response: those that it leaves out come first in the
+    /// next ones, before the partitions that producers wait for.
+    pub(super) fn catch_up_bytes(&self, behind: usize, response_bytes: usize) -> usize {
+        let usual = self.partition_bytes();
+        (response_bytes / behind.max(1)).clamp(usual, usual.saturating_mul(CATCH_UP_FACTOR))
     }
 
     /// The limit of a response, while workers hold `held_bytes`.
@@ -72,7 +87,14 @@ mod tests {
         assert_eq!([0, 24, 32].map(|held| sizes.response_bytes(held * MIB)), [10 * MIB, 4 * MIB, RESPONSE_BYTES_MIN]);
         let settings = FetchSettings { partition_bytes_max: 0, response_bytes_max: 5, ..FetchSettings::KAFKA_DEFAULTS };
         let sizes = FetchSizes::new(settings, 32 * MIB);
-        assert_eq!((sizes.partition_bytes(false), sizes.response_bytes(0)), (1, 5));
+        assert_eq!((sizes.partition_bytes(), sizes.response_bytes(0)), (MIB, 5));
+    }
+
+    #[test]
+    fn partitions_that_catch_up_share_one_response() {
+        let sizes = FetchSizes::new(FetchSettings::KAFKA_DEFAULTS, 32 * MIB);
+        assert_eq!([1, 5, 100].map(|behind| sizes.catch_up_bytes(behind, 10 * MIB) / MIB), [10, 2, 1]);
+        assert_eq!(sizes.catch_up_bytes(1, 100 * MIB), 16 * MIB);
     }
 
     #[test]

@@ -336,6 +336,6 @@ fn a_partition_that_is_behind_comes_last_and_gets_more_unless_it_is_throttled() 
         assert_eq!(round.bytes_max, 10 << 20);
         round.partitions.into_iter().map(|((_, index), _, bytes)| (index.0, bytes)).collect::<Vec<_>>()
     };
-    assert_eq!(limits(Allowance::Unlimited), [(2, 1 << 20), (0, 16 << 20), (1, 16 << 20)]);
-    assert_eq!(limits(Allowance::Bytes(100)), [(2, 1 << 20), (0, 16 << 20), (1, 100)]);
+    assert_eq!(limits(Allowance::Unlimited), [(2, 1 << 20), (0, 5 << 20), (1, 5 << 20)]);
+    assert_eq!(limits(Allowance::Bytes(100)), [(2, 1 << 20), (0, 10 << 20), (1, 100)]);
 }

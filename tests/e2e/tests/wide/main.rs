@@ -20,7 +20,7 @@ mod disk_full;
 mod disks;
 mod every_client;
 mod exactly_once;
-mod fetch_cost;
+mod fetch_memory;
 mod first_hour;
 mod helm;
 mod journal;

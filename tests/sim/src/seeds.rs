@@ -1,12 +1,19 @@
-//! Runs of many seeds: each on a thread of its own with a limit of real time, and several in parallel.
+//! Runs of many seeds: each on a thread of its own with a limit of CPU time, and several in parallel.
 
-use std::sync::mpsc;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
+
+use testkit::CpuTime;
 
 use crate::run::{Outcome, Workload, run};
 
-/// Time limit for one seed, in real time, with room for an unoptimised build on a busy machine. A run that exceeds it hangs.
-const REAL_TIME_MAX: Duration = Duration::from_secs(300);
+/// Limit of the process's CPU time while it waits for one seed, with room for an unoptimised build. Real time tells nothing: a simulation
+/// at a low priority may wait minutes for a core.
+const CPU_TIME_MAX: Duration = Duration::from_secs(600);
+
+/// How often the CPU time is checked. A process that has used next to none in this time is deadlocked.
+const CHECK_INTERVAL: Duration = Duration::from_secs(300);
+const CPU_TIME_MIN: Duration = Duration::from_millis(50);
 
 /// The summed results of many seeds.
 #[derive(Debug, Default)]
@@ -49,9 +56,7 @@ impl Summary {
 /// # Panics
 /// If the run hangs. Its thread cannot be ended, so the process must be.
 pub fn run_guarded(workload: Workload, seed: u64, prints: bool) -> Outcome {
-    start(workload, seed, prints)
-        .recv_timeout(REAL_TIME_MAX)
-        .unwrap_or_else(|_| panic!("seed {seed} hangs, or has panicked"))
+    wait_for(seed, &start(workload, seed, prints))
 }
 
 /// Runs `seeds`, up to `threads` in parallel, and calls `on_outcome` for each in the order of the seeds. The run ends early if `on_outcome`
@@ -75,8 +80,7 @@ pub fn run_seeds(
             running.push_back((seed, start(workload, seed, false)));
         }
         let Some((seed, outcome)) = running.pop_front() else { return summary };
-        let outcome =
-            outcome.recv_timeout(REAL_TIME_MAX).unwrap_or_else(|_| panic!("seed {seed} hangs, or has panicked"));
+        let outcome = wait_for(seed, &outcome);
         summary.add(&outcome);
         if !on_outcome(&outcome) {
             return summary;
@@ -94,6 +98,23 @@ fn start(workload: Workload, seed: u64, prints: bool) -> mpsc::Receiver<Outcome>
     };
     thread.spawn(body).expect("the system grants a thread");
     outcome
+}
+
+fn wait_for(seed: u64, outcome: &mpsc::Receiver<Outcome>) -> Outcome {
+    let cpu_time = || CpuTime::of(std::process::id()).expect("this process is in /proc");
+    let mut total = Duration::ZERO;
+    loop {
+        let before = cpu_time();
+        match outcome.recv_timeout(CHECK_INTERVAL) {
+            Ok(outcome) => return outcome,
+            Err(RecvTimeoutError::Disconnected) => panic!("seed {seed} has panicked"),
+            Err(RecvTimeoutError::Timeout) => {}
+        }
+        let used = cpu_time().since(&before);
+        total += used;
+        assert!(used >= CPU_TIME_MIN, "seed {seed} is deadlocked");
+        assert!(total <= CPU_TIME_MAX, "seed {seed} has not ended after {total:?} of CPU time");
+    }
 }
 
 /// The first line in which two traces differ: its index, and its text in both traces.

@@ -31,10 +31,11 @@ fn members_come_and_go_and_nothing_is_lost() {
             cluster.node(3).delete_data().expect("its folder can be deleted");
             load.wait_for_work(200, 5);
             load.recorder().fault("node 3 returns with an empty disk");
-            // A controller that has answered a moment ago only loses its vote, and is forgotten by the next call.
+            // A controller that has answered a moment ago only loses its vote, and is forgotten by the next call. The call after that is
+            // rejected, while the controller may still be listed for a moment.
             wait::until("controller 3 is forgotten", || {
                 let cli = OttlaCli::new(cluster.node(1).bootstrap());
-                cli.run(&["quorum", "remove", "3"], b"").ok()?;
+                let _ = cli.run(&["quorum", "remove", "3"], b"");
                 let described = cli.run(&["quorum", "describe", "--json"], b"").expect("it is described");
                 let described: serde_json::Value = described.parse().expect("JSON");
                 (described["controllers"].as_array()?.len() == 2).then_some(())

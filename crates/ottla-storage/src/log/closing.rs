@@ -58,7 +58,7 @@ impl Log {
         Ok(true)
     }
 
-    /// Has the next flush sync the active segment, also its journaled bytes, and cuts its file to the published size. A failed append may have
+    /// Has the next flush sync the active segment, journaled bytes too, and cuts its file to the published size. A failed append may have
     /// left bytes behind that size, which a start would take for a torn batch, or for one whose offsets the next segment has too.
     ///
     /// Errors: `Disk`, also if the file is no longer in its folder although its handle still works.

@@ -1,4 +1,4 @@
-//! [`DirectoryLogs`]: the logs of one log directory, opened, deleted and moved aside. `journal.rs`: the replay, start and end of its journal.
+//! [`DirectoryLogs`]: the logs of one log directory, opened, deleted and moved aside. `journal.rs`: the life of its journal.
 
 mod journal;
 

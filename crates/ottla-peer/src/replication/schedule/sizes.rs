@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::replication::FetchSettings;
 
-/// A partition that is behind gets up to this many times `replica.fetch.max.bytes`. It gets one response for each round trip, so the default
+/// A partition that is behind gets up to this many times `replica.fetch.max.bytes`. It gets one response a round trip, so the default
 /// alone would hold it to 50 MB/s at 20 ms.
 const CATCH_UP_FACTOR: usize = 16;
 

@@ -1,4 +1,4 @@
-//! The journal against a model, with a power cut at every I/O: no durable record is lost, and none comes back that was truncated or deleted.
+//! The journal against a model, with a power cut at every I/O: no durable record is lost, and no truncated or deleted one comes back.
 //!
 //! Three logs, one of them compacted, share a journal of a few pages, which is recycled many times. A seed chooses appends, truncations,
 //! retention, compaction, deletions, a full disk and restarts, and how far flushes and the syncs behind them lag.

@@ -1,4 +1,4 @@
-//! Tests of the journal, with real logs and a real flusher in a log directory on a simulated disk. `crashes.rs` cuts the power at every I/O.
+//! Tests of the journal, with real logs and a real flusher on a simulated disk. `crashes.rs` cuts the power at every I/O.
 
 mod crashes;
 mod node;

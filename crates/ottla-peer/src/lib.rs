@@ -5,7 +5,7 @@
 //! - `service.rs`: serves the requests of other nodes. `messages.rs`: their encoding.
 //! - `quorum/`: the calls between voters, the bootstrap of a quorum, and requests to the active controller.
 //! - `broker/`: a broker's heartbeats, the probe for a dead broker, and the metadata of a node that has no controller.
-//! - `replication/`: fetches the partitions that this node follows, and reports their durable offsets to the leaders.
+//! - `replication/`: fetches the partitions that this node follows, reports their durable offsets, and repairs corrupt batches.
 //!
 //! A controller starts in this order: [`Connections`], the quorum over them (`ottla_controller::Handle::start_voter`), [`LocalNode`], which
 //! [`Connections::introduce`] takes, an acceptor with [`PeerService`] and [`limits`], and [`join_quorum`].
@@ -39,5 +39,6 @@ pub use quorum::diagnosis::report_lost_quorum;
 pub use quorum::registration::keep_registered;
 pub use quorum::submissions::Submissions;
 pub use replication::progress::ProgressReports;
+pub use replication::repair::Repairs;
 pub use replication::{FetchSettings, Follower, LeaderAddress, Replication};
 pub use service::{PeerService, limits};

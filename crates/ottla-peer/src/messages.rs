@@ -17,6 +17,9 @@
 //! reply:  for each partition: high watermark i64
 //! ```
 //!
+//! A replica asks for sound copies of its corrupt batches in JSON. The reply is a zero byte and the batches; a node that does not know the
+//! message answers with JSON.
+//!
 //! A node without a controller asks for metadata in JSON. The reply has a piece of an update:
 //!
 //! ```text
@@ -50,6 +53,8 @@ pub(crate) const HEARTBEAT: i16 = 1003;
 pub(crate) const REPLICA_PROGRESS: i16 = 1004;
 /// The key of a request for newer metadata, from a node without a controller.
 pub(crate) const METADATA: i16 = 1006;
+/// The key of a [`BatchesRequest`].
+pub(crate) const REPLICA_BATCHES: i16 = 1007;
 
 /// The reply to a handshake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,6 +101,17 @@ pub(crate) struct PartitionProgress {
     /// The generation of the follower's log.
     pub(crate) generation: u64,
     pub(crate) durable_offset: Offset,
+}
+
+/// A replica's request for the batches of another one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct BatchesRequest {
+    pub(crate) broker_epoch: BrokerEpoch,
+    /// The proof to be a broker of the cluster in that epoch.
+    pub(crate) proof: [u8; 32],
+    pub(crate) topic_id: TopicId,
+    pub(crate) partition: PartitionIndex,
+    pub(crate) from: Offset,
 }
 
 /// The cause for which a message cannot be read.
@@ -218,6 +234,14 @@ pub(crate) fn encode_high_watermarks(high_watermarks: &[Option<Offset>]) -> Vec<
 /// Decodes high watermarks up to the first that is cut off.
 pub(crate) fn decode_high_watermarks(mut body: Bytes) -> impl Iterator<Item = Option<Offset>> {
     std::iter::from_fn(move || Some(Some(Offset(body.try_get_i64().ok()?)).filter(|offset| offset.0 >= 0)))
+}
+
+pub(crate) fn encode_batches(batches: &[u8]) -> Vec<u8> {
+    [&[0][..], batches].concat()
+}
+
+pub(crate) fn decode_batches(mut body: Bytes) -> Option<Bytes> {
+    (body.try_get_u8() == Ok(0)).then_some(body)
 }
 
 pub(crate) fn encode_piece(piece: Option<&UpdatePiece>) -> Vec<u8> {

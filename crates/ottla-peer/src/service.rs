@@ -14,9 +14,9 @@ use ottla_net::{ConnectionInfo, Frame, Limits, MemoryPermit, PreAuthLimits, Repl
 use ottla_security::acl::{Authorizer, Resource};
 
 use crate::messages::{
-    Decided, GREETING, HEARTBEAT, HandshakeResponse, Header, METADATA, QUORUM_CALL, QUORUM_REQUEST, REPLICA_PROGRESS,
-    SUBMISSION, VERSIONS, decode_call, decode_progress, encode_answer, encode_high_watermarks, encode_piece, from_json,
-    reply_frame, split_frame, to_json,
+    BatchesRequest, Decided, GREETING, HEARTBEAT, HandshakeResponse, Header, METADATA, QUORUM_CALL, QUORUM_REQUEST,
+    REPLICA_BATCHES, REPLICA_PROGRESS, SUBMISSION, VERSIONS, decode_call, decode_progress, encode_answer,
+    encode_batches, encode_high_watermarks, encode_piece, from_json, reply_frame, split_frame, to_json,
 };
 use crate::quorum::submissions::ControllerRequest;
 use crate::replication::progress::is_follower;
@@ -210,6 +210,26 @@ impl PeerService {
         }
     }
 
+    /// Gives another replica sound copies of its corrupt batches.
+    fn answer_repair(&self, connection: &ConnectionInfo, header: Header, body: &Bytes) -> ServiceOutcome {
+        let Some(replica) = session(connection, Purpose::ReplicaProgress) else {
+            return refuse(connection, "repair request without a matching handshake");
+        };
+        let request: BatchesRequest = match from_json(body) {
+            Ok(request) => request,
+            Err(error) => return unsupported(connection, header, error),
+        };
+        if !is_follower(&self.node.image(), replica.caller, request.broker_epoch, &request.proof) {
+            return refuse(connection, "repair request without a follower's credentials");
+        }
+        connection.session.mark_as_broker();
+        let node = self.node.clone();
+        ServiceOutcome::later(async move {
+            let batches = node.read_batches(&request).await;
+            Reply::Send(reply_frame(header.correlation_id, &encode_batches(&batches)).into())
+        })
+    }
+
     /// Gives a node without a controller the metadata that it lacks.
     fn answer_feed(&self, connection: &ConnectionInfo, header: Header, body: &Bytes) -> ServiceOutcome {
         let has_handshake = session(connection, Purpose::Metadata).is_some();
@@ -305,6 +325,9 @@ impl Service for PeerService {
             Some((header @ Header { key: GREETING, .. }, body)) => self.greet(connection, header, &body),
             Some((header @ Header { version, .. }, _)) if !VERSIONS.contains(&version) => {
                 unsupported(connection, header, format!("inter-node request with unknown version {version}"))
+            }
+            Some((header @ Header { key: REPLICA_BATCHES, .. }, body)) if self.is_beside_clients => {
+                self.answer_repair(connection, header, &body)
             }
             Some((header, _)) if self.is_beside_clients && header.key != REPLICA_PROGRESS => unsupported(
                 connection,

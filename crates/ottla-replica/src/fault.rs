@@ -1,16 +1,21 @@
 //! A replica that cannot do its part, because its disk is full or its log is damaged.
 //!
 //! ```text
-//!   a read finds damage ──► take_hindrance ──► the controller: out of the ISR, in a new epoch ──► give_up_damaged ──► fetch anew
+//!   a read finds damage ──► take_fault ──► begin_repair ──► another replica: read_for_repair ──► finish_repair
+//!                                 └──► or else the controller: out of the ISR, in a new epoch ──► give_up_damaged ──► fetch anew
 //! ```
 
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_metadata::ReplicaFault;
-use ottla_storage::{Access, ReadRequest};
+use ottla_storage::{Access, ReadRequest, Repair};
 
 use crate::{Error, Partition};
+
+/// The most repairs in place of one replica while the node runs. A disk that needs more should not lead.
+const REPAIRS_MAX: u32 = 100;
 
 impl Partition {
     /// The reason why this replica should leave the partition to the others, if there is one: damage, or an append since the last call that
@@ -47,6 +52,49 @@ impl Partition {
                 Error::Log(error.into())
             },
         )
+    }
+
+    /// Begins to repair the damage in place. `None` if there is none, or if the replica has to be given up instead. Blocks.
+    pub fn begin_repair(&self) -> Option<Repair> {
+        if self.repair_count() >= REPAIRS_MAX {
+            return None;
+        }
+        self.log().begin_repair().ok().flatten()
+    }
+
+    /// Writes and syncs a complete repair. Returns false if that has failed, or if the log has changed meanwhile. Blocks.
+    pub fn finish_repair(&self, repair: &Repair) -> bool {
+        // Counted first: the scrub looks at the count as soon as the damage is gone.
+        self.repair_count.fetch_add(1, Ordering::SeqCst);
+        let applied = self.with_log(|log| log.apply_repair(repair));
+        let synced = applied.and_then(|is_applied| repair.sync().map(|()| is_applied));
+        if !synced.map_err(|error| self.on_log_error(error)).unwrap_or(false) {
+            return false;
+        }
+        self.has_reported_damage.store(false, Ordering::Relaxed);
+        tracing::warn!(
+            code = "replica-repair",
+            partition = %self.topic_partition(),
+            bytes = repair.size_in_bytes(),
+            "replaced corrupt batches with those of another replica"
+        );
+        true
+    }
+
+    /// The number of repairs in place since the log was opened.
+    pub fn repair_count(&self) -> u32 {
+        self.repair_count.load(Ordering::SeqCst)
+    }
+
+    /// About `bytes_max` bytes of committed batches from `from` on, for the repair of another replica. Empty if there are none. Blocks.
+    pub fn read_for_repair(&self, from: Offset, bytes_max: usize) -> Bytes {
+        let up_to = self.high_watermark();
+        let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
+        self.log()
+            .read(request)
+            .map_err(|error| self.on_read_error(from, error))
+            .map(|read| read.bytes)
+            .unwrap_or_default()
     }
 
     /// Gives up damaged records and all later ones, so that they are fetched anew. In `leader_epoch`, another replica must lead, and this
@@ -96,7 +144,7 @@ impl Partition {
                         %partition,
                         offset = from.0,
                         %error,
-                        "found corrupt records; another in-sync replica has to take over"
+                        "found corrupt records; repairing them from another replica"
                     )
                 }
                 false => {

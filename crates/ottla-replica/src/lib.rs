@@ -48,6 +48,7 @@ pub use leader::replication::{FollowerFetch, ReplicaProgress, ReplicaRead};
 pub use leader::{IsrChange, NotEnoughReplicas};
 pub use log_dir_binding::Durability;
 pub use lookup::{FoundOffset, OffsetLookup};
+pub use ottla_storage::Comparison;
 pub use partition::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 pub use read::{Isolation, ReadRequest, ReadResult};
 pub use replicas::Replicas;

@@ -48,7 +48,7 @@ pub use formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties
 pub use formats::partition_metadata::read_topic_id;
 pub use index::txn::AbortedTxn;
 pub use journal::{Journal, Replayed, Tail};
-pub use log::{AppendInfo, Condition, FutureLog, Log, LogOpenOptions, RecoveryPoint};
+pub use log::{AppendInfo, Comparison, Condition, FutureLog, Log, LogOpenOptions, RecoveryPoint, Repair};
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadRequest, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};

@@ -53,7 +53,7 @@ impl BrokerRole {
         registration::wait_for_high_watermarks(&storage.replicas, &published.get()).await;
 
         let membership = heartbeats.map(|heartbeats| Membership::start(context, quorum, &publisher, heartbeats, epoch));
-        ReplicaMonitor::start(context, quorum, storage, publisher, epoch);
+        ReplicaMonitor::start(context, quorum, storage, replication, publisher, epoch);
         // Every log that the metadata knows has been claimed by now.
         storage.set_strays_aside(context).await;
         ReplicaMover::start(context, quorum, storage, epoch).await;

@@ -1,7 +1,7 @@
 //! [`ReplicationService`]: the unit for the traffic between brokers.
 //!
 //! - `isr.rs`: [`IsrProposer`], which proposes ISR changes to the controller.
-//! - `replica_monitor.rs`: [`ReplicaMonitor`], which takes full and corrupt replicas out of the ISR.
+//! - `replica_monitor.rs`: [`ReplicaMonitor`], which repairs corrupt replicas, and takes failed ones out of the ISR.
 //! - `scrub.rs`: the slow read of all replicas that finds corruption.
 
 mod isr;
@@ -16,7 +16,7 @@ use ottla_base::{BrokerEpoch, BrokerId};
 use ottla_metadata::{Broker, Image};
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{TaskScope, timer};
-use ottla_peer::{Connections, FetchSettings, Follower, LeaderAddress, ProgressReports, Replication};
+use ottla_peer::{Connections, FetchSettings, Follower, LeaderAddress, ProgressReports, Repairs, Replication};
 use ottla_replica::Partition;
 use ottla_server::LostLeaders;
 use ottla_settings::LiveSettings;
@@ -76,7 +76,7 @@ impl ReplicationService {
     ) -> Option<Fetchers> {
         let node = &quorum.peers.as_ref()?.node;
         let Environment { workers, clock, .. } = &context.environment;
-        node.serve_followers(storage.replicas.clone(), clock.clone());
+        node.serve_followers(storage.replicas.clone(), clock.clone(), workers.clone());
         // Progress reports have their own connections: a detour over the quorum's thread would delay every acknowledgement.
         let progress_reports = |scope: &TaskScope| {
             let connections = Connections::new(self.transport.clone(), scope.clone());
@@ -106,8 +106,16 @@ impl ReplicationService {
         Some(Fetchers {
             replication,
             progress: self.threads.iter().map(progress_reports).collect(),
-            listener: context.settings.inter_broker_listener().map_or_else(String::new, |own| own.listener.clone()),
+            listener: inter_broker_listener(context),
         })
+    }
+
+    /// The repairs of this broker's replicas. `None` on a node that no other node can reach.
+    pub(crate) fn repairs(&self, context: &NodeContext, quorum: &Quorum, broker_epoch: BrokerEpoch) -> Option<Repairs> {
+        let connections = Connections::new(self.transport.clone(), self.scope.clone());
+        connections.introduce(quorum.peers.as_ref()?.node.clone());
+        let (listener, workers) = (inter_broker_listener(context), context.environment.workers.clone());
+        Some(Repairs { connections, broker_epoch, listener, workers })
     }
 
     /// The leaders to which the fetchers have lost their connection.
@@ -142,6 +150,10 @@ impl Fetchers {
         let listener = leader.listener(&self.listener)?;
         Some(LeaderAddress { broker_id: leader.broker_id, endpoint: Endpoint::new(&listener.host, listener.port) })
     }
+}
+
+fn inter_broker_listener(context: &NodeContext) -> String {
+    context.settings.inter_broker_listener().map_or_else(String::new, |own| own.listener.clone())
 }
 
 /// Adapts the number of fetchers to the setting or the load, once the cluster has another broker.

@@ -25,6 +25,9 @@ const PASS_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// The time between two checkpoints during a pass.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 
+/// The longest wait for the repair of a replica, after which the pass goes on with the next one.
+const REPAIR_WAIT_MAX: Duration = Duration::from_secs(30);
+
 /// The scrub of one node.
 #[derive(Debug)]
 pub(super) struct Scrub {
@@ -62,9 +65,14 @@ impl Scrub {
                 self.write_checkpoint(replica.topic_partition().clone(), from).await;
                 *checkpoint_at = timer::now() + CHECKPOINT_INTERVAL;
             }
-            let replica = replica.clone();
-            let read = offload(&*self.workers, Lane::Background, move || replica.scrub(from, READ_BYTES)).await;
-            let Some((bytes, next)) = read else { return };
+            let (repair_count, scrubbed) = (replica.repair_count(), replica.clone());
+            let read = offload(&*self.workers, Lane::Background, move || scrubbed.scrub(from, READ_BYTES)).await;
+            let Some((bytes, next)) = read else {
+                if is_repaired(&replica, repair_count).await {
+                    continue;
+                }
+                return;
+            };
             from = next;
             timer::sleep(PAUSE.mul_f64(bytes as f64 / READ_BYTES as f64).max(PAUSE_MIN)).await;
         }
@@ -77,6 +85,15 @@ impl Scrub {
             tracing::debug!(%error, "failed to write the scrub checkpoint; retrying");
         }
     }
+}
+
+/// Waits while `replica` is corrupt. Returns true if it was repaired in place, so that the rest of it still has to be read.
+async fn is_repaired(replica: &Partition, earlier_count: u32) -> bool {
+    let deadline = timer::now() + REPAIR_WAIT_MAX;
+    while replica.log().damaged_from().is_some() && timer::now() < deadline {
+        timer::sleep(PAUSE).await;
+    }
+    replica.repair_count() > earlier_count
 }
 
 /// The parts of a pass that begins at `place` and ends before it, in their order. The partition of `place` may no longer exist.

@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-use ottla_base::{BrokerEpoch, BrokerId, Clock, Generation, Offset};
+use bytes::Bytes;
+use ottla_base::{BrokerEpoch, BrokerId, Clock, Generation, Offset, Workers};
 use ottla_controller::Handle;
 use ottla_metadata::{Acls, Image};
 use ottla_replica::Replicas;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use crate::messages::PartitionProgress;
+use crate::messages::{BatchesRequest, PartitionProgress};
 use crate::replication::progress::Leading;
 use crate::{HandshakeParty, Identity, KnownNode, KnownStart, Lineage};
 
@@ -66,8 +67,17 @@ impl LocalNode {
     }
 
     /// Sets the partitions whose followers may report their progress, once. Until then their reports have no effect.
-    pub fn serve_followers(&self, replicas: Arc<Replicas>, clock: Arc<dyn Clock>) {
-        assert!(self.shared.leading.set(Leading { replicas, clock }).is_ok(), "a node has one set of partitions");
+    pub fn serve_followers(&self, replicas: Arc<Replicas>, clock: Arc<dyn Clock>, workers: Arc<dyn Workers>) {
+        let leading = Leading { replicas, clock, workers };
+        assert!(self.shared.leading.set(leading).is_ok(), "a node has one set of partitions");
+    }
+
+    /// The batches for the repair of another replica. Empty if this node has none.
+    pub(crate) async fn read_batches(&self, request: &BatchesRequest) -> Bytes {
+        match self.shared.leading.get() {
+            Some(leading) => leading.read_batches(&self.image(), request).await,
+            None => Bytes::new(),
+        }
     }
 
     /// Notes the progress of a follower, and returns the high watermark of each partition. Not for the thread of the quorum: a disk that

@@ -28,7 +28,7 @@ pub enum Purpose {
     Heartbeats,
     /// The metadata, for a node that has no controller.
     Metadata,
-    /// A follower's reports of its progress, for a leader.
+    /// A follower's reports of its progress, for a leader, or a replica's requests for batches to repair its log with.
     ReplicaProgress,
 }
 

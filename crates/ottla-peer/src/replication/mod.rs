@@ -19,6 +19,7 @@ mod fetcher;
 mod lag;
 mod pool;
 pub(crate) mod progress;
+pub(crate) mod repair;
 mod schedule;
 #[cfg(test)]
 mod tests;

@@ -12,7 +12,7 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
@@ -105,6 +105,7 @@ pub struct Partition {
     pub(crate) unsynced: Unsynced,
     /// True if damaged records were found in the log and reported to the operator.
     pub(crate) has_reported_damage: AtomicBool,
+    pub(crate) repair_count: AtomicU32,
     /// True if an append has found no room since the last [`Partition::take_fault`].
     pub(crate) lacked_room: AtomicBool,
     /// True from an append that has found no room until the disk has some again.
@@ -188,6 +189,7 @@ impl Partition {
             traffic: TrafficCounters::default(),
             unsynced: Unsynced::default(),
             has_reported_damage: AtomicBool::new(false),
+            repair_count: AtomicU32::new(0),
             lacked_room: AtomicBool::new(false),
             awaits_room: AtomicBool::new(false),
             is_spare: AtomicBool::new(false),

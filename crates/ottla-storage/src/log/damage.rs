@@ -1,5 +1,5 @@
-//! Damage in a log that other replicas have whole. Reads find it in the records (`reader/checked.rs`), a start in the leader epochs. The
-//! owner has the replica taken out of the ISR; then the log gives the records up, and the replica fetches them anew.
+//! Damage in a log that other replicas have whole. Reads find it in the records (`reader/checked.rs`), a start in the leader epochs. If
+//! `repair.rs` cannot mend it, the owner has the replica taken out of the ISR; then the log gives the records up, and fetches them anew.
 
 use std::ops::{Range, RangeBounds};
 
@@ -51,7 +51,7 @@ impl Log {
         Some(from)
     }
 
-    /// Forgets damage in the records at `offsets`, which are removed.
+    /// Forgets damage in the records at `offsets`, which are removed or repaired.
     pub(super) fn forget_damage(&self, offsets: impl RangeBounds<Offset>) {
         let damaged_from = &self.shared.checks.damaged_from;
         if offsets.contains(&damaged_from.get()) {

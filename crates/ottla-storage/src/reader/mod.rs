@@ -7,7 +7,7 @@
 //!        |=============================replicas=============|
 //! ```
 //!
-//! Published bytes never change, except by a truncation. A truncation lowers the log's offsets and begins a new generation before it
+//! Sound published bytes never change, except by a truncation. That lowers the log's offsets and begins a new generation before it
 //! changes a file. A reader reads the generation first and compares it after it has copied the bytes; if it has changed, the reader starts
 //! again. Before it returns bytes of a map without a copy, it raises [`Shared::mapped_end`]. A truncation below that offset leaves the old
 //! file unchanged and continues in a copy.
@@ -157,7 +157,7 @@ const JOINED_SEGMENTS_MAX: usize = 32;
 /// A handle for reading a log. Cheap to clone. Takes only short locks: of a segment's handles and indexes, and of the verified ranges.
 #[derive(Clone, Debug)]
 pub struct LogReader {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 impl LogReader {

@@ -187,6 +187,12 @@ impl Segment {
         Ok(position.min(self.published().size))
     }
 
+    /// The position and an offset of the last batch up to `offset` that the index knows, or else of the segment's start.
+    pub(crate) fn indexed_batch(&self, disk: &dyn Disk, offset: Offset) -> disk::Result<(u64, Offset)> {
+        let located = |entry: OffsetEntry| (entry.position.into(), self.base_offset + i64::from(entry.relative_offset));
+        Ok(self.floor(disk, offset)?.map_or((0, self.base_offset), located))
+    }
+
     fn floor(&self, disk: &dyn Disk, offset: Offset) -> disk::Result<Option<OffsetEntry>> {
         let (relative, path) = (offset - self.base_offset, || self.path(OFFSET_INDEX));
         self.indexes.lock().offsets.floor(disk, path, |entry| i64::from(entry.relative_offset) <= relative)

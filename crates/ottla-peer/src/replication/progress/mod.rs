@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use ottla_base::{BrokerEpoch, BrokerId, Clock, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use ottla_base::{BrokerEpoch, BrokerId, Clock, LeaderEpoch, Offset, PartitionIndex, TopicId, Workers};
 use ottla_metadata::Image;
 use ottla_net::TaskScope;
 use ottla_protocol::is_follower_proof;
@@ -153,14 +153,20 @@ fn key(partition: &Partition) -> Key {
     (partition.topic_id(), partition.topic_partition().partition)
 }
 
-/// The partitions of this node, for the reports of their followers.
+/// The partitions of this node, for the requests of their other replicas.
 #[derive(Debug)]
 pub(crate) struct Leading {
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) workers: Arc<dyn Workers>,
 }
 
 impl Leading {
+    pub(super) fn replica(&self, image: &Image, topic_id: TopicId, index: PartitionIndex) -> Option<Arc<Partition>> {
+        let name = &image.topics.by_id(topic_id)?.name;
+        self.replicas.get(name.as_str(), index).filter(|replica| replica.topic_id() == topic_id)
+    }
+
     /// Notes the progress of a follower. Returns the high watermark of each partition; `None` for one that this node does not lead in that
     /// epoch.
     pub(crate) fn on_progress(
@@ -172,9 +178,7 @@ impl Leading {
         let now = self.clock.now();
         let note = |progress: &PartitionProgress| {
             let PartitionProgress { topic_id, partition, leader_epoch, generation, durable_offset } = *progress;
-            let name = &image.topics.by_id(topic_id)?.name;
-            let partition =
-                self.replicas.get(name.as_str(), partition).filter(|partition| partition.topic_id() == topic_id)?;
+            let partition = self.replica(image, topic_id, partition)?;
             let progress = ReplicaProgress { broker_id, broker_epoch, leader_epoch, generation, durable_offset };
             partition.on_replica_progress(&progress, now).ok()
         };

@@ -86,7 +86,7 @@ fn boot(network: &SimNetwork, broker_id: i32, clock: &Arc<SimClock>) -> Broker {
     let topic = Record::Topic(TopicRecord { topic_id: TOPIC_ID, name: TopicName::new("t").expect("valid") });
     let (_images, image) = watch::channel(Arc::new(image_with_secret().apply(&[topic], Offset(1))));
     let local = LocalNode::new(identity(broker_id, &Directory::new(broker_id as u8), None, &*entropy), image, None);
-    local.serve_followers(replicas, clock.clone());
+    local.serve_followers(replicas, clock.clone(), workers.clone());
     let connections = Connections::new(transport, scope.clone());
     connections.introduce(local.clone());
     let runtimes = Arc::new([runtime::Handle::current()]);

@@ -14,6 +14,7 @@ mod journal;
 mod model;
 mod reading;
 mod recovering;
+mod repairing;
 mod retaining;
 mod rotting;
 mod truncating;

@@ -69,19 +69,24 @@ impl Place {
 
     fn flip_a_bit(self, data: &Path, topic: &str, entropy: &SeededEntropy) {
         let path = self.file(data, topic, entropy);
-        let bytes = fs::read(&path).expect("the node has this file");
-        let mut position = entropy.below(bytes.len() as u64);
+        let mut position = entropy.below(fs::metadata(&path).expect("the node has this file").len());
         if self == Place::BatchHeader {
             position = position - position % batch(0).len() as u64 + entropy.below(17);
         }
         let bit = entropy.below(8);
         println!("{topic}, {self:?}: bit {bit} of byte {position} in {}", path.display());
-        let file = fs::File::options().write(true).open(path).expect("it can be opened");
-        file.write_all_at(&[bytes[position as usize] ^ 1 << bit], position).expect("it can be written");
-        // A bit that flips on a disk shows only once the page cache has lost its copy.
-        file.sync_data().expect("it can be synced");
-        rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).expect("it is a hint");
+        flip(&path, position, bit);
     }
+}
+
+fn flip(path: &Path, position: u64, bit: u64) {
+    let file = fs::File::options().read(true).write(true).open(path).expect("it can be opened");
+    let mut byte = [0];
+    file.read_exact_at(&mut byte, position).expect("it can be read");
+    file.write_all_at(&[byte[0] ^ 1 << bit], position).expect("it can be written");
+    // A bit that flips on a disk shows only once the page cache has lost its copy.
+    file.sync_data().expect("it can be synced");
+    rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).expect("it is a hint");
 }
 
 /// The batch at `offset`, whose timestamp is one more than that.
@@ -189,4 +194,29 @@ fn damage_and_repair(cluster: &mut Cluster, seed: u64) {
 fn a_flipped_bit_reaches_no_consumer_and_is_repaired() {
     let mut cluster = ClusterPlan::combined(3).start().expect("the cluster starts");
     proof::cases(PLACES.len() as u64).for_each(|seed| damage_and_repair(&mut cluster, seed));
+}
+
+/// With a flipped bit in each replica, none could be copied from another as a whole.
+#[test]
+fn corrupt_batches_are_replaced_in_place_and_the_leader_stays() {
+    let mut cluster = ClusterPlan::combined(3).start().expect("the cluster starts");
+    let topic = "in-place";
+    write(&mut cluster, topic);
+    let leader = cluster.leader(topic, 0);
+    let sound = stored(&mut cluster, leader, topic).expect("nothing is removed");
+    for id in cluster.ids() {
+        wait::until("the replica has all records", || (stored(&mut cluster, id, topic)? == sound).then_some(()));
+    }
+    wait::observe(FRESH_MAX, || None::<()>);
+    for id in cluster.ids() {
+        let first_segment = log_files(cluster.node(id).data_dir(), topic, "log").remove(0);
+        flip(&first_segment, (40 * u64::from(id)) * batch(0).len() as u64 + 100, 0);
+    }
+    for id in cluster.ids() {
+        read_from(&mut cluster, id, topic, &sound);
+        cluster.node(id).wait_for_log("replaced corrupt batches");
+        assert!(stored(&mut cluster, id, topic) == Some(sound.clone()), "node {id} has other bytes");
+        assert!(!cluster.node(id).stderr().contains("discarded corrupt records"), "node {id} has copied its log");
+    }
+    assert_eq!(cluster.leader(topic, 0), leader);
 }

@@ -1,0 +1,104 @@
+//! [`Repairs`]: gets sound copies of corrupt batches from the other replicas, and serves such requests.
+//!
+//! Any replica answers, leader or not, with committed records. The log checks that they are its own (`ottla_storage::Repair`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_base::{BrokerEpoch, BrokerId, Lane, Workers};
+use ottla_metadata::Image;
+use ottla_net::transport::Endpoint;
+use ottla_net::{offload, timer};
+use ottla_replica::{Comparison, Partition};
+
+use super::progress::Leading;
+use crate::messages::{BatchesRequest, REPLICA_BATCHES, decode_batches, to_json};
+use crate::{CallError, Connections, DialError, Purpose};
+
+/// The bytes in one response, unless a single batch is larger.
+const RESPONSE_BYTES: usize = 1 << 20;
+
+/// The time for one other replica, from the connection to its last response.
+const SOURCE_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// Repairs the replicas of this broker in place.
+#[derive(Debug)]
+pub struct Repairs {
+    /// Connections of its own, because progress reports must not wait behind a read from the disk.
+    pub connections: Connections,
+    /// The epoch of this broker's registration.
+    pub broker_epoch: BrokerEpoch,
+    /// The name of the inter-broker listener.
+    pub listener: String,
+    /// The workers that read and write segments.
+    pub workers: Arc<dyn Workers>,
+}
+
+impl Repairs {
+    /// Tries `sources` one after the other. Returns true once the corruption that `replica` has found is repaired.
+    pub async fn repair(&self, replica: &Arc<Partition>, image: &Image, sources: &[BrokerId]) -> bool {
+        for source in sources {
+            let broker = image.brokers.get(*source);
+            let Some(listener) = broker.and_then(|broker| broker.listener(&self.listener)) else { continue };
+            self.connections.set_broker_address(*source, Endpoint::new(&listener.host, listener.port));
+            if self.repair_from(replica, *source).await.is_some() {
+                return true;
+            }
+        }
+        false
+    }
+
+    async fn repair_from(&self, replica: &Arc<Partition>, source: BrokerId) -> Option<()> {
+        let (workers, deadline) = (&*self.workers, timer::now() + SOURCE_TIME_MAX);
+        let corrupt = replica.clone();
+        let mut repair = offload(workers, Lane::Replication, move || corrupt.begin_repair()).await?;
+        loop {
+            let request = BatchesRequest {
+                broker_epoch: self.broker_epoch,
+                proof: self.connections.follower_proof(self.broker_epoch)?,
+                topic_id: replica.topic_id(),
+                partition: replica.topic_partition().partition,
+                from: repair.next_offset(),
+            };
+            let records = self.fetch(source, &request, deadline).await?;
+            let compare = move || repair.compare(records).map(|comparison| (repair, comparison));
+            repair = match offload(workers, Lane::Replication, compare).await.ok()? {
+                (repair, Comparison::Incomplete) => repair,
+                (repair, Comparison::Complete) => {
+                    let replica = replica.clone();
+                    return offload(workers, Lane::Replication, move || replica.finish_repair(&repair))
+                        .await
+                        .then_some(());
+                }
+                (_, Comparison::Mismatch) => return None,
+            };
+        }
+    }
+
+    async fn fetch(&self, source: BrokerId, request: &BatchesRequest, deadline: timer::Instant) -> Option<Bytes> {
+        let body = to_json(request);
+        while timer::now() < deadline {
+            let within = deadline - timer::now();
+            match self.connections.call(source, Purpose::ReplicaProgress, REPLICA_BATCHES, &body, within).await {
+                Ok(response) => return decode_batches(response),
+                // The call has waited for a connection that is still being opened.
+                Err(CallError::NotConnected(DialError::Pending { .. })) => {}
+                Err(error) => {
+                    tracing::debug!(%error, "failed to fetch batches for a repair");
+                    break;
+                }
+            }
+        }
+        None
+    }
+}
+
+impl Leading {
+    /// The batches that `request` asks for. Empty if this node has none that are sound.
+    pub(crate) async fn read_batches(&self, image: &Image, request: &BatchesRequest) -> Bytes {
+        let Some(replica) = self.replica(image, request.topic_id, request.partition) else { return Bytes::new() };
+        let from = request.from;
+        offload(&*self.workers, Lane::ColdRead, move || replica.read_for_repair(from, RESPONSE_BYTES)).await
+    }
+}

@@ -1,0 +1,158 @@
+//! [`Repair`]: overwrites corrupt batches in place with those of another replica, so that nothing behind them is copied again.
+//!
+//! ```text
+//!   index entry            corrupt
+//!        ▼                ┌───────┐
+//!   here [ same ][ same ][ ?????? ][ same ]
+//!   peer [ same ][ same ][ sound  ][ same ]
+//! ```
+//!
+//! The other replica's batches are laid over the segment, from an index entry on. Those that differ are written only if an identical batch
+//! or the segment's exact end follows them, which proves that they belong there. So a wrong index, another history and another state of
+//! compaction all end as [`Comparison::Mismatch`] with nothing written. A crash during the write leaves the batch corrupt, and no other.
+
+use std::io::IoSlice;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ottla_base::Offset;
+use ottla_records::{Batch, batches};
+
+use super::Log;
+use crate::disk::File;
+use crate::error::{Error, Result};
+use crate::log::epochs::LeaderEpochs;
+use crate::reader::LogReader;
+use crate::segment::batch_walk::read_range;
+use crate::segment::{Published, Segment, segments_from};
+
+/// The most bytes that one repair holds in memory, unless they are a single batch.
+const PATCH_BYTES_MAX: usize = 32 << 20;
+
+/// The repair of one place in a segment.
+#[derive(Debug)]
+pub struct Repair {
+    segment: Arc<Segment>,
+    file: Arc<dyn File>,
+    end: Published,
+    epochs: Arc<LeaderEpochs>,
+    generation: u64,
+    damaged_from: Offset,
+    /// The position and an offset of the next batch to compare.
+    position: u64,
+    next_offset: Offset,
+    /// The batches that differ, each with its position.
+    patches: Vec<(u64, Bytes)>,
+}
+
+/// The state of a [`Repair`] after a comparison.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Comparison {
+    /// It needs further batches, from [`Repair::next_offset`] on.
+    Incomplete,
+    /// It is ready for [`Log::apply_repair`].
+    Complete,
+    /// The batches do not fit into the segment, or the corruption is not in its batches.
+    Mismatch,
+}
+
+impl LogReader {
+    /// Begins the repair of the corruption that a read has found; `None` if there is none. Blocks. Errors: `Disk`.
+    pub fn begin_repair(&self) -> Result<Option<Repair>> {
+        let generation = self.generation();
+        let Some(damaged_from) = self.damaged_from() else { return Ok(None) };
+        let shared = &self.shared;
+        let (disk, segments) = (&*shared.environment.disk, shared.segments.load_full());
+        let segment = segments_from(&segments, damaged_from)[0].clone();
+        // The failed read has begun there too.
+        let (position, next_offset) = segment.indexed_batch(disk, damaged_from + -1)?;
+        Ok(Some(Repair {
+            file: segment.file(disk, &shared.environment.segment_cache)?,
+            end: segment.published(),
+            epochs: shared.checks.epochs.load_full(),
+            segment,
+            generation,
+            damaged_from,
+            position,
+            next_offset,
+            patches: Vec::new(),
+        }))
+    }
+}
+
+impl Repair {
+    /// The offset from which on the other replica's batches are needed.
+    pub fn next_offset(&self) -> Offset {
+        self.next_offset
+    }
+
+    /// The size of the batches that differ, in bytes.
+    pub fn size_in_bytes(&self) -> usize {
+        self.patches.iter().map(|(_, bytes)| bytes.len()).sum()
+    }
+
+    /// Compares the segment with `records`, which another replica has from [`Repair::next_offset`] on. Blocks. Errors: `Disk`.
+    pub fn compare(&mut self, records: Bytes) -> Result<Comparison> {
+        let mut comparison = Comparison::Mismatch;
+        for batch in batches(records) {
+            comparison = match batch {
+                Ok(batch) if self.is_next(&batch) => self.compare_batch(&batch)?,
+                _ => Comparison::Mismatch,
+            };
+            if comparison != Comparison::Incomplete {
+                break;
+            }
+        }
+        Ok(comparison)
+    }
+
+    /// True if `batch` is sound, is from this log's history, and has room in the segment.
+    fn is_next(&self, batch: &Batch) -> bool {
+        let header = batch.header();
+        header.last_offset() >= self.next_offset
+            && header.base_offset >= self.segment.base_offset()
+            && self.position + batch.size_in_bytes() as u64 <= self.end.size
+            && self.epochs.epoch_at(header.last_offset()) == Some(header.leader_epoch)
+            && self.size_in_bytes() <= PATCH_BYTES_MAX
+            && batch.crc_is_valid()
+    }
+
+    fn compare_batch(&mut self, batch: &Batch) -> Result<Comparison> {
+        let (position, sound) = (self.position, batch.bytes());
+        (self.position, self.next_offset) = (position + sound.len() as u64, batch.header().next_offset());
+        let is_same = read_range(&*self.file, position..self.position)? == sound;
+        if !is_same {
+            self.patches.push((position, sound));
+        }
+        let is_at_end = self.position == self.end.size;
+        // A read that fails has also looked at the header behind its batch.
+        let is_past = is_same && batch.header().base_offset > self.damaged_from;
+        let is_anchored = is_past || (is_at_end && self.next_offset == self.end.end_offset);
+        Ok(match (is_anchored, self.patches.is_empty()) {
+            (true, false) => Comparison::Complete,
+            (false, _) if !is_at_end => Comparison::Incomplete,
+            _ => Comparison::Mismatch,
+        })
+    }
+
+    /// Makes an applied repair durable. Blocks. Errors: `Sync`.
+    pub fn sync(&self) -> Result<()> {
+        self.file.sync_data().map_err(Error::Sync)
+    }
+}
+
+impl Log {
+    /// Writes a [complete](Comparison::Complete) repair, after which the log no longer counts as damaged there. Returns false if a
+    /// truncation, a compaction or a deletion has come first. Errors: `Disk`.
+    pub fn apply_repair(&mut self, repair: &Repair) -> Result<bool> {
+        let is_current = self.generation() == repair.generation
+            && self.segments().iter().any(|segment| Arc::ptr_eq(segment, &repair.segment));
+        if is_current {
+            for (position, bytes) in &repair.patches {
+                repair.file.write_all_at(&[IoSlice::new(bytes)], *position)?;
+            }
+            self.forget_damage(repair.damaged_from..repair.next_offset);
+        }
+        Ok(is_current)
+    }
+}

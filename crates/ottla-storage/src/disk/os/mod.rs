@@ -10,7 +10,7 @@ use std::fs;
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::fd::{AsFd, AsRawFd};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -52,7 +52,11 @@ impl Disk for OsDisk {
             Open::CreateNew => options.write(true).create_new(true),
             Open::CreateIfMissing => options.write(true).create(true),
         };
-        let file = call("open", path, || options.open(path))?;
+        // Each read after a write would update the access time, and dirty the inode once more. Only the file's owner may prevent that.
+        let file = call("open", path, || match options.clone().custom_flags(libc::O_NOATIME).open(path) {
+            Err(error) if error.raw_os_error() == Some(libc::EPERM) => options.open(path),
+            opened => opened,
+        })?;
         Ok(Arc::new(OsFile { file: Arc::new(file), path: path.into() }))
     }
 

@@ -17,8 +17,8 @@
 //! reply:  for each partition: high watermark i64
 //! ```
 //!
-//! A replica asks for sound copies of its corrupt batches in JSON. The reply is a zero byte and the batches; a node that does not know the
-//! message answers with JSON.
+//! A replica asks for sound copies of its corrupt batches in JSON. The reply is a zero byte and the batches. A node that does not know the
+//! message replies otherwise, or closes the connection.
 //!
 //! A node without a controller asks for metadata in JSON. The reply has a piece of an update:
 //!

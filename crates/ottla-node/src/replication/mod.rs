@@ -2,9 +2,11 @@
 //!
 //! - `isr.rs`: [`IsrProposer`], which proposes ISR changes to the controller.
 //! - `replica_monitor.rs`: [`ReplicaMonitor`], which repairs corrupt replicas, and takes failed ones out of the ISR.
+//! - `repair_queue.rs`: the order and the deadlines of those repairs.
 //! - `scrub.rs`: the slow read of all replicas that finds corruption.
 
 mod isr;
+mod repair_queue;
 mod replica_monitor;
 mod scrub;
 

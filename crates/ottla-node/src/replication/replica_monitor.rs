@@ -4,19 +4,20 @@
 //! is repaired in place if that works, and else replicated again once it is out of the ISR. Readers find corruption, and so does the
 //! [`Scrub`].
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use ottla_base::{BrokerEpoch, BrokerId, PartitionIndex, TopicId};
 use ottla_controller::Answer;
 use ottla_metadata::{ReplicaFault, ResignReplicas, Resignation};
 use ottla_net::timer;
 use ottla_peer::Repairs;
 use ottla_replica::{Partition, Replicas};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use super::ReplicationService;
+use super::repair_queue::RepairQueue;
 use super::scrub::Scrub;
 use crate::lifecycle::NodeContext;
 use crate::logs::Storage;
@@ -25,12 +26,6 @@ use crate::reconcile::MetadataPublisher;
 
 /// The interval between checks for faulty replicas.
 const INTERVAL: Duration = Duration::from_millis(250);
-
-/// The pause after a failed repair, for a replica that stays corrupt because no other one can take over.
-const REPAIR_PAUSE: Duration = Duration::from_secs(10);
-
-/// The most repairs at once. Each holds batches in memory.
-const REPAIRS_MAX: usize = 4;
 
 /// The least time for which appended records are fresh. After twice this time they no longer are.
 const FRESH_MIN: Duration = Duration::from_secs(1);
@@ -46,6 +41,8 @@ pub(crate) struct ReplicaMonitor {
     publisher: Arc<MetadataPublisher>,
     quorum: Quorum,
     repairs: Option<Repairs>,
+    repair_queue: Mutex<RepairQueue<Key>>,
+    repair_is_due: Notify,
     scrub: Scrub,
 }
 
@@ -66,6 +63,8 @@ impl ReplicaMonitor {
             publisher,
             quorum: quorum.clone(),
             repairs: replication.repairs(context, quorum, broker_epoch),
+            repair_queue: Mutex::new(RepairQueue::new()),
+            repair_is_due: Notify::new(),
             scrub: Scrub {
                 replicas: storage.replicas.clone(),
                 directory: storage.directories.metadata().clone(),
@@ -78,28 +77,19 @@ impl ReplicaMonitor {
     async fn run(self) {
         let has_others = self.quorum.images().wait_for(|image| image.brokers.iter().count() > 1).await.is_ok();
         if has_others {
-            tokio::join!(self.resign_faulty_replicas(), self.age_records(), self.scrub.run());
+            tokio::join!(
+                self.resign_faulty_replicas(),
+                self.repair_corrupt_replicas(),
+                self.age_records(),
+                self.scrub.run()
+            );
         }
     }
 
     async fn resign_faulty_replicas(&self) {
-        // The corrupt replicas whose repair has failed, each with the time of the next attempt.
-        let mut unrepaired = BTreeMap::new();
         loop {
             timer::sleep(INTERVAL).await;
-            let faults = self.replicas.all().into_iter().filter_map(|replica| Some((replica.take_fault()?, replica)));
-            let mut faults: Vec<_> = faults.collect();
-            unrepaired.retain(|_, retry_at| *retry_at > timer::now());
-            let due = faults.extract_if(.., |(fault, replica)| {
-                *fault == ReplicaFault::Damaged && !unrepaired.contains_key(&key(replica))
-            });
-            let due: Vec<_> = due.collect();
-            let repaired = join_all(due.iter().take(REPAIRS_MAX).map(|(_, replica)| self.repair(replica))).await;
-            for ((fault, replica), _) in due.into_iter().zip(repaired).filter(|(_, is_repaired)| !is_repaired) {
-                unrepaired.insert(key(&replica), timer::now() + REPAIR_PAUSE);
-                faults.push((fault, replica));
-            }
-            let replicas = self.resignations(faults.iter().map(|(fault, replica)| (key(replica), *fault)));
+            let replicas = self.resignations();
             if replicas.is_empty() {
                 continue;
             }
@@ -117,16 +107,42 @@ impl ReplicaMonitor {
         }
     }
 
-    /// Tries the other replicas, those in the ISR first. Returns true if `replica` is repaired.
-    async fn repair(&self, replica: &Arc<Partition>) -> bool {
-        let (image, (topic_id, index)) = (self.publisher.published().borrow().clone(), key(replica));
-        let (Some(repairs), Some(partition)) = (&self.repairs, image.partition(topic_id, index)) else { return false };
-        let mut sources: Vec<_> = partition.replicas.iter().copied().filter(|id| *id != self.broker_id).collect();
-        sources.sort_by_key(|id| !partition.isr.contains(id));
-        repairs.repair(replica, &image, &sources).await
+    /// A loop of its own, because a replica on a full disk must not wait for a repair.
+    async fn repair_corrupt_replicas(&self) {
+        loop {
+            let next = self.repair_queue.lock().next(timer::now());
+            let Some(key) = next else {
+                self.repair_is_due.notified().await;
+                continue;
+            };
+            let is_repaired = self.repair(key).await.is_some();
+            self.repair_queue.lock().on_attempt(key, is_repaired, timer::now());
+        }
     }
 
-    fn resignations(&self, faults: impl Iterator<Item = (Key, ReplicaFault)>) -> Vec<Resignation> {
+    /// Tries the other replicas, those in the ISR first. `None` if that has failed.
+    async fn repair(&self, (topic_id, index): Key) -> Option<()> {
+        let image = self.publisher.published().borrow().clone();
+        let (partition, topic) = (image.partition(topic_id, index)?, image.topics.by_id(topic_id)?);
+        let replica = self.replicas.get(topic.name.as_str(), index).filter(|found| found.topic_id() == topic_id)?;
+        let mut sources: Vec<_> = partition.replicas.iter().copied().filter(|id| *id != self.broker_id).collect();
+        sources.sort_by_key(|id| !partition.isr.contains(id));
+        self.repairs.as_ref()?.repair(&replica, &image, &sources).await.then_some(())
+    }
+
+    /// The faults for which replicas are to leave the ISR now. Queues the repairs of corrupt ones.
+    fn faults(&self) -> Vec<(Key, ReplicaFault)> {
+        let faults = self.replicas.all().into_iter().filter_map(|replica| Some((replica.take_fault()?, key(&replica))));
+        let (corrupt, others): (Vec<_>, Vec<_>) = faults.partition(|(fault, _)| *fault == ReplicaFault::Damaged);
+        if !corrupt.is_empty() {
+            self.repair_is_due.notify_one();
+        }
+        let unrepaired = self.repair_queue.lock().update(corrupt.into_iter().map(|(_, key)| key), timer::now());
+        let unrepaired = unrepaired.into_iter().map(|key| (key, ReplicaFault::Damaged));
+        others.into_iter().map(|(fault, key)| (key, fault)).chain(unrepaired).collect()
+    }
+
+    fn resignations(&self) -> Vec<Resignation> {
         let image = self.publisher.published().borrow().clone();
         let unopened = self.publisher.unopened().into_iter().map(|key| (key, ReplicaFault::Unwritable));
         let resignation = |((topic_id, partition), fault): (Key, ReplicaFault)| {
@@ -135,7 +151,7 @@ impl ReplicaMonitor {
             let is_due = has_successor && (fault == ReplicaFault::Damaged || known.isr.contains(&self.broker_id));
             is_due.then_some(Resignation { topic_id, partition, leader_epoch: known.leader_epoch, fault })
         };
-        faults.chain(unopened).filter_map(resignation).collect()
+        self.faults().into_iter().chain(unopened).filter_map(resignation).collect()
     }
 
     async fn age_records(&self) {

@@ -39,7 +39,7 @@ impl Repairs {
     /// Tries `sources` one after the other. Returns true once the corruption that `replica` has found is repaired.
     pub async fn repair(&self, replica: &Arc<Partition>, image: &Image, sources: &[BrokerId]) -> bool {
         for source in sources {
-            let broker = image.brokers.get(*source);
+            let broker = image.brokers.get(*source).filter(|broker| !broker.fenced);
             let Some(listener) = broker.and_then(|broker| broker.listener(&self.listener)) else { continue };
             self.connections.set_broker_address(*source, Endpoint::new(&listener.host, listener.port));
             if self.repair_from(replica, *source).await.is_some() {

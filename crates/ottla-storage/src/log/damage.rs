@@ -2,6 +2,7 @@
 //! `repair.rs` cannot mend it, the owner has the replica taken out of the ISR; then the log gives the records up, and fetches them anew.
 
 use std::ops::{Range, RangeBounds};
+use std::sync::atomic::Ordering;
 
 use ottla_base::{LeaderEpoch, Offset};
 
@@ -21,6 +22,7 @@ impl Log {
         for (epoch, offsets) in self.epochs.newest_first(self.whole_up_to()).take(CHECKED_EPOCHS_MAX) {
             let is_sound = self.is_of_epoch(&offsets, epoch).unwrap_or_else(|error| matches!(error, Error::Disk(_)));
             if !is_sound || epoch > current {
+                self.shared.checks.has_damaged_epochs.store(true, Ordering::SeqCst);
                 self.shared.checks.damaged_from.lower_to(offsets.start.max(self.log_start_offset()));
             }
         }
@@ -56,6 +58,7 @@ impl Log {
         let damaged_from = &self.shared.checks.damaged_from;
         if offsets.contains(&damaged_from.get()) {
             damaged_from.set(Offset::MAX);
+            self.shared.checks.has_damaged_epochs.store(false, Ordering::SeqCst);
         }
     }
 }

@@ -10,23 +10,28 @@
 //! The other replica's batches are laid over the segment, from an index entry on. Those that differ are written only if an identical batch
 //! or the segment's exact end follows them, which proves that they belong there. So a wrong index, another history and another state of
 //! compaction all end as [`Comparison::Mismatch`] with nothing written. A crash during the write leaves the batch corrupt, and no other.
+//!
+//! The log derives state from headers without checking their CRC: aborted and open transactions, and the time index of the active segment.
+//! A corrupt header is a mismatch where it may have misled those, because only a new copy of the segment rebuilds them.
 
 use std::io::IoSlice;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use ottla_base::Offset;
-use ottla_records::{Batch, batches};
+use ottla_records::{Batch, HEADER_LEN, Header, batches};
 
 use super::Log;
-use crate::disk::File;
+use crate::disk::{File, file_len};
 use crate::error::{Error, Result};
+use crate::formats::file_names::TXN_INDEX;
 use crate::log::epochs::LeaderEpochs;
 use crate::reader::LogReader;
 use crate::segment::batch_walk::read_range;
 use crate::segment::{Published, Segment, segments_from};
 
-/// The most bytes that one repair holds in memory, unless they are a single batch.
+/// The size of the corrupt batches, in bytes, above which a repair gives up. It holds them in memory.
 const PATCH_BYTES_MAX: usize = 32 << 20;
 
 /// The repair of one place in a segment.
@@ -38,6 +43,11 @@ pub struct Repair {
     epochs: Arc<LeaderEpochs>,
     generation: u64,
     damaged_from: Offset,
+    /// True in a sealed segment without aborted transactions in it or behind it.
+    may_replace_headers: bool,
+    has_corrupt_headers: bool,
+    /// The first offset that was compared.
+    first_offset: Offset,
     /// The position and an offset of the next batch to compare.
     position: u64,
     next_offset: Offset,
@@ -57,13 +67,19 @@ pub enum Comparison {
 }
 
 impl LogReader {
-    /// Begins the repair of the corruption that a read has found; `None` if there is none. Blocks. Errors: `Disk`.
+    /// Begins the repair of the corruption that a read has found. `None` if there is none, or if the leader epochs are corrupt. Blocks.
+    /// Errors: `Disk`.
     pub fn begin_repair(&self) -> Result<Option<Repair>> {
-        let generation = self.generation();
-        let Some(damaged_from) = self.damaged_from() else { return Ok(None) };
-        let shared = &self.shared;
+        let (shared, generation) = (&self.shared, self.generation());
+        let has_damaged_epochs = shared.checks.has_damaged_epochs.load(Ordering::SeqCst);
+        let Some(damaged_from) = self.damaged_from().filter(|_| !has_damaged_epochs) else { return Ok(None) };
         let (disk, segments) = (&*shared.environment.disk, shared.segments.load_full());
-        let segment = segments_from(&segments, damaged_from)[0].clone();
+        let segments = segments_from(&segments, damaged_from);
+        let segment = segments[0].clone();
+        let mut has_aborts = false;
+        for segment in segments {
+            has_aborts = has_aborts || file_len(disk, &segment.path(TXN_INDEX))?.is_some_and(|len| len > 0);
+        }
         // The failed read has begun there too.
         let (position, next_offset) = segment.indexed_batch(disk, damaged_from + -1)?;
         Ok(Some(Repair {
@@ -73,6 +89,9 @@ impl LogReader {
             segment,
             generation,
             damaged_from,
+            may_replace_headers: segments.len() > 1 && !has_aborts,
+            has_corrupt_headers: false,
+            first_offset: damaged_from,
             position,
             next_offset,
             patches: Vec::new(),
@@ -120,7 +139,19 @@ impl Repair {
     fn compare_batch(&mut self, batch: &Batch) -> Result<Comparison> {
         let (position, sound) = (self.position, batch.bytes());
         (self.position, self.next_offset) = (position + sound.len() as u64, batch.header().next_offset());
-        let is_same = read_range(&*self.file, position..self.position)? == sound;
+        self.first_offset = self.first_offset.min(batch.header().base_offset);
+        let found = read_range(&*self.file, position..self.position)?;
+        if found[..HEADER_LEN] != sound[..HEADER_LEN] {
+            let is_transactional =
+                |header: &Header| header.attributes.is_transactional() || header.attributes.is_control();
+            let concerns_transactions =
+                is_transactional(batch.header()) || Header::read(&found).is_ok_and(|found| is_transactional(&found));
+            if concerns_transactions || !self.may_replace_headers {
+                return Ok(Comparison::Mismatch);
+            }
+            self.has_corrupt_headers = true;
+        }
+        let is_same = found == sound;
         if !is_same {
             self.patches.push((position, sound));
         }
@@ -151,7 +182,12 @@ impl Log {
             for (position, bytes) in &repair.patches {
                 repair.file.write_all_at(&[IoSlice::new(bytes)], *position)?;
             }
-            self.forget_damage(repair.damaged_from..repair.next_offset);
+            if repair.has_corrupt_headers {
+                repair.segment.forget_largest_timestamp();
+            }
+            let _noting = self.shared.checks.noting.lock();
+            self.shared.swaps.fetch_add(1, Ordering::SeqCst);
+            self.forget_damage(repair.first_offset..repair.next_offset);
         }
         Ok(is_current)
     }

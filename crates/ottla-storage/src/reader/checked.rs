@@ -41,6 +41,10 @@ pub(crate) struct Checks {
     pub(crate) epochs: ArcSwap<LeaderEpochs>,
     /// The lowest offset from which on damage was found; [`Offset::MAX`] if none was.
     pub(crate) damaged_from: AtomicOffset,
+    /// True if that damage includes leader epochs that contradict their batches, which no repair in place mends.
+    pub(crate) has_damaged_epochs: AtomicBool,
+    /// Held while damage is noted, and while a repair clears it: a read from before the repair must not note it again.
+    pub(crate) noting: Mutex<()>,
 }
 
 impl Checks {
@@ -59,6 +63,8 @@ impl Checks {
             verified: Mutex::default(),
             epochs: ArcSwap::from_pointee(epochs),
             damaged_from: AtomicOffset::new(Offset::MAX),
+            has_damaged_epochs: AtomicBool::new(false),
+            noting: Mutex::default(),
         }
     }
 }

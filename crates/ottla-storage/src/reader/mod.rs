@@ -49,7 +49,7 @@ pub(crate) struct Shared {
     /// Readers may hold mapped bytes of offsets below this, and hold none at or above it.
     pub(crate) mapped_end: AtomicOffset,
     pub(crate) generation: AtomicU64,
-    /// The number of times that compaction has replaced segments.
+    /// The number of times that compaction has replaced segments, or a repair batches.
     pub(crate) swaps: AtomicU64,
     /// The size in bytes for which the active segment is mapped: `segment.bytes`.
     pub(crate) segment_bytes: AtomicU64,
@@ -254,8 +254,10 @@ impl LogReader {
         match self.consistently(&read) {
             // A replica gives up much for damage, so a disk that has failed once is asked again.
             Err(error) if error.needs_new_copy() && self.is_checked() => {
+                let swaps = self.shared.swaps.load(Ordering::SeqCst);
                 self.consistently(&read).inspect_err(|error| {
-                    if error.needs_new_copy() {
+                    let _noting = self.shared.checks.noting.lock();
+                    if error.needs_new_copy() && self.shared.swaps.load(Ordering::SeqCst) == swaps {
                         self.shared.checks.damaged_from.lower_to(from);
                     }
                 })

@@ -50,6 +50,12 @@ impl Segment {
         Ok(largest.map(|entry| self.absolute(entry)))
     }
 
+    /// Has the largest timestamp determined anew, because it may come from headers that were corrupt.
+    pub(crate) fn forget_largest_timestamp(&self) {
+        let mut indexes = self.indexes.lock();
+        (indexes.largest, indexes.time_check) = (None, TimeCheck::Due);
+    }
+
     /// Prepares [`Segment::index_batch`] for the batches from the file position `position` on. If the time index cannot be checked quickly,
     /// it gets no entries until [`Segment::largest_timestamp`] has done that.
     pub(crate) fn prepare_time_index(

@@ -1,6 +1,7 @@
 //! Repairs in place: they restore the exact bytes, and write nothing if the other replica's batches might not belong there.
 
-use ottla_base::{LeaderEpoch, Offset};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
+use ottla_records::{HEADER_LEN, TransactionResult};
 
 use super::fixture::*;
 use crate::{Comparison, Log, LogConfig, Repair};
@@ -42,7 +43,8 @@ fn compare(log: &Log, peer: &Log) -> (Repair, Comparison) {
 fn a_flipped_bit_in_any_byte_of_a_segment_is_repaired_durably_by_one_batch() {
     let (sound, peer) = written("value", 0);
     let batch_len = peer.size_in_bytes() as usize / RECORDS as usize;
-    for name in sound.names().iter().filter(|name| name.ends_with(".log")) {
+    let names: Vec<_> = sound.names().into_iter().filter(|name| name.ends_with(".log")).collect();
+    for name in &names {
         let expected = sound.read_file(name);
         for (position, mask) in (0..expected.len() as u64).flat_map(|at| [1, 128].map(|mask| (at, mask))) {
             let (fixture, mut log) = written("value", 0);
@@ -51,6 +53,10 @@ fn a_flipped_bit_in_any_byte_of_a_segment_is_repaired_durably_by_one_batch() {
             assert!(finds_damage(&log), "{case}");
 
             let (repair, comparison) = compare(&log, &peer);
+            if Some(name) == names.last() && position as usize % batch_len < HEADER_LEN {
+                assert_eq!(comparison, Comparison::Mismatch, "{case}: a header in the active segment");
+                continue;
+            }
             assert_eq!((comparison, repair.size_in_bytes()), (Comparison::Complete, batch_len), "{case}");
             assert!(log.apply_repair(&repair).unwrap(), "{case}");
             repair.sync().unwrap();
@@ -63,12 +69,61 @@ fn a_flipped_bit_in_any_byte_of_a_segment_is_repaired_durably_by_one_batch() {
 #[test]
 fn corruption_across_several_batches_is_repaired_at_once() {
     let ((sound, peer), (fixture, mut log)) = (written("value", 0), written("value", 0));
-    (100..250).for_each(|position| fixture.disk.rot(&fixture.path(FIRST_SEGMENT), position, 0xff).unwrap());
+    (140..290).for_each(|position| fixture.disk.rot(&fixture.path(FIRST_SEGMENT), position, 0xff).unwrap());
     assert!(finds_damage(&log));
     let (repair, comparison) = compare(&log, &peer);
     assert_eq!(comparison, Comparison::Complete);
     assert!(log.apply_repair(&repair).unwrap());
     assert_eq!(fixture.read_file(FIRST_SEGMENT), sound.read_file(FIRST_SEGMENT));
+}
+
+#[test]
+fn a_largest_timestamp_that_came_from_corrupt_headers_is_forgotten() {
+    let ((_, peer), (fixture, mut log)) = (written("value", 0), written("value", 0));
+    log.close().unwrap();
+    let last = log.segments()[1].base_offset() + -1;
+    let batch_len = peer.size_in_bytes() / RECORDS as u64;
+    let fixture = fixture.after_kill();
+    // A bit of the batch's largest timestamp, which then lies decades ahead.
+    fixture.disk.rot(&fixture.path(FIRST_SEGMENT), last.0 as u64 * batch_len + 36, 1).unwrap();
+    let mut log = fixture.reopen();
+    log.reader().set_checked(true);
+    let largest = |log: &Log| log.segments()[0].largest_timestamp(&log.environment).unwrap();
+    let expected = Some((Timestamp(NOW.0 + last.0), last));
+    assert_ne!(largest(&log), expected);
+
+    assert!(finds_damage(&log));
+    let (repair, _) = compare(&log, &peer);
+    assert!(log.apply_repair(&repair).unwrap());
+    assert_eq!(largest(&log), expected);
+}
+
+/// The check of the transaction index may have dropped an entry that the header contradicts.
+#[test]
+fn of_a_transaction_only_the_records_are_repaired_in_place() {
+    let aborted = || {
+        let fixture = Fixture::with_small_segments(200);
+        let mut log = fixture.create();
+        log.append(&transactional(7, 0, &["aborted"]), LeaderEpoch(0), NOW).unwrap();
+        log.append(&marker(7, TransactionResult::Abort), LeaderEpoch(0), NOW).unwrap();
+        append_numbers(&mut log, RECORDS as usize - 2);
+        log.reader().set_checked(true);
+        (0..2).for_each(|_| log.reader().age_records());
+        (fixture, log)
+    };
+    for (position, expected) in [(50, Comparison::Mismatch), (HEADER_LEN as u64 + 8, Comparison::Complete)] {
+        let (fixture, log) = aborted();
+        fixture.disk.rot(&fixture.path(FIRST_SEGMENT), position, 1).unwrap();
+        assert!(finds_damage(&log));
+        assert_eq!(compare(&log, &aborted().1).1, expected, "byte {position}");
+    }
+}
+
+#[test]
+fn leader_epochs_that_contradict_the_metadata_are_not_repaired_in_place() {
+    let (_fixture, log) = written("value", 3);
+    log.check_epochs(LeaderEpoch(2));
+    assert!(log.reader().damaged_from().is_some() && log.reader().begin_repair().unwrap().is_none());
 }
 
 #[test]

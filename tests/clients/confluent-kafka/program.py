@@ -140,7 +140,9 @@ def committed(bootstrap, group_id, topic, partitions):
 
 
 def transform(bootstrap, group_id, source, target, transactional_id, timeout_ms, batch):
-    producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": transactional_id, "transaction.timeout.ms": timeout_ms})
+    transactional = {"transactional.id": transactional_id, "transaction.timeout.ms": timeout_ms}
+    # send_offsets_to_transaction hangs if the group's coordinator has left the cluster, until any connection closes (librdkafka #5511).
+    producer = Producer({"bootstrap.servers": bootstrap, "connections.max.idle.ms": 3000, **transactional})
     producer.init_transactions()
     config = {"bootstrap.servers": bootstrap, "group.id": group_id, "auto.offset.reset": "earliest", "enable.auto.commit": False}
     # After an abort the consumer goes back, and has to wait for the fetch that is under way.

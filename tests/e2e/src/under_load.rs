@@ -6,7 +6,7 @@ use std::thread;
 use history::replicas::{self, Replica};
 use history::waits::waits;
 use history::{Key, Offset};
-use testkit::{Cluster, requests};
+use testkit::{Cluster, requests, wait};
 
 use crate::Load;
 use crate::stored_replicas::stored_replica;
@@ -40,6 +40,8 @@ fn run_and_judge(cluster: &mut Cluster, load: Load, name: &str, faults: impl FnO
     cluster.wait_until_in_sync(TOPIC);
     thread::scope(|scope| {
         let workers = load.start(scope);
+        // A JVM starts and groups form, which must not count against the first fault.
+        wait::for_up_to(wait::TIMEOUT * 3, || load.time_to_work(1, 1).ok()).expect("the clients begin");
         faults(cluster, &load);
         load.stop(workers);
     });

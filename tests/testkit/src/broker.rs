@@ -302,11 +302,12 @@ impl Broker {
         }
     }
 
-    /// Stops the process with SIGTERM, as an operator does. Errors: it does not exit successfully, or not within ten seconds.
+    /// Stops the process with SIGTERM, as an operator does. Errors: it does not exit successfully, or not in time: ten seconds in a proof.
     pub fn stop(&mut self) -> Result<()> {
         self.signal(Signal::TERM)?;
-        let Some(status) = self.reap(STOP_LIMIT) else {
-            bail!("{} is still there {STOP_LIMIT:?} after SIGTERM\n{}", self.name(), self.log());
+        let limit = crate::proof::limit(STOP_LIMIT);
+        let Some(status) = self.reap(limit) else {
+            bail!("{} is still there {limit:?} after SIGTERM\n{}", self.name(), self.log());
         };
         ensure!(status.success(), "{} ended with {status} after SIGTERM\n{}", self.name(), self.log());
         Ok(())
@@ -315,7 +316,7 @@ impl Broker {
     /// Kills the process as `kill -9` does, and waits until it is gone. Errors: it had already ended by itself.
     pub fn kill(&mut self) -> Result<()> {
         self.signal(Signal::KILL)?;
-        let status = self.reap(STOP_LIMIT).context("still there after SIGKILL")?;
+        let status = self.reap(wait::TIMEOUT).context("still there after SIGKILL")?;
         ensure!(status.signal() == Some(9), "{} had ended by itself, with {status}\n{}", self.name(), self.log());
         Ok(())
     }

@@ -19,8 +19,9 @@ use testkit::{Cluster, ClusterPlan, OttlaCli, proof, requests, wait};
 const RECORDS: i64 = 150;
 const RECORD_BYTES: usize = 8_000;
 
-/// The time after which a node no longer assumes that the records it has written are in the page cache.
-const FRESH_MAX: Duration = Duration::from_secs(3);
+/// The time after which a node no longer assumes that the records it has written are in the page cache: two ticks of a
+/// second, which a busy machine delays.
+const FRESH_MAX: Duration = Duration::from_secs(8);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Place {
@@ -94,6 +95,11 @@ fn batch(offset: i64) -> bytes::Bytes {
     let mut builder = BatchBuilder::new(Compression::None);
     builder.append(Timestamp(offset + 1), None, Some(&[offset as u8; RECORD_BYTES]));
     builder.build().bytes()
+}
+
+/// Three nodes with Kafka's session timeout, so that a stall on a busy machine moves no leader.
+fn start() -> Cluster {
+    ClusterPlan::combined(3).setting("broker.session.timeout.ms", 9_000).start().expect("the cluster starts")
 }
 
 fn write(cluster: &mut Cluster, topic: &str) {
@@ -192,14 +198,14 @@ fn damage_and_repair(cluster: &mut Cluster, seed: u64) {
 
 #[test]
 fn a_flipped_bit_reaches_no_consumer_and_is_repaired() {
-    let mut cluster = ClusterPlan::combined(3).start().expect("the cluster starts");
+    let mut cluster = start();
     proof::cases(PLACES.len() as u64).for_each(|seed| damage_and_repair(&mut cluster, seed));
 }
 
 /// With a flipped bit in each replica, none could be copied from another as a whole.
 #[test]
 fn corrupt_batches_are_replaced_in_place_and_the_leader_stays() {
-    let mut cluster = ClusterPlan::combined(3).start().expect("the cluster starts");
+    let mut cluster = start();
     let topic = "in-place";
     write(&mut cluster, topic);
     let leader = cluster.leader(topic, 0);

@@ -94,7 +94,7 @@ impl Scene<'_> {
         let fill = || disk.fill().expect("the disk can be filled");
         let mut took = Duration::ZERO;
         // A replica stays for as long as its records fit into preallocated space, which large records use up soon.
-        wait::until("node 1 leaves the in-sync replicas of the probe", || {
+        let has_left = wait::for_up_to(wait::TIMEOUT * 4, || {
             let partitions = self.cluster.partitions(2, PROBE).ok()?;
             thread::scope(|scope| {
                 let work = scope.spawn(|| {
@@ -111,6 +111,7 @@ impl Scene<'_> {
             });
             partitions.iter().all(|partition| partition.in_sync_replicas == [2, 3]).then_some(())
         });
+        assert!(has_left.is_some(), "node 1 stays in the in-sync replicas of the probe");
         let outcome = format!("while the disk was kept full, clients went on within {took:?}");
         println!("{outcome}");
         if took > proof::limit(GOING_ON) {

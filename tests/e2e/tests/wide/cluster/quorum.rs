@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use e2e::{PARTITIONS, TOPIC, under_load};
+use ottla_protocol::ErrorCode;
 use testkit::network::{Network, Protocol, in_own_network};
 use testkit::{ClientProgram, ClusterPlan, proof, requests, wait};
 
@@ -50,7 +51,8 @@ fn records_flow_without_a_quorum_and_without_a_way_to_it() {
                         let mut client = cluster.node(1).client().ok()?;
                         let request = requests::create_topic(&topic, 1, &[]);
                         let response = client.call(requests::CREATE_TOPICS_VERSION, &request).ok()?;
-                        (response.topics[0].error_code == 0).then_some(())
+                        // An earlier attempt may have been committed although it got an error.
+                        [0, ErrorCode::TopicAlreadyExists.code()].contains(&response.topics[0].error_code).then_some(())
                     });
                     let took = wait::now() - returned_at;
                     println!("a topic was created {took:?} after the quorum's return");

@@ -39,12 +39,14 @@ impl Producer {
 
     /// Sends the record with this sequence until a leader decides, and returns its offset.
     fn send(&mut self, sequence: i32) -> Result<i64, ErrorCode> {
-        use ErrorCode::{NotEnoughReplicas, NotEnoughReplicasAfterAppend, NotLeaderOrFollower};
+        use ErrorCode::{NotEnoughReplicas, NotEnoughReplicasAfterAppend, NotLeaderOrFollower, RequestTimedOut};
         let batch = self.batch(sequence);
         wait::until("a leader decides", || {
             let outcome = produce(&mut self.leader()?, batch.clone(), 10_000)?;
-            let is_retried =
-                matches!(outcome, Err(NotLeaderOrFollower | NotEnoughReplicas | NotEnoughReplicasAfterAppend));
+            let is_retried = matches!(
+                outcome,
+                Err(NotLeaderOrFollower | NotEnoughReplicas | NotEnoughReplicasAfterAppend | RequestTimedOut)
+            );
             (!is_retried).then_some(outcome)
         })
     }
@@ -114,7 +116,8 @@ fn restart(cluster: &mut Cluster) {
 
 #[test]
 fn a_retry_after_a_timeout_waits_for_the_replicas_and_appends_nothing() {
-    let mut producer = Producer::start(ClusterPlan::combined(3));
+    // The paused follower has to stay in the ISR.
+    let mut producer = Producer::start(ClusterPlan::combined(3).setting("broker.session.timeout.ms", 30_000));
     let (leader, batch) = (producer.cluster.leader(TOPIC, 0), producer.batch(0));
     let (mut client, follower) = (producer.cluster.node(leader).client().expect("it listens"), leader % 3 + 1);
     producer.cluster.node(follower).pause().expect("it runs");

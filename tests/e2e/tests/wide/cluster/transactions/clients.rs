@@ -30,6 +30,8 @@ impl Transactor for Librdkafka {
         let mut config = workload.config();
         config.set("transactional.id", workload.transactional_id(partition)).set("linger.ms", "0");
         config.set("transaction.timeout.ms", TIMEOUT.as_millis().to_string());
+        // Sending offsets hangs if the group's coordinator has left the cluster, until any connection closes (librdkafka #5511).
+        config.set("connections.max.idle.ms", "3000");
         let group = consumer.group_metadata().expect("it has a group");
         Librdkafka { config, topic: workload.topic.clone(), group, producer: None }
     }

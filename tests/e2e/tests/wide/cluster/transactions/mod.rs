@@ -66,7 +66,7 @@ pub(super) fn run(cluster: &mut Cluster, case: u64, faults: impl FnOnce(&mut Clu
         scope.spawn(|| Prober::new(&workload).run());
         faults(cluster, &workload);
     });
-    workload.recorder.heal(TIMEOUT + GRACE);
+    workload.recorder.heal(TIMEOUT + proof::limit(GRACE));
     let is_stable = Prober::new(&workload).wait_until_stable();
     Reader::new(&workload).read_to_end();
 

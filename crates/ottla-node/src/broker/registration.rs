@@ -23,6 +23,10 @@ const UNFENCE_MAX: Duration = Duration::from_secs(60);
 /// The time to wait for the previous registration to expire. If it is still alive then, another node has the same id.
 const PREVIOUS_SESSION_MAX: Duration = Duration::from_secs(15);
 
+/// The most that the time between two rejections counts towards that. A longer gap means that there was no active controller, and a new
+/// one takes every broker for alive at first.
+const REJECTION_GAP_MAX: Duration = Duration::from_secs(2);
+
 /// The backoff between attempts to register.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -59,13 +63,11 @@ pub(super) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow
     if quorum.is_sole_voter() {
         fence_previous_registration(quorum, &request).await?;
     }
-    let mut rejected_at = None;
+    let mut rejections = Rejections::default();
     loop {
         match with_reminders(quorum.submit(request.clone()), "to register this broker").await?.response {
             Ok(registered) => return Ok(registered.broker_epoch),
-            Err(error @ Error::DuplicateBroker { .. })
-                if rejected_at.get_or_insert_with(timer::now).elapsed() < PREVIOUS_SESSION_MAX =>
-            {
+            Err(error @ Error::DuplicateBroker { .. }) if rejections.add(timer::now()) < PREVIOUS_SESSION_MAX => {
                 tracing::info!(%error, "waiting for the previous broker registration to expire");
                 timer::sleep(RETRY_INTERVAL).await;
             }
@@ -76,6 +78,22 @@ pub(super) async fn register(quorum: &Quorum, request: RegisterBroker) -> anyhow
             }
             Err(error) => return Err(error.into()),
         }
+    }
+}
+
+/// The rejections of a registration because the previous one is alive.
+#[derive(Default)]
+struct Rejections {
+    last_at: Option<timer::Instant>,
+    lasted: Duration,
+}
+
+impl Rejections {
+    /// Notes one, and returns the time for which they have lasted.
+    fn add(&mut self, now: timer::Instant) -> Duration {
+        let gap = self.last_at.replace(now).map_or(Duration::ZERO, |last_at| now - last_at);
+        self.lasted += gap.min(REJECTION_GAP_MAX);
+        self.lasted
     }
 }
 
@@ -166,5 +184,20 @@ pub(super) async fn wait_for_high_watermarks(replicas: &Replicas, image: &Image)
             code = "slow-disk",
             "timed out flushing recovered logs; their newest records stay invisible to consumers until they are flushed"
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_without_an_active_controller_does_not_count_as_rejected() {
+        let (mut rejections, start) = (Rejections::default(), timer::now());
+        assert_eq!(rejections.add(start), Duration::ZERO);
+        let elected_at = start + Duration::from_secs(60);
+        assert_eq!(rejections.add(elected_at), REJECTION_GAP_MAX);
+        let last = (1..=30).map(|attempt| rejections.add(elected_at + RETRY_INTERVAL * attempt)).max();
+        assert_eq!(last, Some(REJECTION_GAP_MAX + PREVIOUS_SESSION_MAX), "a real duplicate still gives up");
     }
 }

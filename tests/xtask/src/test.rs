@@ -36,7 +36,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         return execute(harness::select(PROCESSES, is_wanted)?.arg(threads));
     }
     let mut worlds = harness::select(SIMULATION, |path| path.starts_with("worlds::"))?;
-    let mut simulation = with_low_priority(worlds.args(["--ignored", "--test-threads=1"]));
+    // Two at once, because the last seed of a world and a comparison of traces each use only one core.
+    let mut simulation = with_low_priority(worlds.args(["--ignored", "--test-threads=2"]));
     thread::scope(|scope| {
         let simulation = scope.spawn(|| simulation.output());
         let outcome = execute(cargo(PROCESSES).args(["--", &threads]));

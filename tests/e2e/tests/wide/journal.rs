@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use ottla_records::Compression;
-use testkit::{Broker, Client, Launcher, build, proof, requests, wait};
+use testkit::{Broker, Client, Launcher, OttlaCli, build, proof, requests, wait};
 
 const TOPIC: &str = "keyed";
 
@@ -82,7 +82,10 @@ fn a_start_with_a_full_journal_and_10_000_partitions_is_quick() {
     for _ in proof::cases(1) {
         let mut broker = Broker::start_default().expect("the broker starts");
         let mut client = broker.client().expect("the broker listens");
-        requests::make_topic(&mut client, TOPIC, PARTITIONS, &[]);
+        // As in Kafka, one request creates fewer than 10,000.
+        requests::make_topic(&mut client, TOPIC, PARTITIONS / 2, &[]);
+        let grow = ["topic", "alter", TOPIC, "--partitions", &PARTITIONS.to_string()];
+        OttlaCli::new(broker.bootstrap()).run(&grow, b"").expect("the topic grows");
         for first in (0..REQUESTS).map(|request| request * 200 % PARTITIONS) {
             wait::until("the records are acknowledged", || write(&mut client, first..first + 200, 920));
         }
@@ -93,6 +96,7 @@ fn a_start_with_a_full_journal_and_10_000_partitions_is_quick() {
         let took = wait::now() - broker.started();
         println!("{}\nacknowledged a record {took:?} after the start", broker.wait_for_log("replayed journal"));
         assert_eq!(offsets, [i64::from(REQUESTS * 200 / PARTITIONS)]);
+        proof::report("ms from the start to an acknowledged record", took.as_millis());
         assert!(took < proof::limit(Duration::from_secs(10)), "the start took {took:?}");
     }
 }

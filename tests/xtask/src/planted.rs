@@ -146,8 +146,9 @@ impl Judge {
             }
             Judge::Script { verdict, .. } => line.contains(verdict),
             Judge::Unit { module, .. } => {
-                let folder = format!("src/{}/", module.replace("::", "/"));
-                line.split_once("panicked at ").is_some_and(|(_, place)| place.contains(&folder))
+                let path = format!("src/{}", module.replace("::", "/"));
+                let is_in_module = |place: &str| ["/", ".rs"].iter().any(|end| place.contains(&format!("{path}{end}")));
+                line.split_once("panicked at ").is_some_and(|(_, place)| is_in_module(place))
             }
         }
     }

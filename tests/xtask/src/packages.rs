@@ -14,8 +14,12 @@ struct RequiredPackage {
     probe: &'static [&'static str],
 }
 
+/// The package with `promtool`, and the name of the service that its installation starts.
+const PROMETHEUS: &str = "prometheus";
+
 const REQUIRED: &[RequiredPackage] = &[
     RequiredPackage { package: "kcat", purpose: "a client on an older librdkafka", probe: &["kcat", "-V"] },
+    RequiredPackage { package: "curl", purpose: "a client of HTTP and HTTPS", probe: &["curl", "--version"] },
     RequiredPackage { package: "jq", purpose: "runs commands of the manual", probe: &["jq", "--version"] },
     RequiredPackage {
         package: "openssl",
@@ -50,6 +54,11 @@ const REQUIRED: &[RequiredPackage] = &[
         package: "ca-certificates",
         purpose: "goes into the image",
         probe: &["test", "-s", "/etc/ssl/certs/ca-certificates.crt"],
+    },
+    RequiredPackage {
+        package: PROMETHEUS,
+        purpose: "checks the alert rules and the dashboard; its service is disabled",
+        probe: &["promtool", "--version"],
     },
     RequiredPackage { package: "iproute2", purpose: "makes networks that can be cut", probe: &["ip", "-V"] },
     RequiredPackage { package: "strace", purpose: "makes syncs slow", probe: &["strace", "-V"] },
@@ -93,7 +102,13 @@ pub(crate) fn install(packages: &[&str]) -> anyhow::Result<()> {
     }
     execute(&mut command("apt-get", &["update", "--quiet"]))?;
     let install = ["install", "--yes", "--quiet", "--no-install-recommends"];
-    execute(command("apt-get", &install).args(packages).env("DEBIAN_FRONTEND", "noninteractive"))
+    execute(command("apt-get", &install).args(packages).env("DEBIAN_FRONTEND", "noninteractive"))?;
+    if packages.contains(&PROMETHEUS) {
+        // The server would listen on all addresses. These commands work with and without systemd.
+        execute(&mut command("invoke-rc.d", &[PROMETHEUS, "stop"]))?;
+        execute(&mut command("update-rc.d", &[PROMETHEUS, "disable"]))?;
+    }
+    Ok(())
 }
 
 fn is_installed(required: &RequiredPackage) -> bool {

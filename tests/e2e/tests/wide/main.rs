@@ -30,6 +30,7 @@ mod log_dirs;
 mod manual;
 mod memory;
 mod migration;
+mod monitoring;
 mod moving;
 mod neighbours;
 mod network;

@@ -1,0 +1,164 @@
+# Prometheus alert rules for Ottla: add this file to `rule_files`. See docs/operating/monitoring.md.
+#
+# A cluster is the targets of one `job`, and in Kubernetes of one `namespace`. `critical` means that clients fail or records are lost now,
+# and `warning` that they may be soon.
+
+groups:
+  - name: ottla-cluster
+    rules:
+      # `up` exists for every target of Prometheus. ottla_info selects the jobs that scrape Ottla, whatever their names.
+      - alert: OttlaNodeDown
+        expr: up == 0 and on (job, namespace) last_over_time(ottla_info[7d])
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.instance }} is down or still starting: check its process and its log."
+          description: If the node is lost for good, replace it as described in docs/operating/recovery.md.
+
+      - alert: OttlaNoActiveController
+        expr: sum by (job, namespace) (ottla_active_controller) != 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} active controllers instead of 1: bring back a majority of the voters."
+          description: >-
+            Without one, no leaders are elected and no metadata changes. Run `ottla quorum describe`, and check that Prometheus scrapes
+            every controller. More than one means that several clusters share this job.
+
+      - alert: OttlaPartitionsOffline
+        expr: max by (job, namespace) (ottla_leaderless_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have no leader: start the brokers that have their replicas."
+          description: Clients can neither read nor write them. `ottla cluster describe` shows the problem and its remedy.
+
+      - alert: OttlaPartitionsUnderMinIsr
+        expr: sum by (job, namespace) (ottla_under_min_isr_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} reject writes with acks=all: bring back their followers."
+          description: Their ISR is smaller than min.insync.replicas. `ottla cluster describe` shows the problem and its remedy.
+
+      - alert: OttlaPartitionsUnderReplicated
+        expr: sum by (job, namespace) (ottla_under_replicated_partitions) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have replicas out of sync: run `ottla cluster describe`."
+          description: A broker is down, or its disk or network is too slow. Restart no other broker until the replicas have caught up.
+
+      - alert: OttlaFileDescriptorsLow
+        expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) ottla_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its open file limit: raise the limit."
+          description: At the limit, the node accepts no connections. See docs/operating/sizing.md, and look for clients that leak them.
+
+  - name: ottla-disks
+    rules:
+      - alert: OttlaDiskFailed
+        expr: ottla_log_directory_online == 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} has failed: repair or replace the disk, and restart the node."
+          description: Its replicas are offline. The node's log has the cause under the code log-dir-offline.
+
+      - alert: OttlaDiskFull
+        expr: ottla_log_directory_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} is full and rejects writes: delete records or add disk space."
+          description: No restart is needed. ottla_log_directory_topic_size_bytes names the largest topics.
+
+      - alert: OttlaDiskAlmostFull
+        expr: ottla_log_directory_free_bytes / ottla_log_directory_capacity_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.directory }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free: lower retention or add disk space.
+          description: ottla_log_directory_topic_size_bytes names the largest topics. See docs/operating/storage.md.
+
+      - alert: OttlaCompactionFailing
+        expr: ottla_uncleanable_partitions > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions on {{ $labels.instance }} cannot be compacted: look for compaction-failed in the node's log."
+          description: They grow until the cause, corruption or lack of disk space, is removed.
+
+  # A group's series move to another node with its coordinator. Without `instance`, the alert stays the same one.
+  - name: ottla-consumers
+    rules:
+      - alert: OttlaGroupLagging
+        expr: max by (job, namespace, group, topic) (ottla_group_lag_seconds) > 900
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}: check or add consumers."
+          description: >-
+            `ottla group describe` shows the partitions. If one record blocks the group, use `ottla group skip`. If the group is no longer
+            used, delete it.
+
+      - alert: OttlaGroupNearRetention
+        expr: max by (job, namespace, group, topic) (ottla_group_retention_used_ratio) >= 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} may soon lose unread records of {{ $labels.topic }}: raise the topic's retention."
+          description: >-
+            The unread records take {{ $value | humanizePercentage }} of retention.ms or retention.bytes. Raise it with
+            `ottla topic alter`, and then let the consumers catch up.
+
+      # No `for`: the value returns to 0 as soon as the group commits a later offset.
+      - alert: OttlaGroupLostRecords
+        expr: max by (job, namespace, group, topic) (max_over_time(ottla_group_lost_records[15m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Group {{ $labels.group }} has lost unread records of {{ $labels.topic }}: raise the topic's retention."
+          description: >-
+            Up to {{ $value | humanize }} records were deleted before the group read them. Its consumers continue according to
+            auto.offset.reset. Produce the records again if their source still has them.
+
+      - alert: OttlaTransactionOpenTooLong
+        expr: ottla_transaction_oldest_seconds > 900
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction on {{ $labels.instance }} blocks read_committed consumers: run `ottla transaction list --open`."
+          description: It has been incomplete for {{ $value | humanizeDuration }}. Check its producer, and that its partitions have leaders.
+
+      - alert: OttlaTransactionHanging
+        expr: ottla_partitions_with_late_transactions > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions on {{ $labels.instance }} have a hanging transaction: run `ottla transaction find-hanging`."
+          description: It blocks read_committed consumers until you end it with `ottla transaction abort`.
+
+  - name: ottla-security
+    rules:
+      - alert: OttlaCertificateExpiring
+        expr: min by (job, namespace, instance, store) (ottla_tls_certificate_expiry_days) < 14
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate in the {{ $labels.store }} of {{ $labels.instance }} has {{ $value | humanize }} days left: renew it."
+          description: The node reloads the file without a restart. See `ottla secure renew` and docs/operating/tls.md.
+
+      - alert: OttlaCertificateReloadFailed
+        expr: ottla_tls_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load the new certificates of {{ $labels.listener }}: fix the files before a restart."
+          description: The previous ones are still in use. The node's log has the cause under the code tls-reload-failed.
+
+      - alert: OttlaAuditLogIncomplete
+        expr: increase(ottla_audit_lines_lost_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops lines of its audit log: check the disk space and the permissions of the file."
+          description: The node's log has the cause under the code audit-log-write-failed or audit-log-incomplete.

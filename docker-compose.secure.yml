@@ -4,6 +4,9 @@
 #   docker compose -f docker-compose.secure.yml run --rm -T init tar -cC / secure/admin | tar -x
 #   kcat -F secure/admin/librdkafka.properties -L
 #
+# The console is at https://localhost:9644, and on ports 9744 and 9844 of the other two nodes. Log in as admin, with the password in
+# secure/admin/client.properties. The browser trusts the nodes once you import secure/admin/ca.pem.
+#
 # Clients in other containers of this project connect to ottla-1:19092, ottla-2:19092 or ottla-3:19092. docs/operating/security.md tells how to add
 # users. The nodes' certificates are valid for a year, and each `up` renews them.
 
@@ -19,7 +22,10 @@ x-environment: &environment
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@ottla-1:9093,2@ottla-2:9093,3@ottla-3:9093
   KAFKA_LISTENERS: CLIENTS://:19092,HOST://:9092,CONTROLLER://:9093,BROKERS://:9094
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CLIENTS:SASL_SSL,HOST:SASL_SSL,CONTROLLER:SSL,BROKERS:SSL
-  KAFKA_ADMIN_LISTENERS: http://localhost:9644
+  # The other containers of this project can read /metrics without a login.
+  KAFKA_ADMIN_LISTENERS: http://:9644
+  # For volumes whose server.properties does not have this setting.
+  KAFKA_CONSOLE_ACCESS: login
 
 services:
   # Only this container sees the key of the CA and the admin's password.
@@ -46,7 +52,7 @@ services:
 
   ottla-1:
     <<: *node
-    ports: ["127.0.0.1:9092:9092"]
+    ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
     volumes: ["secured-data-1:/var/lib/kafka/data", "config-1:/etc/ottla:ro,nocopy"]
     environment:
       <<: *environment
@@ -54,7 +60,7 @@ services:
 
   ottla-2:
     <<: *node
-    ports: ["127.0.0.1:9192:9092"]
+    ports: ["127.0.0.1:9192:9092", "127.0.0.1:9744:9644"]
     volumes: ["secured-data-2:/var/lib/kafka/data", "config-2:/etc/ottla:ro,nocopy"]
     environment:
       <<: *environment
@@ -62,7 +68,7 @@ services:
 
   ottla-3:
     <<: *node
-    ports: ["127.0.0.1:9292:9092"]
+    ports: ["127.0.0.1:9292:9092", "127.0.0.1:9844:9644"]
     volumes: ["secured-data-3:/var/lib/kafka/data", "config-3:/etc/ottla:ro,nocopy"]
     environment:
       <<: *environment

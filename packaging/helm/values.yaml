@@ -52,6 +52,13 @@ external:
   # Permits external addresses without SASL.
   allowUnauthenticated: false
 
+# The web console and the HTTP API, on port 9644 of each pod. Other console.* settings, such as console.hosts, go in `config`.
+console:
+  # With both tls and sasl, users log in over HTTPS.
+  enabled: false
+  # Permits the console without them. It then has no login.
+  allowUnauthenticated: false
+
 # Needs the Prometheus Operator.
 serviceMonitor:
   enabled: false

@@ -70,6 +70,9 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:admin;User:node{{ with get $config "super.users" }};{{ include "ottla.propertyValue" . }}{{ end }}
 {{- $config = omit $config "super.users" }}
 {{- end }}
+{{- if (.Values.console).enabled }}
+console.access={{ eq $protocol "SASL_SSL" | ternary "login" "open" }}
+{{- end }}
 {{- range $name, $value := $config }}
 {{ $name }}={{ include "ottla.propertyValue" $value }}
 {{- end }}

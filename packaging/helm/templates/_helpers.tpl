@@ -51,9 +51,12 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
     {{- fail "external.addresses would give anybody full access: set sasl.existingSecret, or external.allowUnauthenticated" }}
   {{- end }}
 {{- end }}
+{{- if and (.Values.console).enabled (ne $protocol "SASL_SSL") (not (.Values.console).allowUnauthenticated) }}
+  {{- fail "the console's login needs TLS and SASL: set tls.existingSecret and sasl.existingSecret, or console.allowUnauthenticated" }}
+{{- end }}
 {{- $listeners := list "listeners" "advertised.listeners" "admin.listeners" "listener.security.protocol.map" }}
 {{- $names := list "controller.listener.names" "inter.broker.listener.name" }}
-{{- range concat $listeners $names (list "node.id" "process.roles" "controller.quorum.voters" "log.dirs" "config.providers") }}
+{{- range concat $listeners $names (list "node.id" "process.roles" "controller.quorum.voters" "log.dirs" "config.providers" "console.access") }}
   {{- if hasKey $.Values.config . }}
     {{- fail (printf "config must not contain %s, which the chart sets" .) }}
   {{- end }}

@@ -149,13 +149,32 @@ fn init(Init { nodes, admin, layout, directory }: Init) -> anyhow::Result<String
     let (ca, admin) = (dir.join("ca"), std::path::absolute(dir.join("admin"))?);
     Ok(format!(
         "Wrote {}. Keep {} private: its key grants full access to the cluster.\n\n{}\nThen connect as {}:\n    export {FILE_VARIABLE}={}\n    \
-         ottla cluster describe\n",
+         ottla cluster describe\n\n{}",
         dir.display(),
         ca.display(),
         directory.start_instructions(&plan, plan.nodes())?,
         plan.admin,
         for_shell(&admin.join(client_files::JAVA)),
+        console_instructions(&plan, &admin),
     ))
+}
+
+/// The instructions for logging in to the first node's console. `admin` is the directory with the first user's files.
+fn console_instructions(plan: &Plan, admin: &Path) -> String {
+    let node = plan.nodes().first().expect("the command requires a node");
+    let port = plan.admin_port(node);
+    let tunnel = match node.is_local() {
+        true => String::new(),
+        false => {
+            format!("It listens on localhost only. To reach it:\n    ssh -L {port}:localhost:{port} {}\n", node.host)
+        }
+    };
+    format!(
+        "The console is at https://localhost:{port}. Log in as {}, with the password in that file.\nYour browser trusts it once you \
+         import {}.\n{tunnel}",
+        plan.admin,
+        admin.join(plan::TRUSTSTORE).display(),
+    )
 }
 
 fn add_node(AddNode { node, directory }: &AddNode) -> anyhow::Result<String> {

@@ -128,7 +128,7 @@ impl Plan {
             roles = roles,
             voters = self.nodes.iter().take(self.controllers).map(voter).collect::<Vec<_>>().join(","),
             log_dirs = self.layout.log_dirs.as_deref().map_or_else(|| format!("./data/node-{}", node.node_id), escaped),
-            admin_port = usize::from(DEFAULT_ADMIN_PORT) + self.earlier_neighbours(node).count(),
+            admin_port = self.admin_port(node),
             listeners = listeners(if node.is_local() { &node.host } else { "" }),
             advertised = listeners(&node.host),
             keystore = path(KEYSTORE),
@@ -142,6 +142,11 @@ impl Plan {
             settings += &format!("{}=\\\n  {}\n", initial_users::SETTING, initial_users.join(",\\\n  "));
         }
         settings
+    }
+
+    /// The port of the console and the metrics of `node`, on its machine's loopback interface.
+    pub(super) fn admin_port(&self, node: &Node) -> usize {
+        usize::from(DEFAULT_ADMIN_PORT) + self.earlier_neighbours(node).count()
     }
 
     /// The nodes with lower ids on the machine of `node`.
@@ -169,7 +174,7 @@ fn check_host(host: &str) -> anyhow::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use ottla_settings::{PropertiesFile, load};
+    use ottla_settings::{ConsoleAccess, PropertiesFile, load};
 
     use super::*;
     use crate::cli::connect::endpoint;
@@ -189,6 +194,7 @@ mod tests {
                 let loaded = load(Some(file), &[]).unwrap_or_else(|errors| panic!("{errors}\n{settings}"));
                 assert_eq!(loaded.warnings, [], "{settings}");
                 assert_eq!(loaded.broker.node.process_roles.controller, node.node_id <= 3);
+                assert_eq!(loaded.broker.console_access(), ConsoleAccess::Login(CLIENTS.0.to_owned()));
             }
         }
     }

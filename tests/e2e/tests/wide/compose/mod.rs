@@ -5,12 +5,13 @@
 mod engine;
 mod stream;
 
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use testkit::build::workspace_dir;
 use testkit::network::in_own_network;
-use testkit::{Kcat, wait};
+use testkit::{Kcat, Page, wait};
 
 use engine::{Engine, Services};
 use stream::Stream;
@@ -27,6 +28,8 @@ struct Cluster {
     /// The broker to kill, and the addresses of all on the host.
     victim: &'static str,
     bootstrap: &'static str,
+    /// The ports of the consoles on the host.
+    consoles: &'static [u16],
 }
 
 fn of_kafka(name: &str) -> PathBuf {
@@ -49,16 +52,19 @@ fn compose_files_start_nodes_that_clients_can_use() {
                     file: workspace_dir().join("docker-compose.yml"),
                     victim: "ottla-1",
                     bootstrap: "localhost:9092,localhost:9192,localhost:9292",
+                    consoles: &[9644, 9744, 9844],
                 },
                 Cluster {
                     file: of_kafka("cluster-combined-plaintext.yml"),
                     victim: "kafka-1",
                     bootstrap: "localhost:29092,localhost:39092,localhost:49092",
+                    consoles: &[],
                 },
                 Cluster {
                     file: of_kafka("cluster-isolated-plaintext.yml"),
                     victim: "kafka-1",
                     bootstrap: "localhost:29092,localhost:39092,localhost:49092",
+                    consoles: &[],
                 },
             ] {
                 survives_the_loss_of_a_node(&engine, cluster);
@@ -83,16 +89,21 @@ fn serves_only_its_admin(engine: &Engine) {
     let commands = "docker-compose run --rm -T init tar -cC / secure/admin | tar -x
         echo one | timeout 60 kcat -F secure/admin/librdkafka.properties -P -t events
         timeout 60 kcat -F secure/admin/librdkafka.properties -C -t events -e -q
-        kcat -F secure/admin/librdkafka.properties -X sasl.password=wrong -L -m 2 || echo refused";
+        kcat -F secure/admin/librdkafka.properties -X sasl.password=wrong -L -m 2 || echo refused
+        for port in 9644 9744 9844; do curl -sS --cacert secure/admin/ca.pem -o /dev/null https://localhost:$port/; done";
     let output = services.shell(folder.path(), commands).unwrap_or_else(|error| format!("{error:#}"));
     assert_eq!(output, "one\nrefused\n", "{}", services.logs().unwrap_or_default());
 }
 
-fn survives_the_loss_of_a_node(engine: &Engine, Cluster { file, victim, bootstrap }: Cluster) {
+fn survives_the_loss_of_a_node(engine: &Engine, Cluster { file, victim, bootstrap, consoles }: Cluster) {
     let name = file.display().to_string();
     let services = Services::up(engine, file, IMAGE).unwrap_or_else(|error| panic!("{name}: {error:#}"));
     let listed = Kcat::new(bootstrap).run_text(&["-L"], b"").expect("kcat lists the brokers");
     assert!(listed.contains("\n 3 brokers:\n"), "{name}: {listed}");
+    for port in consoles {
+        let page = Page::get(SocketAddr::from((Ipv4Addr::LOCALHOST, *port)), "/").expect("the port is published");
+        assert_eq!(page.status, 200, "{name}: {page:?}");
+    }
 
     // Some partitions are led by the node that is killed.
     let topic =

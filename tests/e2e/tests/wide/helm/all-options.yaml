@@ -17,6 +17,7 @@ external:
   serviceType: LoadBalancer
   annotations: {example.test/hostname: "node-{id}.example.test"}
   allowUnauthenticated: false
+console: {enabled: true, allowUnauthenticated: false}
 serviceMonitor: {enabled: true, interval: 10s, labels: {release: prometheus}}
 topologySpread: {zone: DoNotSchedule, host: DoNotSchedule}
 minReadySeconds: 5

@@ -92,6 +92,7 @@ fn the_chart_with_all_options_serves_authenticated_clients() {
         assert!(
             pods.exec("cat /etc/ottla/server.properties").contains("super.users=User:admin;User:node;User:operator\n")
         );
+        assert!(pods.exec("cat /etc/ottla/server.properties").contains("\nconsole.access=login\n"));
         let monitored = api.select("services", &api.get("servicemonitor/ottla")["spec"]["selector"]["matchLabels"]);
         assert_eq!(monitored, ["ottla-nodes"]);
         let port = &api.get("servicemonitor/ottla")["spec"]["endpoints"][0]["port"];
@@ -138,6 +139,7 @@ fn invalid_values_are_rejected(api: &ApiServer) {
         ("sasl.existingSecret=passwords", "uninstall first"),
         ("external.addresses={a:1}", "an address for each"),
         ("external.addresses={a:1,b:1,c:1}", "set sasl.existingSecret"),
+        ("console.enabled=true", "needs TLS and SASL"),
         (r"config.node\.id=7", "which the chart sets"),
     ] {
         let error = api.helm(&format!("upgrade ottla packaging/helm --set {values}")).expect_err(values);

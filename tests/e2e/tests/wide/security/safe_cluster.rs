@@ -52,11 +52,14 @@ fn the_way_to_a_safe_cluster_works_as_written() {
         let mut nodes = Terminal::run(folder.path(), &format!("ip link set lo up\n{commands}"));
         assert_eq!(nodes.end(), 0);
         nodes.wait_for("hello");
+        assert!(nodes.output().contains("The console is at https://localhost:9644."), "{}", nodes.output());
 
         let operator = Operator(folder.path());
         operator.check("echo open: $(find secure -perm /077).", 0, "open: .");
         operator.check("ottla secure init localhost", 1, "secure already contains a cluster's files");
         operator.check("ottla quorum describe", 0, "  CONTROLLER://localhost:9093\n");
+        operator.check("curl -sS --cacert secure/admin/ca.pem -o /dev/null https://localhost:9644/", 0, "");
+        operator.check("curl -sSf http://localhost:9644/metrics | grep ^ottla_info", 0, "ottla_info{");
         clients_use_the_files(&operator);
         mistakes_are_explained(&operator);
         rights_are_listed_and_deleted(&operator);

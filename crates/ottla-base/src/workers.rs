@@ -43,6 +43,10 @@ pub enum Lane {
     Authentication,
     /// Recovery, checkpoints, retention and deletion.
     Background,
+    /// Gathers reports for operators, such as the lag of groups.
+    Reports,
+    /// Decodes and searches records for HTTP clients. It has one thread, which bounds the CPU and the memory of all searches together.
+    Search,
 }
 
 /// The error of a lane whose queue is full. It hands the job back.
@@ -83,6 +87,8 @@ pub struct ThreadWorkers {
     roles: Pool,
     authentication: Pool,
     background: Pool,
+    reports: Pool,
+    search: Pool,
 }
 
 impl ThreadWorkers {
@@ -94,10 +100,11 @@ impl ThreadWorkers {
         ThreadWorkers::for_directories(1, threads)
     }
 
-    /// Creates the pools of a process with `directories` log directories. The flush lane has one thread per directory: a disk syncs no
-    /// faster when it is asked twice, and a disk that hangs holds up no other. So have the lanes for write-back and groups. The
-    /// quorum's flush and the roles have one, authentication has one for every two cores, and every other lane has `threads` per directory.
-    /// Counts below 1 are taken as 1.
+    /// Creates the pools of a process with `directories` log directories. Counts below 1 are taken as 1.
+    ///
+    /// Flushes, write-back and groups have one thread per directory: a disk syncs no faster when it is asked twice, and one that hangs
+    /// holds up no other. Authentication has one thread for every two cores. The quorum's flush, roles, reports and searches have one
+    /// each, and the other lanes `threads` per directory.
     pub fn for_directories(directories: usize, threads: usize) -> ThreadWorkers {
         let (directories, threads) = (directories.max(1), threads.max(1));
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -112,6 +119,8 @@ impl ThreadWorkers {
             roles: Pool::of_fixed_size("roles", 1),
             authentication: Pool::of_fixed_size("auth", cores.div_ceil(2)),
             background: Pool::new("background", threads.saturating_mul(directories)),
+            reports: Pool::new("reports", 1),
+            search: Pool::of_fixed_size("search", 1),
         }
     }
 }
@@ -129,6 +138,8 @@ impl Workers for ThreadWorkers {
             Lane::Roles => self.roles.submit(job),
             Lane::Authentication => self.authentication.submit(job),
             Lane::Background => self.background.submit(job),
+            Lane::Reports => self.reports.submit(job),
+            Lane::Search => self.search.submit(job),
         }
     }
 

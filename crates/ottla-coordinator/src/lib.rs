@@ -42,8 +42,10 @@ pub use group::classic::{
 pub use group::consumer::{
     ConsumerHeartbeat, ConsumerReply, DescribedConsumer, DescribedConsumerGroup, DescribedPartitions,
 };
-pub use group::offsets::{CommitOffsets, DeleteOffsets, DeletedPartition, FetchedOffset, OffsetToCommit};
-pub use group::shard::{Completion, GroupShard, ItemResults, Outcome, ParkedReply, Ticket};
+pub use group::offsets::{Advance, CommitOffsets, DeleteOffsets, DeletedPartition, FetchedOffset, OffsetToCommit};
+pub use group::shard::{
+    Completion, GroupProgress, GroupShard, ItemResults, Outcome, ParkedReply, PartitionProgress, Ticket,
+};
 pub use now::Now;
 pub use partitions::{PartitionId, Partitions, by_topic};
 pub use record::consumer::{

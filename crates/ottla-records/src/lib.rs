@@ -2,6 +2,7 @@
 //!
 //! - [`Header`], [`Attributes`]: the 61 bytes before the records, decoded. [`Batch`], [`batches`]: whole batches over `Bytes`.
 //! - [`Records`], [`Record`]: decoded records, for callers that need them. The hot path of Produce and Fetch does not.
+//! - [`excerpts`]: the records of a batch of any size in bounded memory, for showing and searching them.
 //! - [`validate`]: everything that a leader checks before it appends a batch, and the rewrites that it may have to make.
 //! - [`BatchBuilder`], [`EndTxnMarker`]: new batches. [`compress`], [`decompress`]: the four codecs.
 //! - [`DecodedBatch`]: batches without some of their records, for compaction.
@@ -21,6 +22,7 @@ mod attributes;
 mod builder;
 mod compression;
 mod control;
+mod excerpt;
 mod filter;
 mod header;
 mod record;
@@ -34,6 +36,7 @@ pub use attributes::{Attributes, TimestampType};
 pub use builder::BatchBuilder;
 pub use compression::{Compression, DecompressError, UnknownCompression, compress, decompress};
 pub use control::{ControlRecordType, EndTxnMarker, InvalidControlRecord, TransactionResult};
+pub use excerpt::{Excerpt, Field, decoded_range, excerpts};
 pub use filter::{DecodedBatch, KeyedRecord};
 pub use header::{CRC_COVERED_FROM, HEADER_LEN, Header, Malformed};
 pub use record::{Record, RecordHeader, Records, RecordsError};

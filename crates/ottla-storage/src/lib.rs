@@ -50,5 +50,5 @@ pub use index::txn::AbortedTxn;
 pub use journal::{Journal, Replayed, Tail};
 pub use log::{AppendInfo, Comparison, Condition, FutureLog, Log, LogOpenOptions, RecoveryPoint, Repair};
 pub use producers::ActiveProducer;
-pub use reader::{Access, LogReader, Read, ReadRequest, TimestampOffset};
+pub use reader::{Access, LogReader, Read, ReadRequest, RecordLocation, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};

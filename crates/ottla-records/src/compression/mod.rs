@@ -164,15 +164,25 @@ impl<'a> Decoder<'a> {
         compressed: &'a [u8],
         decoded_bytes_max: usize,
     ) -> Result<Decoder<'a>, DecompressError> {
+        Decoder::within(compression, compressed, decoded_bytes_max, usize::MAX)
+    }
+
+    /// Like [`Decoder::new`], but fails on data with a block or a window of more than `memory_max` bytes.
+    pub(crate) fn within(
+        compression: Compression,
+        compressed: &'a [u8],
+        decoded_bytes_max: usize,
+        memory_max: usize,
+    ) -> Result<Decoder<'a>, DecompressError> {
         let corrupt = |error: std::io::Error| corrupt(compression, &error);
         let stream: Box<dyn Read + 'a> = match compression {
             Compression::None => Box::new(compressed),
             Compression::Gzip => Box::new(MultiGzDecoder::new(compressed)),
-            Compression::Snappy => Box::new(snappy::Decoder::new(compressed, decoded_bytes_max)),
+            Compression::Snappy => Box::new(snappy::Decoder::new(compressed, decoded_bytes_max.min(memory_max))),
             Compression::Lz4 => Box::new(lz4::decoder(compressed).map_err(corrupt)?),
             Compression::Zstd => {
                 let mut decoder = zstd::stream::read::Decoder::with_buffer(compressed).map_err(corrupt)?;
-                decoder.window_log_max(Self::ZSTD_WINDOW_LOG_MAX).map_err(corrupt)?;
+                decoder.window_log_max(Self::ZSTD_WINDOW_LOG_MAX.min(memory_max.ilog2())).map_err(corrupt)?;
                 Box::new(decoder)
             }
         };

@@ -28,6 +28,7 @@ use crate::segment::{BatchEnd, Published, Segment, segments_from};
 
 mod aborted;
 mod checked;
+mod locate;
 mod timestamps;
 pub(crate) mod verified;
 mod window;
@@ -35,6 +36,7 @@ mod window;
 use window::Window;
 
 pub(crate) use checked::Checks;
+pub use locate::RecordLocation;
 pub use timestamps::TimestampOffset;
 
 /// The state that a log shares with its readers.

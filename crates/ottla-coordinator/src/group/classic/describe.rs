@@ -107,6 +107,10 @@ impl ClassicGroup {
         ListedGroup { group_id: group_id.clone(), group_type: "classic", protocol_type, state: self.state() }
     }
 
+    pub(crate) fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
     /// The group as DescribeGroups returns it.
     pub(crate) fn describe(&self) -> DescribedGroup {
         let protocol_name = self.protocol_name.clone().filter(|_| self.phase == Phase::Stable).unwrap_or_default();

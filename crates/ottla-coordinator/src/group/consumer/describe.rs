@@ -58,6 +58,10 @@ impl ConsumerGroup {
         ListedGroup { group_id, group_type: "consumer", protocol_type, state: self.state() }
     }
 
+    pub(crate) fn member_count(&self) -> usize {
+        self.recorded.members.len()
+    }
+
     /// The group as ConsumerGroupDescribe returns it. Topics that no longer exist are left out.
     pub(crate) fn describe(&self, topics: &dyn Topics, config: &ConsumerConfig) -> DescribedConsumerGroup {
         let topic =

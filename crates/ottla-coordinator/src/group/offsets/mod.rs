@@ -1,5 +1,6 @@
-//! [`Offsets`]: the offsets that a group has committed, at once or in transactions. Every field of them is recorded.
+//! [`Offsets`]: the offsets that a group has committed, at once or in transactions. They are derived from the log alone.
 
+mod advance;
 mod commit;
 mod delete;
 mod expiry;
@@ -10,6 +11,8 @@ use std::collections::BTreeMap;
 
 use ottla_base::{PartitionIndex, TopicName, TopicPartition};
 
+pub use advance::Advance;
+use advance::Entry;
 pub use commit::{CommitOffsets, OffsetToCommit};
 pub use delete::{DeleteOffsets, DeletedPartition};
 pub use fetch::FetchedOffset;
@@ -30,7 +33,7 @@ pub(crate) struct Decision {
 /// The committed offsets of one group. A topic without any is not in the map.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Offsets {
-    by_topic: BTreeMap<TopicName, BTreeMap<PartitionIndex, CommittedOffset>>,
+    by_topic: BTreeMap<TopicName, BTreeMap<PartitionIndex, Entry>>,
     /// The offsets of open transactions, in the order of the log. A partition without any is not in the map.
     pending: BTreeMap<TopicPartition, Vec<PendingOffset>>,
 }
@@ -41,7 +44,7 @@ impl Offsets {
     }
 
     pub(crate) fn get(&self, topic_partition: &TopicPartition) -> Option<&CommittedOffset> {
-        self.by_topic.get(&topic_partition.topic)?.get(&topic_partition.partition)
+        Some(&self.by_topic.get(&topic_partition.topic)?.get(&topic_partition.partition)?.committed)
     }
 
     /// Takes an offset that is later in the log than all others.
@@ -52,7 +55,9 @@ impl Offsets {
 
     fn set(&mut self, topic_partition: TopicPartition, offset: CommittedOffset) {
         let TopicPartition { topic, partition } = topic_partition;
-        self.by_topic.entry(topic).or_default().insert(partition, offset);
+        let partitions = self.by_topic.entry(topic).or_default();
+        let entry = Entry::after(partitions.get(&partition), offset);
+        partitions.insert(partition, entry);
     }
 
     /// Removes the partition's offset, and those that are pending for it.
@@ -68,10 +73,20 @@ impl Offsets {
 
     /// All offsets that count, ordered by topic and partition.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (TopicPartition, &CommittedOffset)> {
+        self.with_advances().map(|(topic_partition, offset, _)| (topic_partition, offset))
+    }
+
+    /// The same, each with the commit that moved it there.
+    pub(crate) fn with_advances(&self) -> impl Iterator<Item = (TopicPartition, &CommittedOffset, Option<Advance>)> {
         self.by_topic.iter().flat_map(|(topic, partitions)| {
             let named = |partition: &PartitionIndex| TopicPartition::new(topic.clone(), *partition);
-            partitions.iter().map(move |(partition, offset)| (named(partition), offset))
+            partitions.iter().map(move |(partition, entry)| (named(partition), &entry.committed, entry.advance))
         })
+    }
+
+    /// Called once the whole log is loaded.
+    pub(crate) fn on_loaded(&mut self) {
+        self.by_topic.values_mut().flat_map(BTreeMap::values_mut).for_each(Entry::on_loaded);
     }
 
     /// The partition's offset, and those that are pending for it.

@@ -69,6 +69,7 @@ impl Groups {
     pub(super) fn on_loaded(&mut self, context: Context<'_>) {
         for (group_id, group) in &mut self.by_id {
             group.classic.on_loaded(context);
+            group.offsets.on_loaded();
             if let Some(consumer) = &mut group.consumer {
                 consumer.on_loaded(&context.config.cluster.consumer_config(group_id), context.now.monotonic);
                 consumer.recharge(&context.config.member_memory);

@@ -9,6 +9,7 @@ mod groups;
 mod members;
 mod offsets;
 mod outcome;
+mod progress;
 #[cfg(test)]
 mod replay;
 mod steps;
@@ -22,6 +23,7 @@ use groups::Groups;
 pub use offsets::ItemResults;
 pub(crate) use outcome::Completions;
 pub use outcome::{Completion, Outcome, ParkedReply, Ticket};
+pub use progress::{GroupProgress, PartitionProgress};
 
 use crate::group::classic::{ClassicGroup, Context, Effects};
 use crate::record::Record;

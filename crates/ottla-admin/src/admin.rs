@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use ottla_client::{BrokerClient, ClusterClient, ClusterClientOptions, Retry, Topics};
 use ottla_net::transport::{Endpoint, Transport};
-use ottla_net::{ClientOptions, TaskScope};
+use ottla_net::{ClientOptions, TaskScope, timer};
 use ottla_protocol::messages::{BrokerId, MetadataResponse, SaslHandshakeRequest};
 use ottla_protocol::{ErrorCode, Request};
 
@@ -23,6 +23,10 @@ pub struct Options {
     pub timeout: Duration,
     /// True if the transport authenticates with SASL. If it does not, operations can fail with [`Error::AuthenticationRequired`].
     pub uses_sasl: bool,
+    /// The `client.id`, by which quotas can apply.
+    pub client_id: &'static str,
+    /// True if the first bootstrap broker is in this process: see [`ClusterClient::pinned`].
+    pub is_in_process: bool,
 }
 
 impl Options {
@@ -31,7 +35,7 @@ impl Options {
 
     /// The default options, for a transport without SASL.
     pub fn new(bootstrap: Vec<Endpoint>) -> Options {
-        Options { bootstrap, timeout: Options::TIMEOUT, uses_sasl: false }
+        Options { bootstrap, timeout: Options::TIMEOUT, uses_sasl: false, client_id: "ottla", is_in_process: false }
     }
 }
 
@@ -44,15 +48,24 @@ pub struct Admin {
     has_succeeded: AtomicBool,
 }
 
+/// The results of all brokers that responded.
+pub(crate) struct Gathered<T> {
+    /// Each broker's id with its result, sorted.
+    pub(crate) results: Vec<(i32, T)>,
+    /// The other registered brokers, fenced ones included.
+    pub(crate) unresponsive: Vec<i32>,
+}
+
 impl Admin {
     /// Creates a client that connects through `transport`, which also supplies its identity. Tasks of `scope` drive the connections.
     pub fn new(transport: Arc<dyn Transport>, options: Options, scope: TaskScope) -> Admin {
         let cluster_options = ClusterClientOptions {
             bootstrap: options.bootstrap.clone(),
-            client: ClientOptions::default(),
+            client: ClientOptions { client_id: options.client_id.into(), ..ClientOptions::default() },
             request_max: options.timeout,
         };
-        let cluster = Arc::new(ClusterClient::new(transport, cluster_options, scope));
+        let cluster = ClusterClient::new(transport, cluster_options, scope);
+        let cluster = Arc::new(if options.is_in_process { cluster.pinned() } else { cluster });
         Admin { cluster, options, has_succeeded: AtomicBool::new(false) }
     }
 
@@ -149,6 +162,30 @@ impl Admin {
             }
         });
         Ok(try_join_all(calls).await?.into_iter().flatten().collect())
+    }
+
+    /// Like [`Admin::broadcast`], but a broker that fails does not fail the others. `read` returns `None` for a response without a result.
+    pub(crate) async fn gather<R: Request, T>(
+        &self,
+        versions: RangeInclusive<i16>,
+        request: &R,
+        read: impl Fn(R::Response) -> Result<Option<T>>,
+    ) -> Result<Gathered<T>> {
+        let brokers = self.describe_cluster().await?.brokers;
+        self.cluster.metadata(Topics::None).await?;
+        let call = |id| {
+            let versions = versions.clone();
+            async move { self.cluster.broker(BrokerId(id)).await.ok()??.call(versions, request).await.ok() }
+        };
+        let responses = join_all(brokers.iter().map(|broker| timer::timeout(self.timeout(), call(broker.id)))).await;
+        let mut gathered = Gathered { results: Vec::new(), unresponsive: Vec::new() };
+        for (broker, response) in brokers.iter().zip(responses) {
+            match response.ok().flatten().map(&read).transpose()?.flatten() {
+                Some(result) => gathered.results.push((broker.id, result)),
+                None => gathered.unresponsive.push(broker.id),
+            }
+        }
+        Ok(gathered)
     }
 
     /// A connection to the broker with this id, after a metadata refresh. Errors: [`Error::UnknownBroker`].

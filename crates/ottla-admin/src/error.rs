@@ -120,6 +120,30 @@ pub enum Error {
     /// The group has no committed offset to shift.
     #[error("there is no committed offset to shift in partition {} of {}", .0.partition, .0.topic)]
     NoCommittedOffset(TopicPartition),
+    /// The group has no committed offset in the partition, or has read all of it.
+    #[error("group {group} has no unread record after a committed offset in partition {} of {}", .partition.partition, .partition.topic)]
+    NothingToSkip {
+        /// The group's id.
+        group: String,
+        /// The partition.
+        partition: TopicPartition,
+    },
+    /// The partition has no record at the offset: it is deleted, compacted away, a transaction marker, or not written yet.
+    #[error("partition {} of {} has no record at offset {offset}", .partition.partition, .partition.topic)]
+    UnknownRecord {
+        /// The partition.
+        partition: TopicPartition,
+        /// The requested offset.
+        offset: i64,
+    },
+    /// A record is needed whole, and cannot be read within the reader's limits.
+    #[error("the record at offset {offset} cannot be read whole: {reason}")]
+    RecordTooLarge {
+        /// The record's offset.
+        offset: i64,
+        /// The limit.
+        reason: String,
+    },
     /// The transactional id does not exist.
     #[error("transactional id {0} does not exist")]
     UnknownTransactionalId(String),

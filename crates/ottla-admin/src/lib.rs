@@ -1,7 +1,8 @@
 //! Typed operations that administer a cluster through the Kafka protocol.
 //!
-//! [`Admin`] is the handle. Its operations are methods, in one module for each subject, and they all fail with [`Error`]. The command line
-//! and Kafka's tool names are thin fronts on this crate. `examples/group_lag.rs` is a whole program.
+//! [`Admin`] is the handle. Its operations are methods, in one module for each subject, and they all fail with [`Error`]. The command line,
+//! Kafka's tool names and the console are thin fronts on this crate, and share the wording in [`text`].
+//! `examples/group_lag.rs` is a whole program.
 //!
 //! **Architecture invariant:** an operation returns a typed result, and neither prints nor prompts. It reaches the cluster only through the
 //! [`Transport`](ottla_net::transport::Transport) that the caller supplies, as any client would, so the caller's ACLs, quotas and audit
@@ -28,6 +29,9 @@ pub mod offsets;
 pub mod quorum;
 pub mod quotas;
 pub mod reassignments;
+pub mod records;
+pub mod reports;
+pub mod text;
 pub mod topics;
 pub mod transactions;
 pub mod users;

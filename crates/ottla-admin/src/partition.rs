@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 /// Partition numbers, by topic.
@@ -12,7 +13,7 @@ pub type Partitions = BTreeMap<String, Vec<i32>>;
 pub type ByPartition<T> = BTreeMap<TopicPartition, T>;
 
 /// A partition as a user names it. It may not exist, and the topic's name may be illegal.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 pub struct TopicPartition {
     /// The topic's name.
     pub topic: String,

@@ -8,6 +8,7 @@ use ottla_protocol::ApiKey;
 use ottla_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use ottla_protocol::messages::describe_quorum_response::{Node, ReplicaState};
 use ottla_protocol::messages::{self, AddRaftVoterRequest, DescribeQuorumRequest, RemoveRaftVoterRequest};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::topics::topic_name;
@@ -22,7 +23,7 @@ const DESCRIBE_VERSIONS: RangeInclusive<i16> = 0..=2;
 const VOTER_VERSIONS: RangeInclusive<i16> = 0..=0;
 
 /// The quorum, as its leader sees it.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub struct Quorum {
     /// The id of the active controller.
     #[serde(rename = "active")]
@@ -36,7 +37,7 @@ pub struct Quorum {
 }
 
 /// A voter or an observer. A field is `None` if the leader does not know its value. Times are on the leader's clock.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default, Serialize, JsonSchema)]
 pub struct Controller {
     /// The `node.id`.
     #[serde(rename = "controller")]

@@ -73,6 +73,8 @@ pub struct ClusterClient {
     transport: Arc<dyn Transport>,
     scope: TaskScope,
     options: ClusterClientOptions,
+    /// True if [`ClusterClient::any`] is always the first bootstrap broker.
+    is_pinned: bool,
     routes: Mutex<Routes>,
 }
 
@@ -82,14 +84,39 @@ struct Routes {
     connections: BTreeMap<Endpoint, BrokerClient>,
     brokers: BTreeMap<BrokerId, Endpoint>,
     controller: Option<BrokerId>,
-    leaders: BTreeMap<(TopicName, i32), BrokerId>,
+    leaders: BTreeMap<TopicName, BTreeMap<i32, BrokerId>>,
 }
 
 impl ClusterClient {
     /// A client that has no connections yet. Tasks of `scope` drive them.
     pub fn new(transport: Arc<dyn Transport>, options: ClusterClientOptions, scope: TaskScope) -> ClusterClient {
         assert!(!options.bootstrap.is_empty(), "a client needs a bootstrap broker");
-        ClusterClient { transport, scope, options, routes: Mutex::default() }
+        ClusterClient { transport, scope, options, is_pinned: false, routes: Mutex::default() }
+    }
+
+    /// The same client, but it sends the requests that any broker serves only to the first bootstrap broker. For a client within that
+    /// broker's process, which should not wait for another one that hangs.
+    #[must_use]
+    pub fn pinned(self) -> ClusterClient {
+        ClusterClient { is_pinned: true, ..self }
+    }
+
+    /// A client with the same options and routes to `topic` that shares no connection with this one. For requests that wait long.
+    #[must_use]
+    pub fn detached(&self, topic: &str) -> ClusterClient {
+        let ClusterClient { transport, scope, options, is_pinned, routes } = self;
+        let known = routes.lock();
+        let leaders = known.leaders.get_key_value(&topic_name(topic)).map(|(name, it)| (name.clone(), it.clone()));
+        let routes =
+            Routes { brokers: known.brokers.clone(), leaders: leaders.into_iter().collect(), ..Routes::default() }
+                .into();
+        ClusterClient {
+            transport: transport.clone(),
+            scope: scope.clone(),
+            options: options.clone(),
+            is_pinned: *is_pinned,
+            routes,
+        }
     }
 
     /// The timeout of a request. Producers and consumers retry for as long.
@@ -105,6 +132,9 @@ impl ClusterClient {
     /// A connection to any broker. One that is open is preferred. Otherwise brokers are tried in the order of the bootstrap list, then
     /// those of the last metadata, until one takes the connection.
     pub async fn any(&self) -> Result<BrokerClient, ClusterError> {
+        if self.is_pinned {
+            return Ok(self.connection(&self.options.bootstrap[0]).await?);
+        }
         if let Some(connected) = self.connected() {
             return Ok(connected);
         }
@@ -159,7 +189,7 @@ impl ClusterClient {
 
     /// The leader of a partition by the last metadata about its topic; `None` if that named none.
     pub fn leader(&self, topic: &str, partition: i32) -> Option<BrokerId> {
-        self.routes.lock().leaders.get(&(topic_name(topic), partition)).copied()
+        self.routes.lock().leaders.get(&topic_name(topic))?.get(&partition).copied()
     }
 
     /// Sends `request` to any broker, in one of the versions `spoken`.
@@ -212,12 +242,13 @@ impl Routes {
         self.controller = Some(response.controller_id).filter(|controller| self.brokers.contains_key(controller));
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
-            // A copy, because the name in the response is a slice that would keep all of the response in memory.
-            let name = topic_name(&name.0);
-            self.leaders.retain(|(topic, _), _| *topic != name);
             let led = topic.partitions.iter().filter(|partition| self.brokers.contains_key(&partition.leader_id));
-            let leaders = led.map(|partition| ((name.clone(), partition.partition_index), partition.leader_id));
-            self.leaders.extend(leaders);
+            let leaders = BTreeMap::from_iter(led.map(|partition| (partition.partition_index, partition.leader_id)));
+            match leaders.is_empty() {
+                true => self.leaders.remove(name),
+                // A copy, because the name in the response is a slice that would keep all of the response in memory.
+                false => self.leaders.insert(topic_name(&name.0), leaders),
+            };
         }
     }
 

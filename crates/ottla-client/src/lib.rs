@@ -28,10 +28,14 @@ mod topics;
 
 pub use broker_client::{BrokerClient, BrokerError};
 pub use cluster_client::{ClusterClient, ClusterClientOptions, ClusterError, Topics};
-pub use consumer::{ConsumerEvent, ConsumerOptions, Fetcher, GroupConsumer, Isolation, StartOffset};
+pub use consumer::{
+    AbortedTransactions, ConsumerEvent, ConsumerOptions, Fetcher, GroupConsumer, Isolation, StartOffset,
+};
 pub use coordinator::CoordinatorError;
 pub use error::{Error, Result};
 pub use names::{group_id, topic_name};
-pub use producer::{Acks, DeliveryFailure, DeliveryReport, FailedBatch, Producer, ProducerOptions, ProducerRecord};
+pub use producer::{
+    Acks, DeliveryFailure, DeliveryReport, FailedBatch, Producer, ProducerOptions, ProducerRecord, WrittenBatch,
+};
 pub use rejection::Rejection;
 pub use retry::Retry;

@@ -28,7 +28,7 @@ impl ClusterClient {
     }
 
     /// Groups `partitions` of `topic` by their leader in the last metadata. `None` collects those without one.
-    pub(crate) fn by_leader(
+    pub fn by_leader(
         &self,
         topic: &str,
         partitions: impl IntoIterator<Item = i32>,
@@ -41,7 +41,7 @@ impl ClusterClient {
     }
 
     /// The shared connection to `leader`. Errors: `LEADER_NOT_AVAILABLE` if there is none, or if the last metadata lacks its address.
-    pub(crate) async fn leader_connection(&self, leader: Option<BrokerId>) -> Result<BrokerClient> {
+    pub async fn leader_connection(&self, leader: Option<BrokerId>) -> Result<BrokerClient> {
         let no_leader = || Error::Rejected(ErrorCode::LeaderNotAvailable.into());
         self.broker(leader.ok_or_else(no_leader)?).await?.ok_or_else(no_leader)
     }

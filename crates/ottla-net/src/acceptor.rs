@@ -20,7 +20,10 @@ use crate::reply_memory::{HeldReplies, ReplyMemory};
 use crate::timer::{self, Instant};
 use crate::traffic::Traffic;
 use crate::transport::{Listener, Stream};
-use crate::{ConnectionId, ConnectionInfo, ExemptListener, Limits, RequestMemory, Service, Session, TaskScope};
+use crate::{
+    Clients, ConnectionId, ConnectionInfo, ExemptListener, Forwarded, Limits, RequestMemory, Service, Session,
+    TaskScope,
+};
 
 /// The pause in accepting after an error such as having no descriptors left.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -47,6 +50,7 @@ struct Shared {
     next_id: AtomicU64,
     runtimes: Arc<[Handle]>,
     open: Mutex<OpenConnections>,
+    clients: Clients,
     refused: AtomicU64,
     rejections: Arc<Rejections>,
     pauses: AtomicU64,
@@ -132,6 +136,7 @@ impl Acceptor {
                 exempt,
                 connections_per_ip_max,
             }),
+            clients: Clients::default(),
             traffic: runtimes.iter().map(|_| Arc::default()).collect(),
             runtimes,
             refused: AtomicU64::new(0),
@@ -158,6 +163,24 @@ impl Acceptor {
         scope: &TaskScope,
     ) {
         scope.spawn(accept_all(self.shared.clone(), name, policy, listener, scope.clone()));
+    }
+
+    /// Serves `stream`, which carries the requests of an HTTP `client`, on the runtime of `scope`. The limits on connections apply.
+    pub fn serve_forwarded(&self, stream: Box<dyn Stream>, client: Forwarded, scope: &TaskScope) {
+        let session = Session::default();
+        session.begin(client);
+        let arrival = Arrival { stream, session, runtime: None };
+        self.shared.admit(&Forwarded::LISTENER.into(), &ListenerPolicy::default(), arrival, scope);
+    }
+
+    /// The open connections.
+    pub fn clients(&self) -> &Clients {
+        &self.shared.clients
+    }
+
+    /// The name for a client of this node that no listener of the acceptor serves. Its rejections are logged like those of the others.
+    pub fn client_name(&self) -> ClientName {
+        ClientName::new(self.shared.rejections.clone())
     }
 
     /// Takes the limits on the number of connections from `limits`. Connections that are open stay so.
@@ -204,7 +227,10 @@ async fn accept_all(
             accepted = shared.accept(&mut *listener) => accepted,
         };
         match accepted {
-            Ok((stream, runtime)) => shared.admit(&name, &policy, stream, runtime, &scope),
+            Ok((stream, runtime)) => {
+                let arrival = Arrival { stream, session: Session::default(), runtime: Some(runtime) };
+                shared.admit(&name, &policy, arrival, &scope);
+            }
             // The client has left before its connection was accepted.
             Err(e) if e.kind() == io::ErrorKind::ConnectionAborted => (),
             Err(error) => {
@@ -227,6 +253,14 @@ async fn accept_all(
     }
 }
 
+/// A new connection.
+struct Arrival {
+    stream: Box<dyn Stream>,
+    session: Session,
+    /// The number of the runtime that polls its socket; `None` for a connection within the process.
+    runtime: Option<usize>,
+}
+
 impl Shared {
     /// Accepts the next connection, and returns it with the number of the runtime that polls its socket.
     async fn accept(&self, listener: &mut dyn Listener) -> io::Result<(Box<dyn Stream>, usize)> {
@@ -243,10 +277,12 @@ impl Shared {
         self: &Arc<Self>,
         listener: &Arc<str>,
         policy: &ListenerPolicy,
-        stream: Box<dyn Stream>,
-        runtime: usize,
+        Arrival { stream, session, runtime }: Arrival,
         scope: &TaskScope,
     ) {
+        let handle = runtime.map_or(scope.runtime(), |runtime| &self.runtimes[runtime]);
+        // A connection within the process is counted with the first runtime.
+        let runtime = runtime.unwrap_or(0);
         let (peer_address, local_address) = (stream.peer_address(), stream.local_address());
         let client = ClientName::new(self.rejections.clone());
         let slot = match self.take_slot(listener, peer_address.ip(), runtime) {
@@ -257,7 +293,7 @@ impl Shared {
             }
         };
         let id = ConnectionId(self.next_id.fetch_add(1, Ordering::Relaxed));
-        let (listener, session) = (listener.clone(), Session::default());
+        let listener = listener.clone();
         let info = ConnectionInfo { id, listener, peer_address, local_address, client: client.clone(), session };
         let shares = Shares {
             limits: self.limits.clone(),
@@ -267,7 +303,8 @@ impl Shared {
         };
         let (handshake, pre_auth) = (policy.handshake.clone(), policy.pre_auth.or(self.limits.pre_auth));
         let (service, own_scope, accepted_at) = (self.service.clone(), scope.clone(), timer::now());
-        scope.spawn_on(&self.runtimes[runtime], async move {
+        let listed = self.clients.list(&info, accepted_at);
+        scope.spawn_on(handle, async move {
             let stream = match handshake {
                 Some(handshake) => {
                     listener_policy::finish(handshake.accept(stream, info.clone()), accepted_at, &own_scope).await
@@ -289,7 +326,7 @@ impl Shared {
                 End::ByClient | End::ByService | End::Stopping | End::Idle | End::Io(_) => (),
             }
             tracing::debug!(connection = %id, %peer_address, reason = %end, "closed connection");
-            drop(slot);
+            drop((listed, slot));
         });
     }
 

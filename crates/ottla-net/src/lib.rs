@@ -11,6 +11,7 @@
 
 mod acceptor;
 mod client;
+mod clients;
 mod connection;
 mod frame;
 mod gather;
@@ -31,11 +32,14 @@ pub mod transport;
 
 pub use acceptor::{Acceptor, AcceptorCounts};
 pub use client::{CallError, Client, ClientOptions};
+pub use clients::Clients;
 pub use frame::{FrameDecoder, FrameError, FrameHead, FrameSizes};
 pub use limits::{ExemptListener, Limits, MemoryPermit, PreAuthLimits, RequestMemory};
 pub use listener_policy::{Handshake, ListenerPolicy};
 pub use offload::offload;
 pub use rejections::ClientName;
 pub use reply_sender::PIECE_BYTES;
-pub use service::{Authenticated, ConnectionId, ConnectionInfo, Frame, Reply, Service, ServiceOutcome, Session};
+pub use service::{
+    Authenticated, ConnectionId, ConnectionInfo, Forwarded, Frame, Reply, Service, ServiceOutcome, Session,
+};
 pub use tasks::TaskScope;

@@ -82,6 +82,11 @@ impl ClientName {
         self.introduction.get_or_init(introduction);
     }
 
+    /// The `client.id` with which the client has introduced itself.
+    pub fn client_id(&self) -> Option<&str> {
+        self.introduction.get()?.client_id.as_deref()
+    }
+
     /// The name and the version of the client's software, if it has told them.
     pub fn software(&self) -> Option<(&str, &str)> {
         self.introduction.get()?.software.as_ref()?.split_once(' ')

@@ -1,6 +1,7 @@
 //! [`Service`]: the interface through which a connection hands its requests to the layer above.
 
 use std::any::Any;
+use std::borrow::Cow;
 use std::fmt;
 use std::future::Future;
 use std::io;
@@ -125,6 +126,20 @@ pub struct Authenticated {
     pub by_token: bool,
 }
 
+/// The HTTP client that a connection acts for, a fact of its [`Session`]. The client's rights and quotas replace those of the connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Forwarded {
+    /// The client.
+    pub principal: Principal,
+    /// The client's address.
+    pub address: SocketAddr,
+}
+
+impl Forwarded {
+    /// The listener's name for such clients in the audit log. No configured listener has it, because their names are in upper case.
+    pub const LISTENER: &str = "http";
+}
+
 /// Says that the client is known.
 struct Admitted;
 
@@ -158,9 +173,12 @@ impl Session {
         }
     }
 
-    /// The client's principal, which is the anonymous one unless it is [`Authenticated`].
+    /// The client's principal, which is the anonymous one unless it is [`Forwarded`] or [`Authenticated`].
     pub fn principal(&self) -> &Principal {
-        self.get::<Authenticated>().map_or(Principal::anonymous(), |it| &it.principal)
+        match self.get::<Forwarded>() {
+            Some(forwarded) => &forwarded.principal,
+            None => self.get::<Authenticated>().map_or(Principal::anonymous(), |it| &it.principal),
+        }
     }
 
     /// Notes that the client is known, which ends the [pre-authentication limits](crate::PreAuthLimits).
@@ -216,6 +234,12 @@ impl fmt::Debug for Session {
 pub struct ConnectionId(pub u64);
 
 impl ConnectionInfo {
+    /// The connection as handlers see it: with the address of the [`Forwarded`] client, if there is one.
+    pub fn of_client(&self) -> Cow<'_, ConnectionInfo> {
+        let Some(Forwarded { address, .. }) = self.session.get() else { return Cow::Borrowed(self) };
+        Cow::Owned(ConnectionInfo { listener: Forwarded::LISTENER.into(), peer_address: *address, ..self.clone() })
+    }
+
     /// Logs that the client is rejected: see [`ClientName::refuse`].
     pub fn refuse(&self, kind: (&'static str, &'static str), reason: impl fmt::Display, client_id: Option<&str>) {
         self.client.refuse(self.peer_address, kind, reason, client_id);

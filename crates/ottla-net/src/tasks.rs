@@ -136,6 +136,11 @@ impl TaskScope {
         make()
     }
 
+    /// The runtime of the scope's tasks.
+    pub(crate) fn runtime(&self) -> &Handle {
+        &self.inner.runtime
+    }
+
     /// The node's entropy.
     pub fn entropy(&self) -> &Arc<dyn Entropy> {
         &self.inner.entropy

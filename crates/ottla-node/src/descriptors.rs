@@ -15,6 +15,10 @@ const SEGMENTS_MAX: usize = 32_768;
 /// The smallest limit on connections, however few descriptors there are.
 const CONNECTIONS_MIN: usize = 64;
 
+/// The bounds of the limit on HTTP connections.
+const HTTP_MIN: usize = 32;
+const HTTP_MAX: usize = 2048;
+
 /// The number of file descriptors for each purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DescriptorShares {
@@ -24,6 +28,8 @@ pub(crate) struct DescriptorShares {
     pub(crate) connections: usize,
     /// Connections of other brokers, on top of those of clients.
     pub(crate) brokers: usize,
+    /// Connections of the console and the HTTP API, which are half of the rest.
+    pub(crate) http: usize,
 }
 
 impl DescriptorShares {
@@ -35,6 +41,7 @@ impl DescriptorShares {
             segments: half.min(SHARED_SEGMENTS_MAX + all / 16).min(SEGMENTS_MAX),
             connections: (all / 8 * 7).saturating_sub(half.min(SHARED_SEGMENTS_MAX)).max(CONNECTIONS_MIN),
             brokers: all / 32,
+            http: (all / 64).clamp(HTTP_MIN, HTTP_MAX),
         }
     }
 }

@@ -39,7 +39,7 @@ mod server;
 mod testing;
 
 pub use lifecycle::{Environment, Node};
-pub use listeners::{DataThreads, ListenError};
+pub use listeners::{DataThreads, ListenError, RuntimeStarter};
 pub use ottla_server::Loggers;
 pub use quorum::recover_quorum;
 pub use security::{sasl_errors, security_warnings, tls_errors};

@@ -12,6 +12,7 @@ use ottla_server::{
 use crate::Environment;
 use crate::broker::BrokerRole;
 use crate::lifecycle::NodeContext;
+use crate::listeners::Listeners;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 use crate::replication::ReplicationService;
@@ -78,4 +79,13 @@ pub(crate) fn service(broker: &Arc<Broker>, security: &Security, quorum: &Quorum
         None => dispatcher,
     };
     security.sasl.guard(service, quorum.images())
+}
+
+/// Gives the reports their clients, and keeps the history for the console unless that is switched off.
+pub(crate) fn start_reports(context: &NodeContext, broker: &Arc<Broker>, listeners: &Listeners) {
+    broker.reports.show_clients(listeners.acceptor.clients());
+    // The console of another node may show it, so `auto` keeps it too.
+    if context.settings.node.process_roles.broker && context.settings.console.access != "off" {
+        context.scope.spawn(ottla_server::keep_history(broker.clone()));
+    }
 }

@@ -8,7 +8,7 @@ use ottla_base::testing::{HandClock, HandWorkers};
 use ottla_net::transport::{SimNetwork, SimOptions};
 use ottla_storage::disk::sim::SimDisk;
 
-use crate::Environment;
+use crate::{Environment, RuntimeStarter};
 
 /// A node's environment with `disk`. Nothing runs in it, and its clock stands still.
 pub(crate) fn environment(disk: &Arc<SimDisk>) -> Environment {
@@ -24,6 +24,7 @@ pub(crate) fn environment(disk: &Arc<SimDisk>) -> Environment {
         loggers: None,
         transport: Arc::new(network.host("node", IpAddr::V4(Ipv4Addr::LOCALHOST))),
         data: Arc::new([runtime.handle().clone()]),
+        on_demand: RuntimeStarter::of(runtime.handle().clone()),
         control: runtime.handle().clone(),
     }
 }

@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 use hmac::{Hmac, Mac};
+use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
 use crate::messages::fetch_request::ReplicaState;
@@ -12,6 +13,26 @@ use crate::tags;
 
 /// Keeps this HMAC apart from any other with the same secret.
 const PURPOSE: &[u8] = b"ottla: fetch of a follower";
+
+/// The same proof with the ids that it covers, for other requests that only brokers may send.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BrokerProof {
+    broker_id: i32,
+    broker_epoch: i64,
+    hmac: [u8; 32],
+}
+
+impl BrokerProof {
+    /// The proof of the broker `broker_id` in the epoch `broker_epoch`.
+    pub fn new(secret: &[u8; 32], broker_id: i32, broker_epoch: i64) -> BrokerProof {
+        BrokerProof { broker_id, broker_epoch, hmac: follower_proof(secret, broker_id, broker_epoch) }
+    }
+
+    /// Returns true if the proof was made with `secret`.
+    pub fn is_valid(&self, secret: &[u8; 32]) -> bool {
+        is_follower_proof(secret, self.broker_id, self.broker_epoch, &self.hmac)
+    }
+}
 
 /// Adds the proof to `replica`, which has the follower's id and epoch.
 pub fn prove_follower(secret: &[u8; 32], replica: ReplicaState) -> ReplicaState {

@@ -24,6 +24,12 @@ registry! {
     BROKER_CLOCK = 10_000 in DescribeClusterResponse;
     /// The problems of the broker's settings: [`BrokerProblems`](crate::BrokerProblems).
     BROKER_PROBLEMS = 10_001 in DescribeClusterResponse;
+    /// The request for a report, and the report: [`report`](crate::report).
+    REPORT = 10_002 in DescribeClusterRequest, DescribeClusterResponse;
+    /// The client that a broker's connection acts for, and the confirmation: [`ForwardedClient`](crate::ForwardedClient).
+    FORWARDED_CLIENT = 10_001 in ApiVersionsRequest, ApiVersionsResponse;
+    /// The part of the record data that the response is to have: [`FetchWindow`](crate::FetchWindow).
+    FETCH_WINDOW = 10_000 in FetchRequest;
     /// An empty field that marks a log directory whose disk is full: [`mark_full_disk`](crate::mark_full_disk).
     FULL_DISK = 10_000 in describe_log_dirs_response::DescribeLogDirsResult;
     /// The proof that a Fetch comes from a broker of the cluster: [`prove_follower`](crate::prove_follower).

@@ -21,7 +21,7 @@ use crate::metrics::request_times::RequestTimes;
 use crate::topics::creation::TopicCreator;
 use crate::transactions::TransactionServices;
 use crate::{
-    Authorization, BrokerConfig, ClusterView, ControllerChannel, Coordinators, LogDirs, Partitions, Quotas,
+    Authorization, BrokerConfig, ClusterView, ControllerChannel, Coordinators, LogDirs, Partitions, Quotas, Reports,
     RequestMetrics, Telemetry,
 };
 
@@ -48,6 +48,8 @@ pub struct Broker {
     pub telemetry: Telemetry,
     /// The durations and errors of requests.
     pub request_metrics: RequestMetrics,
+    /// The lag of groups, and the history of the traffic.
+    pub reports: Reports,
     clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
 }
@@ -93,6 +95,7 @@ impl Broker {
             quotas: Quotas::new(&config, cluster.published().clone()),
             telemetry: Telemetry::default(),
             request_metrics: RequestMetrics { times: RequestTimes::new(), errors: RequestErrors::default() },
+            reports: Reports::new(parts.clock.now()),
             authorization: parts.authorization,
             partitions: parts.partitions,
             clock: parts.clock,

@@ -11,7 +11,8 @@
 //!   - `fetch/`: fetch sessions and the long poll of Fetch.
 //!   - `coordinators/`: [`Coordinators`], which hosts the coordinators of this node. `groups/`, `transactions/`: their two kinds.
 //!   - `quotas/`: [`Quotas`], which throttle clients. `telemetry/`: [`Telemetry`], the metrics that clients push.
-//!   - `metrics/`: [`RequestMetrics`], the durations and errors of requests.
+//!   - `metrics/`: [`RequestMetrics`], the durations and errors of requests. `reports/`: [`Reports`], lag, rates and their history.
+//! - `forwarding.rs`: [`Forwarder`], which reaches all brokers with the rights of an HTTP client.
 //! - `error.rs`: maps every cause to one of Kafka's error codes. `wire.rs`: converts names and ids to those in messages and back.
 //!
 //! **Architecture invariant:** server knows no segment and no index, and keeps no state that must survive a restart.
@@ -27,11 +28,13 @@ mod coordinators;
 mod dispatch;
 mod error;
 mod fetch;
+mod forwarding;
 mod groups;
 mod log_dirs;
 mod metrics;
 mod partitions;
 mod quotas;
+mod reports;
 mod telemetry;
 #[cfg(test)]
 mod testing;
@@ -50,7 +53,7 @@ pub use configs::{BrokerConfig, Loggers, dynamic_configs};
 pub use controller_channel::ControllerChannel;
 pub use coordinators::{CoordinatorSeams, Coordinators};
 pub use dispatch::Dispatcher;
-pub use groups::GroupMetrics;
+pub use forwarding::Forwarder;
 pub use log_dirs::LogDirs;
 pub use log_dirs::move_queue::MoveQueue;
 pub use log_dirs::unserved::Unserved;
@@ -59,6 +62,7 @@ pub use metrics::request_errors::RequestErrors;
 pub use metrics::request_times::RequestTimes;
 pub use partitions::Partitions;
 pub use quotas::{QuotaMetrics, Quotas};
+pub use reports::{Lags, Reports, keep_history, lags_within};
 pub use telemetry::{Report, Series, Telemetry};
 pub use topics::internal::is_internal;
 pub use transactions::{TransactionMetrics, end_transactions};

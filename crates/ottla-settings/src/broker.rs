@@ -6,6 +6,7 @@ use crate::error::Error;
 use crate::layers::{Layers, View};
 use crate::rules::Values;
 use crate::table::authorization::Authorization;
+use crate::table::console::Console;
 use crate::table::consumer_groups::ConsumerGroups;
 use crate::table::credentials::Credentials;
 use crate::table::groups::Groups;
@@ -48,6 +49,8 @@ pub struct BrokerSettings {
     pub authorization: Authorization,
     /// The quotas of clients.
     pub quotas: Quotas,
+    /// The web console and the HTTP API.
+    pub console: Console,
     /// The metrics of clients.
     pub metrics: Metrics,
     /// The `max.connection.creation.rate` of the listeners that have their own, by their names in upper case.
@@ -74,6 +77,7 @@ impl BrokerSettings {
             quorum: Quorum::read(view)?,
             authorization: Authorization::read(view)?,
             quotas: Quotas::read(view)?,
+            console: Console::read(view)?,
             metrics: Metrics::read(view)?,
             listener_connection_rates: read_listener_connection_rates(layers),
             voters: read_voters(Values::of_broker(layers)),

@@ -28,6 +28,7 @@
 mod alter;
 mod bitnami;
 mod broker;
+mod console;
 mod describe;
 mod environment;
 mod error;
@@ -64,6 +65,7 @@ mod warning;
 
 pub use alter::{Alteration, Operation, Owner, alter};
 pub use broker::BrokerSettings;
+pub use console::ConsoleAccess;
 pub use describe::{
     ConfigEntry, ConfigSynonym, describe_broker, describe_cluster, describe_group, describe_subscription,
     describe_topic,
@@ -84,6 +86,7 @@ pub use security_properties::Properties;
 pub use spec::Kind;
 pub use subscription::Subscription;
 pub use table::authorization::Authorization;
+pub use table::console::Console;
 pub use table::consumer_groups::ConsumerGroups;
 pub use table::credentials::Credentials;
 pub use table::groups::Groups;

@@ -10,7 +10,7 @@ use anyhow::Context;
 use ottla_base::{Entropy, SeededEntropy};
 use ottla_net::timer;
 use ottla_net::transport::{SimNetwork, SimTransport};
-use ottla_node::{Environment, Node, recover_quorum};
+use ottla_node::{Environment, Node, RuntimeStarter, recover_quorum};
 use ottla_settings::{Configuration, load};
 use ottla_storage::disk::Disk;
 use ottla_storage::disk::sim::SimDisk;
@@ -184,6 +184,7 @@ impl SimNode {
             loggers: None,
             transport: Arc::new(self.transport.clone()),
             data: Arc::new([Handle::current(), Handle::current()]),
+            on_demand: RuntimeStarter::of(Handle::current()),
             control: Handle::current(),
         }
     }
@@ -191,7 +192,8 @@ impl SimNode {
     fn configuration(&self) -> anyhow::Result<Configuration> {
         let address = self.transport.address();
         let listeners = format!("listeners=PLAINTEXT://{address}:{PORT},CONTROLLER://{address}:{CONTROLLER_PORT}");
-        let own = [listeners, "admin.listeners=".to_owned(), "log.dirs=/data".to_owned()];
+        let own =
+            [listeners, "admin.listeners=".to_owned(), "console.access=off".to_owned(), "log.dirs=/data".to_owned()];
         let settings: Vec<_> = own.into_iter().chain(self.options.settings.iter().cloned()).collect();
         load(None, &settings).context("the world's own settings")
     }

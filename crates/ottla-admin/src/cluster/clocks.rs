@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use ottla_base::Timestamp;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The smallest skew that is a problem.
 const SKEW_MIN_MS: i64 = 1000;
 
 /// The offset of a broker's clock from the local one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ClockOffset {
     /// Negative if the broker's clock is behind.
     #[serde(rename = "clock_ahead_ms")]

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::log_dirs::LogDir;
@@ -12,7 +13,7 @@ use crate::log_dirs::LogDir;
 const LARGEST_TOPICS: usize = 3;
 
 /// The disk usage of one log directory.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct DiskUsage {
     /// The directory's broker.
     pub broker: i32,
@@ -33,7 +34,7 @@ pub struct DiskUsage {
 }
 
 /// The size of a topic's replicas in one log directory.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct TopicSize {
     /// The topic's name.
     pub topic: String,

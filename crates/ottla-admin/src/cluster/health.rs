@@ -8,6 +8,7 @@ use ottla_client::{BrokerClient, BrokerError, Topics};
 use ottla_net::timer;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest};
 use ottla_protocol::{BrokerClock, BrokerProblems};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{Broker, ClockOffset, DiskUsage, Problem, VERSIONS, problems};
@@ -19,7 +20,7 @@ use crate::{Admin, Result};
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A health report of the cluster.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub struct Health {
     /// The cluster id.
     pub cluster_id: String,
@@ -37,7 +38,7 @@ pub struct Health {
 }
 
 /// A registered broker, and the result of probing it.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub struct BrokerHealth {
     /// The registration.
     #[serde(flatten)]
@@ -71,7 +72,7 @@ impl Admin {
         };
         let topics = self.list_topics().await?;
         let reassignments = match self.try_list_reassignments().await {
-            Err(error) if error.is_unsupported() => Vec::new(),
+            Err(error) if error.is_unsupported() || error.is_transient() => Vec::new(),
             reassignments => reassignments?,
         };
         let reachable = Vec::from_iter(brokers.iter().filter(|it| it.is_reachable).map(|it| it.broker.id));

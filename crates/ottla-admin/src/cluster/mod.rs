@@ -10,6 +10,7 @@ use std::ops::RangeInclusive;
 use ottla_client::Topics;
 use ottla_protocol::ApiKey;
 use ottla_protocol::messages::DescribeClusterRequest;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::clocks::{ClockOffset, ClockSkew};
@@ -36,7 +37,7 @@ pub struct Cluster {
 }
 
 /// A registered broker.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Broker {
     /// The `node.id`.
     #[serde(rename = "broker")]

@@ -1,10 +1,11 @@
 //! [`Config`]: one config of a resource, with the source of its value.
 
 use ottla_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 /// One config of a resource.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Config {
     /// Kafka's name of the config.
     pub name: String,
@@ -33,7 +34,7 @@ pub struct Synonym {
 }
 
 /// The source of a value. Source: Kafka `ConfigEntry.ConfigSource`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Source {
     /// A topic override.

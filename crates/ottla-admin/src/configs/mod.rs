@@ -13,6 +13,7 @@ use ottla_protocol::messages::incremental_alter_configs_request::{AlterConfigsRe
 use ottla_protocol::messages::{
     BrokerId, DescribeConfigsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest, StrBytes,
 };
+use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::config::{Config, Source, Synonym};
@@ -31,7 +32,7 @@ const ALTER_VERSIONS: RangeInclusive<i16> = 0..=1;
 const LIST_VERSIONS: RangeInclusive<i16> = 1..=1;
 
 /// A config before and after a change.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub struct ConfigChange {
     /// The config's name.
     pub name: String,

@@ -1,8 +1,9 @@
 //! Fetches and commits the offsets of a group, without being a member.
 
 use ottla_client::group_offsets::{self, Identity};
+use ottla_protocol::ErrorCode;
 
-use crate::{Admin, ByPartition, Result, TopicPartition};
+use crate::{Admin, ByPartition, Error, Result, TopicPartition};
 
 impl Admin {
     /// Fetches all offsets that `group` has committed. It does not wait for commits that are pending in a transaction, because a busy
@@ -16,8 +17,8 @@ impl Admin {
         .await
     }
 
-    /// Commits `offsets`, which the coordinator accepts only while the group is empty. Errors: the first rejection; the offsets of other
-    /// partitions may have been committed.
+    /// Commits `offsets`, which the coordinator accepts only while the group is empty. Errors: [`Error::ActiveGroup`], or else the first
+    /// rejection; the offsets of other partitions may have been committed.
     pub(super) async fn commit_offsets(&self, group: &str, offsets: &ByPartition<i64>) -> Result<()> {
         let offsets = offsets.iter().map(|(name, offset)| ((name.topic.clone(), name.partition), *offset)).collect();
         self.retrying(|| async {
@@ -25,5 +26,9 @@ impl Admin {
             Ok(group_offsets::commit(&coordinator, group, &Identity::of_no_member(), &offsets).await?)
         })
         .await
+        .map_err(|error| match error.code() {
+            Some(ErrorCode::UnknownMemberId | ErrorCode::RebalanceInProgress) => Error::ActiveGroup(group.to_owned()),
+            _ => error,
+        })
     }
 }

@@ -2,15 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{GroupType, Member};
 use crate::offsets::OffsetSpec;
 use crate::partition::by_topic;
-use crate::{Admin, Result, TopicPartition};
+use crate::reports::{Delay, LagPoint};
+use crate::{Admin, ByPartition, Result, TopicPartition};
 
 /// A group with its members and its lag.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub struct GroupDescription {
     /// The group's id.
     pub group: String,
@@ -24,6 +26,12 @@ pub struct GroupDescription {
     pub protocol: String,
     /// The sum over all partitions; `None` if the lag of one is unknown.
     pub lag: Option<i64>,
+    /// The lag in time, in the worst partition. Only Ottla's brokers report it.
+    #[serde(flatten)]
+    pub delay: Delay,
+    /// The lag at each change, as long as the coordinator remembers it.
+    #[serde(skip)]
+    pub history: Vec<LagPoint>,
     /// The partitions that are assigned or have a committed offset, sorted.
     pub partitions: Vec<PartitionLag>,
     /// The members, sorted by id.
@@ -31,7 +39,7 @@ pub struct GroupDescription {
 }
 
 /// The progress of a group in one partition.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub struct PartitionLag {
     /// The partition.
     #[serde(flatten)]
@@ -42,6 +50,9 @@ pub struct PartitionLag {
     pub end_offset: Option<i64>,
     /// The distance between the two offsets, if both are known.
     pub lag: Option<i64>,
+    /// The lag in time.
+    #[serde(flatten)]
+    pub delay: Delay,
     /// The member to which the partition is assigned.
     pub member_id: Option<String>,
 }
@@ -55,7 +66,15 @@ impl Admin {
             membership.state = self.group(group).await?.state;
             membership.group_type = GroupType::Other;
         }
-        let partitions = self.group_lag(group, &membership.members).await?;
+        let mut partitions = self.group_lag(group, &membership.members).await?;
+        let report = self.group_report(group).await.unwrap_or_default();
+        let measured = report.topics.iter().flat_map(|topic| {
+            topic.partitions.iter().map(|(partition, lag)| (TopicPartition::new(&topic.topic, *partition), *lag))
+        });
+        let measured = ByPartition::from_iter(measured);
+        for partition in &mut partitions {
+            partition.delay = measured.get(&partition.name).copied().map(Delay::from).unwrap_or_default();
+        }
         Ok(GroupDescription {
             group: group.to_owned(),
             state: membership.state,
@@ -63,6 +82,8 @@ impl Admin {
             protocol_type: membership.protocol_type,
             protocol: membership.protocol,
             lag: partitions.iter().map(|partition| partition.lag).sum(),
+            delay: report.lag().map(Delay::from).unwrap_or_default(),
+            history: report.history.into_iter().map(LagPoint::from).collect(),
             partitions,
             members: membership.members,
         })
@@ -81,7 +102,7 @@ impl Admin {
             // A truncated log may end before the committed offset.
             let lag = end_offset.zip(committed_offset).map(|(end, committed)| (end - committed).max(0));
             let member_id = members.iter().find(|member| member.owns(&name)).map(|member| member.member_id.clone());
-            PartitionLag { name, committed_offset, end_offset, lag, member_id }
+            PartitionLag { name, committed_offset, end_offset, lag, delay: Delay::default(), member_id }
         };
         Ok(names.into_iter().map(partition).collect())
     }

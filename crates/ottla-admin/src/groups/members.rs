@@ -7,6 +7,7 @@ use ottla_protocol::consumer::Assignment;
 use ottla_protocol::messages::describe_groups_response::DescribedGroupMember;
 use ottla_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, consumer_group_describe_response};
 use ottla_protocol::{ApiKey, ErrorCode};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::{Admin, Error, Partitions, Rejection, Result, TopicPartition};
@@ -35,7 +36,7 @@ pub struct Membership {
 }
 
 /// The rebalance protocol of a group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum GroupType {
     /// The group's leader assigns the partitions.
@@ -47,7 +48,7 @@ pub enum GroupType {
 }
 
 /// A member of a group.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct Member {
     /// The id that the coordinator knows the member by.
     pub member_id: String,

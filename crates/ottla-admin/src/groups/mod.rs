@@ -1,4 +1,4 @@
-//! Consumer groups: their members, committed offsets and lag, offset resets, and deletion.
+//! Consumer groups: their members, committed offsets and lag, offset resets, skipped records, and deletion.
 
 mod committed;
 mod delete;
@@ -7,9 +7,11 @@ mod list;
 mod members;
 mod reset;
 mod selection;
+mod skip;
 
 pub use self::lag::{GroupDescription, PartitionLag};
 pub use self::list::GroupListing;
 pub use self::members::{GroupType, Member, Membership};
 pub use self::reset::{OffsetChange, ResetPlan, ResetTarget};
 pub use self::selection::Selection;
+pub use self::skip::{SkipPlan, SkippedRecord};

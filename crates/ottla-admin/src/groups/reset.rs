@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_protocol::ErrorCode;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::Selection;
@@ -31,7 +31,7 @@ pub struct ResetPlan {
 }
 
 /// The planned change of one committed offset.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct OffsetChange {
     /// The partition.
     #[serde(flatten)]
@@ -95,10 +95,7 @@ impl Admin {
         }
         let offsets: ByPartition<i64> =
             plan.changes.iter().map(|change| (change.name.clone(), change.new_offset)).collect();
-        self.commit_offsets(&plan.group, &offsets).await.map_err(|error| match error.code() {
-            Some(ErrorCode::UnknownMemberId | ErrorCode::RebalanceInProgress) => Error::ActiveGroup(plan.group.clone()),
-            _ => error,
-        })
+        self.commit_offsets(&plan.group, &offsets).await
     }
 }
 

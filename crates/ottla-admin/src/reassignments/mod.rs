@@ -26,6 +26,7 @@ use std::time::Duration;
 use ottla_client::BrokerClient;
 use ottla_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use ottla_protocol::messages::{AlterPartitionReassignmentsRequest, BrokerId, ListPartitionReassignmentsRequest};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::cordon::CORDON_CONFIG;
@@ -57,7 +58,7 @@ pub type Target = Option<Vec<i32>>;
 pub type Outcomes = Vec<(TopicPartition, Option<Rejection>)>;
 
 /// A reassignment in progress.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub struct Reassignment {
     /// The partition.
     #[serde(flatten)]

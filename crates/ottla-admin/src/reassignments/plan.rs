@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::planner::{self, Placement};
@@ -11,7 +12,7 @@ use super::{Error, Goal, Move, Topology};
 use crate::{Admin, Result};
 
 /// The moves that reach a goal, and their impact. [`Admin::start_plan`] executes it.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct Plan {
     /// The moves, sorted by partition. Those in progress are included.
     pub moves: Vec<Move>,
@@ -32,7 +33,7 @@ pub struct Plan {
 }
 
 /// The impact of a plan on one broker.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Clone, Default, Serialize, JsonSchema)]
 pub struct BrokerImpact {
     /// The broker's id.
     pub broker: i32,
@@ -47,7 +48,7 @@ pub struct BrokerImpact {
 }
 
 /// The load of one broker.
-#[derive(Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Load {
     /// The number of replicas.
     pub replicas: usize,
@@ -58,7 +59,7 @@ pub struct Load {
 }
 
 /// The impact of a plan on one topic.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicImpact {
     /// The topic's name.
     pub topic: String,
@@ -73,7 +74,7 @@ pub struct TopicImpact {
 }
 
 /// A risk of a plan.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Warning {
     /// The broker with this id did not report its log directories, so there may be more to copy.
     UnknownSizes(i32),

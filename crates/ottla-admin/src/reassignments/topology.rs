@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::Topics;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{Error, Reassignment, ids};
 use crate::{Admin, ByPartition, Result, TopicPartition};
 
 /// A snapshot of a cluster's brokers and replica assignments.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Topology {
     /// The registered brokers, by id.
     pub brokers: BTreeMap<i32, Broker>,
@@ -29,7 +30,7 @@ pub struct Broker {
 }
 
 /// The assignment of one partition.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Partition {
     /// The replicas, without those that a reassignment is adding.
     pub replicas: Vec<i32>,
@@ -42,7 +43,7 @@ pub struct Partition {
 }
 
 /// A change of one partition's replicas.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct Move {
     /// The partition.
     #[serde(flatten)]

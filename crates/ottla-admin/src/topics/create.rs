@@ -41,8 +41,19 @@ pub struct CreatedTopic {
 impl Admin {
     /// Creates a topic. An existing topic is rejected with `TOPIC_ALREADY_EXISTS`.
     pub async fn create_topic(&self, topic: &NewTopic) -> Result<CreatedTopic> {
-        let request =
-            CreateTopicsRequest::default().with_topics(vec![topic.to_wire()]).with_timeout_ms(self.timeout_ms());
+        self.send_create_topic(topic, false).await
+    }
+
+    /// Returns what [`Admin::create_topic`] would, and creates nothing.
+    pub async fn validate_topic(&self, topic: &NewTopic) -> Result<CreatedTopic> {
+        self.send_create_topic(topic, true).await
+    }
+
+    async fn send_create_topic(&self, topic: &NewTopic, validate_only: bool) -> Result<CreatedTopic> {
+        let request = CreateTopicsRequest::default()
+            .with_topics(vec![topic.to_wire()])
+            .with_timeout_ms(self.timeout_ms())
+            .with_validate_only(validate_only);
         self.retrying(|| async {
             let response = self.cluster.controller().await?.call(VERSIONS, &request).await?;
             let result = response.topics.first().ok_or(Error::InvalidResponse(ApiKey::CreateTopics))?;

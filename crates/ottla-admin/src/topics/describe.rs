@@ -3,19 +3,21 @@
 use std::collections::BTreeMap;
 
 use ottla_base::Uuid;
+use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::Partition;
+use super::{Partition, Topic};
 use crate::configs::{Resource, Source};
 use crate::offsets::OffsetSpec;
 use crate::{Admin, Result};
 
 /// A topic with its offsets and config overrides.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub struct TopicDescription {
     /// The topic's name.
     pub topic: String,
     /// The topic's id.
+    #[schemars(with = "String")]
     pub topic_id: Uuid,
     /// True for the cluster's own topics.
     pub internal: bool,
@@ -26,7 +28,7 @@ pub struct TopicDescription {
 }
 
 /// A partition with its offsets.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub struct PartitionDescription {
     /// Leader and replicas.
     #[serde(flatten)]
@@ -41,22 +43,28 @@ impl Admin {
     /// Describes a topic, including its offline partitions. Errors: [`Error::UnknownTopic`](crate::Error::UnknownTopic).
     pub async fn describe_topic(&self, name: &str) -> Result<TopicDescription> {
         let topic = self.topic(name).await?;
-        let numbers = topic.partition_numbers();
-        let starts = self.look_up_available(name, &numbers, OffsetSpec::Earliest).await;
-        let ends = self.look_up_available(name, &numbers, OffsetSpec::Latest).await;
+        let partitions = self.describe_partitions(&topic).await;
         let configs = self.describe_configs(&Resource::Topic(name.to_owned())).await?;
         let overrides = configs.into_iter().filter(|config| config.source == Source::Topic);
-        let partition = |metadata: Partition| PartitionDescription {
-            start_offset: starts.get(&metadata.partition).copied(),
-            end_offset: ends.get(&metadata.partition).copied(),
-            metadata,
-        };
         Ok(TopicDescription {
             topic: name.to_owned(),
             topic_id: topic.id,
             internal: topic.is_internal,
             settings: overrides.map(|config| (config.name, config.value)).collect(),
-            partitions: topic.partitions.into_iter().map(partition).collect(),
+            partitions,
         })
+    }
+
+    /// Adds the offsets to the partitions of `topic`, whose metadata was just fetched.
+    pub async fn describe_partitions(&self, topic: &Topic) -> Vec<PartitionDescription> {
+        let numbers = topic.partition_numbers();
+        let starts = self.look_up_available(&topic.name, &numbers, OffsetSpec::Earliest).await;
+        let ends = self.look_up_available(&topic.name, &numbers, OffsetSpec::Latest).await;
+        let partition = |metadata: &Partition| PartitionDescription {
+            start_offset: starts.get(&metadata.partition).copied(),
+            end_offset: ends.get(&metadata.partition).copied(),
+            metadata: metadata.clone(),
+        };
+        topic.partitions.iter().map(partition).collect()
     }
 }

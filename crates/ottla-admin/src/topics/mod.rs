@@ -11,6 +11,7 @@ pub(crate) use ottla_client::topic_name;
 use ottla_protocol::messages::BrokerId;
 use ottla_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use ottla_protocol::{ApiKey, ErrorCode};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::alter::{AlteredTopic, NewPartitions};
@@ -33,7 +34,7 @@ pub struct Topic {
 }
 
 /// The metadata of a partition.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Partition {
     /// The partition's number.
     pub partition: i32,

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use ottla_protocol::messages::DescribeTransactionsRequest;
 use ottla_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use ottla_protocol::{ApiKey, ErrorCode};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::transactional_id;
@@ -13,7 +14,7 @@ use crate::{Admin, Error, Partitions, Rejection, Result};
 const VERSIONS: RangeInclusive<i16> = 0..=0;
 
 /// A transactional id as its coordinator describes it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct TransactionDescription {
     /// The transactional id.
     pub transactional_id: String,

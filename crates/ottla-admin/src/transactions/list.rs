@@ -2,10 +2,13 @@
 
 use std::ops::RangeInclusive;
 
-use ottla_protocol::messages::{ListTransactionsRequest, ProducerId, StrBytes};
+use ottla_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse, ProducerId, StrBytes};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::ONGOING;
+use crate::admin::Gathered;
+use crate::reports::Listing;
 use crate::{Admin, Rejection, Result};
 
 /// Later versions only add filters.
@@ -28,7 +31,7 @@ pub struct TransactionFilter {
 }
 
 /// A transactional id as its coordinator lists it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct TransactionListing {
     /// The transactional id.
     pub transactional_id: String,
@@ -45,20 +48,38 @@ impl Admin {
     pub async fn list_transactions(&self, filter: &TransactionFilter) -> Result<Vec<TransactionListing>> {
         let request = filter.to_wire();
         self.retrying(|| async {
-            let mut listings = Vec::new();
-            for (coordinator, response) in self.broadcast(VERSIONS, &request).await? {
-                Rejection::check(response.error_code, None)?;
-                listings.extend(response.transaction_states.iter().map(|listed| TransactionListing {
-                    transactional_id: listed.transactional_id.to_string(),
-                    state: listed.transaction_state.to_string(),
-                    producer_id: listed.producer_id.0,
-                    coordinator,
-                }));
-            }
-            listings.sort_by(|one, other| one.transactional_id.cmp(&other.transactional_id));
-            Ok(listings)
+            let responses = self.broadcast(VERSIONS, &request).await?;
+            responses.iter().try_for_each(|(_, response)| Rejection::check(response.error_code, None))?;
+            Ok(listings(&responses))
         })
         .await
+    }
+
+    /// Like [`Admin::list_transactions`], but a coordinator that does not respond or is loading is named and left out.
+    pub async fn available_transactions(&self, filter: &TransactionFilter) -> Result<Listing<TransactionListing>> {
+        let read = |response: ListTransactionsResponse| Ok((response.error_code == 0).then_some(response));
+        let Gathered { results, unresponsive } = self.gather(VERSIONS, &filter.to_wire(), read).await?;
+        Ok(Listing { items: listings(&results), unresponsive })
+    }
+}
+
+fn listings(responses: &[(i32, ListTransactionsResponse)]) -> Vec<TransactionListing> {
+    let mut listings = Vec::from_iter(responses.iter().flat_map(|(coordinator, response)| {
+        response.transaction_states.iter().map(|listed| TransactionListing {
+            transactional_id: listed.transactional_id.to_string(),
+            state: listed.transaction_state.to_string(),
+            producer_id: listed.producer_id.0,
+            coordinator: *coordinator,
+        })
+    }));
+    listings.sort_by(|one, other| one.transactional_id.cmp(&other.transactional_id));
+    listings
+}
+
+impl TransactionListing {
+    /// Returns true if a transaction has begun, and its markers are not all written.
+    pub fn is_open(&self) -> bool {
+        OPEN_STATES.contains(&self.state.as_str())
     }
 }
 

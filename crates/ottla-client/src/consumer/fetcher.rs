@@ -28,7 +28,7 @@ const FETCH_BYTES_MAX: i32 = 50 << 20;
 const PARTITION_BYTES_MAX: i32 = 1 << 20;
 
 /// Largest size of a decompressed batch, in bytes.
-pub(super) const DECODED_BYTES_MAX: usize = 1 << 30;
+const DECODED_BYTES_MAX: usize = 1 << 30;
 
 /// A consumer of chosen partitions of one topic. It commits no offsets.
 #[derive(Debug)]
@@ -159,7 +159,7 @@ impl<'a> Fetcher<'a> {
             if !batch.crc_is_valid() {
                 return Err(corrupt("CRC mismatch".to_owned()).into());
             }
-            if !aborted.hides(&batch) && !header.attributes.is_control() {
+            if !aborted.hides(header, batch.payload()) && !header.attributes.is_control() {
                 for record in batch.records(DECODED_BYTES_MAX) {
                     let record = record.map_err(|error| corrupt(error.to_string()))?;
                     // A batch arrives whole, even if it begins before the position or extends beyond the end.

@@ -1,12 +1,15 @@
 //! [`Isolation`]: Kafka's `isolation.level`. [`AbortedTransactions`]: filters out the records of aborted transactions.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::ControlFlow;
 
 use ottla_protocol::messages::fetch_response::AbortedTransaction;
-use ottla_records::{Batch, ControlRecordType};
+use ottla_records::{ControlRecordType, Excerpt, Header, excerpts};
 
-use super::fetcher::DECODED_BYTES_MAX;
 use crate::offsets::Position;
+
+/// More bytes than the key of a transaction marker has.
+const MARKER_BYTES_MAX: usize = 64;
 
 /// Kafka's `isolation.level`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,7 +22,7 @@ pub enum Isolation {
 
 impl Isolation {
     /// The number of the isolation level in a request.
-    pub(super) fn level(self) -> i8 {
+    pub fn level(self) -> i8 {
         match self {
             Isolation::ReadUncommitted => 0,
             Isolation::ReadCommitted => 1,
@@ -27,7 +30,7 @@ impl Isolation {
     }
 
     /// The position up to which a consumer can read.
-    pub(super) fn end(self) -> Position {
+    pub fn end(self) -> Position {
         match self {
             Isolation::ReadUncommitted => Position::End,
             Isolation::ReadCommitted => Position::StableEnd,
@@ -37,7 +40,7 @@ impl Isolation {
 
 /// The aborted transactions in a leader's response for one partition. Source: Kafka `CompletedFetch`.
 #[derive(Debug)]
-pub(super) struct AbortedTransactions {
+pub struct AbortedTransactions {
     /// First offset and producer id of the transactions that begin after the current batch, by first offset.
     upcoming: VecDeque<(i64, i64)>,
     /// Producers whose current transaction was aborted later on.
@@ -46,40 +49,42 @@ pub(super) struct AbortedTransactions {
 
 impl AbortedTransactions {
     /// Takes the aborted transactions that a response lists, in any order.
-    pub(super) fn new(listed: &[AbortedTransaction]) -> AbortedTransactions {
+    pub fn new(listed: &[AbortedTransaction]) -> AbortedTransactions {
         let mut upcoming: Vec<(i64, i64)> =
             listed.iter().map(|aborted| (aborted.first_offset, aborted.producer_id.0)).collect();
         upcoming.sort_unstable();
         AbortedTransactions { upcoming: upcoming.into(), open: BTreeSet::new() }
     }
 
-    /// Returns true if the records of `batch` belong to an aborted transaction. Batches must be passed in order.
-    pub(super) fn hides(&mut self, batch: &Batch) -> bool {
-        let header = batch.header();
+    /// Returns true if the records of the batch with `header` belong to an aborted transaction. Batches must be passed in order.
+    pub fn hides(&mut self, header: &Header, payload: &[u8]) -> bool {
         while let Some((first_offset, producer_id)) = self.upcoming.front().copied()
             && first_offset <= header.last_offset().0
         {
             self.upcoming.pop_front();
             self.open.insert(producer_id);
         }
-        if is_abort(batch) {
+        if is_abort(header, payload) {
             self.open.remove(&header.producer_id.0);
         }
         header.attributes.is_transactional() && self.open.contains(&header.producer_id.0)
     }
 }
 
-fn is_abort(batch: &Batch) -> bool {
-    let is_control = batch.header().attributes.is_control();
-    let first = is_control.then(|| batch.records(DECODED_BYTES_MAX).next()?.ok()?.key).flatten();
-    first.is_some_and(|key| ControlRecordType::parse(&key) == Ok(ControlRecordType::Abort))
+fn is_abort(header: &Header, payload: &[u8]) -> bool {
+    let mut is_abort = false;
+    let read_first = |marker: &Excerpt<'_>| {
+        is_abort = marker.key.is_some_and(|key| ControlRecordType::parse(key.bytes) == Ok(ControlRecordType::Abort));
+        ControlFlow::Break(())
+    };
+    header.attributes.is_control() && excerpts(header, payload, MARKER_BYTES_MAX, read_first).is_ok() && is_abort
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
-    use ottla_records::{BatchBuilder, Compression, EndTxnMarker, TransactionResult};
+    use ottla_records::{Batch, BatchBuilder, Compression, EndTxnMarker, TransactionResult};
 
     const EPOCH: ProducerEpoch = ProducerEpoch(0);
 
@@ -108,7 +113,9 @@ mod tests {
     /// The offsets of the records that are hidden.
     fn hidden(aborted: &[(i64, i64)], batches: &[Batch]) -> Vec<i64> {
         let mut aborted = AbortedTransactions::new(&named(aborted));
-        let hidden = batches.iter().filter(|batch| aborted.hides(batch) && !batch.header().attributes.is_control());
+        let hidden = batches
+            .iter()
+            .filter(|batch| aborted.hides(batch.header(), batch.payload()) && !batch.header().attributes.is_control());
         hidden.map(|batch| batch.header().base_offset.0).collect()
     }
 

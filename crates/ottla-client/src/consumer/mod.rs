@@ -6,7 +6,7 @@ mod isolation;
 
 pub use self::fetcher::Fetcher;
 pub use self::group::GroupConsumer;
-pub use self::isolation::Isolation;
+pub use self::isolation::{AbortedTransactions, Isolation};
 use crate::offsets::{self, Offsets, Position};
 use crate::{ClusterClient, Result};
 

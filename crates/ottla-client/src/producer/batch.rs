@@ -28,7 +28,7 @@ pub struct ProducerRecord {
     /// The value; `None` for a tombstone.
     pub value: Option<Bytes>,
     /// The names and values of the headers. Records with the same headers can share them.
-    pub headers: Arc<[(String, Bytes)]>,
+    pub headers: Arc<[(String, Option<Bytes>)]>,
 }
 
 /// The id and epoch of an idempotent producer.
@@ -83,7 +83,7 @@ impl ProducerBatch {
         let mut headers = Vec::new();
         for record in &self.records {
             headers.clear();
-            headers.extend(record.headers.iter().map(|(name, value)| (name.as_str(), Some(&value[..]))));
+            headers.extend(record.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref())));
             batch.append_with_headers(record.timestamp, record.key.as_deref(), record.value.as_deref(), &headers);
         }
         batch.build().bytes()
@@ -94,7 +94,7 @@ impl ProducerRecord {
     /// An upper bound of the encoded size, in bytes.
     fn size(&self) -> usize {
         let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-        let headers: usize = self.headers.iter().map(|(name, value)| name.len() + value.len() + HEADER_OVERHEAD).sum();
+        let headers: usize = self.headers.iter().map(|(name, value)| name.len() + len(value) + HEADER_OVERHEAD).sum();
         len(&self.key) + len(&self.value) + headers + RECORD_OVERHEAD
     }
 }

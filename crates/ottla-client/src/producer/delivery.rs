@@ -14,7 +14,7 @@ use ottla_protocol::messages::{BrokerId, ProduceRequest};
 use ottla_protocol::{ApiKey, ErrorCode};
 
 use super::batch::ProducerBatch;
-use super::{Acks, DeliveryFailure, DeliveryReport, FailedBatch, Producer};
+use super::{Acks, DeliveryFailure, DeliveryReport, FailedBatch, Producer, WrittenBatch};
 use crate::{BrokerError, ClusterError, Error, Rejection, Result, Retry, Topics, topic_name};
 
 /// From the first version with record batches to the last that names topics and needs no transaction.
@@ -33,8 +33,8 @@ pub(super) struct Delivery<'p, 'a> {
     report: DeliveryReport,
 }
 
-/// The outcome of sending the first batch of some partitions.
-type Outcome = (Vec<i32>, Result<(), Unacknowledged>);
+/// The outcome of sending the first batch of some partitions: its base offset, if that is known.
+type Outcome = (Vec<i32>, Result<Option<i64>, Unacknowledged>);
 
 /// The reason that an attempt was not acknowledged.
 struct Unacknowledged {
@@ -79,9 +79,12 @@ impl<'p, 'a> Delivery<'p, 'a> {
         let outcomes = join_all(by_leader.into_iter().map(|(leader, led)| self.send(leader, led, retry))).await;
         let mut round = Ok(());
         for (partitions, outcome) in outcomes.into_iter().flatten() {
-            let Err(failure) = outcome else {
-                partitions.into_iter().for_each(|partition| self.on_written(partition));
-                continue;
+            let failure = match outcome {
+                Ok(base_offset) => {
+                    partitions.into_iter().for_each(|partition| self.on_written(partition, base_offset));
+                    continue;
+                }
+                Err(failure) => failure,
             };
             if failure.in_doubt {
                 self.in_doubt.extend(&partitions);
@@ -98,7 +101,7 @@ impl<'p, 'a> Delivery<'p, 'a> {
     /// Sends the first batch of each of `partitions` to `leader`. Each of them is in exactly one outcome.
     async fn send(&self, leader: Option<BrokerId>, partitions: Vec<i32>, retry: &Retry) -> Vec<Outcome> {
         match self.call(leader, &partitions, retry).await {
-            Ok(None) => vec![(partitions, Ok(()))],
+            Ok(None) => vec![(partitions, Ok(None))],
             Ok(Some(responses)) => {
                 let responses: BTreeMap<i32, _> = responses.iter().map(|response| (response.index, response)).collect();
                 let outcome = |partition| (vec![partition], acknowledgement(responses.get(&partition).copied()));
@@ -148,14 +151,16 @@ impl<'p, 'a> Delivery<'p, 'a> {
         ProduceRequest::default().with_acks(acks).with_timeout_ms(cluster.timeout_ms()).with_topic_data(vec![topic])
     }
 
-    fn on_written(&mut self, partition: i32) {
-        let record_count = self.pop(partition).record_count();
+    fn on_written(&mut self, partition: i32, base_offset: Option<i64>) {
+        let record_ids = self.pop(partition).record_ids();
+        let record_count = record_ids.len();
         self.in_doubt.remove(&partition);
         if let Some(sequences) = &mut self.producer.sequences {
             sequences.on_written(partition, record_count);
         }
         self.producer.written_to.insert(partition);
         self.report.written += record_count as u64;
+        self.report.batches.push(WrittenBatch { partition, base_offset, record_ids });
     }
 
     /// Fails the first batch of each of `partitions`. A batch that is too large for the topic is split instead, and sent again.
@@ -210,15 +215,17 @@ impl<'p, 'a> Delivery<'p, 'a> {
 }
 
 /// Interprets the response for one partition.
-fn acknowledgement(response: Option<&PartitionProduceResponse>) -> Result<(), Unacknowledged> {
+fn acknowledgement(response: Option<&PartitionProduceResponse>) -> Result<Option<i64>, Unacknowledged> {
     let Some(response) = response else {
         let error = Error::IncompleteResponse { api: ApiKey::Produce };
         return Err(Unacknowledged { error, in_doubt: true, invalid_record: None });
     };
-    let Some(rejection) = Rejection::of(response.error_code, response.error_message.as_ref()) else { return Ok(()) };
+    let Some(rejection) = Rejection::of(response.error_code, response.error_message.as_ref()) else {
+        return Ok(Some(response.base_offset));
+    };
     if rejection.code() == Some(ErrorCode::DuplicateSequenceNumber) {
         // The batch was written before, and the response was lost.
-        return Ok(());
+        return Ok(None);
     }
     let record_error = response.record_errors.first();
     Err(Unacknowledged {

@@ -19,7 +19,7 @@ use self::batch::ProducerBatch;
 pub use self::batch::ProducerRecord;
 use self::delivery::{Delivery, Queues};
 use self::partitioner::Partitioner;
-pub use self::report::{DeliveryFailure, DeliveryReport, FailedBatch};
+pub use self::report::{DeliveryFailure, DeliveryReport, FailedBatch, WrittenBatch};
 use self::sequences::Sequences;
 use crate::{ClusterClient, Result};
 
@@ -78,7 +78,13 @@ impl<'a> Producer<'a> {
         Ok(Producer { cluster, topic, options, partitioner, sequences, written_to: BTreeSet::new() })
     }
 
-    /// The number of partitions that the topic had when the producer was created. Keys are hashed over these.
+    /// Looks up the topic again, which may have got more partitions. Errors: those of [`ClusterClient::await_topic`].
+    pub async fn refresh(&mut self) -> Result<()> {
+        self.partitioner.set_partition_count(self.cluster.await_topic(self.topic, Duration::ZERO).await?);
+        Ok(())
+    }
+
+    /// The number of partitions that the topic had when it was last looked up. Keys are hashed over these.
     pub fn partition_count(&self) -> i32 {
         self.partitioner.partition_count()
     }
@@ -93,6 +99,7 @@ impl<'a> Producer<'a> {
         let mut total = DeliveryReport::default();
         let add = |report: DeliveryReport| {
             total.written += report.written;
+            total.batches.extend(report.batches);
             total.failures.extend(report.failures);
         };
         self.send_reporting(records, add).await;

@@ -19,6 +19,10 @@ impl Partitioner {
         self.partition_count
     }
 
+    pub(super) fn set_partition_count(&mut self, partition_count: i32) {
+        *self = Partitioner { partition_count, sticky: self.sticky % partition_count };
+    }
+
     pub(super) fn partition(&self, key: Option<&[u8]>) -> i32 {
         key.map_or(self.sticky, |key| (murmur2(key) & i32::MAX) % self.partition_count)
     }

@@ -8,8 +8,21 @@ use crate::Error;
 pub struct DeliveryReport {
     /// The number of records that were acknowledged; with `acks=0`, sent.
     pub written: u64,
+    /// The batches of those records.
+    pub batches: Vec<WrittenBatch>,
     /// The failures, in the order in which they occurred.
     pub failures: Vec<DeliveryFailure>,
+}
+
+/// A batch that was acknowledged.
+#[derive(Debug, PartialEq, Eq)]
+pub struct WrittenBatch {
+    /// The partition.
+    pub partition: i32,
+    /// The offset of the first record; `None` if the broker has not told it.
+    pub base_offset: Option<i64>,
+    /// The [`id`](super::ProducerRecord::id) of each record, in order.
+    pub record_ids: Vec<u64>,
 }
 
 /// Batches that failed with the same error.

@@ -3,11 +3,13 @@
 //! [`TcpTransport`] is the operating system's TCP. [`SimNetwork`] gives each simulated host a transport. `suite.rs` has the tests of
 //! everything that both promise.
 
+mod pipe;
 mod sim;
 #[cfg(test)]
 mod suite;
 mod tcp;
 
+pub use pipe::pipe;
 pub use sim::{LinkFault, SimNetwork, SimOptions, SimTransport};
 pub use tcp::TcpTransport;
 
@@ -63,7 +65,8 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + fmt::Debug {
     /// The other side's address.
     fn peer_address(&self) -> SocketAddr;
 
-    /// The most bytes that one write takes, if the stream encrypts them. Such a stream must not be given the map of a file.
+    /// The most bytes that one write takes, if the process itself reads them, to encrypt or to copy them. Such a stream must not be given
+    /// the map of a file.
     fn encrypts(&self) -> Option<usize> {
         None
     }
@@ -81,6 +84,11 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + fmt::Debug {
 
     /// While `is_corked`, the stream sends only full packets (TCP_CORK). Uncorking sends the rest.
     fn set_corked(&mut self, _is_corked: bool) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Has the caller's runtime poll the stream's socket from now on, instead of the runtime that accepted it.
+    fn move_to_current_runtime(&mut self) -> io::Result<()> {
         Ok(())
     }
 

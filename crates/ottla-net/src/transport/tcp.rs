@@ -135,6 +135,12 @@ impl Stream for TcpStream {
         self.peer_address
     }
 
+    #[expect(clippy::disallowed_types, reason = "this is the seam")]
+    fn move_to_current_runtime(&mut self) -> io::Result<()> {
+        self.stream = tokio::net::TcpStream::from_std(SockRef::from(&self.stream).try_clone()?.into())?;
+        Ok(())
+    }
+
     fn set_corked(&mut self, is_corked: bool) -> io::Result<()> {
         SockRef::from(&self.stream).set_tcp_cork(is_corked)
     }

@@ -1,14 +1,16 @@
-//! [`AdminEndpoint`]: the unit that serves `/metrics` for Prometheus, `/healthz` for load balancers and supervisors, and `/readyz` for
-//! rolling updates.
+//! [`AdminEndpoint`]: the unit that serves `/metrics` for Prometheus, `/healthz` for load balancers and supervisors, `/readyz` for
+//! rolling updates, and the console.
 //!
-//! - `http.rs`: HTTP over the transport's sockets, within limits. `pages.rs`: the response for each path.
+//! - `http.rs`: accepts connections, and serves the node's own paths. `pages.rs`: the response for each of those.
+//! - `console.rs`: starts the console on its first request, and hands it all other connections.
 //! - `health.rs`, `readiness.rs`: the node's state. `metrics/`: its metrics, in Prometheus' text format.
 //! - `node_view.rs`: the units that the pages read.
 //! - `role_changes.rs`: counts elections and ISR changes. `quorum_monitor.rs`: tracks whether the quorum is reachable.
 //!
-//! All of it runs on the control runtime and waits for no lock that a disk can block, so that a node whose disk hangs can still report
-//! it.
+//! The node's own paths are served on the control runtime and wait for no lock that a disk can block. So they respond however busy the
+//! console is, and a node whose disk hangs can still report it.
 
+mod console;
 mod health;
 mod http;
 mod metrics;
@@ -25,7 +27,7 @@ use std::sync::{Arc, OnceLock};
 
 use ottla_net::TaskScope;
 use ottla_net::transport::{Listener, Transport};
-use ottla_settings::{DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT, HttpEndpoint};
+use ottla_settings::{BrokerSettings, ConsoleAccess, DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT, HttpEndpoint};
 use tokio::runtime;
 
 use crate::Environment;
@@ -88,12 +90,19 @@ impl AdminEndpoint {
         });
     }
 
-    /// Logs the addresses of the pages.
-    pub(crate) fn announce(&self) {
-        if !self.addresses.is_empty() {
-            let addresses: Vec<_> = self.addresses.iter().map(|address| format!("http://{address}")).collect();
-            tracing::info!("serving /metrics, /healthz and /readyz at {}", addresses.join(" and "));
+    /// Logs the addresses of the console and of the pages.
+    pub(crate) fn announce(&self, settings: &BrokerSettings) {
+        let Some(first) = self.addresses.first() else { return };
+        let is_local = first.ip().is_loopback() || first.ip().is_unspecified();
+        let authority = if is_local { format!("localhost:{}", first.port()) } else { first.to_string() };
+        let prefix = settings.console_path_prefix();
+        match settings.console_access() {
+            ConsoleAccess::Open => tracing::info!("serving the console at http://{authority}{prefix}/"),
+            ConsoleAccess::Login(_) => tracing::info!("serving the console at https://{authority}{prefix}/"),
+            ConsoleAccess::Off(_) => {}
         }
+        let addresses: Vec<_> = self.addresses.iter().map(|address| format!("http://{address}")).collect();
+        tracing::info!("serving /metrics, /healthz and /readyz at {}", addresses.join(" and "));
     }
 }
 
@@ -117,13 +126,13 @@ async fn bind_default(transport: &dyn Transport, control: &runtime::Handle) -> V
             Some(taken) if taken.is_taken() => tracing::warn!(
                 code = "admin-listener-unavailable",
                 address = %taken.address,
-                "admin address is in use, so /metrics, /healthz and /readyz are disabled; set admin.listeners to another address, or to \
-                 an empty value"
+                "admin address is in use, so the console, /metrics, /healthz and /readyz are disabled; set admin.listeners to another \
+                 address, or to an empty value"
             ),
             _ => tracing::warn!(
                 code = "admin-listener-unavailable",
                 error = format!("{error:#}"),
-                "failed to open the admin listener, so /metrics, /healthz and /readyz are disabled"
+                "failed to open the admin listener, so the console, /metrics, /healthz and /readyz are disabled"
             ),
         }
         Vec::new()
@@ -186,18 +195,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn connections_beyond_the_limit_are_closed() {
+    async fn silent_connections_make_way_for_a_health_check() {
         let scope = scope();
         let admin = admin(&scope).await;
         let mut silent = Vec::new();
-        for _ in 0..http::CONNECTIONS_MAX {
+        for _ in 0..http::ARRIVALS_MAX {
             silent.push(connect(&admin).await);
         }
-        let mut refused = connect(&admin).await;
-        assert_eq!(refused.read(&mut [0; 1]).await.expect("it is closed"), 0);
-
-        let response = exchange(silent.pop().expect("there are some"), b"GET / HTTP/1.1\r\nHost: a\r\n\r\n").await;
-        assert!(response.starts_with("HTTP/1.1 404 "), "those that have a place are served: {response}");
+        let response = exchange(connect(&admin).await, b"GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n").await;
+        assert!(response.starts_with("HTTP/1.1 503 "), "{response}");
+        assert_eq!(silent[0].read(&mut [0; 1]).await.expect("it is closed"), 0);
     }
 
     #[tokio::test]

@@ -1,38 +1,57 @@
-//! The response for each path of the admin listener.
+//! The response for each of the node's own paths.
 
-use bytes::Bytes;
-use http_body_util::Full;
+use axum::body::Body;
+use axum::response::Response;
 use hyper::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
-use hyper::{Method, Response, StatusCode};
+use hyper::{Method, StatusCode};
+use ottla_settings::ConsoleAccess;
 
 use super::health::Health;
 use super::{NodeView, metrics};
 
 /// A complete response.
-pub(super) type Page = Response<Full<Bytes>>;
+type Page = Response;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 
+/// Returns true for the paths that the node serves whether or not it has a console.
+pub(super) fn is_own(path: &str) -> bool {
+    matches!(path, "/metrics" | "/healthz" | "/readyz")
+}
+
 /// The response to a request for `path`. `view` is the node once it has started, else `None`.
-pub(super) fn respond(view: Option<&NodeView>, method: &Method, path: &str) -> Page {
-    let page = match path {
-        "/metrics" => metrics_page,
-        "/healthz" => health_page,
-        "/readyz" => readiness_page,
-        _ => return page(StatusCode::NOT_FOUND, TEXT, "not found: the paths are /metrics, /healthz and /readyz\n"),
-    };
-    match *method {
-        Method::GET | Method::HEAD => page(view),
-        _ => not_allowed(),
+pub(super) async fn respond(view: Option<&NodeView>, method: &Method, path: &str) -> Page {
+    if !is_own(path) {
+        return without_console(view);
+    }
+    if !matches!(*method, Method::GET | Method::HEAD) {
+        return not_allowed();
+    }
+    if let Some(node) = view {
+        node.storage.disk_space.measure().await;
+    }
+    match (path, view) {
+        ("/healthz", _) => health_page(view),
+        ("/readyz", _) => readiness_page(view),
+        (_, Some(node)) => page(StatusCode::OK, metrics::CONTENT_TYPE, metrics::render(node).await),
+        (_, None) => starting(),
     }
 }
 
-/// Responds with the metrics, or with 503 while the node starts and has nothing to count.
-fn metrics_page(view: Option<&NodeView>) -> Page {
-    match view {
-        Some(node) => page(StatusCode::OK, metrics::CONTENT_TYPE, metrics::render(node)),
-        None => page(StatusCode::SERVICE_UNAVAILABLE, TEXT, "the node is starting\n"),
+fn without_console(view: Option<&NodeView>) -> Page {
+    match view.map(|node| node.context.settings.console_access()) {
+        Some(ConsoleAccess::Off(reason)) => {
+            let text =
+                format!("not found: the paths are /metrics, /healthz and /readyz\nthe console is off: {reason}\n");
+            page(StatusCode::NOT_FOUND, TEXT, text)
+        }
+        Some(_) => page(StatusCode::SERVICE_UNAVAILABLE, TEXT, "the console has failed to start: see the node's log\n"),
+        None => starting(),
     }
+}
+
+fn starting() -> Page {
+    page(StatusCode::SERVICE_UNAVAILABLE, TEXT, "the node is starting\n")
 }
 
 /// Responds with 200 if the node can serve clients, else with 503.
@@ -62,8 +81,8 @@ fn not_allowed() -> Page {
     page
 }
 
-fn page(status: StatusCode, content_type: HeaderValue, body: impl Into<Bytes>) -> Page {
-    let mut page = Response::new(Full::new(body.into()));
+fn page(status: StatusCode, content_type: HeaderValue, body: impl Into<Body>) -> Page {
+    let mut page = Response::new(body.into());
     *page.status_mut() = status;
     page.headers_mut().insert(CONTENT_TYPE, content_type);
     page.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -74,17 +93,13 @@ fn page(status: StatusCode, content_type: HeaderValue, body: impl Into<Bytes>) -
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_starting_node_responds_503_and_other_paths_404() {
-        let check = |method: Method, path: &str, status: u16| {
-            assert_eq!(respond(None, &method, path).status(), status, "{method} {path}");
-        };
-        check(Method::GET, "/healthz", 503);
-        check(Method::HEAD, "/healthz", 503);
-        check(Method::GET, "/readyz", 503);
-        check(Method::GET, "/metrics", 503);
-        check(Method::GET, "/", 404);
-        check(Method::GET, "/metrics/", 404);
-        check(Method::POST, "/healthz", 405);
+    #[tokio::test]
+    async fn a_starting_node_responds_503() {
+        for (method, path) in
+            [(Method::GET, "/healthz"), (Method::HEAD, "/readyz"), (Method::GET, "/metrics"), (Method::GET, "/")]
+        {
+            assert_eq!(respond(None, &method, path).await.status(), 503, "{method} {path}");
+        }
+        assert_eq!(respond(None, &Method::POST, "/healthz").await.status(), 405);
     }
 }

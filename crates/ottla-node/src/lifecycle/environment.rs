@@ -8,6 +8,8 @@ use ottla_server::Loggers;
 use ottla_storage::disk::Disk;
 use tokio::runtime;
 
+use crate::RuntimeStarter;
+
 /// The seams between a node and the outside world.
 #[derive(Clone, Debug)]
 pub struct Environment {
@@ -28,6 +30,8 @@ pub struct Environment {
     /// Runtimes for connections; each connection stays on one of them. They are apart from `control`, so that a disk that stalls a
     /// connection's runtime does not delay heartbeats.
     pub data: Arc<[runtime::Handle]>,
+    /// Starts the runtime of the console, when its first request comes.
+    pub on_demand: RuntimeStarter,
     /// Runtime for the quorum and everything else. The node is started on it.
     pub control: runtime::Handle,
 }

@@ -78,6 +78,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         audit_log.start_topic(&server);
     }
     let listeners = Listeners::start(&context, sockets, server::service(&server, &security, &quorum), published);
+    server::start_reports(&context, &server, &listeners);
     admin.show(NodeView {
         context: context.clone(),
         cluster_id: cluster_id.clone(),
@@ -92,7 +93,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         readiness: Readiness::of(&quorum),
     });
     log_started(&context, &cluster_id, &storage, &listeners.addresses);
-    admin.announce();
+    admin.announce(&context.settings);
 
     Ok(Node {
         context,

@@ -20,12 +20,14 @@ use crate::security::Security;
 
 pub use bind::ListenError;
 pub(crate) use bind::{BoundSocket, bind_endpoints, bind_host};
-pub use data_threads::DataThreads;
+pub use data_threads::{DataThreads, RuntimeStarter};
 
 /// The client listeners of a node. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Listeners {
     pub(crate) addresses: Vec<SocketAddr>,
+    /// The address of the inter-broker listener; `None` on a controller-only node.
+    pub(crate) inter_broker_address: Option<SocketAddr>,
     pub(crate) acceptor: Acceptor,
     /// The memory that all requests share.
     pub(crate) memory: RequestMemory,
@@ -57,8 +59,11 @@ impl Listeners {
         let logging = acceptor.clone();
         scope.spawn(async move { logging.log_refusals().await });
         let addresses = sockets.iter().map(|socket| socket.address).collect();
+        let inter_broker =
+            settings.inter_broker_listener().and_then(|own| sockets.iter().find(|it| *it.name == own.listener));
+        let inter_broker_address = inter_broker.map(|socket| socket.address);
         sockets.into_iter().for_each(|socket| socket.serve(&acceptor, &connections));
-        Listeners { addresses, acceptor, memory, connections }
+        Listeners { addresses, inter_broker_address, acceptor, memory, connections }
     }
 
     /// Stops accepting, and closes each connection once its outstanding responses are sent.

@@ -5,7 +5,7 @@ use ottla_security::audit::Audit;
 use ottla_security::client::ClientSecurity;
 use ottla_security::tls::Usage;
 use ottla_security::{problems, sasl};
-use ottla_settings::{BrokerSettings, Layers};
+use ottla_settings::{BrokerSettings, ConsoleAccess, Layers};
 
 /// The TLS errors that would keep a node with these settings from starting. Blocks on the disk.
 pub fn tls_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
@@ -40,7 +40,10 @@ pub fn security_warnings(settings: &BrokerSettings, layers: &Layers) -> Vec<Stri
         Some(format!("TLS of listener {}: if all nodes have settings like these, {error}", usage.listener))
     };
     let of_tls = Usage::all(settings).into_iter().filter(|_| !settings.is_sole_voter()).filter_map(between_nodes);
-    of_tls.chain(problems::of_settings(settings, layers)).collect()
+    let is_bypassed = settings.console_access() == ConsoleAccess::Open && settings.restricts_clients();
+    let of_console = "console.access=open lets anyone who reaches admin.listeners act as User:ANONYMOUS, without the TLS or the login \
+                      of the client listeners: set console.access=login";
+    of_tls.chain(is_bypassed.then(|| of_console.to_owned())).chain(problems::of_settings(settings, layers)).collect()
 }
 
 /// Warns if the settings leave the cluster's ACLs without effect, or allow no principal to create the first one.

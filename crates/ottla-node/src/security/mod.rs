@@ -115,6 +115,13 @@ impl Security {
         Ok(ListenerPolicy { handshake, pre_auth: needs_authentication.then_some(limits) })
     }
 
+    /// The login of the console, with the certificate and the users of `listener`. Call it after [`Security::on_joined`].
+    pub(crate) fn console_login(&self, listener: &str) -> anyhow::Result<ottla_http::Login> {
+        let tls = self.tls(listener)?.with_context(|| format!("listener {listener} has no TLS"))?;
+        let images = self.images.get().context("the node has not joined its cluster")?.clone();
+        Ok(ottla_http::Login { tls, users: self.sasl.http_login(listener, images) })
+    }
+
     /// The route to the controller listener of other nodes.
     pub(crate) fn to_controllers(&self) -> anyhow::Result<Route> {
         let bare = self.environment.transport.clone();

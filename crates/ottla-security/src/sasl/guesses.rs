@@ -1,4 +1,4 @@
-//! [`FailedLogins`]: limits the wrong passwords that one address can try at the listeners of controllers.
+//! [`FailedLogins`]: limits the wrong passwords that one address can try at the listeners of controllers, and over HTTP.
 //!
 //! The rates of connections do not apply there, because a storm of clients must not cost the quorum. This limit counts only failures, and
 //! each address apart, so a node with the right password is not held up by anybody elsewhere.

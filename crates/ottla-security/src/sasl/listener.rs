@@ -30,11 +30,11 @@ pub(super) struct Offer {
     pub(super) session_max: Option<Duration>,
     /// `connection.failed.authentication.delay.ms`.
     pub(super) failure_delay: Duration,
-    verifier: Verifier,
+    pub(super) verifier: Verifier,
     counts: [AtomicU64; Event::ALL.len()],
 }
 
-enum Verifier {
+pub(super) enum Verifier {
     Plain(Users),
     Scram(ScramMechanism, Users),
     OAuthBearer(Validator),
@@ -182,7 +182,7 @@ impl Offer {
         Ok(match (&self.verifier, challenge) {
             (Verifier::Plain(users), _) => {
                 let (user, password) = plain::parse(message)?;
-                Step::Done(users.check(context, user, password).await?, String::new())
+                Step::Done(users.check(context, None, user, password).await?, String::new())
             }
             (Verifier::Scram(scram, users), None) => {
                 Step::Challenge(Box::new(users.challenge(context, *scram, ClientFirst::parse(message)?)))

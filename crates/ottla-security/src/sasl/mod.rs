@@ -4,11 +4,13 @@
 //! - `gate.rs`: the conversation with a client, in front of the listener's service. `lease.rs` ends its session, and `guesses.rs`
 //!   limits wrong passwords.
 //! - `plain.rs`, `scram.rs`, `oauth/`: both sides of each mechanism. `users.rs` finds the users that have passwords.
+//! - `http.rs`: [`HttpLogin`], the same users and tokens for the console.
 //! - `login/`: [`Login`], the client's side, for the command line and between nodes.
 //! - `jaas.rs`: Java's syntax for credentials.
 
 mod gate;
 mod guesses;
+mod http;
 mod jaas;
 mod lease;
 mod listener;
@@ -28,6 +30,7 @@ use ottla_base::{Principal, Timestamp};
 use ottla_metadata::ScramMechanism;
 use ottla_settings::Properties;
 
+pub use self::http::{HttpLogin, LoginError, Ticket};
 use self::lease::Stored;
 pub(crate) use self::listener::unverified_claims;
 pub use self::listener::{Event, LoginCount};

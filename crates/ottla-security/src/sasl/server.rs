@@ -14,7 +14,7 @@ use tokio::sync::{Semaphore, watch};
 use super::gate::Gate;
 use super::guesses::FailedLogins;
 use super::listener::Listener;
-use super::{Error, LoginCount, Mechanism};
+use super::{Error, HttpLogin, LoginCount, Mechanism};
 use crate::audit::Audit;
 use crate::credentials::{SaltedPassword, TokenKey};
 
@@ -54,7 +54,7 @@ pub(super) struct Context {
     /// The turn to salt a password. Logins get one core at most, and a connection that ends leaves no job in a queue.
     turn: Arc<Semaphore>,
     of_controllers: Vec<String>,
-    guesses: FailedLogins,
+    pub(super) guesses: FailedLogins,
 }
 
 impl Seams {
@@ -107,13 +107,22 @@ impl Server {
         if self.listeners.is_empty() {
             return service;
         }
-        let Server { listeners, of_controllers, token_key, seams, audit } = self.clone();
-        let listeners = listeners.into_iter().map(|(name, listener)| (name, listener.unwrap_or_default())).collect();
+        let listeners = self.listeners.clone().into_iter().map(|(name, listener)| (name, listener.unwrap_or_default()));
+        Arc::new(Gate { service, listeners: listeners.collect(), context: Arc::new(self.context(images)) })
+    }
+
+    /// The login of HTTP clients, with the users and the identity provider of `listener`. If that has no SASL, every login fails.
+    pub fn http_login(&self, listener: &str, images: watch::Receiver<Arc<Image>>) -> HttpLogin {
+        let listener = self.listeners.get(listener).cloned().and_then(Result::ok).unwrap_or_default();
+        HttpLogin::new(listener, self.context(images))
+    }
+
+    fn context(&self, images: watch::Receiver<Arc<Image>>) -> Context {
+        let Server { of_controllers, token_key, seams, audit, .. } = self.clone();
         let mut own_secret = [0; 32];
         seams.entropy.fill(&mut own_secret);
         let (turn, guesses) = (Arc::new(Semaphore::new(1)), FailedLogins::default());
-        let context = Context { seams, audit, token_key, own_secret, images, turn, of_controllers, guesses };
-        Arc::new(Gate { service, listeners, context: Arc::new(context) })
+        Context { seams, audit, token_key, own_secret, images, turn, of_controllers, guesses }
     }
 
     /// The counts of authentications.

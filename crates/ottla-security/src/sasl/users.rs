@@ -57,16 +57,28 @@ impl Users {
         self.listed.is_empty() && !has_stored && !has_tokens
     }
 
-    /// Checks a password that the client has sent.
-    pub(super) async fn check(&self, context: &Context, user: &str, password: &str) -> Result<Identity, LoginFailure> {
+    /// The password that the settings have for `user`.
+    pub(super) fn listed_password(&self, user: &str) -> Option<&str> {
+        self.listed.get(user).map(|listed| listed.password.as_str())
+    }
+
+    /// Checks a password that the client has sent: against the users that `scram` admits, or against those of PLAIN if that is `None`.
+    pub(super) async fn check(
+        &self,
+        context: &Context,
+        scram: Option<ScramMechanism>,
+        user: &str,
+        password: &str,
+    ) -> Result<Identity, LoginFailure> {
         // Hashes are compared, because their length tells nothing.
         let hashed = |password: &str| hash(ScramMechanism::Sha256, password.as_bytes());
-        let listed = self.listed.get(user).map(|listed| listed.password.as_str());
+        let listed = self.listed_password(user);
         let is_listed = bool::from(hashed(password).ct_eq(&hashed(listed.unwrap_or_default()))) && listed.is_some();
         if is_listed {
             return Ok(Identity::of_user(user));
         }
-        match !self.has_list && is_stored(context, user, password).await && listed.is_none() {
+        match (scram.is_some() || !self.has_list) && is_stored(context, scram, user, password).await && listed.is_none()
+        {
             true => Ok(Identity::of_stored_user(user)),
             false => Err(LoginFailure::Credentials { user: user.to_owned() }),
         }
@@ -120,12 +132,13 @@ impl Listed {
     }
 }
 
-/// Returns true if `password` fits the strongest credential that the metadata has for `user`.
-async fn is_stored(context: &Context, user: &str, password: &str) -> bool {
+/// Returns true if `password` fits the credential that the metadata has for `user`: that of `scram`, or else the strongest.
+async fn is_stored(context: &Context, scram: Option<ScramMechanism>, user: &str, password: &str) -> bool {
     let (mechanism, credential) = {
         let image = context.image();
         let own_or_model = image.credentials.user(user).or_else(|| Some(image.credentials.users().next()?.1));
-        let mechanism = own_or_model.and_then(|it| it.keys().max().copied()).unwrap_or(ScramMechanism::Sha512);
+        let strongest = own_or_model.and_then(|it| it.keys().max().copied());
+        let mechanism = scram.or(strongest).unwrap_or(ScramMechanism::Sha512);
         let decoy = decoy(context, &image, mechanism, user, false);
         (mechanism, image.credentials.scram(user, mechanism).unwrap_or(&decoy).clone())
     };

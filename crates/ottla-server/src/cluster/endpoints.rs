@@ -1,11 +1,12 @@
 //! [`EndpointResolver`]: the endpoints at which one client reaches the brokers.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ottla_base::BrokerId;
 use ottla_metadata::Image;
-use ottla_net::ConnectionInfo;
 use ottla_net::transport::Endpoint;
+use ottla_net::{ConnectionInfo, Forwarded};
 use ottla_security::tls::RequestedName;
 use ottla_settings::BrokerSettings;
 
@@ -21,15 +22,36 @@ impl EndpointResolver {
     /// The resolver for the client of `connection`. It reaches this node at the endpoint in `advertised.listeners`. If there is none for
     /// its listener, or one without a host or with port 0, the rest is that of the address that it has connected to, which has just worked.
     pub(crate) fn new(own_id: BrokerId, settings: &BrokerSettings, connection: &ConnectionInfo) -> EndpointResolver {
-        let (advertised, address) = (settings.advertised(&connection.listener), connection.local_address);
-        let host = advertised.map(|endpoint| endpoint.host.clone()).filter(|host| !host.is_empty());
         // The certificate has the name that the client has asked for, and seldom the address.
-        let host = host.or_else(|| connection.session.get().map(|RequestedName(name)| name.clone()));
+        let requested = connection.session.get().map(|RequestedName(name)| name.clone());
+        EndpointResolver::at(own_id, settings, &connection.listener, connection.local_address, requested)
+    }
+
+    /// The resolver for an HTTP client, for which the node connects to the inter-broker listeners. `address` is that of its own.
+    pub(crate) fn of_forwarded(own_id: BrokerId, settings: &BrokerSettings, address: SocketAddr) -> EndpointResolver {
+        EndpointResolver::at(own_id, settings, &Forwarded::LISTENER.into(), address, None)
+    }
+
+    fn at(
+        own_id: BrokerId,
+        settings: &BrokerSettings,
+        listener: &Arc<str>,
+        address: SocketAddr,
+        requested_host: Option<String>,
+    ) -> EndpointResolver {
+        let inter_broker = (&**listener == Forwarded::LISTENER).then(|| settings.inter_broker_listener()).flatten();
+        let listener = inter_broker.map_or_else(|| listener.clone(), |own| own.listener.as_str().into());
+        let advertised = settings.advertised(&listener);
+        let host = advertised.map(|endpoint| endpoint.host.clone()).filter(|host| !host.is_empty()).or(requested_host);
         // An IPv6 socket shows an IPv4 address as a mapped one, which is turned back into IPv4 here.
         let host = host.unwrap_or_else(|| address.ip().to_canonical().to_string());
         let port = advertised.map(|endpoint| endpoint.port).filter(|port| *port != 0);
-        let own_endpoint = Endpoint::new(host, port.unwrap_or(address.port()));
-        EndpointResolver { listener: connection.listener.clone(), own_id, own_endpoint }
+        EndpointResolver { listener, own_id, own_endpoint: Endpoint::new(host, port.unwrap_or(address.port())) }
+    }
+
+    /// The endpoint at which the client reaches this node.
+    pub(crate) fn own_endpoint(&self) -> &Endpoint {
+        &self.own_endpoint
     }
 
     /// Returns true if `broker_id` is that of this node.

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use ottla_base::{BrokerEpoch, BrokerId, PartitionIndex};
 use ottla_metadata::Image;
 use ottla_net::transport::Endpoint;
-use ottla_protocol::ErrorCode;
+use ottla_protocol::{BrokerProof, ErrorCode};
 use ottla_settings::BrokerSettings;
 
 use self::known_brokers::KnownBrokers;
@@ -76,6 +76,17 @@ impl ClusterView {
         let image = self.image();
         let registration = image.brokers.get(self.broker_id).ok_or(ErrorCode::BrokerNotAvailable)?;
         Ok(registration.broker_epoch)
+    }
+
+    /// The proof that this is a broker of the cluster; `None` on a node that is alone or not registered.
+    pub(crate) fn proof(&self) -> Option<BrokerProof> {
+        let secret = self.image().generation.as_ref()?.secret.0;
+        Some(BrokerProof::new(&secret, self.broker_id.0, self.broker_epoch().ok()?.0))
+    }
+
+    /// Returns true if a broker of this cluster has made `proof`.
+    pub(crate) fn accepts(&self, proof: &BrokerProof) -> bool {
+        self.image().generation.as_ref().is_some_and(|generation| proof.is_valid(&generation.secret.0))
     }
 
     /// The inter-broker endpoint of another broker.

@@ -32,6 +32,7 @@ impl Service for Dispatcher {
     /// Serves one request. The connection ends, as in Kafka, if the header cannot be read or the API or its version is not served, because
     /// the client could not read any response. ApiVersions is the exception: a version that is not served gets a response.
     fn call(&self, connection: &ConnectionInfo, frame: Frame) -> ServiceOutcome {
+        let connection = &*connection.of_client();
         let Frame { bytes: mut body, memory } = frame;
         let header = match RequestHeader::decode(&mut body) {
             Ok(header) => header,

@@ -1,49 +1,45 @@
-//! [`GroupMetrics`]: the state of a group, for the metrics.
+//! The progress of the groups that this node coordinates, for metrics and reports.
 
 use std::time::Duration;
 
-use ottla_base::{Offset, TopicPartition};
-use ottla_coordinator::FetchedOffset;
+use ottla_coordinator::GroupProgress;
 use ottla_metadata::Image;
 
-use super::GroupCoordinator;
 use crate::Coordinators;
 
-/// The longest wait for a shard's lock. Its holder is quicker unless the disk hangs, and then the shard's groups are left out.
+/// The longest wait for a shard's lock on a thread that has other work. Its holder is quicker unless the disk hangs.
 const LOCK_WAIT_MAX: Duration = Duration::from_millis(1);
 
-/// The state of a group that this node coordinates.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GroupMetrics {
-    /// The group's id.
-    pub group_id: String,
-    /// Kafka's name of the group's state.
-    pub state: &'static str,
-    /// The committed offsets of topics that exist. They may not be on every in-sync replica yet.
-    pub committed: Vec<(TopicPartition, Offset)>,
-}
+/// The same on a worker.
+const WORKER_LOCK_WAIT_MAX: Duration = Duration::from_millis(20);
 
 impl Coordinators {
-    /// The groups that this node coordinates, by shard and id. This does not wait for a disk: the groups of a shard that is blocked by one
-    /// are left out, as are those of shards that are still loading.
-    pub fn metrics(&self, image: &Image) -> Vec<GroupMetrics> {
+    /// Kafka's name of the state of each group that this node coordinates. The groups of a shard that is loading, or is blocked by a disk,
+    /// are left out.
+    pub fn group_states(&self) -> Vec<&'static str> {
         let shards = self.groups.all();
-        shards.iter().filter_map(|shard| shard.inspect(LOCK_WAIT_MAX, |it| metrics_of(it, image))).flatten().collect()
+        let listed =
+            shards.iter().filter_map(|shard| shard.inspect(LOCK_WAIT_MAX, |it| it.shard.list_groups().response));
+        listed.flatten().map(|group| group.state.as_str()).collect()
     }
-}
 
-fn metrics_of(GroupCoordinator { shard, .. }: &GroupCoordinator, image: &Image) -> Vec<GroupMetrics> {
-    let current = |FetchedOffset { topic_partition, committed, .. }| {
-        let topic = image.topics.by_name(topic_partition.topic.as_str())?;
-        Some((topic_partition, committed.filter(|offset| offset.is_for(topic.topic_id))?.offset))
-    };
-    let metrics = |listed: ottla_coordinator::ListedGroup| {
-        let committed = shard.fetch_offsets(&listed.group_id, None).response.into_iter();
-        GroupMetrics {
-            state: listed.state.as_str(),
-            committed: committed.filter_map(current).collect(),
-            group_id: listed.group_id.to_string(),
+    /// The progress of the group `group_id` or of all, in topics that exist, and true if no shard had to be left out. Call it on a worker.
+    pub(crate) fn group_progress(&self, group_id: Option<&str>, image: &Image) -> (Vec<GroupProgress>, bool) {
+        let shards = match group_id {
+            Some(group_id) => self.of_group(group_id, image).into_iter().collect(),
+            None => self.groups.all(),
+        };
+        let inspected =
+            shards.iter().map(|shard| shard.inspect(WORKER_LOCK_WAIT_MAX, |it| it.shard.progress(group_id)));
+        let inspected = Vec::from_iter(inspected);
+        let is_complete = inspected.iter().all(Option::is_some);
+        let mut groups = Vec::from_iter(inspected.into_iter().flatten().flatten());
+        for group in &mut groups {
+            group.offsets.retain(|offset| {
+                let topic = image.topics.by_name(offset.topic_partition.topic.as_str());
+                topic.is_some_and(|topic| offset.topic_id.is_none_or(|topic_id| topic_id == topic.topic_id))
+            });
         }
-    };
-    shard.list_groups().response.into_iter().map(metrics).collect()
+        (groups, is_complete)
+    }
 }

@@ -3,7 +3,7 @@
 //! - `hosted.rs`: [`GroupCoordinator`], one shard with its parked requests, and the queries by which handlers run operations on it.
 //! - `markers.rs`: the offsets of transactions, and the markers that end them.
 //! - `cluster.rs`: the topics and settings that consumer groups depend on, and their regular expressions.
-//! - `metrics.rs`: [`GroupMetrics`], the state of groups for the metrics.
+//! - `metrics.rs`: the progress of groups, for metrics and reports.
 
 mod cluster;
 mod hosted;
@@ -15,4 +15,3 @@ mod tests;
 pub(crate) use cluster::compile_expression;
 pub(crate) use hosted::{GroupCoordinator, GroupSettings};
 pub(crate) use markers::write_marker;
-pub use metrics::GroupMetrics;

@@ -35,11 +35,15 @@ impl RequestTimes {
 
     /// The durations of each served API with its name, sorted by key.
     pub fn by_api(&self) -> impl Iterator<Item = (String, DurationCounts)> {
-        api::TABLE.iter().enumerate().map(|(position, api)| {
-            let mut counts = DurationCounts::default();
-            self.shards.iter().for_each(|shard| counts += shard[position].counts());
-            (api.key.to_string(), counts)
-        })
+        api::TABLE.iter().map(|api| (api.key.to_string(), self.of(api.key)))
+    }
+
+    /// The durations of a served API.
+    pub(crate) fn of(&self, api: ApiKey) -> DurationCounts {
+        let position = api::position(api).expect("only served APIs are counted");
+        let mut counts = DurationCounts::default();
+        self.shards.iter().for_each(|shard| counts += shard[position].counts());
+        counts
     }
 }
 

@@ -13,6 +13,7 @@
 mod authorization;
 mod cluster;
 mod consequences;
+mod console;
 mod logs;
 mod node;
 mod values;
@@ -29,7 +30,8 @@ use crate::layers::Layers;
 pub(crate) fn broker_conflicts(broker: &BrokerSettings, layers: &Layers) -> Vec<Conflict> {
     let values = Values::of_broker(layers);
     let of_node = node::conflicts(values).into_iter().chain(cluster::conflicts(broker, values));
-    of_node.chain(authorization::conflicts(broker, values)).chain(logs::broker_conflicts(layers)).collect()
+    let of_access = authorization::conflicts(broker, values).into_iter().chain(console::conflicts(broker, values));
+    of_node.chain(of_access).chain(logs::broker_conflicts(layers)).collect()
 }
 
 #[cfg(test)]

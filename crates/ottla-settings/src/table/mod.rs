@@ -12,6 +12,7 @@
 //! defaults) belong in its `names`, with `_` for the field.
 
 pub(crate) mod authorization;
+pub(crate) mod console;
 pub(crate) mod consumer_groups;
 pub(crate) mod credentials;
 mod group;
@@ -122,6 +123,7 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "Users and delegation tokens", fields: credentials::FIELDS, names: credentials::NAMES },
     Subject { title: "Quotas", fields: quotas::FIELDS, names: quotas::NAMES },
     Subject { title: "Tiered storage", fields: &[], names: remote::NAMES },
+    Subject { title: "Console and HTTP API", fields: console::FIELDS, names: console::NAMES },
     Subject { title: "Metrics", fields: metrics::FIELDS, names: metrics::NAMES },
     Subject { title: "Kafka internals", fields: &[], names: internal::NAMES },
 ];

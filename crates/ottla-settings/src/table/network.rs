@@ -19,8 +19,9 @@ settings! {
         /// to.
         advertised_listeners: Option<Vec<Endpoint>> = Setting::list("advertised.listeners");
 
-        /// Addresses that serve `/metrics`, `/healthz` and `/readyz`, as http://host:port; an empty value disables them. They expose topic
-        /// and group names without authentication. If unset, `http://localhost:9644` is used, unless that port is taken.
+        /// Addresses that serve `/metrics`, `/healthz`, `/readyz` and the console (see `console.access`), as http://host:port; an empty
+        /// value disables them. The metrics expose topic and group names without authentication. If unset, `http://localhost:9644` is used,
+        /// unless that port is taken.
         admin_listeners: Option<Vec<HttpEndpoint>> = Setting::list("admin.listeners").ours();
 
         /// Security protocol of each listener, as NAME:PROTOCOL. A listener that is not listed uses the protocol that matches its name.

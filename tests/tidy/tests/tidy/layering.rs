@@ -13,6 +13,7 @@ const LAYERS: &[&[&str]] = &[
     &["ottla-replica", "ottla-controller", "ottla-security", "ottla-client"],
     &["ottla-server", "ottla-peer"],
     &["ottla-admin"],
+    &["ottla-http"],
     &["ottla-node"],
     &["ottla"],
 ];

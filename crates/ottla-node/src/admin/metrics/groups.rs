@@ -1,9 +1,6 @@
 //! Metrics of groups: their number by state, and their lag.
 
-use std::collections::BTreeMap;
-
-use ottla_base::{Offset, TopicPartition};
-use ottla_server::GroupMetrics;
+use ottla_protocol::report::{GroupReport, Lag};
 
 use super::SERIES_MAX;
 use super::exposition::{Exposition, Kind};
@@ -13,70 +10,79 @@ use crate::admin::NodeView;
 const STATES: [&str; 7] =
     ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "Dead"];
 
-pub(super) fn write(text: &mut Exposition, node: &NodeView) {
-    let groups = node.server.coordinators.metrics(&node.image());
-    let high_watermark = |partition: &TopicPartition| {
-        let partition = node.storage.replicas.get(partition.topic.as_str(), partition.partition)?;
-        Some(partition.high_watermark())
-    };
-    write_states(text, &groups);
-    write_lags(text, &lags(&groups, high_watermark));
-}
+/// A family by group and topic: its name, its help text, and the function that reads its value, if there is one.
+type LagFamily = (&'static str, &'static str, fn(&Lag) -> Option<String>);
 
-fn write_states(text: &mut Exposition, groups: &[GroupMetrics]) {
+const LAG: [LagFamily; 5] = [
+    (
+        "ottla_group_lag_records",
+        "Consumer lag: records between a group's committed offsets and the high watermarks, summed by topic.",
+        |lag| Some(lag.records.to_string()),
+    ),
+    ("ottla_group_lag_seconds", "Age of the oldest record that a group has not committed.", |lag| {
+        lag.age_ms.map(seconds)
+    }),
+    (
+        "ottla_group_processing_latency_seconds",
+        "Time from a record's timestamp to the commit that covered it, in the slowest partition with a recent commit.",
+        |lag| lag.processing_ms.map(seconds),
+    ),
+    (
+        "ottla_group_retention_used_ratio",
+        "Share of retention.ms or retention.bytes that a group's unread records take. From 1 on, retention may delete them.",
+        |lag| lag.retention_used.map(|used| used.to_string()),
+    ),
+    ("ottla_group_lost_records", "Records that were deleted before a group read them.", |lag| {
+        Some(lag.lost_records.to_string())
+    }),
+];
+
+pub(super) fn write(text: &mut Exposition, node: &NodeView, groups: &[GroupReport]) {
+    let states = node.server.coordinators.group_states();
     let mut family = text.family("ottla_groups", Kind::Gauge, "Groups that this node coordinates, by state.");
     for state in STATES {
-        family.sample(&[("state", state)], groups.iter().filter(|group| group.state == state).count());
+        family.sample(&[("state", state)], states.iter().filter(|found| **found == state).count());
     }
+    write_lags(text, groups);
 }
 
-/// The lag of each group in each topic: records from the committed offset to the high watermark, over the partitions that have a replica
-/// on this node.
-fn lags(
-    groups: &[GroupMetrics],
-    high_watermark: impl Fn(&TopicPartition) -> Option<Offset>,
-) -> BTreeMap<(&str, &str), u64> {
-    let mut lags = BTreeMap::new();
-    for group in groups {
-        for (partition, committed) in &group.committed {
-            if let Some(high_watermark) = high_watermark(partition) {
-                // A committed offset may lie beyond the high watermark, because clients may commit any offset.
-                let behind = u64::try_from(high_watermark.0.saturating_sub(committed.0)).unwrap_or(0);
-                *lags.entry((group.group_id.as_str(), partition.topic.as_str())).or_default() += behind;
-            }
+fn write_lags(text: &mut Exposition, groups: &[GroupReport]) {
+    let all = groups.iter().flat_map(|group| group.topics.iter().map(move |topic| (group, topic)));
+    // A lag of which no part is known is not 0.
+    let lags = Vec::from_iter(
+        all.filter(|(_, topic)| topic.lag != Lag { is_partial: true, ..Lag::default() }).take(SERIES_MAX),
+    );
+    for (name, help, value) in LAG {
+        let mut family =
+            text.family(name, Kind::Gauge, &format!("{help} For the first {SERIES_MAX} groups and topics by name."));
+        for (group, topic) in &lags {
+            value(&topic.lag).map(|value| family.sample(&[("group", &group.group), ("topic", &topic.topic)], value));
         }
     }
-    lags
 }
 
-fn write_lags(text: &mut Exposition, lags: &BTreeMap<(&str, &str), u64>) {
-    let help = "Consumer lag: records between a group's committed offsets and the high watermarks, summed by topic; for the first 1000 \
-         groups and topics by name.";
-    let mut family = text.family("ottla_group_lag_records", Kind::Gauge, help);
-    for ((group, topic), lag) in lags.iter().take(SERIES_MAX) {
-        family.sample(&[("group", group), ("topic", topic)], lag);
-    }
+fn seconds(ms: i64) -> String {
+    (ms as f64 / 1000.0).to_string()
 }
 
 #[cfg(test)]
 mod tests {
-    use ottla_base::{PartitionIndex, TopicName};
+    use ottla_protocol::report::TopicLag;
 
     use super::*;
 
-    fn partition(topic: &str, index: i32) -> TopicPartition {
-        TopicPartition::new(TopicName::new(topic).unwrap(), PartitionIndex(index))
-    }
-
     #[test]
-    fn lag_counts_committed_partitions_that_are_led_here() {
-        let committed = [("a", 0, 10), ("a", 1, 25), ("a", 2, 7), ("b", 0, 3)];
-        let committed = committed.map(|(topic, index, offset)| (partition(topic, index), Offset(offset)));
-        let group = GroupMetrics { group_id: "g".to_owned(), state: "Stable", committed: committed.to_vec() };
-        // Of a's partitions one is behind, one ahead, and one not led here.
-        let high_watermark = |partition: &TopicPartition| (partition.partition.0 < 2).then_some(Offset(20));
-        let groups = [group];
-        let lags: Vec<_> = lags(&groups, high_watermark).into_iter().collect();
-        assert_eq!(lags, [(("g", "a"), 10), (("g", "b"), 17)]);
+    fn what_is_unknown_has_no_series() {
+        let topic = |topic: &str, lag| TopicLag { topic: topic.to_owned(), lag, partitions: Vec::new() };
+        let known = topic("a", Lag { records: 10, age_ms: Some(1500), ..Lag::default() });
+        let topics = vec![known, topic("b", Lag { is_partial: true, ..Lag::default() })];
+        let mut text = Exposition::default();
+        write_lags(&mut text, &[GroupReport { group: "g".to_owned(), topics, ..GroupReport::default() }]);
+        let expected = [
+            r#"ottla_group_lag_records{group="g",topic="a"} 10"#,
+            r#"ottla_group_lag_seconds{group="g",topic="a"} 1.5"#,
+            r#"ottla_group_lost_records{group="g",topic="a"} 0"#,
+        ];
+        assert_eq!(Vec::from_iter(text.finish().lines().filter(|line| !line.starts_with('#'))), expected);
     }
 }

@@ -17,6 +17,8 @@ mod sasl;
 mod tls;
 mod transactions;
 
+use std::time::Duration;
+
 use hyper::header::HeaderValue;
 
 use self::exposition::{Exposition, Kind};
@@ -28,8 +30,12 @@ pub(super) const CONTENT_TYPE: HeaderValue = HeaderValue::from_static("text/plai
 /// Largest number of topics, and of groups with a topic, that have series of their own: the first by name. Totals count the others too.
 const SERIES_MAX: usize = 1_000;
 
+/// The time that a scrape waits for the lag of groups, which needs disks and other brokers. After it, the last measurement is used.
+const LAG_TIME_MAX: Duration = Duration::from_secs(1);
+
 /// The text of `/metrics`.
-pub(super) fn render(node: &NodeView) -> String {
+pub(super) async fn render(node: &NodeView) -> String {
+    let lags = ottla_server::lags_within(&node.server, LAG_TIME_MAX).await;
     let mut text = Exposition::default();
     let (node_id, version) = (node.context.node_id.to_string(), env!("CARGO_PKG_VERSION"));
     let info = [("version", version), ("node_id", &node_id), ("cluster_id", &node.cluster_id)];
@@ -40,7 +46,7 @@ pub(super) fn render(node: &NodeView) -> String {
     partitions::write(&mut text, node);
     compaction::write(&mut text, &node.cleaner);
     replication::write(&mut text, node);
-    groups::write(&mut text, node);
+    groups::write(&mut text, node, &lags.groups);
     transactions::write(&mut text, node.server.transaction_metrics());
     quotas::write(&mut text, node);
     audit::write(&mut text, node);

@@ -66,13 +66,18 @@ impl Validator {
         let auth = fields.split('\x01').find_map(|field| field.strip_prefix("auth=")?.split_once(' '));
         let (_, token) =
             auth.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).ok_or(LoginFailure::MALFORMED)?;
-        let token = Jwt::parse(token.trim()).ok_or(NO_JWT)?;
-        self.keys.verify(&token).await?;
-        let identity = self.expectations.check(&token.claims().ok_or(NO_JWT)?, clock.wall())?;
+        let identity = self.check_token(token, clock).await?;
         if acts_for.is_some_and(|other| other != identity.principal.name()) {
             return Err(LoginFailure::ACTS_FOR_OTHER);
         }
         Ok(identity)
+    }
+
+    /// Checks a token's signature and claims.
+    pub(super) async fn check_token(&self, token: &str, clock: &dyn Clock) -> Result<Identity, LoginFailure> {
+        let token = Jwt::parse(token.trim()).ok_or(NO_JWT)?;
+        self.keys.verify(&token).await?;
+        self.expectations.check(&token.claims().ok_or(NO_JWT)?, clock.wall())
     }
 }
 

@@ -5,6 +5,8 @@
 //!
 //! From version 4 on it also has the levels of features (KIP-584). Those are tagged fields, which librdkafka before 2.2 misreads in version
 //! 3. In version 5 a client names the node that it means to reach, and bootstraps again if it has come to another (KIP-1242).
+//!
+//! Another broker names here the HTTP client that its connection acts for: see `forwarding.rs`.
 
 use std::sync::Arc;
 
@@ -12,12 +14,12 @@ use ottla_metadata::{Image, supported_features};
 use ottla_net::ServiceOutcome;
 use ottla_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use ottla_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use ottla_protocol::{ApiKey, ErrorCode, IntendedNode, Response};
+use ottla_protocol::{ApiKey, ErrorCode, ForwardedClient, IntendedNode, Response};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::api::table::{Api, TABLE};
-use crate::{Broker, wire};
+use crate::{Broker, forwarding, wire};
 
 /// The first version that has features in its responses.
 const FEATURES_FROM: i16 = 4;
@@ -50,7 +52,10 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ApiVersionsRequest) -> 
     );
     let image = broker.image();
     let offered = TABLE.iter().filter(|api| is_offered(api.key, &image));
-    let response = ApiVersionsResponse::default().with_api_keys(offered.map(advertised).collect());
+    let mut response = ApiVersionsResponse::default().with_api_keys(offered.map(advertised).collect());
+    if ForwardedClient::of(&request).is_some_and(|client| forwarding::accept(broker, &call, client)) {
+        response = ForwardedClient::confirm(response);
+    }
     Outcome::Done(if call.version >= FEATURES_FROM { with_features(response, &image) } else { response })
 }
 

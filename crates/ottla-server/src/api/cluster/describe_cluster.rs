@@ -2,13 +2,14 @@
 //!
 //! Versions 0 to 2. 1 has the type of endpoint that the client expects (KIP-919): brokers are described here, controllers are not. 2 can
 //! request fenced brokers too (KIP-1073). The response also has the broker's time, so that `ottla cluster describe` can compare clocks,
-//! and the problems of its settings for a client that may read those.
+//! and the problems of its settings for a client that may read those. On request it has a report too (`reports/mod.rs`).
 
 use std::sync::Arc;
 
 use ottla_metadata::AclOperation;
 use ottla_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
+use ottla_protocol::report::ReportRequest;
 use ottla_protocol::{BrokerClock, BrokerProblems, ErrorCode};
 use ottla_security::acl::Resource;
 use ottla_security::problems;
@@ -17,7 +18,7 @@ use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::cluster::endpoints::EndpointResolver;
 use crate::error::Failure;
-use crate::{Broker, wire};
+use crate::{Broker, reports, wire};
 
 /// Kafka's `EndpointType.BROKER`.
 const BROKERS: i8 = 1;
@@ -68,7 +69,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
     if call.rights.allows(AclOperation::DescribeConfigs, Resource::CLUSTER) {
         problems.0.extend(problems::of_settings(broker.settings(), &broker.config.layers()));
     }
-    Outcome::Done(problems.add_to(BrokerClock(broker.clock().wall()).add_to(response)))
+    let response = problems.add_to(BrokerClock(broker.clock().wall()).add_to(response));
+    let Some(wanted) = ReportRequest::of(&request) else { return Outcome::Done(response) };
+    match reports::authorize(broker, &call, &wanted) {
+        Ok(()) => Outcome::LaterAlone(Box::pin(reports::add_to(response, broker.clone(), call.rights, wanted))),
+        Err(code) => Outcome::Done(response.with_error_code(code.code())),
+    }
 }
 
 /// Checks that the client expects a broker. Source: Kafka `AuthHelper.computeDescribeClusterResponse`.

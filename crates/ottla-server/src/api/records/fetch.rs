@@ -22,12 +22,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::Offset;
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
 use ottla_protocol::messages::{BrokerId, FetchRequest, FetchResponse, ProducerId};
+use ottla_protocol::{ErrorCode, FetchWindow};
 use ottla_replica::{Isolation, Partition, ReadResult};
 use ottla_security::acl::Rights;
 
@@ -110,6 +110,13 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
     if request.replica_id.max(request.replica_state.replica_id).0 >= 0 {
         return replica_fetch::handle(broker, &call, request);
     }
+    match FetchWindow::of(&request) {
+        Some(window) => fetch(broker, call, request).map(move |response| window.apply(response)),
+        None => fetch(broker, call, request),
+    }
+}
+
+fn fetch(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcome<FetchResponse> {
     // Most requests without a session look neither at the clock nor at the sessions.
     let concerns_session = (request.session_id, request.session_epoch) != (0, -1);
     let session = match concerns_session {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{bail, ensure};
 use ottla_admin::acls::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, Mistake, PatternType};
+use ottla_admin::text::counted;
 use ottla_base::Principal;
 use ottla_security::acl::Hosts;
 use serde_json::json;
@@ -13,7 +14,7 @@ use serde_json::json;
 use self::rights::{Rights, exactly, listed, or_any, word};
 use super::connect::Connect;
 use super::terminal::confirm::confirm;
-use super::terminal::output::{Output, counted, note};
+use super::terminal::output::{Output, note};
 use super::terminal::table::Table;
 
 /// The arguments of `ottla acl`.

@@ -2,4 +2,3 @@
 
 pub(super) mod name_value;
 pub(super) mod offset_spec;
-pub(super) mod time;

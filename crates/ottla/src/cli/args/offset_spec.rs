@@ -1,24 +1,12 @@
 //! Parses a position in a partition from an argument.
 
-use anyhow::Context;
 use ottla_admin::offsets::OffsetSpec;
+use ottla_admin::text;
 use ottla_base::{Clock, SystemClock};
-
-use super::time;
 
 /// Parses `beginning`, `end`, an offset, or a time. The error is one line with the whole explanation.
 pub(in crate::cli) fn parse(text: &str) -> Result<OffsetSpec, String> {
-    let spec = match text {
-        "beginning" | "earliest" => Ok(OffsetSpec::Earliest),
-        "end" | "latest" => Ok(OffsetSpec::Latest),
-        offset if !offset.is_empty() && offset.bytes().all(|byte| byte.is_ascii_digit()) => {
-            offset.parse().map(OffsetSpec::Offset).context("larger than any offset")
-        }
-        moment => time::parse(moment, SystemClock::new().wall())
-            .map(OffsetSpec::Timestamp)
-            .context("expected beginning, end, an offset or a time"),
-    };
-    spec.map_err(|error| format!("{error:#}"))
+    text::parse_position(text, SystemClock::new().wall())
 }
 
 #[cfg(test)]

@@ -4,12 +4,12 @@ use std::{fmt, mem};
 
 use anyhow::ensure;
 use ottla_admin::cluster::{BrokerHealth, Health};
+use ottla_admin::text::{counted, problems};
 use serde::Serialize;
 
-use super::problems;
 use crate::cli::connect::Connect;
 use crate::cli::quorum;
-use crate::cli::terminal::output::{Output, counted};
+use crate::cli::terminal::output::Output;
 use crate::cli::terminal::table::Table;
 
 /// The arguments of `ottla cluster describe`.

@@ -1,7 +1,6 @@
 //! `ottla cluster`: describes the cluster and its health, rebalances it, and upgrades its metadata.
 
 mod describe;
-mod problems;
 mod rebalance;
 mod upgrade;
 

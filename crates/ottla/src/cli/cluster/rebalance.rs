@@ -1,12 +1,12 @@
 //! `ottla cluster rebalance`.
 
 use ottla_admin::reassignments::{Goal, Topology};
+use ottla_admin::text::{counted, first_few};
 
-use super::problems::first_few;
 use crate::cli::connect::Connect;
 use crate::cli::moves::{self, PlanOptions};
 use crate::cli::terminal::confirm::{ask, can_ask};
-use crate::cli::terminal::output::{Output, counted, note};
+use crate::cli::terminal::output::{Output, note};
 
 /// The default replication factor in a cluster that has enough brokers.
 const DEFAULT_FACTOR: usize = 3;

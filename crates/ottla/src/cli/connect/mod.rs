@@ -89,7 +89,7 @@ impl Connect {
         let read = || ClientSettings::of_client(self.command_config.as_deref(), &[]);
         let settings = self.client_settings.clone().map_or_else(read, Ok)?;
         let uses_sasl = settings.security_protocol().starts_with("SASL");
-        let options = Options { bootstrap: self.bootstrap(&settings)?, timeout, uses_sasl };
+        let options = Options { timeout, uses_sasl, ..Options::new(self.bootstrap(&settings)?) };
         let admin = Admin::new(settings.security()?.wrap(Arc::new(TcpTransport)), options, scope);
         Ok((runtime, Session { admin, settings }))
     }

@@ -2,10 +2,11 @@
 
 use anyhow::bail;
 use ottla_admin::groups::Selection;
+use ottla_admin::text::counted;
 
 use super::selection;
 use crate::cli::connect::Connect;
-use crate::cli::terminal::output::{Output, counted};
+use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla group delete-offsets`.
 #[derive(Debug, clap::Args)]

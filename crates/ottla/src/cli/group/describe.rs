@@ -1,15 +1,17 @@
 //! `ottla group describe`.
 
 use ottla_admin::groups::{GroupDescription, GroupType, Member};
+use ottla_admin::text::{counted, list, span};
 
 use crate::cli::connect::Connect;
-use crate::cli::terminal::output::{Output, counted, note};
-use crate::cli::terminal::table::{Table, list, or_dash};
+use crate::cli::terminal::output::{Output, note};
+use crate::cli::terminal::table::{Table, or_dash};
 
 /// The arguments of `ottla group describe`.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "COMMITTED is the next offset that the group reads, END the high watermark, and LAG their difference.
+BEHIND is the age of the oldest unread record, and LATENCY the time from a record's timestamp to the commit that covered it.
 The lag of a partition without a committed offset is unknown.
 
 Example:
@@ -47,6 +49,9 @@ fn render(group: &GroupDescription) -> String {
         text += &format!(", assignor {}", group.protocol);
     }
     text += &group.lag.map_or_else(|| ", lag unknown\n".to_owned(), |lag| format!(", lag {lag}\n"));
+    if let Some(warning) = group.delay.retention_warning() {
+        text += &format!("warning: {warning}\n");
+    }
     if !group.partitions.is_empty() {
         text += &format!("\n{}", offsets_table(group));
     }
@@ -57,7 +62,8 @@ fn render(group: &GroupDescription) -> String {
 }
 
 fn offsets_table(group: &GroupDescription) -> Table {
-    let mut table = Table::new(["topic", "partition", "committed", "end", "lag", "client", "host"]);
+    let mut table =
+        Table::new(["topic", "partition", "committed", "end", "lag", "client", "host", "behind", "latency"]);
     for partition in &group.partitions {
         let owner = partition.owner(&group.members);
         table.row([
@@ -68,9 +74,16 @@ fn offsets_table(group: &GroupDescription) -> Table {
             or_dash(partition.lag),
             owner.map(|member| member.client_id.clone()).unwrap_or_default(),
             owner.map(|member| member.host.clone()).unwrap_or_default(),
+            or_dash(partition.delay.lag_seconds.map(compact_span)),
+            or_dash(partition.delay.processing_latency_seconds.map(compact_span)),
         ]);
     }
     table
+}
+
+/// A span as one word, so that scripts can split a row at spaces.
+fn compact_span(seconds: f64) -> String {
+    span(seconds).replace(' ', "")
 }
 
 fn members_table(members: &[Member]) -> Table {

@@ -6,6 +6,7 @@ pub(super) mod describe;
 mod list;
 mod reset_offsets;
 pub(super) mod selection;
+mod skip;
 
 /// The arguments of `ottla group`.
 #[derive(Debug, clap::Args)]
@@ -22,6 +23,8 @@ enum Action {
     Describe(describe::Describe),
     /// Reset the committed offsets of an empty group
     ResetOffsets(reset_offsets::ResetOffsets),
+    /// Skip the record that an empty group is stuck at, and keep a copy
+    Skip(skip::Skip),
     /// Delete empty groups, with their committed offsets
     Delete(delete::Delete),
     /// Delete a group's committed offsets for topics that it no longer consumes
@@ -33,6 +36,7 @@ pub(super) fn run(group: Group) -> anyhow::Result<()> {
         Action::List(list) => list::run(&list),
         Action::Describe(describe) => describe::run(&describe),
         Action::ResetOffsets(reset) => reset_offsets::run(&reset),
+        Action::Skip(skip) => skip::run(&skip),
         Action::Delete(delete) => delete::run(&delete),
         Action::DeleteOffsets(delete) => delete_offsets::run(&delete),
     }

@@ -3,11 +3,11 @@
 use anyhow::{Context as _, ensure};
 use ottla_admin::Admin;
 use ottla_admin::log_dirs::LogDir;
+use ottla_admin::text::list;
 use serde::Serialize;
 
 use super::server::Server;
 use crate::cli::terminal::output::write_to_stdout;
-use crate::cli::terminal::table::list;
 
 /// The error of a directory that is offline.
 const OFFLINE: &str = "org.apache.kafka.common.errors.KafkaStorageException";

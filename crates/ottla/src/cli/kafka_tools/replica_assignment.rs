@@ -1,9 +1,9 @@
 //! Parses the value of `kafka-topics.sh --replica-assignment`.
 
 use anyhow::{Context as _, ensure};
+use ottla_admin::text::list;
 
 use super::duplicates;
-use crate::cli::terminal::table::list;
 
 /// Parses `1:2,2:3` into the replicas of each partition from 0 on. The error messages are those of Kafka's tool.
 pub(super) fn parse(text: &str) -> anyhow::Result<Vec<Vec<i32>>> {

@@ -3,12 +3,12 @@
 use anyhow::{Context as _, bail, ensure};
 use ottla_admin::groups::{OffsetChange, ResetTarget, Selection};
 use ottla_admin::offsets::OffsetSpec;
+use ottla_admin::text::time;
 use ottla_admin::{Admin, Error};
 use ottla_base::{Clock as _, SystemClock, Timestamp};
 
 use super::columns::Columns;
 use super::tell;
-use crate::cli::args::time;
 
 /// The options of `--reset-offsets`.
 #[derive(Debug, clap::Args)]
@@ -137,7 +137,7 @@ impl Target {
 fn datetime(text: &str, now: Timestamp) -> anyhow::Result<Timestamp> {
     let time = text.split_once('T').map_or("", |(_, time)| time);
     let has_zone = time.contains(['Z', '+', '-']);
-    time::parse(&format!("{text}{}", if has_zone { "" } else { "Z" }), now)
+    Ok(time::parse(&format!("{text}{}", if has_zone { "" } else { "Z" }), now)?)
 }
 
 /// Reads a duration of ISO 8601 with days, hours, minutes and seconds.

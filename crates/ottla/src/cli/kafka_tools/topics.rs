@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use anyhow::{Context as _, bail, ensure};
 use ottla_admin::Admin;
 use ottla_admin::configs::{Resource, Source};
+use ottla_admin::text::list;
 use ottla_admin::topics::{NewPartitions, NewTopic, Partition, Topic};
 use ottla_protocol::ErrorCode;
 
@@ -14,7 +15,6 @@ use super::replica_assignment;
 use super::server::Server;
 use crate::cli::args::name_value;
 use crate::cli::terminal::output::write_to_stdout;
-use crate::cli::terminal::table::list;
 
 /// Create, delete, describe, or change a topic.
 #[derive(Debug, clap::Parser)]

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::Context;
+use ottla_admin::text::counted;
 use ottla_base::Offset;
 use ottla_records::{HEADER_LEN, Header};
 use ottla_storage::disk::{self, Disk, File, Open, OsDisk, read_file};
@@ -10,7 +11,7 @@ use ottla_storage::inspect::{IndexListing, IndexedPosition, list_offset_index, l
 use serde::Serialize;
 
 use super::Corruption;
-use crate::cli::terminal::output::{Stdout, counted};
+use crate::cli::terminal::output::Stdout;
 
 /// Largest index that is read, in bytes. The default of `segment.index.bytes` is 10 MiB, and few set more.
 const INDEX_BYTES_MAX: u64 = 1 << 30;

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use ottla_admin::text::counted;
 use ottla_storage::inspect::{SnapshotEntry, list_snapshot};
 use serde::Serialize;
 
 use super::Corruption;
 use super::index::read;
-use crate::cli::terminal::output::{Stdout, counted};
+use crate::cli::terminal::output::Stdout;
 
 /// An entry of a snapshot: a batch that a producer has written, or a producer of which no batch is known.
 #[derive(Debug, Serialize)]

@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use ottla_admin::text::counted;
 use ottla_base::Offset;
 use ottla_records::{Batch, HEADER_LEN, Header, Malformed, Record, TimestampType};
 use ottla_storage::disk::{Disk, File, Open, OsDisk};
 use serde::Serialize;
 
 use super::Corruption;
-use crate::cli::terminal::output::{Stdout, counted};
+use crate::cli::terminal::output::Stdout;
 use crate::cli::terminal::record_json::RecordJson;
 
 /// Largest size of a decompressed batch, in bytes.

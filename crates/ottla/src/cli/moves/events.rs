@@ -1,10 +1,11 @@
 //! Reports the events of a reassignment on standard error.
 
 use ottla_admin::reassignments::{CORDON_CONFIG, Event, Outlook, Progress, ThrottleRemoval};
+use ottla_admin::text::{counted, size};
 
 use super::partitions;
 use super::preview::estimate;
-use crate::cli::terminal::output::{counted, note, size};
+use crate::cli::terminal::output::note;
 
 /// Prints `event`.
 pub(in crate::cli) fn report(event: Event) {

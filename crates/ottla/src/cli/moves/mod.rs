@@ -6,6 +6,7 @@ mod rate;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use ottla_admin::reassignments::{self, Execution, Goal, Outcomes, Topology};
+use ottla_admin::text::counted;
 use ottla_admin::{Admin, Error};
 
 pub(super) use self::events::report;
@@ -13,7 +14,7 @@ use self::preview::Preview;
 pub(super) use self::rate::parse_rate;
 use super::connect::Session;
 use super::terminal::confirm::confirm;
-use super::terminal::output::{Output, counted, note, write_to_stdout};
+use super::terminal::output::{Output, note, write_to_stdout};
 use super::terminal::stop_signal::StopSignal;
 
 const STILL_RUNNING: &str = "the reassignments continue: run the same command again to track them and remove their throttle, or cancel \

@@ -4,9 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use ottla_admin::reassignments::{BrokerImpact, Plan, TopicImpact, Warning};
+use ottla_admin::text::size;
 
 use super::partitions;
-use crate::cli::terminal::output::size;
 use crate::cli::terminal::table::Table;
 
 /// A table of topics, a table of brokers, and the totals.

@@ -6,10 +6,11 @@ mod reassignments;
 mod relocate;
 
 use ottla_admin::reassignments::Outcomes;
+use ottla_admin::text::counted;
 use ottla_admin::{Admin, TopicPartition};
 use serde::Serialize;
 
-use super::terminal::output::{Output, counted};
+use super::terminal::output::Output;
 
 /// The arguments of `ottla partition`.
 #[derive(Debug, clap::Args)]

@@ -1,10 +1,11 @@
 //! `ottla partition reassignments`.
 
 use ottla_admin::reassignments::Reassignment;
+use ottla_admin::text::list;
 
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::Output;
-use crate::cli::terminal::table::{Table, list};
+use crate::cli::terminal::table::Table;
 
 /// The arguments of `ottla partition reassignments`.
 #[derive(Debug, clap::Args)]

@@ -2,9 +2,11 @@
 
 use std::path::PathBuf;
 
+use ottla_admin::text::counted;
+
 use super::show;
 use crate::cli::connect::Connect;
-use crate::cli::terminal::output::{Output, counted, note};
+use crate::cli::terminal::output::{Output, note};
 
 /// The arguments of `ottla partition relocate`.
 #[derive(Debug, clap::Args)]

@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::bail;
 use bytes::Bytes;
 use clap::ValueEnum;
+use ottla_admin::text::counted;
 use ottla_base::{Clock, SystemClock, ThreadWorkers, Timestamp};
 use ottla_client::{
     BrokerError, ClusterError, DeliveryFailure, DeliveryReport, Error, Producer, ProducerOptions, ProducerRecord,
@@ -23,7 +24,7 @@ use self::newlines::UniversalNewlines;
 use self::report::{Tally, describe_lines};
 use super::args::name_value;
 use super::connect::{Connect, Session};
-use super::terminal::output::{Output, counted, note};
+use super::terminal::output::{Output, note};
 
 /// Time to count the remaining lines after a timeout.
 const COUNTING_MAX: Duration = Duration::from_secs(1);
@@ -248,7 +249,8 @@ impl Produce {
 
     /// Appends a record for each of `lines`, with the line's number as its id. Errors: a line is invalid; all before it are appended.
     fn parse(&self, lines: Vec<Line>, timestamp: Timestamp, records: &mut Vec<ProducerRecord>) -> anyhow::Result<()> {
-        let headers: Arc<[_]> = self.header.iter().map(|(name, value)| (name.clone(), value.clone().into())).collect();
+        let headers: Arc<[_]> =
+            self.header.iter().map(|(name, value)| (name.clone(), Some(value.clone().into()))).collect();
         for line in lines {
             let (key, value) = self.key_and_value(&line)?;
             let (id, partition, headers) = (line.number, self.partition, headers.clone());

@@ -82,6 +82,7 @@ pub(super) fn in_environment<T>(
         loggers: None,
         transport: Arc::new(TcpTransport),
         data: data.handles(),
+        on_demand: data.starter(),
         control: control.handle().clone(),
     };
     let outcome = work(environment, &control).map_err(explain_conflict);

@@ -122,22 +122,6 @@ fn closed_or_failed(error: io::Error) -> anyhow::Error {
     }
 }
 
-/// A count with its noun: `1 entry`, `2 entries`.
-pub(in crate::cli) fn counted(count: impl Display, one: &str, more: &str) -> String {
-    let count = count.to_string();
-    let noun = if count == "1" { one } else { more };
-    format!("{count} {noun}")
-}
-
-/// A number of bytes with its unit: `17 B`, `1.5 GiB`.
-pub(in crate::cli) fn size(bytes: u64) -> String {
-    let units = [(1_u64 << 40, "TiB"), (1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
-    match units.into_iter().find(|(unit, _)| bytes >= *unit) {
-        Some((unit, name)) => format!("{:.1} {name}", bytes as f64 / unit as f64),
-        None => format!("{bytes} B"),
-    }
-}
-
 /// Writes a message that is not a result to standard error. Errors are ignored, because standard error may be closed.
 pub(in crate::cli) fn note(text: impl Display) {
     let _ = writeln!(io::stderr(), "ottla: {text}");

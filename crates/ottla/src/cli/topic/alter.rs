@@ -5,13 +5,14 @@ use std::fmt;
 use anyhow::ensure;
 use ottla_admin::configs::{ConfigChange, Resource};
 use ottla_admin::reassignments::Goal;
+use ottla_admin::text::counted;
 use ottla_admin::topics::AlteredTopic;
 use serde::Serialize;
 
 use crate::cli::config::alter::{Changes, VALIDATED, describe_change, warn_of_ignored};
 use crate::cli::connect::Connect;
 use crate::cli::moves::{self, PlanOptions};
-use crate::cli::terminal::output::{Output, counted};
+use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla topic alter`.
 #[derive(Debug, clap::Args)]

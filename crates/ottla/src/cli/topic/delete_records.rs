@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{anyhow, bail};
 use ottla_admin::offsets::OffsetSpec;
+use ottla_admin::text::counted;
 use ottla_admin::topics::LowWatermarks;
 use ottla_admin::{Error, Rejection};
 use ottla_protocol::ErrorCode;
@@ -12,7 +13,7 @@ use serde::Serialize;
 use crate::cli::args::offset_spec;
 use crate::cli::connect::Connect;
 use crate::cli::terminal::confirm::confirm;
-use crate::cli::terminal::output::{Output, counted};
+use crate::cli::terminal::output::Output;
 use crate::cli::terminal::table::{Table, or_dash};
 
 /// The arguments of `ottla topic delete-records`.

@@ -1,10 +1,11 @@
 //! `ottla topic describe`.
 
+use ottla_admin::text::list;
 use ottla_admin::topics::{PartitionDescription, TopicDescription};
 
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::Output;
-use crate::cli::terminal::table::{Table, list, or_dash};
+use crate::cli::terminal::table::{Table, or_dash};
 
 /// The arguments of `ottla topic describe`.
 #[derive(Debug, clap::Args)]

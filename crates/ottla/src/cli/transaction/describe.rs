@@ -1,11 +1,12 @@
 //! `ottla transaction describe`.
 
+use ottla_admin::text::list;
 use ottla_admin::transactions::TransactionDescription;
 use ottla_base::{Clock, SystemClock};
 
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::Output;
-use crate::cli::terminal::table::{Table, list};
+use crate::cli::terminal::table::Table;
 
 /// The arguments of `ottla transaction describe`.
 #[derive(Debug, clap::Args)]

@@ -1,8 +1,8 @@
 //! `ottla transaction find-hanging`.
 
+use ottla_admin::text::time;
 use ottla_base::{Clock, SystemClock, Timestamp};
 
-use crate::cli::args::time;
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::Output;
 use crate::cli::terminal::table::Table;
@@ -56,5 +56,5 @@ pub(super) fn run(find: &FindHanging) -> anyhow::Result<()> {
 }
 
 fn moment(text: &str) -> anyhow::Result<Timestamp> {
-    time::parse(text, SystemClock::new().wall())
+    Ok(time::parse(text, SystemClock::new().wall())?)
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use ottla_admin::reassignments::{Reassignment, Target, Topology};
+use ottla_admin::text::list;
 use ottla_admin::{Admin, ByPartition, TopicPartition};
 
 use self::generate::Generate;
@@ -17,7 +18,6 @@ use super::duplicates;
 use super::partitions_file::{ListedPartition, PartitionsFile};
 use super::server::Server;
 use crate::cli::terminal::output::{StdoutClosed, write_to_stdout};
-use crate::cli::terminal::table::list;
 
 /// Move partitions to other brokers.
 #[derive(Debug, clap::Parser)]

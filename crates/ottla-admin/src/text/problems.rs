@@ -1,21 +1,16 @@
 //! Describes each problem of a cluster, with its remedy.
 
-use ottla_admin::TopicPartition;
-use ottla_admin::cluster::{Broker, ClockSkew, DiskUsage, Problem, TopicSize};
-
-use crate::cli::terminal::output::{counted, size};
-use crate::cli::terminal::table::list;
-
-/// The maximum number of names in a list.
-const NAMED_MAX: usize = 5;
+use super::{counted, first_few, list, size, with_causes};
+use crate::TopicPartition;
+use crate::cluster::{Broker, ClockSkew, DiskUsage, Problem, TopicSize};
 
 /// One line: the problem, a colon, and the remedy.
-pub(super) fn describe(problem: Problem) -> String {
+pub fn describe(problem: Problem) -> String {
     match problem {
         Problem::NoActiveController(error) => format!(
             "there is no active controller, so metadata cannot change: a majority of the voters must be running and able to reach each \
-             other ({:#})",
-            anyhow::Error::from(error)
+             other ({})",
+            with_causes(&error)
         ),
         Problem::UnreachableVoter(id) => format!(
             "controller {id} is unreachable: start it or, if it is permanently lost, remove it from the voters with `ottla quorum remove \
@@ -55,15 +50,6 @@ pub(super) fn describe(problem: Problem) -> String {
         ),
         Problem::FullLogDir(disk) => full_log_dir(&disk),
     }
-}
-
-/// The first items of a list that may be long.
-pub(super) fn first_few(all: &[impl ToString]) -> String {
-    let mut names: Vec<String> = all.iter().take(NAMED_MAX).map(ToString::to_string).collect();
-    if all.len() > NAMED_MAX {
-        names.push("…".to_owned());
-    }
-    names.join(", ")
 }
 
 /// The start of a sentence: `2 partitions (t-0, t-1) are`.

@@ -1,14 +1,20 @@
-//! Parses points in time as a user writes them.
+//! Points in time as a user writes and reads them.
 
-use anyhow::{Context, Result};
 use ottla_base::Timestamp;
 
 const MS_PER_SECOND: i64 = 1000;
 const MS_PER_DAY: i64 = 86_400 * MS_PER_SECOND;
 
+/// A text that is no time.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{0:?} is no time: write 2026-11-24T10:00:00Z, how long ago, as in 90s, 15m, 2h or 7d, or @ and the milliseconds of a timestamp"
+)]
+pub struct InvalidTime(String);
+
 /// Parses RFC 3339 (`2026-11-24T10:00:00Z`, with `+01:00` for another zone, or a day alone, which begins in UTC), a span before `now`
 /// (`90s`, `15m`, `2h`, `7d`), or milliseconds as records have them (`@1797545431445`).
-pub(in crate::cli) fn parse(text: &str, now: Timestamp) -> Result<Timestamp> {
+pub fn parse(text: &str, now: Timestamp) -> Result<Timestamp, InvalidTime> {
     if let Some(ms) = text.strip_prefix('@').and_then(|ms| ms.parse::<u64>().ok()?.try_into().ok()) {
         return Ok(Timestamp(ms));
     }
@@ -17,9 +23,19 @@ pub(in crate::cli) fn parse(text: &str, now: Timestamp) -> Result<Timestamp> {
     }
     let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00:00Z"));
     let ms = date_ms(date).zip(time_ms(time)).map(|(date, time)| date + time);
-    ms.map(Timestamp).with_context(|| {
-        format!("{text:?} is no time: write 2026-11-24T10:00:00Z, how long ago, as in 90s, 15m, 2h or 7d, or @ and the milliseconds of a timestamp")
-    })
+    ms.map(Timestamp).ok_or_else(|| InvalidTime(text.to_owned()))
+}
+
+/// Writes `timestamp` in RFC 3339, in UTC and with milliseconds.
+pub fn format(timestamp: Timestamp) -> String {
+    let (days, ms) = (timestamp.0.div_euclid(MS_PER_DAY), timestamp.0.rem_euclid(MS_PER_DAY));
+    // The estimate is the year or the one after it.
+    let year = 1970 + ((days + 2) as f64 / 365.2425).floor() as i64;
+    let year = if days_since_epoch(year, 1, 1) > days { year - 1 } else { year };
+    let month = (1..=12).rfind(|month| days_since_epoch(year, *month, 1) <= days).unwrap_or(1);
+    let (day, seconds) = (days - days_since_epoch(year, month, 1) + 1, ms / MS_PER_SECOND);
+    let (hour, minute, second, ms) = (seconds / 3600, seconds / 60 % 60, seconds % 60, ms % MS_PER_SECOND);
+    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z")
 }
 
 fn span_ms(text: &str) -> Option<i64> {
@@ -120,6 +136,14 @@ mod tests {
     fn a_timestamp_is_read_as_records_have_it() {
         check("@0", 0);
         check("@1797545431445", 1_797_545_431_445);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn a_formatted_time_parses_to_itself(ms in 0..253_402_300_800_000_i64, any: i64) {
+            check(&format(Timestamp(ms)), ms);
+            assert!(format(Timestamp(any)).ends_with('Z'));
+        }
     }
 
     #[test]

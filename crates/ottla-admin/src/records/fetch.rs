@@ -1,0 +1,298 @@
+//! [`TopicReader`]: fetches and decodes one chunk of a partition, within limits that all readers of a process share.
+
+use std::ops::{ControlFlow, Range, RangeInclusive};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_base::{Lane, Workers};
+use ottla_client::{AbortedTransactions, Topics, topic_name};
+use ottla_net::offload;
+use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use ottla_protocol::messages::fetch_response::PartitionData;
+use ottla_protocol::messages::{BrokerId, FetchRequest};
+use ottla_protocol::{ApiKey, ErrorCode, FetchWindow};
+use ottla_records::{Batch, Excerpt, HEADER_LEN, Header, excerpts};
+use tokio::sync::Semaphore;
+
+use super::{Filter, FilterKind, InvalidFilter, Isolation, Query, Record};
+use crate::offsets::OffsetSpec;
+use crate::text::{size, with_causes};
+use crate::{Admin, Error, Rejection, Result, TopicPartition};
+
+/// The only version that both has tagged fields and names topics.
+pub(super) const VERSIONS: RangeInclusive<i16> = 12..=12;
+
+/// The most bytes of an ordinary fetch. A batch of the default `max.message.bytes` fits.
+const CHUNK_BYTES: usize = (1 << 20) + 1024;
+
+/// The bytes that are fetched for a page without a filter, which needs few records of each partition.
+const BROWSE_BYTES: usize = 128 << 10;
+
+/// The most ordinary fetches at a time.
+const FETCHES_MAX: usize = 8;
+
+/// The most memory of the records of a page, unless it has only one.
+pub(super) const PAGE_BYTES_MAX: usize = 2 << 20;
+
+/// The limits that readers share. Together they hold a few chunks and one large batch, and decode on one thread.
+#[derive(Debug)]
+pub struct ReadLimits {
+    pub(super) workers: Arc<dyn Workers>,
+    /// The most bytes that are read of a batch, and searched of a record.
+    pub(super) batch_bytes_max: usize,
+    fetches: Semaphore,
+    pub(super) large_fetch: Semaphore,
+}
+
+/// Reads the records of one topic.
+#[derive(Clone, Copy, Debug)]
+pub struct TopicReader<'a> {
+    pub(super) admin: &'a Admin,
+    pub(super) limits: &'a ReadLimits,
+    pub(super) topic: &'a str,
+}
+
+/// The result of one fetch.
+#[derive(Debug, Default)]
+pub(super) struct Chunk {
+    /// The records that match, in order.
+    pub(super) records: Vec<Record>,
+    /// The offset up to which the partition was examined. It is the fetch offset if there is nothing to read yet.
+    pub(super) next_offset: i64,
+    pub(super) scanned_records: u64,
+}
+
+impl ReadLimits {
+    /// Limits under which the first `batch_bytes_max` of a batch are read. `workers` decode them.
+    pub fn new(workers: Arc<dyn Workers>, batch_bytes_max: usize) -> ReadLimits {
+        ReadLimits { workers, batch_bytes_max, fetches: Semaphore::new(FETCHES_MAX), large_fetch: Semaphore::new(1) }
+    }
+
+    /// [`Filter::new`] on the thread that decodes.
+    pub async fn compile(&self, kind: FilterKind, text: String) -> Result<Arc<Filter>, InvalidFilter> {
+        offload(&*self.workers, Lane::Search, move || Filter::new(kind, &text).map(Arc::new)).await
+    }
+}
+
+impl Admin {
+    /// A reader of `topic`.
+    pub fn reader<'a>(&'a self, topic: &'a str, limits: &'a ReadLimits) -> TopicReader<'a> {
+        TopicReader { admin: self, limits, topic }
+    }
+}
+
+impl TopicReader<'_> {
+    /// Reads from the start of `offsets` on, up to a page of records. Deleted offsets are skipped. Errors: [`Error::OffsetBeyondEnd`].
+    pub(super) async fn read_chunk(&self, partition: i32, offsets: Range<i64>, query: &Query) -> Result<Chunk> {
+        let _turn = self.limits.fetches.acquire().await;
+        let wanted_bytes = if query.filter.is_some() { CHUNK_BYTES } else { BROWSE_BYTES };
+        let fetch =
+            |len| self.fetch(partition, offsets.start, query.isolation, wanted_bytes, FetchWindow { skip: 0, len });
+        let mut data = match fetch(CHUNK_BYTES).await {
+            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                return self.skip_deleted(partition, offsets.start).await;
+            }
+            data => data?,
+        };
+        let records = data.records.as_deref().unwrap_or_default();
+        let is_large = Header::read(records).is_ok_and(|first| first.size_in_bytes() > records.len());
+        let _large_turn = if is_large { Some(self.limits.large_fetch.acquire().await) } else { None };
+        if is_large {
+            drop(data);
+            data = fetch(self.limits.batch_bytes_max).await?;
+        }
+        let decoder = Decoder { partition, offsets, query: query.clone(), bytes_max: self.limits.batch_bytes_max };
+        Ok(offload(&*self.limits.workers, Lane::Search, move || decoder.decode(data)).await)
+    }
+
+    /// Fetches from `offset` on without waiting for records, and retries while the leader changes.
+    pub(super) async fn fetch(
+        &self,
+        partition: i32,
+        offset: i64,
+        isolation: Isolation,
+        wanted_bytes: usize,
+        window: FetchWindow,
+    ) -> Result<PartitionData> {
+        let request =
+            window.add_to(request(self.topic, &[(partition, offset)], isolation, wanted_bytes, Duration::ZERO));
+        let cluster = &self.admin.cluster;
+        let attempt = || async {
+            let leader = self.admin.connect_to_leader(cluster.leader(self.topic, partition)).await?;
+            let mut data =
+                leader.call(VERSIONS, &request).await?.responses.into_iter().flat_map(|topic| topic.partitions);
+            let data = data.next().ok_or(Error::InvalidResponse(ApiKey::Fetch))?;
+            Rejection::check(data.error_code, None)?;
+            Ok(data)
+        };
+        self.admin
+            .retrying(|| async {
+                let outcome: Result<_> = attempt().await;
+                if outcome.as_ref().is_err_and(Error::is_transient) {
+                    cluster.metadata(Topics::Named(&[self.topic])).await?;
+                }
+                outcome
+            })
+            .await
+    }
+
+    async fn skip_deleted(&self, partition: i32, offset: i64) -> Result<Chunk> {
+        let find = |spec| async move {
+            Ok::<_, Error>(self.admin.list_offsets(self.topic, &[partition], spec).await?.into_values().sum())
+        };
+        let (start, end) = (find(OffsetSpec::Earliest).await?, find(OffsetSpec::Latest).await?);
+        match offset <= end {
+            true => Ok(Chunk { next_offset: offset.max(start), ..Chunk::default() }),
+            false => Err(Error::OffsetBeyondEnd { partition: TopicPartition::new(self.topic, partition), offset, end }),
+        }
+    }
+}
+
+/// A Fetch without a session for each partition and offset in `positions`.
+pub(super) fn request(
+    topic: &str,
+    positions: &[(i32, i64)],
+    isolation: Isolation,
+    bytes: usize,
+    wait: Duration,
+) -> FetchRequest {
+    let bytes = i32::try_from(bytes).unwrap_or(i32::MAX);
+    let partition = |&(partition, offset): &(i32, i64)| {
+        let partition = FetchPartition::default().with_partition(partition).with_current_leader_epoch(-1);
+        partition.with_fetch_offset(offset).with_partition_max_bytes(bytes)
+    };
+    let topic =
+        FetchTopic::default().with_topic(topic_name(topic)).with_partitions(positions.iter().map(partition).collect());
+    FetchRequest::default()
+        .with_replica_id(BrokerId(-1))
+        .with_max_wait_ms(i32::try_from(wait.as_millis()).unwrap_or(i32::MAX))
+        .with_min_bytes(1)
+        .with_max_bytes(bytes)
+        .with_isolation_level(isolation.level())
+        .with_session_epoch(-1)
+        .with_topics(vec![topic])
+}
+
+/// Turns the data of a fetch into a [`Chunk`].
+struct Decoder {
+    partition: i32,
+    offsets: Range<i64>,
+    query: Query,
+    bytes_max: usize,
+}
+
+impl Decoder {
+    fn decode(&self, data: PartitionData) -> Chunk {
+        let mut aborted = AbortedTransactions::new(data.aborted_transactions.as_deref().unwrap_or_default());
+        let (mut rest, mut is_first) = (data.records.unwrap_or_default(), true);
+        let (mut chunk, mut page_bytes) = (Chunk { next_offset: self.offsets.start, ..Chunk::default() }, 0);
+        // Only the first batch is read in part. Any other is the first of the next fetch.
+        while let Some(header) = Header::read(&rest).ok().filter(|it| is_first || it.size_in_bytes() <= rest.len()) {
+            let batch = rest.split_to(header.size_in_bytes().min(rest.len()));
+            let is_hidden = aborted.hides(&header, &batch[HEADER_LEN..]) || header.attributes.is_control();
+            if !is_hidden && self.decode_batch(&header, batch, &mut chunk, &mut page_bytes).is_break() {
+                break;
+            }
+            chunk.next_offset = header.next_offset().0.clamp(chunk.next_offset, self.offsets.end);
+            if chunk.next_offset == self.offsets.end || self.is_full(&chunk, page_bytes) {
+                break;
+            }
+            is_first = false;
+        }
+        chunk
+    }
+
+    /// Breaks if the chunk is full before the end of the batch.
+    fn decode_batch(
+        &self,
+        header: &Header,
+        batch: Bytes,
+        chunk: &mut Chunk,
+        page_bytes: &mut usize,
+    ) -> ControlFlow<()> {
+        let Query { filter, record_bytes_max, .. } = &self.query;
+        let (is_whole, mut flow) = (batch.len() == header.size_in_bytes(), ControlFlow::Continue(()));
+        let visit = |excerpt: &Excerpt<'_>| {
+            if self.is_full(chunk, *page_bytes) {
+                flow = ControlFlow::Break(());
+            } else if self.offsets.contains(&excerpt.offset.0) {
+                (chunk.next_offset, chunk.scanned_records) = (excerpt.offset.0 + 1, chunk.scanned_records + 1);
+                if filter.as_ref().is_none_or(|filter| filter.matches(excerpt)) {
+                    let record = Record::new(self.partition, header.crc, excerpt, *record_bytes_max);
+                    *page_bytes += record.size();
+                    chunk.records.push(record);
+                }
+            }
+            if excerpt.offset.0 >= self.offsets.end { ControlFlow::Break(()) } else { flow }
+        };
+        let kept_bytes = if filter.is_some() { self.bytes_max } else { *record_bytes_max };
+        let fault = match is_whole && !Batch::parse(batch.clone()).is_ok_and(|batch| batch.crc_is_valid()) {
+            true => Some("the batch is corrupt: CRC mismatch".to_owned()),
+            false => excerpts(header, &batch[HEADER_LEN..], kept_bytes, visit).err().map(|error| match is_whole {
+                true => with_causes(&error),
+                false => format!(
+                    "only the first {} of a batch are read, and this one has {}",
+                    size(batch.len() as u64),
+                    size(header.size_in_bytes() as u64)
+                ),
+            }),
+        };
+        let offset = chunk.next_offset.max(header.base_offset.0);
+        if fault.is_some() && offset < header.next_offset().0.min(self.offsets.end) {
+            let (partition, timestamp) = (self.partition, header.max_timestamp.0);
+            chunk.records.push(Record { partition, offset, timestamp, is_truncated: true, fault, ..Record::default() });
+        }
+        flow
+    }
+
+    fn is_full(&self, chunk: &Chunk, page_bytes: usize) -> bool {
+        chunk.records.len() >= self.query.limit || page_bytes >= PAGE_BYTES_MAX
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_base::{LeaderEpoch, Offset, Timestamp};
+    use ottla_records::{BatchBuilder, Compression};
+
+    use super::*;
+
+    /// A batch from `base` on, with a record for each of `values`.
+    fn batch(base: i64, values: &[&[u8]]) -> Vec<u8> {
+        let mut batch = BatchBuilder::new(Compression::None).position(Offset(base), LeaderEpoch(0));
+        values.iter().for_each(|value| batch.append(Timestamp(0), None, Some(value)));
+        batch.build().bytes().to_vec()
+    }
+
+    /// The offsets of the records, negative for a fault, and the next offset.
+    fn decode(data: &[u8], offsets: Range<i64>, text: Option<&str>, limit: usize) -> (Vec<i64>, i64) {
+        let filter = text.map(|text| Arc::new(Filter::new(FilterKind::Text, text).unwrap()));
+        let query = Query { filter, limit, record_bytes_max: 100, isolation: Isolation::ReadUncommitted };
+        let data = PartitionData::default().with_records(Some(Bytes::copy_from_slice(data)));
+        let chunk = Decoder { partition: 0, offsets, query, bytes_max: 10_000 }.decode(data);
+        (
+            chunk.records.iter().map(|it| if it.fault.is_some() { -it.offset } else { it.offset }).collect(),
+            chunk.next_offset,
+        )
+    }
+
+    #[test]
+    fn a_chunk_ends_at_the_limit_or_the_end_and_skips_gaps() {
+        let data = [batch(10, &[b"a", b"b", b"a"]), batch(20, &[b"a", b"b"])].concat();
+        assert_eq!(decode(&data, 11..99, None, 9), (vec![11, 12, 20, 21], 22));
+        assert_eq!(decode(&data, 10..99, None, 2), (vec![10, 11], 12));
+        assert_eq!(decode(&data, 10..15, None, 9), (vec![10, 11, 12], 15));
+        assert_eq!(decode(&data, 10..21, Some("a"), 9), (vec![10, 12, 20], 21));
+        assert_eq!(decode(&data[..data.len() - 1], 10..99, None, 9), (vec![10, 11, 12], 13));
+        assert_eq!(decode(&[], 10..99, None, 9), (vec![], 10));
+    }
+
+    #[test]
+    fn records_that_cannot_be_read_are_named_and_passed() {
+        let mut data = batch(10, &[b"a", &[b'x'; 5000], b"c", b"d"]);
+        assert_eq!(decode(&data[..1000], 10..99, None, 9), (vec![10, 11, -12], 14));
+        data[100] ^= 1;
+        assert_eq!(decode(&data, 10..99, Some("nothing"), 9), (vec![-10], 14));
+    }
+}

@@ -1,0 +1,123 @@
+//! [`Filter`]: the condition of a search. It is data and no script, and takes time in proportion to the record.
+
+use memchr::memmem::Finder;
+use ottla_records::Excerpt;
+use regex_automata::Input;
+use regex_automata::dfa::{Automaton, StartKind, dense};
+use regex_automata::nfa::thompson;
+use regex_automata::util::syntax;
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use super::json_path::JsonPath;
+
+/// The longest text of a filter, in bytes.
+const TEXT_BYTES_MAX: usize = 4096;
+
+/// The most memory of a regular expression, and of each step that compiles it.
+const REGEX_BYTES_MAX: usize = 2 << 20;
+
+/// The syntax of a filter.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FilterKind {
+    /// A text that the key, the value or a header contains. Case matters.
+    #[default]
+    Text,
+    /// A regular expression that matches a part of the key, the value or a header. It has RE2's syntax, with ASCII classes.
+    Regex,
+    /// A path into a JSON value, and optionally a comparison: `$.items[*].price >= 10`.
+    JsonPath,
+}
+
+/// The condition of a search.
+#[derive(Debug)]
+pub struct Filter(Matcher);
+
+#[derive(Debug)]
+enum Matcher {
+    Text(Box<Finder<'static>>),
+    Regex(Box<dense::DFA<Vec<u32>>>),
+    JsonPath(JsonPath),
+}
+
+/// The reason why a text is no filter.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidFilter(String);
+
+impl Filter {
+    /// Compiles `text`, which may take a tenth of a second.
+    pub fn new(kind: FilterKind, text: &str) -> Result<Filter, InvalidFilter> {
+        let matcher = match kind {
+            _ if text.len() > TEXT_BYTES_MAX => Err(format!("a search has at most {TEXT_BYTES_MAX} bytes")),
+            FilterKind::Text => Ok(Matcher::Text(Box::new(Finder::new(text).into_owned()))),
+            FilterKind::Regex => compile(text).map(|table| Matcher::Regex(Box::new(table))),
+            FilterKind::JsonPath => text.parse().map(Matcher::JsonPath),
+        };
+        matcher.map(Filter).map_err(InvalidFilter)
+    }
+
+    pub(super) fn matches(&self, record: &Excerpt<'_>) -> bool {
+        let headers = record.headers.iter().flat_map(|(key, value)| [key].into_iter().chain(value));
+        let mut fields = record.value.iter().chain(&record.key).chain(headers).map(|field| field.bytes);
+        match &self.0 {
+            Matcher::Text(finder) => fields.any(|bytes| finder.find(bytes).is_some()),
+            Matcher::Regex(table) => {
+                fields.any(|bytes| matches!(table.try_search_fwd(&Input::new(bytes).earliest(true)), Ok(Some(_))))
+            }
+            Matcher::JsonPath(path) => record.value.is_some_and(|value| path.matches(value.bytes)),
+        }
+    }
+}
+
+fn compile(expression: &str) -> Result<dense::DFA<Vec<u32>>, String> {
+    let (syntax, limit) = (syntax::Config::new().unicode(false).utf8(false), Some(REGEX_BYTES_MAX));
+    // The last line of the error has the cause; those before draw the expression.
+    let cause = |error: String| error.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned();
+    syntax::parse_with(expression, &syntax)
+        .map_err(|error| format!("invalid regular expression: {}", cause(error.to_string())))?;
+    dense::Builder::new()
+        .syntax(syntax)
+        .thompson(thompson::Config::new().utf8(false).nfa_size_limit(limit))
+        .configure(
+            dense::Config::new().start_kind(StartKind::Unanchored).dfa_size_limit(limit).determinize_size_limit(limit),
+        )
+        .build(expression)
+        .map_err(|_| "the regular expression is too complex: use fewer or shorter counted repetitions".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_base::{Offset, Timestamp};
+    use ottla_records::Field;
+
+    use super::*;
+
+    fn matches(kind: FilterKind, text: &str) -> bool {
+        let field = |bytes: &'static [u8]| Field { bytes, len: bytes.len(), position: 0 };
+        let record = Excerpt {
+            offset: Offset(0),
+            timestamp: Timestamp(0),
+            key: Some(field(b"user-42")),
+            value: Some(field(b"\xff Gr\xc3\xbc\xc3\x9fe")),
+            headers: vec![(field(b"trace"), Some(field(b"abc")))],
+            is_whole: true,
+        };
+        Filter::new(kind, text).unwrap().matches(&record)
+    }
+
+    #[test]
+    fn text_and_regex_look_at_key_value_and_headers() {
+        assert!(["er-4", "Grüße", "trace", "bc"].iter().all(|text| matches(FilterKind::Text, text)));
+        assert!([r"^user-\d+$", "(?i)gRüße", r"\babc\b"].iter().all(|text| matches(FilterKind::Regex, text)));
+        assert!(!matches(FilterKind::Text, "USER") && !matches(FilterKind::Regex, "^ser"));
+    }
+
+    #[test]
+    fn a_bad_expression_is_rejected_in_one_line() {
+        let error = |text| Filter::new(FilterKind::Regex, text).unwrap_err().to_string();
+        assert_eq!(error("a("), "invalid regular expression: unclosed group");
+        assert!(error("(a{1000}){1000}").contains("too complex"));
+    }
+}

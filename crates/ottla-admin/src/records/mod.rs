@@ -1,0 +1,138 @@
+//! Browses, searches and follows the records of a topic in bounded memory. It joins no group and commits nothing.
+//!
+//! - `fetch.rs`: [`TopicReader`], which fetches and decodes one chunk of a partition within the [`ReadLimits`].
+//! - `pages.rs`: pages of records over many partitions, forward and backward. `tail.rs`: [`Tail`], which waits for new ones.
+//! - `cursor.rs`: [`Cursor`], the offsets that are left to read. It is all the state of a search, so the caller can stop at any page.
+//! - `filter.rs`, `json_path.rs`: [`Filter`], which runs in linear time. `single.rs`: one record, and its value in pieces.
+
+mod cursor;
+mod fetch;
+mod filter;
+mod json_path;
+mod pages;
+mod single;
+mod tail;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ottla_base::Timestamp;
+pub use ottla_client::Isolation;
+use ottla_client::ProducerRecord;
+use ottla_records::{Excerpt, Field};
+
+pub use self::cursor::{Cursor, InvalidCursor};
+pub use self::fetch::{ReadLimits, TopicReader};
+pub use self::filter::{Filter, FilterKind, InvalidFilter};
+pub use self::pages::Page;
+pub use self::tail::Tail;
+
+/// The records to read.
+#[derive(Clone, Debug)]
+pub struct Query {
+    /// The condition that they meet.
+    pub filter: Option<Arc<Filter>>,
+    /// The most records of a page. At least 1.
+    pub limit: usize,
+    /// The most bytes that are kept of each record.
+    pub record_bytes_max: usize,
+    /// Kafka's `isolation.level`.
+    pub isolation: Isolation,
+}
+
+/// A record, whose fields may be truncated.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Record {
+    /// The partition's number.
+    pub partition: i32,
+    /// The record's offset.
+    pub offset: i64,
+    /// The record's timestamp.
+    pub timestamp: i64,
+    /// The key, if it has one.
+    pub key: Option<Part>,
+    /// The value; `None` for a tombstone.
+    pub value: Option<Part>,
+    /// The key and the value of each header.
+    pub headers: Vec<(Part, Option<Part>)>,
+    /// True if a field is truncated, or headers are missing.
+    pub is_truncated: bool,
+    /// If set, this is no record: it stands for those from `offset` to the end of their batch, which cannot be read for this reason.
+    pub fault: Option<String>,
+    /// The checksum of the record's batch.
+    batch_crc: u32,
+}
+
+/// The start of a key or a value.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Part {
+    /// The first bytes.
+    pub bytes: Bytes,
+    /// The length of the whole.
+    pub len: usize,
+    /// The position in the decompressed records of the batch.
+    position: usize,
+}
+
+impl Record {
+    /// Copies about `bytes_max` of `excerpt`. The key and the headers come first, because they are mostly short.
+    fn new(partition: i32, batch_crc: u32, excerpt: &Excerpt<'_>, bytes_max: usize) -> Record {
+        let mut budget = bytes_max;
+        let key = excerpt.key.map(|key| Part::new(key, &mut budget));
+        let mut headers = Vec::new();
+        for (key, value) in &excerpt.headers {
+            let Some(left) = budget.checked_sub(size_of::<(Part, Part)>()) else { break };
+            budget = left;
+            headers.push((Part::new(*key, &mut budget), value.map(|value| Part::new(value, &mut budget))));
+        }
+        let value = excerpt.value.map(|value| Part::new(value, &mut budget.max(bytes_max / 2)));
+        let is_truncated = !excerpt.is_whole || headers.len() < excerpt.headers.len();
+        let (offset, timestamp) = (excerpt.offset.0, excerpt.timestamp.0);
+        let record = Record { partition, offset, timestamp, key, value, headers, is_truncated, fault: None, batch_crc };
+        Record { is_truncated: is_truncated || record.parts().any(Part::is_truncated), ..record }
+    }
+
+    /// A new record with the same key, value and headers.
+    pub fn to_producer_record(&self, timestamp: Timestamp) -> ProducerRecord {
+        let bytes = |part: &Option<Part>| part.as_ref().map(|part| part.bytes.clone());
+        let headers =
+            self.headers.iter().map(|(key, value)| (String::from_utf8_lossy(&key.bytes).into_owned(), bytes(value)));
+        ProducerRecord {
+            id: 0,
+            partition: None,
+            timestamp,
+            key: bytes(&self.key),
+            value: bytes(&self.value),
+            headers: headers.collect(),
+        }
+    }
+
+    /// The memory that the record takes, in bytes.
+    fn size(&self) -> usize {
+        size_of::<Record>() + self.parts().map(|part| size_of::<Part>() + part.bytes.len()).sum::<usize>()
+    }
+
+    fn parts(&self) -> impl Iterator<Item = &Part> {
+        let headers = self.headers.iter().flat_map(|(key, value)| [key].into_iter().chain(value));
+        self.key.iter().chain(&self.value).chain(headers)
+    }
+}
+
+impl Part {
+    fn new(field: Field<'_>, budget: &mut usize) -> Part {
+        let kept = &field.bytes[..field.bytes.len().min(*budget)];
+        *budget -= kept.len();
+        Part { bytes: Bytes::copy_from_slice(kept), len: field.len, position: field.position }
+    }
+
+    /// Returns true if `bytes` is not the whole.
+    pub fn is_truncated(&self) -> bool {
+        self.bytes.len() < self.len
+    }
+}
+
+impl From<Bytes> for Part {
+    fn from(bytes: Bytes) -> Part {
+        Part { len: bytes.len(), bytes, position: 0 }
+    }
+}

@@ -1,0 +1,69 @@
+//! One record by its offset, and the pieces of a value that is too large to hold.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use ottla_base::Lane;
+use ottla_net::offload;
+use ottla_protocol::FetchWindow;
+use ottla_records::{Compression, HEADER_LEN, Header, decoded_range};
+
+use super::{Isolation, Part, Query, Record, TopicReader};
+use crate::text::{size, with_causes};
+use crate::{Error, Result, TopicPartition};
+
+impl TopicReader<'_> {
+    /// The record at `offset`, with about `bytes_max` of its fields. Errors: [`Error::UnknownRecord`].
+    pub async fn record(&self, partition: i32, offset: i64, bytes_max: usize) -> Result<Record> {
+        self.admin.topic(self.topic).await?.partition(partition)?;
+        let query =
+            Query { filter: None, limit: 1, record_bytes_max: bytes_max, isolation: Isolation::ReadUncommitted };
+        let found = match self.read_chunk(partition, offset..offset.saturating_add(1), &query).await {
+            Err(Error::OffsetBeyondEnd { .. }) => None,
+            chunk => chunk?.records.pop(),
+        };
+        found.ok_or_else(|| Error::UnknownRecord { partition: TopicPartition::new(self.topic, partition), offset })
+    }
+
+    /// The same, but with nothing truncated. Errors: also [`Error::RecordTooLarge`].
+    pub async fn whole_record(&self, partition: i32, offset: i64) -> Result<Record> {
+        let record = self.record(partition, offset, self.limits.batch_bytes_max).await?;
+        if record.is_truncated {
+            let reason = record
+                .fault
+                .unwrap_or_else(|| format!("it has more than {}", size(self.limits.batch_bytes_max as u64)));
+            return Err(Error::RecordTooLarge { offset, reason });
+        }
+        Ok(record)
+    }
+
+    /// The bytes `range` of `part`, which is a field of `record`. Errors: [`Error::UnknownRecord`] if a compaction has rewritten the batch
+    /// since, [`Error::RecordTooLarge`] if the batch is compressed and exceeds the limits.
+    pub async fn piece(&self, record: &Record, part: &Part, range: Range<usize>) -> Result<Bytes> {
+        let Record { partition, offset, batch_crc, .. } = *record;
+        let fetch = |skip, len| async move {
+            let data = self.fetch(partition, offset, Isolation::ReadUncommitted, 1, FetchWindow { skip, len }).await?;
+            Ok::<_, Error>(data.records.unwrap_or_default())
+        };
+        let gone = || Error::UnknownRecord { partition: TopicPartition::new(self.topic, partition), offset };
+        let same_header =
+            |bytes: &[u8]| Header::read(bytes).ok().filter(|header| header.crc == batch_crc).ok_or_else(gone);
+        let (header, range) =
+            (same_header(&fetch(0, HEADER_LEN).await?)?, part.position + range.start..part.position + range.end);
+        let _turn = self.limits.large_fetch.acquire().await;
+        if header.attributes.compression() == Ok(Compression::None) {
+            let piece = fetch(HEADER_LEN + range.start, range.len()).await?;
+            same_header(&fetch(0, HEADER_LEN).await?)?;
+            return if piece.len() == range.len() { Ok(piece) } else { Err(gone()) };
+        }
+        if header.size_in_bytes() > self.limits.batch_bytes_max {
+            let reason = format!("its compressed batch has more than {}", size(self.limits.batch_bytes_max as u64));
+            return Err(Error::RecordTooLarge { offset, reason });
+        }
+        let batch = fetch(0, header.size_in_bytes()).await?;
+        same_header(&batch)?;
+        let piece =
+            offload(&*self.limits.workers, Lane::Search, move || decoded_range(&header, &batch[HEADER_LEN..], range));
+        piece.await.map(Bytes::from).map_err(|error| Error::RecordTooLarge { offset, reason: with_causes(&error) })
+    }
+}

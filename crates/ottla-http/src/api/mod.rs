@@ -1,0 +1,6 @@
+//! The JSON API under `/api/v1`. **The names of its fields are a stable interface.**
+
+pub(crate) mod actions;
+pub(crate) mod openapi;
+pub(crate) mod records;
+pub(crate) mod views;

@@ -1,0 +1,134 @@
+//! [`Call`]: a request that has passed the gate, with its user and its body.
+
+use std::fmt::Display;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hyper::header::AsHeaderName;
+use hyper::http::request::Parts;
+use ottla_admin::Admin;
+use ottla_admin::records::TopicReader;
+use serde::de::DeserializeOwned;
+
+use crate::connection::Peer;
+use crate::error::{Error, Result};
+use crate::gate::User;
+use crate::sessions::Session;
+use crate::{Console, json};
+
+/// A request.
+pub(crate) struct Call {
+    pub(crate) console: Arc<Console>,
+    pub(crate) peer: Arc<Peer>,
+    /// `None` only on a public route.
+    pub(crate) user: Option<(User, Arc<Session>)>,
+    pub(crate) head: Parts,
+    /// The parameters in the route's path, decoded.
+    pub(crate) params: Vec<(String, String)>,
+    pub(crate) body: Bytes,
+}
+
+impl Call {
+    pub(crate) fn session(&self) -> &Arc<Session> {
+        &self.user.as_ref().expect("a public route does not reach the cluster").1
+    }
+
+    /// The client for requests that change nothing.
+    pub(crate) fn views(&self) -> &Admin {
+        &self.session().views
+    }
+
+    /// The client for changes.
+    pub(crate) fn changes(&self) -> &Admin {
+        &self.session().changes
+    }
+
+    /// The reader of the topic in the path.
+    pub(crate) fn reader(&self) -> TopicReader<'_> {
+        self.views().reader(self.param("topic"), &self.console.read_limits)
+    }
+
+    /// Errors: the user's session has ended since the request began.
+    pub(crate) fn check_session(&self) -> Result<()> {
+        self.user.as_ref().map_or(Ok(()), |(user, _)| user.check(&self.console))
+    }
+
+    /// The parameter `name` of the route's path, which has it.
+    pub(crate) fn param(&self, name: &str) -> &str {
+        self.optional_param(name).expect("the route has the parameter")
+    }
+
+    pub(crate) fn optional_param(&self, name: &str) -> Option<&str> {
+        self.params.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
+    }
+
+    pub(crate) fn number<T: FromStr>(&self, name: &str) -> Result<T> {
+        self.param(name)
+            .parse()
+            .map_err(|_| Error::invalid(format_args!("{name}: {:?} is not a number", self.param(name))))
+    }
+
+    pub(crate) fn header(&self, name: impl AsHeaderName) -> Option<&str> {
+        self.head.headers.get(name)?.to_str().ok()
+    }
+
+    pub(crate) fn query_string(&self) -> &str {
+        self.head.uri.query().unwrap_or_default()
+    }
+
+    /// The parameters of the query. An empty one counts as absent, because that is how forms send a field that is not filled in.
+    pub(crate) fn query<T: DeserializeOwned>(&self) -> Result<T> {
+        from_pairs(self.query_string().as_bytes())
+    }
+
+    /// The fields of a form in the body, read like [`Call::query`].
+    pub(crate) fn form<T: DeserializeOwned>(&self) -> Result<T> {
+        from_pairs(&self.body)
+    }
+
+    /// The body as JSON. An empty one is an empty object.
+    pub(crate) fn json<'a, T: serde::Deserialize<'a>>(&'a self) -> Result<T> {
+        let text = str::from_utf8(&self.body).map_err(|_| Error::invalid("the body is not UTF-8"))?;
+        // Windows tools begin a file with a byte order mark.
+        let text =
+            Some(text.trim_start_matches('\u{feff}')).filter(|text| !text.trim_ascii().is_empty()).unwrap_or("{}");
+        if json::depth(text) > json::DEPTH_MAX {
+            return Err(Error::invalid(format_args!("the body is nested deeper than {} levels", json::DEPTH_MAX)));
+        }
+        let mut reader = serde_json::Deserializer::from_str(text);
+        let value = serde_path_to_error::deserialize(&mut reader).map_err(|error| invalid("body", error))?;
+        reader.end().map(|()| value).map_err(|error| invalid("body", error))
+    }
+}
+
+fn from_pairs<T: DeserializeOwned>(encoded: &[u8]) -> Result<T> {
+    let is_filled = |pair: &&[u8]| pair.iter().position(|byte| *byte == b'=').is_some_and(|at| at + 1 < pair.len());
+    let filled = Vec::from_iter(encoded.split(|byte| *byte == b'&').filter(is_filled)).join(&b'&');
+    let pairs = serde_urlencoded::Deserializer::new(form_urlencoded::parse(&filled));
+    serde_path_to_error::deserialize(pairs).map_err(|error| invalid("parameter", error))
+}
+
+fn invalid(what: &str, error: impl Display) -> Error {
+    Error::invalid(format_args!("invalid {what}: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Debug, PartialEq, serde::Deserialize)]
+    struct Fields {
+        count: Option<u32>,
+        text: Option<String>,
+    }
+
+    #[test]
+    fn an_empty_field_is_absent_and_a_wrong_one_is_named() {
+        assert_eq!(
+            from_pairs::<Fields>(b"count=&text=a%20b=").unwrap(),
+            Fields { count: None, text: Some("a b=".into()) }
+        );
+        assert!(from_pairs::<Fields>(b"count=x").unwrap_err().message.starts_with("invalid parameter: count: "));
+    }
+}

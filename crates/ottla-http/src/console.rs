@@ -1,0 +1,124 @@
+//! [`Console`]: the state that all HTTP connections of a node share.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::response::Response;
+use futures_util::future::BoxFuture;
+use hyper::Method;
+use ottla_admin::records::ReadLimits;
+use ottla_base::{Clock, Timestamp, Workers};
+use ottla_net::transport::{Endpoint, Stream, Transport};
+use ottla_net::{ClientName, Forwarded, Handshake, TaskScope};
+use ottla_security::sasl::HttpLogin;
+use tokio::sync::Semaphore;
+
+use crate::actions::Rebalancer;
+use crate::gate::Budgets;
+use crate::sessions::Sessions;
+use crate::{connection, routes};
+
+/// The most bytes that are read of a batch, and searched of a record.
+const BATCH_BYTES_MAX: usize = 8 << 20;
+
+/// The console and the HTTP API of one node.
+pub struct Console {
+    pub(crate) options: Options,
+    pub(crate) seams: Seams,
+    pub(crate) router: Router,
+    pub(crate) sessions: Sessions,
+    pub(crate) budgets: Budgets,
+    pub(crate) read_limits: ReadLimits,
+    pub(crate) rebalancer: Rebalancer,
+    pub(crate) connections: Arc<Semaphore>,
+}
+
+/// The settings of a [`Console`].
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The id of this node.
+    pub node_id: i32,
+    /// The cluster id.
+    pub cluster_id: String,
+    /// The host names of this node's listeners.
+    pub own_hosts: Vec<String>,
+    /// `console.hosts`.
+    pub proxy_hosts: Vec<String>,
+    /// `console.read.only`.
+    pub is_read_only: bool,
+    /// `console.path.prefix`: empty, or with a slash at the start and none at the end.
+    pub path_prefix: String,
+    /// The most connections at a time.
+    pub connections_max: usize,
+}
+
+/// The parts of the node that a [`Console`] uses.
+pub struct Seams {
+    /// The node and its cluster.
+    pub cluster: Box<dyn Cluster>,
+    /// `None` if the console is open.
+    pub login: Option<Login>,
+    /// The time of day.
+    pub clock: Arc<dyn Clock>,
+    /// The threads that decode records.
+    pub workers: Arc<dyn Workers>,
+    /// The scope of all tasks. Its runtime should serve nothing else, because rendering a long list takes milliseconds.
+    pub scope: TaskScope,
+}
+
+/// The TLS and the users of a console that needs a login.
+pub struct Login {
+    /// The handshake, which authenticates a client with a certificate.
+    pub tls: Arc<dyn Handshake>,
+    /// The passwords and tokens.
+    pub users: HttpLogin,
+}
+
+/// The node that serves a console.
+pub trait Cluster: Send + Sync {
+    /// The endpoint of this node's broker, and a transport to all brokers that acts for `client`.
+    fn connect(&self, client: Forwarded) -> (Endpoint, Arc<dyn Transport>);
+
+    /// The name under which a new client's failures are logged.
+    fn client_name(&self) -> ClientName;
+
+    /// The response if `path` is one of the node's own, such as `/healthz`.
+    fn respond(&self, method: &Method, path: &str) -> Option<BoxFuture<'static, Response>>;
+}
+
+impl Console {
+    /// A console without connections.
+    pub fn new(options: Options, seams: Seams) -> Arc<Console> {
+        Arc::new(Console {
+            router: routes::router(&options.path_prefix),
+            sessions: Sessions::default(),
+            budgets: Budgets::new(),
+            read_limits: ReadLimits::new(seams.workers.clone(), BATCH_BYTES_MAX),
+            rebalancer: Rebalancer::default(),
+            connections: Arc::new(Semaphore::new(options.connections_max)),
+            options,
+            seams,
+        })
+    }
+
+    /// Serves `stream`, from which the bytes `received` have been read already.
+    pub fn serve(self: &Arc<Self>, stream: Box<dyn Stream>, received: Vec<u8>) {
+        self.seams.scope.spawn(connection::serve(self.clone(), stream, received));
+    }
+
+    pub(crate) fn now(&self) -> Timestamp {
+        self.seams.clock.wall()
+    }
+
+    /// Runs `task` until it ends or the node stops.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let stopping = self.seams.scope.stopping();
+        self.seams.scope.spawn(async move {
+            tokio::select! {
+                biased;
+                () = task => (),
+                () = stopping => (),
+            }
+        });
+    }
+}

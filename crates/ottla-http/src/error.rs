@@ -1,0 +1,132 @@
+//! [`Error`]: a failed request, with its status code. Its JSON has the form that Confluent's REST proxy has.
+
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER};
+use ottla_admin::text::with_causes;
+use ottla_protocol::ErrorCode;
+use ottla_security::sasl::LoginError;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// The longest message, in bytes. It may repeat what the client has sent.
+const MESSAGE_BYTES_MAX: usize = 1000;
+
+/// The cause of a failed request.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub(crate) struct Error {
+    #[serde(skip)]
+    pub(crate) status: StatusCode,
+    /// The HTTP status and two more digits: 40401 for an unknown topic, 40402 for an unknown partition.
+    pub(crate) error_code: u32,
+    /// The cause in words.
+    pub(crate) message: String,
+}
+
+impl Error {
+    pub(crate) fn new(status: StatusCode, message: impl ToString) -> Error {
+        let mut message = message.to_string();
+        message.truncate(message.floor_char_boundary(MESSAGE_BYTES_MAX));
+        let detail = if status == StatusCode::NOT_FOUND { 0 } else { 1 };
+        Error { status, error_code: u32::from(status.as_u16()) * 100 + detail, message }
+    }
+
+    pub(crate) fn invalid(message: impl ToString) -> Error {
+        Error::new(StatusCode::BAD_REQUEST, message)
+    }
+
+    pub(crate) fn forbidden(message: impl ToString) -> Error {
+        Error::new(StatusCode::FORBIDDEN, message)
+    }
+
+    pub(crate) fn with_code(self, error_code: u32) -> Error {
+        Error { error_code, ..self }
+    }
+
+    /// The whole response, for a connection on which hyper does not write one.
+    pub(crate) fn to_raw(&self) -> Vec<u8> {
+        let body = crate::json::to_line(self);
+        let head =
+            format!("HTTP/1.1 {}\r\ncontent-type: application/json\r\ncontent-length: {}\r\n", self.status, body.len());
+        [head.as_bytes(), b"connection: close\r\n\r\n", &body].concat()
+    }
+}
+
+impl IntoResponse for Error {
+    fn into_response(self) -> Response {
+        let content_type = [(CONTENT_TYPE, HeaderValue::from_static("application/json"))];
+        let mut response = (self.status, content_type, crate::json::to_line(&self)).into_response();
+        if matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS) {
+            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        response
+    }
+}
+
+impl From<ottla_admin::Error> for Error {
+    fn from(error: ottla_admin::Error) -> Error {
+        use ottla_admin::Error as Cause;
+        let status = match &error {
+            Cause::UnknownTopic(_) => return Error::new(StatusCode::NOT_FOUND, error).with_code(40401),
+            Cause::UnknownPartition { .. } => return Error::new(StatusCode::NOT_FOUND, error).with_code(40402),
+            Cause::ActiveGroup(_) => return Error::new(StatusCode::CONFLICT, format_args!("{error}: stop them first")),
+            Cause::UnknownGroup(_) | Cause::UnknownRecord { .. } | Cause::UnknownTransactionalId(_) => {
+                StatusCode::NOT_FOUND
+            }
+            Cause::NothingToSkip { .. } | Cause::Reassignment(_) => StatusCode::CONFLICT,
+            Cause::RecordTooLarge { .. } => {
+                return Error::new(
+                    StatusCode::UNPROCESSABLE_ENTITY,
+                    format_args!("{error}; use the command line or a Kafka client"),
+                );
+            }
+            Cause::Network(_) => StatusCode::SERVICE_UNAVAILABLE,
+            Cause::InvalidResponse(_) => StatusCode::BAD_GATEWAY,
+            _ if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
+                return Error::new(StatusCode::NOT_FOUND, with_causes(&error)).with_code(40401);
+            }
+            _ => match error.code() {
+                Some(code) => status_of(code),
+                None if matches!(error, Cause::Client(_)) => StatusCode::SERVICE_UNAVAILABLE,
+                None => StatusCode::BAD_REQUEST,
+            },
+        };
+        Error::new(status, with_causes(&error))
+    }
+}
+
+impl From<ottla_client::Error> for Error {
+    fn from(error: ottla_client::Error) -> Error {
+        ottla_admin::Error::from(error).into()
+    }
+}
+
+impl From<LoginError> for Error {
+    fn from(error: LoginError) -> Error {
+        let status = match error {
+            LoginError::Password | LoginError::Token(_) => StatusCode::UNAUTHORIZED,
+            LoginError::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
+            LoginError::NoKeys => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Error::new(status, error)
+    }
+}
+
+fn status_of(code: ErrorCode) -> StatusCode {
+    match code {
+        ErrorCode::TopicAuthorizationFailed
+        | ErrorCode::GroupAuthorizationFailed
+        | ErrorCode::ClusterAuthorizationFailed
+        | ErrorCode::TransactionalIdAuthorizationFailed => StatusCode::FORBIDDEN,
+        ErrorCode::TopicAlreadyExists | ErrorCode::NonEmptyGroup | ErrorCode::ReassignmentInProgress => {
+            StatusCode::CONFLICT
+        }
+        ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+        ErrorCode::ThrottlingQuotaExceeded => StatusCode::TOO_MANY_REQUESTS,
+        ErrorCode::UnknownServerError => StatusCode::INTERNAL_SERVER_ERROR,
+        _ if code.is_retriable() => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::BAD_REQUEST,
+    }
+}

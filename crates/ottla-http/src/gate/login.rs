@@ -1,0 +1,103 @@
+//! Finds the [`User`] of a request: by its client certificate, its `Authorization` header, or its session cookie.
+
+use axum::response::{IntoResponse, Response};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use hyper::header::{AUTHORIZATION, COOKIE, HeaderValue, WWW_AUTHENTICATE};
+use hyper::{HeaderMap, StatusCode};
+use ottla_base::Principal;
+use ottla_net::Authenticated;
+use ottla_security::sasl::{HttpLogin, Ticket};
+
+use crate::Console;
+use crate::connection::Peer;
+use crate::error::{Error, Result};
+
+/// The user of a request.
+#[derive(Clone, Debug)]
+pub(crate) struct User {
+    pub(crate) principal: Principal,
+    /// `None` if the console is open, or the user has shown a certificate.
+    pub(crate) ticket: Option<Ticket>,
+}
+
+impl User {
+    /// Errors: the session has expired, or the user's password has changed.
+    pub(crate) fn check(&self, console: &Console) -> Result<()> {
+        match self.ticket.as_ref().zip(console.seams.login.as_ref()) {
+            Some((ticket, login)) if !login.users.is_valid(ticket) => {
+                Err(unauthorized("the session has ended: log in again"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+pub(super) async fn authenticate(console: &Console, peer: &Peer, headers: &HeaderMap) -> Result<User> {
+    let Some(login) = &console.seams.login else {
+        return Ok(User { principal: Principal::anonymous().clone(), ticket: None });
+    };
+    if let Some(Authenticated { principal, .. }) = peer.info.session.get() {
+        return Ok(User { principal: principal.clone(), ticket: None });
+    }
+    let ticket = match headers.get(AUTHORIZATION) {
+        Some(credentials) => by_header(&login.users, peer, credentials).await?,
+        None => by_cookie(console, &login.users, headers).ok_or_else(|| unauthorized("authentication is required"))?,
+    };
+    Ok(User { principal: ticket.principal().clone(), ticket: Some(ticket) })
+}
+
+async fn by_header(users: &HttpLogin, peer: &Peer, header: &HeaderValue) -> Result<Ticket> {
+    let malformed = || unauthorized("the Authorization header must be Basic or Bearer");
+    let (scheme, credentials) = header.to_str().ok().and_then(|text| text.split_once(' ')).ok_or_else(malformed)?;
+    if scheme.eq_ignore_ascii_case("bearer") {
+        return Ok(users.token(&peer.info, credentials).await?);
+    }
+    let decoded = BASE64_STANDARD.decode(credentials.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"));
+    // Older clients send ISO 8859-1.
+    let text = String::from_utf8(decoded.ok_or_else(malformed)?)
+        .unwrap_or_else(|it| it.into_bytes().into_iter().map(char::from).collect());
+    let (user, password) = text.split_once(':').ok_or_else(malformed)?;
+    Ok(users.password(&peer.info, user, password).await?)
+}
+
+fn by_cookie(console: &Console, users: &HttpLogin, headers: &HeaderMap) -> Option<Ticket> {
+    let name = cookie_name(console);
+    let cookies = headers.get_all(COOKIE).iter().flat_map(|header| header.as_bytes().split(|byte| *byte == b';'));
+    let own = cookies.filter_map(|cookie| str::from_utf8(cookie).ok()?.trim().strip_prefix(&name)?.strip_prefix('='));
+    own.filter_map(Ticket::decode).find(|ticket| users.is_valid(ticket))
+}
+
+/// The `Set-Cookie` header that begins a session with `ticket`, or ends it without one.
+pub(crate) fn cookie(console: &Console, ticket: Option<&Ticket>) -> String {
+    let value = ticket.map_or_else(|| "; Max-Age=0".to_owned(), Ticket::encode);
+    format!(
+        "{}={value}; Path={}/; Secure; HttpOnly; SameSite=Strict",
+        cookie_name(console),
+        console.options.path_prefix
+    )
+}
+
+/// Browsers share cookies between the ports of a host, where other clusters may have their consoles.
+fn cookie_name(console: &Console) -> String {
+    format!("__Secure-ottla-{}", console.options.cluster_id)
+}
+
+/// The response to a program that has not authenticated, with the schemes that it can use.
+pub(super) fn challenge(console: &Console, error: Error) -> Response {
+    let mut response = error.into_response();
+    let users = console.seams.login.iter().map(|login| &login.users);
+    let schemes = users.flat_map(|users| {
+        [
+            (users.takes_passwords(), r#"Basic realm="Ottla", charset="UTF-8""#),
+            (users.takes_tokens(), r#"Bearer realm="Ottla""#),
+        ]
+    });
+    for (_, scheme) in schemes.filter(|(is_offered, _)| *is_offered) {
+        response.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
+    }
+    response
+}
+
+fn unauthorized(message: &str) -> Error {
+    Error::new(StatusCode::UNAUTHORIZED, message)
+}

@@ -1,0 +1,66 @@
+//! [`Links`]: the URLs of pages, with the console's prefix.
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// The characters that are encoded in a path segment or a query value.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b':').remove(b',');
+
+/// Makes URLs.
+#[derive(Clone, Copy)]
+pub(crate) struct Links<'a>(pub(crate) &'a str);
+
+impl Links<'_> {
+    pub(crate) fn to(self, path: &str) -> String {
+        format!("{}{path}", self.0)
+    }
+
+    /// The page `rest` of a topic, such as `/records`.
+    pub(crate) fn topic(self, topic: &str, rest: &str) -> String {
+        format!("{}/topics/{}{rest}", self.0, encode(topic))
+    }
+
+    pub(crate) fn record(self, topic: &str, partition: i32, offset: i64, rest: &str) -> String {
+        self.topic(topic, &format!("/partitions/{partition}/records/{offset}{rest}"))
+    }
+
+    /// The same in the API.
+    pub(crate) fn topic_api(self, topic: &str, rest: &str) -> String {
+        format!("{}/api/v1/topics/{}{rest}", self.0, encode(topic))
+    }
+
+    /// The id is in the query, because browsers would change one like `..` in a path.
+    pub(crate) fn group(self, group: &str, rest: &str) -> String {
+        format!("{}/group{rest}?id={}", self.0, encode(group))
+    }
+
+    pub(crate) fn transaction(self, id: &str) -> String {
+        format!("{}/transaction?id={}", self.0, encode(id))
+    }
+}
+
+pub(crate) fn encode(text: &str) -> String {
+    utf8_percent_encode(text, RESERVED).to_string()
+}
+
+/// `query` with a question mark, and with each of `changes`: a new value, or none. Empty parameters are dropped.
+pub(crate) fn with_query(query: &str, changes: &[(&str, Option<&str>)]) -> String {
+    let kept =
+        form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
+    let changed = changes.iter().filter_map(|(name, value)| Some(((*name).into(), (*value)?.into())));
+    let pairs = kept.chain(changed).filter(|(_, value)| !value.is_empty());
+    format!("?{}", Vec::from_iter(pairs.map(|(name, value)| format!("{}={}", encode(&name), encode(&value)))).join("&"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_keeps_the_other_parameters() {
+        assert_eq!(
+            with_query("q=a+%26&page=2&sort=x&from=", &[("page", None), ("sort", Some("lag"))]),
+            "?q=a%20%26&sort=lag"
+        );
+        assert_eq!(Links("/ops").group("a/../b?", "/skip"), "/ops/group/skip?id=a%2F..%2Fb%3F");
+    }
+}

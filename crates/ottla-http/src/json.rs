@@ -1,0 +1,81 @@
+//! JSON as text. Values are never parsed into numbers, so all their digits stay.
+
+use serde::Serialize;
+use serde::de::IgnoredAny;
+
+/// The deepest nesting of a request's body.
+pub(crate) const DEPTH_MAX: usize = 128;
+
+/// `value` as JSON, with a line break at the end.
+pub(crate) fn to_line(value: &impl Serialize) -> Vec<u8> {
+    let mut line = serde_json::to_vec(value).expect("results have only texts as keys");
+    line.push(b'\n');
+    line
+}
+
+/// Returns true if `text` is one JSON value.
+pub(crate) fn is_valid(text: &str) -> bool {
+    serde_json::from_str::<IgnoredAny>(text).is_ok()
+}
+
+/// The strings, numbers, words and punctuation of `text`, without the white space between them. It need not be valid.
+pub(crate) fn tokens(mut text: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        text = text.trim_ascii_start();
+        let bytes = text.as_bytes();
+        let is_delimiter = |byte: &u8| b"{}[],:\"".contains(byte) || byte.is_ascii_whitespace();
+        let len = match bytes.first()? {
+            b'"' => string_len(bytes),
+            first if is_delimiter(first) => 1,
+            _ => bytes.iter().position(is_delimiter).unwrap_or(bytes.len()),
+        };
+        let token;
+        (token, text) = text.split_at(len);
+        Some(token)
+    })
+}
+
+/// The deepest nesting of arrays and objects in `text`.
+pub(crate) fn depth(text: &str) -> usize {
+    let depths = tokens(text).scan(0_usize, |depth, token| {
+        *depth = match token {
+            "{" | "[" => *depth + 1,
+            "}" | "]" => depth.saturating_sub(1),
+            _ => *depth,
+        };
+        Some(*depth)
+    });
+    depths.max().unwrap_or(0)
+}
+
+/// The length of the string at the start of `bytes`, with its quotes.
+fn string_len(bytes: &[u8]) -> usize {
+    let mut is_escaped = false;
+    let is_end = |byte: &u8| {
+        let is_end = *byte == b'"' && !is_escaped;
+        is_escaped = *byte == b'\\' && !is_escaped;
+        is_end
+    };
+    bytes[1..].iter().position(is_end).map_or(bytes.len(), |end| end + 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn tokens_keep_digits_and_strings() {
+        let text = "{ \"a b\\\"]\" : [ 12345678901234567890123, 1.50e3 ,\n true ] }";
+        assert_eq!(String::from_iter(tokens(text)), r#"{"a b\"]":[12345678901234567890123,1.50e3,true]}"#);
+        assert_eq!(depth(text), 2);
+    }
+
+    proptest! {
+        #[test]
+        fn any_text_loses_nothing_but_white_space(text in r#"[\[\]{}",:\\ a1é]{0,30}"#) {
+            prop_assert_eq!(String::from_iter(tokens(&text)).replace(' ', ""), text.replace(' ', ""));
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! The web console, the JSON API, and producing and consuming over HTTP.
+//!
+//! ```text
+//!   connection/ ──► gate/ ───────────────────────► routes.rs ──► pages/ (HTML) ──┬──► actions/, records/ ──► ottla-admin ──► the brokers
+//!   TLS, deadlines   Host, Origin, login, limits    the table      api/ (JSON) ───┘    produce/                as the user
+//! ```
+//!
+//! - `console.rs`: [`Console`], with its [`Options`] and [`Seams`]. `sessions.rs`: the Kafka clients that act for each user.
+//! - `call.rs`: a request that has passed the gate. `error.rs`: failures, and their status codes. `stream.rs`: bodies without an end.
+//! - `html/`: the layout, and hostile text as markup. `assets.rs`: the style sheet and the script. `json.rs`: JSON as text.
+//!
+//! **Architecture invariant:** this crate decides on no right. It reaches the cluster only through a transport that carries the user's
+//! principal and address, so the brokers apply ACLs, quotas and the audit log as to any Kafka client. No request names a file or an address
+//! for the node to open.
+
+mod actions;
+mod api;
+mod assets;
+mod call;
+mod connection;
+mod console;
+mod error;
+mod gate;
+mod html;
+mod json;
+mod pages;
+mod produce;
+mod records;
+mod routes;
+mod sessions;
+mod stream;
+
+pub use console::{Cluster, Console, Login, Options, Seams};
+pub use routes::{Access, Route, routes};

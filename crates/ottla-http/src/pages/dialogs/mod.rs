@@ -1,0 +1,133 @@
+//! The pages of actions. Each is a [`Dialog`] in three steps, all at one URL:
+//!
+//! ```text
+//!   GET: the form ──► POST: a preview, which changes nothing ──► POST with step=confirm: the change, and its result
+//!          ▲───────────── step=edit ──┘
+//! ```
+
+pub(crate) mod groups;
+pub(crate) mod rebalance;
+pub(crate) mod records;
+pub(crate) mod topics;
+
+use axum::response::{IntoResponse, Response};
+use hyper::{Method, StatusCode};
+use maud::{Markup, html};
+
+use crate::call::Call;
+use crate::error::Result;
+use crate::html::layout::Layout;
+use crate::html::{Tone, notice, sentence};
+
+/// An action with a form, a preview and a confirmation.
+struct Dialog<'a> {
+    call: &'a Call,
+    layout: Layout<'a>,
+    /// The label of the button that makes the change.
+    verb: &'a str,
+    /// True if the change cannot be undone.
+    is_destructive: bool,
+    /// The page to return to.
+    back: String,
+    /// The inputs of the form; `None` if there is nothing to enter, so that the dialog begins with its preview.
+    fields: Option<Markup>,
+}
+
+/// The result of a preview or of the change.
+struct Outcome {
+    /// The effect in one sentence.
+    summary: Markup,
+    details: Markup,
+    /// Fields that the confirmation sends, so that it changes only what the preview has shown.
+    pinned: Vec<(&'static str, String)>,
+    /// The label and the URL of the page that shows the result.
+    next: (&'static str, String),
+}
+
+impl Dialog<'_> {
+    /// Responds with the step that the request is at. `run` gets true for a preview.
+    async fn respond<F: Future<Output = Result<Outcome>>>(self, run: impl FnOnce(bool) -> F) -> Result<Response> {
+        let step =
+            if self.call.head.method == Method::POST { field(self.call, "step") } else { Some("edit".to_owned()) };
+        let is_confirmed = step.as_deref() == Some("confirm");
+        if step.as_deref() == Some("edit") && self.fields.is_some() {
+            return Ok(self.form(html! {}));
+        }
+        match run(!is_confirmed).await {
+            Ok(outcome) if is_confirmed => Ok(self.result(outcome)),
+            Ok(outcome) => Ok(self.preview(outcome)),
+            Err(error) if error.status == StatusCode::UNAUTHORIZED => Err(error),
+            Err(error) => Ok((error.status, self.form(notice(Tone::Bad, sentence(&error.message)))).into_response()),
+        }
+    }
+
+    fn form(self, failure: Markup) -> Response {
+        let cancel = html! { a.button href=(self.back) { "Cancel" } };
+        self.layout.render(html! {
+            div.dialog {
+                (failure)
+                @if let Some(fields) = self.fields { form.card.fields method="post" { (fields) div.buttons { button.primary { "Preview" } (cancel) } } }
+                @else { (cancel) }
+            }
+        })
+    }
+
+    fn preview(self, Outcome { summary, details, pinned, .. }: Outcome) -> Response {
+        let is_kept = |name: &str| name != "step" && pinned.iter().all(|(pinned, _)| *pinned != name);
+        self.layout.render(html! {
+            div.dialog {
+                (notice(if self.is_destructive { Tone::Warning } else { Tone::Plain }, html! { strong { "Preview. " } (summary) }))
+                (details)
+                form.buttons method="post" {
+                    @for (name, value) in form_urlencoded::parse(&self.call.body).filter(|(name, _)| is_kept(name)) {
+                        input type="hidden" name=(name) value=(value);
+                    }
+                    @for (name, value) in &pinned { input type="hidden" name=(name) value=(value); }
+                    button.primary.danger[self.is_destructive] name="step" value="confirm" { (self.verb) }
+                    @if self.fields.is_some() { button name="step" value="edit" { "Edit" } }
+                    a.button href=(self.back) { "Cancel" }
+                }
+            }
+        })
+    }
+
+    fn result(self, Outcome { summary, details, next: (label, url), .. }: Outcome) -> Response {
+        self.layout.render(html! {
+            div.dialog { (notice(Tone::Good, html! { strong { "Done. " } (summary) })) (details) div.buttons { a.button.primary href=(url) { (label) } } }
+        })
+    }
+}
+
+/// The value of the form's field `name`: the one that was posted, or else that of the query, with which a link fills the form in.
+fn field(call: &Call, name: &str) -> Option<String> {
+    let pairs = if call.body.is_empty() && name != "step" { call.query_string().as_bytes() } else { &call.body };
+    form_urlencoded::parse(pairs).find(|(key, _)| key == name).map(|(_, value)| value.into_owned())
+}
+
+/// A labelled input with a hint below it.
+fn input(call: &Call, label: &str, name: &str, kind: &str, placeholder: &str, hint: &str) -> Markup {
+    html! {
+        label {
+            (label)
+            input type=(kind) name=(name) value=[field(call, name)] placeholder=(placeholder) required[placeholder.is_empty()]
+                autocomplete="off" autocapitalize="none" spellcheck="false";
+            @if !hint.is_empty() { small { (hint) } }
+        }
+    }
+}
+
+/// A labelled text area, which has `initial` until it is posted.
+fn text_area(call: &Call, label: &str, name: &str, rows: u32, initial: &str, hint: &str) -> Markup {
+    let text = field(call, name).unwrap_or_else(|| initial.to_owned());
+    // A browser drops the first line break of a text area.
+    html! { label { (label) textarea name=(name) rows=(rows) spellcheck="false" { "\n" (text) } @if !hint.is_empty() { small { (hint) } } } }
+}
+
+/// The verb of a summary: `will_be` in a preview, and else `was`.
+fn tense<'a>(dry_run: bool, will_be: &'a str, was: &'a str) -> &'a str {
+    if dry_run { will_be } else { was }
+}
+
+fn warnings(warnings: &[String]) -> Markup {
+    html! { @for warning in warnings { (notice(Tone::Warning, sentence(warning))) } }
+}

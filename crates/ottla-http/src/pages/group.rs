@@ -1,0 +1,167 @@
+//! The page of one group: its lag with the curves, its offsets and its members.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use ottla_admin::groups::{GroupDescription, Member, PartitionLag};
+use ottla_admin::reports::LagPoint;
+use ottla_admin::text::{list, span};
+
+use crate::call::Call;
+use crate::error::Result;
+use crate::html::chart::{Chart, Series};
+use crate::html::layout::live;
+use crate::html::links::encode;
+use crate::html::list::{Column, Listed, highest_first};
+use crate::html::{Tone, count, notice, or_dash, retention_badge, seconds, sentence, table, text, tile};
+
+/// The time between two samples of the lag. The curve has only changes, so a value has held until this long before the next point.
+const SAMPLE_MS: i64 = 10_000;
+
+/// A partition with the id of its group, and the client id of its consumer.
+type Row = (PartitionLag, String, Option<String>);
+
+const COLUMNS: [Column<Row>; 8] = [
+    Column {
+        key: "partition",
+        label: "Partition",
+        class: "name",
+        order: |one, other| one.0.name.cmp(&other.0.name),
+        cell: |(partition, ..), call| {
+            let from =
+                partition.committed_offset.map_or_else(|| "beginning".to_owned(), |offset| offset.max(0).to_string());
+            let url = call
+                .links()
+                .topic(&partition.name.topic, &format!("/records?partition={}&from={from}", partition.name.partition));
+            html! { a href=(url) title="Show the unread records" { (text::line(partition.name.to_string())) } (retention_badge(&partition.delay)) }
+        },
+    },
+    Column {
+        key: "client",
+        label: "Consumer",
+        class: "name wide",
+        order: |one, other| one.2.cmp(&other.2),
+        cell: |(.., client_id), _| or_dash(client_id.as_deref().map(text::name)),
+    },
+    Column {
+        key: "committed",
+        label: "Committed",
+        class: "number wide",
+        order: |one, other| highest_first(one.0.committed_offset, other.0.committed_offset),
+        cell: |(partition, ..), _| or_dash(partition.committed_offset),
+    },
+    Column {
+        key: "end",
+        label: "End offset",
+        class: "number wide",
+        order: |one, other| highest_first(one.0.end_offset, other.0.end_offset),
+        cell: |(partition, ..), _| or_dash(partition.end_offset),
+    },
+    Column {
+        key: "lag",
+        label: "Lag",
+        class: "number",
+        order: |one, other| highest_first(one.0.lag, other.0.lag),
+        cell: |(partition, ..), _| or_dash(partition.lag.map(count)),
+    },
+    Column {
+        key: "behind",
+        label: "Behind",
+        class: "number",
+        order: |one, other| highest_first(one.0.delay.lag_seconds, other.0.delay.lag_seconds),
+        cell: |(partition, ..), _| seconds(partition.delay.lag_seconds),
+    },
+    Column {
+        key: "latency",
+        label: "Processing latency",
+        class: "number wide",
+        order: |one, other| {
+            highest_first(one.0.delay.processing_latency_seconds, other.0.delay.processing_latency_seconds)
+        },
+        cell: |(partition, ..), _| seconds(partition.delay.processing_latency_seconds),
+    },
+    Column {
+        key: "next",
+        label: "Next record",
+        class: "number",
+        order: |one, other| highest_first(one.0.lag > Some(0), other.0.lag > Some(0)),
+        cell: |(PartitionLag { name, lag, .. }, group, _), call| {
+            let url = format!(
+                "{}&topic={}&partition={}",
+                call.links().group(group, "/skip"),
+                encode(&name.topic),
+                name.partition
+            );
+            html! { @if *lag > Some(0) { (call.action("small", "Skip", url)) } }
+        },
+    },
+];
+
+pub(crate) async fn page(call: Call) -> Result<Response> {
+    let mut group = call.views().describe_group(&super::id(&call)?).await?;
+    let rows = Vec::from_iter(std::mem::take(&mut group.partitions).into_iter().map(|partition| {
+        let client_id = partition.owner(&group.members).map(|member| member.client_id.clone());
+        (partition, group.group.clone(), client_id)
+    }));
+    let has_offsets = !rows.is_empty();
+    let partitions = Listed::new(&call, &COLUMNS, rows, |_| Vec::new())?;
+    let reset = call.action("", "Reset offsets", call.links().group(&group.group, "/reset"));
+    Ok(call.layout("Groups", &group.group).under("Groups", call.links().to("/groups")).with_tools(reset).render(live(html! {
+        @if let Some(warning) = group.delay.retention_warning() {
+            (notice(if group.delay.lost_records > Some(0) { Tone::Bad } else { Tone::Warning }, sentence(&warning)))
+        }
+        dl.tiles {
+            (tile("State", super::groups::state(&group.state)))
+            (tile("Members", count(group.members.len())))
+            (tile("Lag", or_dash(group.lag.map(count))))
+            (tile("Behind", seconds(group.delay.lag_seconds)))
+            (tile("Processing latency", seconds(group.delay.processing_latency_seconds)))
+            (tile("Retention used", or_dash(group.delay.retention_used.map(|used| format!("{:.0}%", used * 100.0)))))
+        }
+        div.charts { (charts(&call, &group)) }
+        section {
+            h2 { "Offsets" }
+            @if has_offsets { (partitions.table("partitions")) } @else { p.faint { "The group has committed no offsets." } }
+        }
+        section {
+            h2 { "Members" @if !group.protocol.is_empty() { " " span.faint { "assignor " (text::name(&group.protocol)) } } }
+            @if group.members.is_empty() { p.faint { "No consumer is running." } } @else { (members(&group.members)) }
+        }
+    })))
+}
+
+fn charts(call: &Call, group: &GroupDescription) -> Markup {
+    let now = call.console.now();
+    let chart = |title, value: fn(&LagPoint) -> f64, current: Option<f64>, format| {
+        let mut points: Vec<(i64, Option<f64>)> = Vec::new();
+        for (at, value) in
+            group.history.iter().map(|point| (point.timestamp, Some(value(point)))).chain([(now.0, current)])
+        {
+            points.extend(
+                points.last().copied().filter(|last| last.0 < at - SAMPLE_MS).map(|(_, held)| (at - SAMPLE_MS, held)),
+            );
+            points.push((at, value));
+        }
+        Chart { title, series: vec![Series { label: "", points }], format, is_binary: false, now }.render()
+    };
+    html! {
+        (chart("Lag in records", |point| point.lag as f64, group.lag.map(|lag| lag as f64), |lag| count(lag.round())))
+        (chart("Age of the oldest unread record", |point| point.lag_seconds, group.delay.lag_seconds, span))
+    }
+}
+
+fn members(members: &[Member]) -> Markup {
+    let rows = html! {
+        @for member in members {
+            tr {
+                td.name { (text::name(&member.client_id)) }
+                td.mono.wide { (text::name(&member.host)) }
+                td.mono.name.wide {
+                    (text::name(&member.member_id))
+                    @if let Some(instance) = &member.group_instance_id { br; span.faint { "instance " (text::name(instance)) } }
+                }
+                td.name { @for (topic, partitions) in &member.partitions { div { (text::name(topic)) " " span.faint { (list(partitions)) } } } }
+            }
+        }
+    };
+    table("Members", html! { th { "Client" } th.wide { "Host" } th.wide { "Member" } th { "Assignment" } }, rows)
+}

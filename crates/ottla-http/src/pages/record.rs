@@ -1,0 +1,76 @@
+//! The page of one record.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use ottla_admin::records::{Part, Record};
+use ottla_admin::text::size;
+use serde::Deserialize;
+
+use crate::call::Call;
+use crate::error::Result;
+use crate::html::value::{self, View};
+use crate::html::{Tone, notice, or_dash, sentence, table, tile, timestamp};
+
+/// The most bytes of a record that its page shows.
+const SHOWN_BYTES_MAX: usize = 256 << 10;
+
+/// The way in which a page shows bytes. By default each field gets the view that suits it.
+#[derive(Deserialize)]
+pub(super) struct ViewChoice {
+    pub(super) view: Option<View>,
+}
+
+pub(crate) async fn page(call: Call) -> Result<Response> {
+    let (links, topic, view) = (call.links(), call.param("topic"), call.query::<ViewChoice>()?.view);
+    let record = call.reader().record(call.number("partition")?, call.number("offset")?, SHOWN_BYTES_MAX).await?;
+    let Record { partition, offset, .. } = record;
+    let shown = view.or(record.value.as_ref().map(View::of));
+    let tools = html! {
+        nav.segments aria-label="Show as" {
+            @for (choice, name, label) in View::ALL {
+                a href={ "?view=" (name) } aria-current=[(Some(choice) == shown).then_some("true")] { (label) }
+            }
+        }
+        @if record.value.is_some() {
+            a.button href=(links.topic_api(topic, &format!("/partitions/{partition}/records/{offset}/value"))) download { "Download value" }
+        }
+        (call.action("", "Send again", links.record(topic, partition, offset, "/resend")))
+    };
+    let layout = call.layout("Topics", format!("Offset {offset}")).under("Topics", links.to("/topics"));
+    let layout = layout.under(topic, links.topic(topic, "/records")).with_tools(tools);
+    Ok(layout.render(html! {
+        dl.tiles {
+            (tile("Partition", html! { a href=(links.topic(topic, &format!("/records?partition={partition}&from={offset}"))) { (partition) } }))
+            (tile("Offset", offset))
+            (tile("Timestamp (UTC)", timestamp(record.timestamp)))
+            (tile("Size of the value", or_dash(record.value.as_ref().map(|value| size(value.len as u64)))))
+        }
+        (fields(&record, view))
+    }))
+}
+
+/// The key, the headers and the value of `record`.
+pub(super) fn fields(record: &Record, view: Option<View>) -> Markup {
+    if let Some(fault) = &record.fault {
+        return notice(Tone::Warning, sentence(&format!("the record cannot be shown: {fault}")));
+    }
+    parts(record.key.as_ref(), &record.headers, record.value.as_ref(), view)
+}
+
+pub(super) fn parts(
+    key: Option<&Part>,
+    headers: &[(Part, Option<Part>)],
+    value: Option<&Part>,
+    view: Option<View>,
+) -> Markup {
+    let rows = html! {
+        @for (name, value) in headers {
+            tr { td.mono.name { (value::preview(Some(name), None)) } td.inline { (value::full(value.as_ref(), view)) } }
+        }
+    };
+    html! {
+        section { h2 { "Key" } (value::full(key, view)) }
+        @if !headers.is_empty() { section { h2 { "Headers" } (table("Headers", html! { th { "Name" } th { "Value" } }, rows)) } }
+        section { h2 { "Value" @if value.is_none() { " " span.faint { "tombstone" } } } (value::full(value, view)) }
+    }
+}

@@ -1,0 +1,241 @@
+//! The records of a topic: pages of them, a search, and the live tail.
+//!
+//! A search has no state on the node. Each request is one step, whose page links to the next. The script follows these links and collects
+//! the rows, so to stop a search is to send no further request.
+
+use std::time::Duration;
+
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use maud::{Markup, html};
+use ottla_admin::offsets::OffsetSpec;
+use ottla_admin::records::{FilterKind, Query, Record};
+use ottla_admin::text::{counted, list, size};
+use ottla_net::timer;
+use serde::Deserialize;
+
+use super::record::ViewChoice;
+use crate::call::Call;
+use crate::error::Result;
+use crate::html::links::with_query;
+use crate::html::value::{self, View};
+use crate::html::{Tone, count, empty, notice, or_dash, sentence, timestamp};
+use crate::records::events::{SILENCE_MAX, report_failure};
+use crate::records::query::{IsolationLevel, NEWEST, Parameters, Step};
+use crate::stream::{self, EVENTS, Sink};
+
+/// The records of a page.
+const PAGE_LEN: usize = 50;
+
+/// The bytes of a record that a row needs.
+const ROW_BYTES: usize = 1024;
+
+/// The pause between two events of the live tail. Nobody reads more.
+const TAIL_PAUSE: Duration = Duration::from_millis(250);
+
+/// The parameters of the page besides those that select records.
+#[derive(Deserialize)]
+struct State {
+    #[serde(default)]
+    live: bool,
+    /// The number of offsets that the whole search covers.
+    total: Option<i64>,
+}
+
+pub(crate) async fn page(call: Call) -> Result<Response> {
+    let (parameters, state, view) = (parameters(&call)?, call.query::<State>()?, call.query::<ViewChoice>()?.view);
+    let partition_count = call.views().topic(call.param("topic")).await?.partitions.len();
+    let results = match state.live {
+        true => live(&call, &parameters).await,
+        false => {
+            parameters.step(&call, ROW_BYTES).await.map(|step| results(&call, &parameters, state.total, &step, view))
+        }
+    };
+    // A mistake in the form is shown below it.
+    let (status, results) = match results {
+        Err(error) if error.status == StatusCode::BAD_REQUEST => {
+            (error.status, notice(Tone::Bad, sentence(&error.message)))
+        }
+        results => (StatusCode::OK, results?),
+    };
+    let content = html! { (form(&call, &parameters, partition_count, state.live, view)) (results) };
+    Ok((status, super::topic::frame(&call, "Records", content)).into_response())
+}
+
+/// The events of the live tail. Each has rows for the table, newest first.
+pub(crate) async fn tail(call: Call) -> Result<Response> {
+    stream::respond(call, EVENTS, |call, sink| {
+        Box::pin(async move { report_failure(follow(call, sink).await, sink).await })
+    })
+    .await
+}
+
+fn parameters(call: &Call) -> Result<Parameters> {
+    let parameters: Parameters = call.query()?;
+    Ok(Parameters { from: parameters.from.clone().or(Some(NEWEST.to_owned())), limit: Some(PAGE_LEN), ..parameters })
+}
+
+fn form(call: &Call, parameters: &Parameters, partition_count: usize, is_live: bool, view: Option<View>) -> Markup {
+    let kinds = [
+        (FilterKind::Text, "text", "Text"),
+        (FilterKind::Regex, "regex", "Regex"),
+        (FilterKind::JsonPath, "json_path", "JSON path"),
+    ];
+    let from = parameters.from.as_deref().filter(|from| *from != NEWEST);
+    let download = |format| {
+        let changes = [("format", Some(format)), ("cursor", None), ("total", None), ("live", None), ("view", None)];
+        call.links().topic_api(call.param("topic"), &format!("/download{}", with_query(call.query_string(), &changes)))
+    };
+    html! {
+        form.toolbar role="search" {
+            label.grow { "Search" input type="search" name="q" value=[&parameters.q] placeholder="Key, value or header; or $.user.id == 42"; }
+            label { "Match" select name="match" {
+                @for (kind, name, label) in kinds { option value=(name) selected[parameters.kind == Some(kind)] { (label) } }
+            } }
+            label { "From" input name="from" value=[from] list="positions" placeholder="newest" autocomplete="off" size="14"
+                title="newest, beginning, an offset, a time such as 2026-11-24T10:00:00Z, or how long ago, such as 15m"; }
+            datalist #positions { @for position in [NEWEST, "beginning", "5m", "1h", "1d"] { option value=(position) {} } }
+            label { "Partition" input.short type="number" name="partition" value=[parameters.partition] min="0" max=(partition_count.saturating_sub(1))
+                placeholder="all"; }
+            label { "Show as" select name="view" {
+                option value="" { "Text" }
+                option value="hex" selected[view == Some(View::Hex)] { "Hex" }
+            } }
+            label.check title="Hides the records of aborted and open transactions" {
+                input type="checkbox" name="isolation" value="read_committed" checked[parameters.isolation == Some(IsolationLevel::ReadCommitted)];
+                "Committed only"
+            }
+            div.buttons {
+                button.primary[!is_live] { "Show" }
+                button.primary[is_live] name="live" value="true" { "Live tail" }
+                details.menu {
+                    summary.button { "Download" }
+                    div { a href=(download("jsonl")) download { "JSON lines" } a href=(download("csv")) download { "CSV" } }
+                }
+            }
+        }
+    }
+}
+
+fn results(call: &Call, parameters: &Parameters, total: Option<i64>, step: &Step, view: Option<View>) -> Markup {
+    let Step { page, offsets_before, offline_partitions } = step;
+    let (total, is_search) = (total.unwrap_or(*offsets_before), parameters.q.is_some());
+    let (cursor, total_text) = (page.cursor.to_string(), total.to_string());
+    let next =
+        with_query(call.query_string(), &[("cursor", Some(&cursor)), ("total", is_search.then_some(&total_text))]);
+    let next = (!page.cursor.is_finished()).then_some(next);
+    let done = total.saturating_sub(page.cursor.remaining()).max(0);
+    html! {
+        @if !offline_partitions.is_empty() {
+            (notice(Tone::Warning, format!("These partitions have no leader, and are left out: {}.", list(offline_partitions))))
+        }
+        @if is_search {
+            div.status #search role="status" data-next=[&next] {
+                span #searched {
+                    progress value=(done) max=(total.max(1)) aria-label="Searched" {}
+                    "Searched " (count(done)) " of " (count(total)) " offsets"
+                }
+                strong #found { (counted(page.records.iter().filter(|it| it.fault.is_none()).count(), "match", "matches")) }
+                button #stop type="button" hidden { "Stop" }
+                @if let Some(next) = &next { a.button #more href=(next) { "Continue" } }
+            }
+        }
+        @if page.records.is_empty() && !is_search && next.is_none() { (nothing(call, parameters)) }
+        @else { (table(rows(call, &page.records, view))) }
+        @if let Some(next) = next.filter(|_| !is_search) {
+            nav.pager aria-label="Pages" { a.button href=(next) rel="next" { @if parameters.is_newest() { "Older" } @else { "Newer" } } }
+        }
+    }
+}
+
+fn nothing(call: &Call, parameters: &Parameters) -> Markup {
+    if !parameters.is_newest() || parameters.partition.is_some() || parameters.cursor.is_some() {
+        return empty("No records here", html! { p { a href="?" { "Show the newest records of all partitions" } } });
+    }
+    let (topic, scheme) = (call.param("topic"), if call.peer.has_tls { "-u USER https" } else { "http" });
+    let url =
+        format!("{scheme}://{}{}", call.header("host").unwrap_or_default(), call.links().topic_api(topic, "/records"));
+    empty(
+        "No records yet",
+        html! { p { "Write one with any Kafka client, or over HTTP:" } pre { code { "curl -d hello " (url) } } },
+    )
+}
+
+/// The frame of the live tail, once it is clear that its events can be read.
+async fn live(call: &Call, parameters: &Parameters) -> Result<Markup> {
+    parameters.query(call, ROW_BYTES).await?;
+    call.reader().check_access(0).await?;
+    let source = call
+        .links()
+        .topic(call.param("topic"), &format!("/tail{}", with_query(call.query_string(), &[("live", None)])));
+    Ok(html! {
+        div.status #tail role="status" data-source=(source) { span #tail-state { "Connecting…" } button #pause type="button" { "Pause" } }
+        (table(html! {}))
+    })
+}
+
+async fn follow(call: &Call, sink: &mut Sink) -> Result<()> {
+    let (parameters, view) =
+        (Parameters { from: None, cursor: None, ..parameters(call)? }, call.query::<ViewChoice>()?.view);
+    let query: Query = parameters.query(call, ROW_BYTES).await?;
+    let from_end = async || {
+        Ok::<_, crate::error::Error>(
+            call.reader().tail(parameters.open_cursor(call, OffsetSpec::Latest).await?, query.clone()).await?,
+        )
+    };
+    let mut tail = from_end().await?;
+    sink.send(":\n\n").await;
+    let mut full_pages = 0;
+    loop {
+        let mut records = tail.next(SILENCE_MAX).await?.records;
+        call.check_session()?;
+        records.reverse();
+        // Rows have no line breaks, so they fit into one field.
+        sink.send(format!("data: {}\n\n", rows(call, &records, view).into_string())).await;
+        full_pages = if records.len() < PAGE_LEN { 0 } else { full_pages + 1 };
+        timer::sleep(TAIL_PAUSE).await;
+        // A burst is shown whole, but a steady flood would leave the tail ever further behind.
+        if full_pages * TAIL_PAUSE >= Duration::from_secs(1) {
+            (tail, full_pages) = (from_end().await?, 0);
+            sink.send(format!(
+                "data: {}\n\n",
+                note("Records arrive faster than they are shown, so some are left out here.").into_string()
+            ))
+            .await;
+        }
+    }
+}
+
+fn table(rows: Markup) -> Markup {
+    html! {
+        div.table.records role="region" aria-label="Records" tabindex="0" {
+            table {
+                thead { tr { th.time { "Time (UTC)" } th.number.partition { "Partition" } th.number.offset { "Offset" } th.key { "Key" } th { "Value" } th.number.size { "Size" } } }
+                tbody #records { (rows) }
+            }
+        }
+    }
+}
+
+fn rows(call: &Call, records: &[Record], view: Option<View>) -> Markup {
+    html! {
+        @for record in records {
+            @if let Some(fault) = &record.fault {
+                (note(&format!("partition {}, offset {} to the end of its batch: {fault}", record.partition, record.offset)))
+            } @else {
+                tr {
+                    td.time { (timestamp(record.timestamp)) }
+                    td.number.partition { (record.partition) }
+                    td.number.offset { a href=(call.links().record(call.param("topic"), record.partition, record.offset, "")) { (record.offset) } }
+                    td.mono.key { (value::preview(record.key.as_ref(), view)) }
+                    td.mono.value { (value::preview(record.value.as_ref(), view)) }
+                    td.number.size { (or_dash(record.value.as_ref().map(|value| size(value.len as u64)))) }
+                }
+            }
+        }
+    }
+}
+
+fn note(text: &str) -> Markup {
+    html! { tr.note { td colspan="6" { (sentence(text)) } } }
+}

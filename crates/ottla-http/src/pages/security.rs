@@ -1,0 +1,159 @@
+//! The lists of users, ACLs and quotas.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use ottla_admin::text::size;
+
+use crate::api::views::{Acl, Quota, User, list_acls, list_quotas, list_users};
+use crate::call::Call;
+use crate::error::Result;
+use crate::html::layout::tabs;
+use crate::html::list::{Column, Listed};
+use crate::html::{Tone, badge, count, empty, text};
+
+const USERS: [Column<User>; 2] = [
+    Column {
+        key: "user",
+        label: "User",
+        class: "name",
+        order: |one, other| one.user.cmp(&other.user),
+        cell: |it, _| text::name(&it.user),
+    },
+    Column {
+        key: "mechanisms",
+        label: "Mechanisms",
+        class: "name",
+        order: |one, other| one.mechanisms.cmp(&other.mechanisms),
+        cell: |it, _| html! { @for (mechanism, iterations) in &it.mechanisms { div { (mechanism) " " span.faint { (count(iterations)) " iterations" } } } },
+    },
+];
+
+const ACLS: [Column<Acl>; 5] = [
+    Column {
+        key: "principal",
+        label: "Principal",
+        class: "name",
+        order: |one, other| one.principal.cmp(&other.principal),
+        cell: |it, _| text::name(&it.principal),
+    },
+    Column {
+        key: "permission",
+        label: "Permission",
+        class: "",
+        order: |one, other| one.permission.cmp(&other.permission),
+        cell: |it, _| {
+            badge(if it.permission.eq_ignore_ascii_case("allow") { Tone::Good } else { Tone::Bad }, &it.permission)
+        },
+    },
+    Column {
+        key: "operation",
+        label: "Operation",
+        class: "",
+        order: |one, other| one.operation.cmp(&other.operation),
+        cell: |it, _| html! { (it.operation) },
+    },
+    Column {
+        key: "resource",
+        label: "Resource",
+        class: "name",
+        order: |one, other| (&one.resource_type, &one.resource_name).cmp(&(&other.resource_type, &other.resource_name)),
+        cell: |it, _| html! { span.faint { (it.resource_type) } " " (text::name(&it.resource_name)) " " (badge(Tone::Plain, &it.pattern_type)) },
+    },
+    Column {
+        key: "host",
+        label: "Host",
+        class: "mono",
+        order: |one, other| one.host.cmp(&other.host),
+        cell: |it, _| text::name(&it.host),
+    },
+];
+
+const QUOTAS: [Column<Quota>; 2] = [
+    Column {
+        key: "entity",
+        label: "Entity",
+        class: "name",
+        order: |one, other| one.entity.cmp(&other.entity),
+        cell: |it, _| {
+            html! {
+                @for (part, name) in it.entity.iter().rev() {
+                    div { span.faint { (part) } " " (name.as_deref().map_or_else(|| badge(Tone::Plain, "default"), text::name)) }
+                }
+            }
+        },
+    },
+    Column {
+        key: "quotas",
+        label: "Quotas on each broker",
+        class: "name",
+        order: |one, other| one.quotas.keys().cmp(other.quotas.keys()),
+        cell: |it, _| {
+            html! {
+                @for (name, value) in &it.quotas {
+                    div { span.faint { (name) } " " @if name.ends_with("byte_rate") { (size(*value as u64)) "/s" } @else { (value) } }
+                }
+            }
+        },
+    },
+];
+
+pub(crate) async fn users(call: Call) -> Result<Response> {
+    let advice = advice("Users with a SCRAM password are listed here. Add one:", "ottla user add alice");
+    render(
+        &call,
+        ("Users", "users"),
+        &USERS,
+        list_users(&call).await?,
+        |it| vec![&it.user],
+        empty("No users yet", advice),
+    )
+}
+
+pub(crate) async fn acls(call: Call) -> Result<Response> {
+    let acls = list_acls(&call).await?;
+    let without = match acls.enforced {
+        true => empty(
+            "No ACLs yet",
+            advice("Let a user read a topic:", "ottla acl add --user alice --consumer --topic orders --group billing"),
+        ),
+        false => empty(
+            "ACLs are off",
+            advice("Every client may do everything. To set up TLS, passwords and ACLs:", "ottla secure init"),
+        ),
+    };
+    render(
+        &call,
+        ("ACLs", "ACLs"),
+        &ACLS,
+        acls.items,
+        |it| vec![&it.principal, &it.resource_name, &it.operation],
+        without,
+    )
+}
+
+pub(crate) async fn quotas(call: Call) -> Result<Response> {
+    let advice =
+        advice("No client is throttled. Limit a user:", "ottla quota set --user alice producer_byte_rate=1000000");
+    let texts: fn(&Quota) -> Vec<&str> = |it| it.entity.values().flatten().map(String::as_str).collect();
+    render(&call, ("Quotas", "quotas"), &QUOTAS, list_quotas(&call).await?, texts, empty("No quotas yet", advice))
+}
+
+fn advice(text: &str, command: &str) -> Markup {
+    html! { p { (text) } pre { code { (command) } } }
+}
+
+fn render<T>(
+    call: &Call,
+    (tab, noun): (&str, &str),
+    columns: &[Column<T>],
+    items: Vec<T>,
+    texts: fn(&T) -> Vec<&str>,
+    without: Markup,
+) -> Result<Response> {
+    let (is_empty, links) = (items.is_empty(), call.links());
+    let listed = Listed::new(call, columns, items, texts)?;
+    Ok(call.layout("Security", "Security").with_tools(listed.filter(noun)).render(html! {
+        (tabs(tab, &[("Users", links.to("/users")), ("ACLs", links.to("/acls")), ("Quotas", links.to("/quotas"))]))
+        @if is_empty { (without) } @else { (listed.table(noun)) }
+    }))
+}

@@ -1,0 +1,153 @@
+//! The pages of one topic: its partitions and groups, and its settings.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use ottla_admin::configs::{Config, Source};
+use ottla_admin::text::{size, span};
+
+use super::groups;
+use crate::api::views::{Partition, describe_topic, topic_configs};
+use crate::call::Call;
+use crate::error::Result;
+use crate::html::layout::{live, tabs};
+use crate::html::list::{Column, Listed, highest_first};
+use crate::html::{Tone, badge, byte_rate, count, or_dash, rate, table, text, tile, unresponsive};
+
+/// The most groups that the page of a topic lists.
+const GROUPS_MAX: usize = 100;
+
+const COLUMNS: [Column<Partition>; 6] = [
+    Column {
+        key: "partition",
+        label: "Partition",
+        class: "",
+        order: |one, other| one.description.metadata.partition.cmp(&other.description.metadata.partition),
+        cell: |partition, call| {
+            let number = partition.description.metadata.partition;
+            html! { a href=(call.links().topic(call.param("topic"), &format!("/records?partition={number}"))) { (number) } }
+        },
+    },
+    Column {
+        key: "leader",
+        label: "Leader",
+        class: "",
+        order: |one, other| one.description.metadata.leader.cmp(&other.description.metadata.leader),
+        cell: |partition, _| {
+            partition.description.metadata.leader.map_or_else(|| badge(Tone::Bad, "offline"), |id| html! { (id) })
+        },
+    },
+    Column {
+        key: "isr",
+        label: "Replicas and ISR",
+        class: "",
+        order: |one, other| {
+            one.description.metadata.in_sync_replicas.len().cmp(&other.description.metadata.in_sync_replicas.len())
+        },
+        cell: |partition, _| {
+            let metadata = &partition.description.metadata;
+            html! {
+                @for id in &metadata.replicas {
+                    @if metadata.in_sync_replicas.contains(id) { (badge(Tone::Plain, id)) " " }
+                    @else { (badge(Tone::Warning, format!("{id} not in ISR"))) " " }
+                }
+            }
+        },
+    },
+    Column {
+        key: "start",
+        label: "Start offset",
+        class: "number wide",
+        order: |one, other| highest_first(one.description.start_offset, other.description.start_offset),
+        cell: |partition, _| or_dash(partition.description.start_offset),
+    },
+    Column {
+        key: "end",
+        label: "End offset",
+        class: "number",
+        order: |one, other| highest_first(one.description.end_offset, other.description.end_offset),
+        cell: |partition, _| or_dash(partition.description.end_offset),
+    },
+    Column {
+        key: "size",
+        label: "Size",
+        class: "number wide",
+        order: |one, other| highest_first(one.bytes, other.bytes),
+        cell: |partition, _| or_dash(partition.bytes.map(size)),
+    },
+];
+
+/// A page of the topic in the path, under the tab `tab`.
+pub(super) fn frame(call: &Call, tab: &str, content: Markup) -> Response {
+    let (links, topic) = (call.links(), call.param("topic"));
+    let tools = html! {
+        (call.action("primary", "Produce", links.topic(topic, "/produce")))
+        (call.action("", "Alter", links.topic(topic, "/alter")))
+        (call.action("danger", "Delete", links.topic(topic, "/delete")))
+    };
+    let all = [("Records", "/records"), ("Partitions and groups", ""), ("Settings", "/settings")];
+    let layout = call.layout("Topics", topic).under("Topics", links.to("/topics")).with_tools(tools);
+    layout.render(html! { (tabs(tab, &all.map(|(label, rest)| (label, links.topic(topic, rest))))) (content) })
+}
+
+pub(crate) async fn partitions(call: Call) -> Result<Response> {
+    let mut topic = describe_topic(&call).await?;
+    let partitions = Listed::new(&call, &COLUMNS, topic.partitions, |_| Vec::new())?;
+    topic.groups.sort_by(|one, other| highest_first(one.lag, other.lag));
+    let summary = &topic.summary;
+    let content = html! {
+        (unresponsive(&topic.unresponsive_brokers))
+        dl.tiles {
+            (tile("Records", count(summary.records)))
+            (tile("Size", size(summary.bytes)))
+            (tile("Records in", rate(summary.rates.records_in_per_second)))
+            (tile("Bytes in", byte_rate(summary.rates.bytes_in_per_second)))
+            (tile("Bytes out", byte_rate(summary.rates.bytes_out_per_second)))
+            (tile("Replication factor", summary.replication_factor))
+        }
+        section {
+            h2 { "Groups" }
+            @if topic.groups.is_empty() { p.faint { "No group has committed an offset in this topic." } }
+            @else { (groups::of_topic(&call, &topic.groups[..topic.groups.len().min(GROUPS_MAX)])) }
+            @if topic.groups.len() > GROUPS_MAX { p.faint { "These are the " (GROUPS_MAX) " of " (count(topic.groups.len())) " with the most lag." } }
+        }
+        section { h2 { "Partitions" (super::topics::badges(summary)) } (partitions.table("partitions")) }
+    };
+    Ok(frame(&call, "Partitions and groups", live(content)))
+}
+
+pub(crate) async fn settings(call: Call) -> Result<Response> {
+    let mut configs = topic_configs(&call).await?;
+    configs.sort_by_key(|config| (config.source != Source::Topic, config.source == Source::Default));
+    let rows = html! {
+        @for config in &configs {
+            tr {
+                td.mono.name { (config.name) }
+                td.mono.name { (or_dash(config.value.as_deref().map(text::name))) " " span.faint { (in_units(config).unwrap_or_default()) } }
+                td { (source(config.source)) }
+            }
+        }
+    };
+    Ok(frame(&call, "Settings", table("Settings", html! { th { "Setting" } th { "Value" } th { "Source" } }, rows)))
+}
+
+/// A time or a size as people read it.
+fn in_units(config: &Config) -> Option<String> {
+    let number =
+        config.value.as_ref()?.parse::<u64>().ok().filter(|number| (1000..i64::MAX as u64).contains(number))?;
+    match config.name.rsplit('.').next()? {
+        "ms" => Some(span(number as f64 / 1000.0)),
+        "bytes" => Some(size(number)),
+        _ => None,
+    }
+}
+
+fn source(source: Source) -> Markup {
+    match source {
+        Source::Topic => badge(Tone::Good, "topic"),
+        Source::DynamicBroker => badge(Tone::Plain, "broker, dynamic"),
+        Source::DynamicCluster => badge(Tone::Plain, "cluster, dynamic"),
+        Source::StaticBroker => badge(Tone::Plain, "broker, static"),
+        Source::Default => html! { span.faint { "default" } },
+        Source::Logger | Source::ClientMetrics | Source::Group | Source::Other => badge(Tone::Plain, "other"),
+    }
+}

@@ -1,0 +1,201 @@
+//! Produce as in v2 of Confluent's REST proxy, with the embedded formats `json` and `binary`.
+
+use std::fmt;
+
+use axum::response::{IntoResponse, Response};
+use base64::Engine as _;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use bytes::Bytes;
+use hyper::StatusCode;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use ottla_client::ProducerRecord;
+use schemars::JsonSchema;
+use serde::de::{self, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::value::RawValue;
+
+use super::Written;
+use crate::call::Call;
+use crate::error::{Error, Result};
+use crate::json;
+
+pub(crate) const JSON_TYPE: &str = "application/vnd.kafka.json.v2+json";
+pub(crate) const BINARY_TYPE: &str = "application/vnd.kafka.binary.v2+json";
+pub(crate) const RESPONSE_TYPE: &str = "application/vnd.kafka.v2+json";
+
+/// The most records of a request.
+const RECORDS_MAX: usize = 50_000;
+
+/// Confluent's code for a request that is JSON, and is not valid.
+const INVALID_PAYLOAD: u32 = 42205;
+
+/// Confluent's codes for a record that has failed for good, and for one that may be retried.
+const KAFKA_ERROR: u32 = 50002;
+const RETRIABLE_KAFKA_ERROR: u32 = 50003;
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &base64::alphabet::STANDARD,
+    GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
+);
+
+/// Records to produce.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct ProduceRequest<'a> {
+    /// At most 50,000.
+    #[serde(borrow, deserialize_with = "bounded")]
+    records: Vec<NewRecord<'a>>,
+}
+
+/// A record. Key and value are any JSON in the format `json`, and strings in base64 in the format `binary`.
+#[derive(Deserialize, JsonSchema)]
+struct NewRecord<'a> {
+    #[serde(borrow)]
+    #[schemars(with = "Option<serde_json::Value>")]
+    key: Option<&'a RawValue>,
+    #[serde(borrow)]
+    #[schemars(with = "Option<serde_json::Value>")]
+    value: Option<&'a RawValue>,
+    partition: Option<i32>,
+}
+
+/// The outcome of each record, in order.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct ProduceResponse {
+    offsets: Vec<RecordOutcome>,
+    /// Always null.
+    key_schema_id: Option<i32>,
+    /// Always null.
+    value_schema_id: Option<i32>,
+}
+
+/// The place of a record, or the cause of its failure.
+#[derive(Serialize, JsonSchema)]
+struct RecordOutcome {
+    partition: Option<i32>,
+    offset: Option<i64>,
+    /// 50003 if a retry may succeed, 40301 if the ACLs deny it, else 50002.
+    error_code: Option<u32>,
+    error: Option<String>,
+}
+
+pub(crate) async fn produce(call: Call) -> Result<Response> {
+    let encode = encoding(call.header(CONTENT_TYPE).unwrap_or_default())?;
+    let in_path = call.optional_param("partition").map(|_| call.number("partition")).transpose()?;
+    let (request, timestamp): (ProduceRequest<'_>, _) = (call.json()?, call.console.now());
+    if request.records.is_empty() {
+        return Err(unprocessable("records must not be empty"));
+    }
+    let headers = std::sync::Arc::<[_]>::from([]);
+    let record = |NewRecord { key, value, partition }| {
+        let (key, value) = (key.map(encode).transpose()?, value.map(encode).transpose()?);
+        Ok(ProducerRecord { id: 0, partition: in_path.or(partition), timestamp, key, value, headers: headers.clone() })
+    };
+    let records = request.records.into_iter().map(record).collect::<Result<_>>()?;
+    let outcomes = super::send(&call, call.param("topic"), records).await?;
+    let is_denied =
+        outcomes.iter().any(|outcome| outcome.as_ref().is_err_and(|error| error.status == StatusCode::FORBIDDEN));
+    let offsets = outcomes.into_iter().map(RecordOutcome::from).collect();
+    let body = json::to_line(&ProduceResponse { offsets, key_schema_id: None, value_schema_id: None });
+    let status = if is_denied { StatusCode::FORBIDDEN } else { StatusCode::OK };
+    Ok((status, [(CONTENT_TYPE, HeaderValue::from_static(RESPONSE_TYPE))], body).into_response())
+}
+
+/// The function that turns a key or a value into bytes, for a request with this `Content-Type`.
+fn encoding(content_type: &str) -> Result<fn(&RawValue) -> Result<Bytes>> {
+    let media_type = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+    match media_type.as_str() {
+        JSON_TYPE => Ok(|value| Ok(String::from_iter(json::tokens(value.get())).into())),
+        BINARY_TYPE | RESPONSE_TYPE => Ok(|value| {
+            let bytes = serde_json::from_str::<String>(value.get()).ok().and_then(|text| BASE64.decode(text).ok());
+            bytes
+                .map(Bytes::from)
+                .ok_or_else(|| unprocessable(format_args!("a key or value is not base64; for JSON, send {JSON_TYPE}")))
+        }),
+        _ => Err(Error::new(
+            StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            format_args!(
+                "Content-Type must be {JSON_TYPE} or {BINARY_TYPE}; formats with a schema registry are not supported"
+            ),
+        )),
+    }
+}
+
+fn unprocessable(message: impl ToString) -> Error {
+    Error::new(StatusCode::UNPROCESSABLE_ENTITY, message).with_code(INVALID_PAYLOAD)
+}
+
+/// Stops at [`RECORDS_MAX`], because a record takes far more memory than the two bytes of `{}`.
+fn bounded<'de: 'a, 'a, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<NewRecord<'a>>, D::Error> {
+    struct Records;
+
+    impl<'de> Visitor<'de> for Records {
+        type Value = Vec<NewRecord<'de>>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("an array of records")
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Self::Value, A::Error> {
+            let mut records = Vec::new();
+            while let Some(record) = elements.next_element()? {
+                if records.len() == RECORDS_MAX {
+                    return Err(de::Error::custom(format_args!("a request has at most {RECORDS_MAX} records")));
+                }
+                records.push(record);
+            }
+            Ok(records)
+        }
+    }
+
+    deserializer.deserialize_seq(Records)
+}
+
+impl From<Result<Written>> for RecordOutcome {
+    fn from(outcome: Result<Written>) -> RecordOutcome {
+        match outcome {
+            Ok(Written { partition, offset }) => {
+                RecordOutcome { partition: Some(partition), offset, error_code: None, error: None }
+            }
+            Err(error) => {
+                let error_code = match error.status {
+                    StatusCode::FORBIDDEN => error.error_code,
+                    StatusCode::SERVICE_UNAVAILABLE => RETRIABLE_KAFKA_ERROR,
+                    _ => KAFKA_ERROR,
+                };
+                RecordOutcome {
+                    partition: None,
+                    offset: None,
+                    error_code: Some(error_code),
+                    error: Some(error.message),
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn encode(content_type: &str, value: &str) -> Result<Bytes, u16> {
+        let encoded = encoding(content_type).and_then(|encode| encode(serde_json::from_str(value).unwrap()));
+        encoded.map_err(|error| error.status.as_u16())
+    }
+
+    #[test]
+    fn the_media_type_chooses_the_encoding() {
+        let with_charset = "Application/vnd.kafka.json.v2+json; charset=utf-8";
+        assert_eq!(
+            encode(with_charset, r#"{ "id": 12345678901234567890123 }"#).unwrap(),
+            r#"{"id":12345678901234567890123}"#
+        );
+        assert_eq!(
+            [encode(BINARY_TYPE, r#""aGk=""#), encode(BINARY_TYPE, r#""aGk""#)],
+            [Ok("hi".into()), Ok("hi".into())]
+        );
+        assert_eq!(
+            [encode(BINARY_TYPE, "{}"), encode("application/vnd.kafka.avro.v2+json", "1")],
+            [Err(422), Err(415)]
+        );
+    }
+}

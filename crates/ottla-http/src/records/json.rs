@@ -1,0 +1,83 @@
+//! [`RecordJson`]: a record as JSON, with the fields of `ottla consume --format json`.
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use ottla_admin::records::{Part, Record};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// A record. A key or a value that is not UTF-8 is in `key_base64` or `value_base64` instead.
+#[derive(Debug, Serialize, JsonSchema)]
+#[schemars(rename = "Record")]
+pub(crate) struct RecordJson {
+    partition: i32,
+    offset: i64,
+    /// Milliseconds since 1970.
+    timestamp: i64,
+    #[serde(flatten)]
+    fields: KeyAndValue,
+    headers: Vec<KeyAndValue>,
+    /// Present if the record is too large to be returned whole.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    truncated: Option<Truncation>,
+    /// Present if this is no record, but stands for those from `offset` to the end of a batch that cannot be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+}
+
+/// A key and a value. Each is in exactly one of its two fields.
+#[derive(Debug, Serialize, JsonSchema)]
+struct KeyAndValue {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<Option<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_base64: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<Option<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value_base64: Option<String>,
+}
+
+/// The whole lengths of a truncated record's fields.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Truncation {
+    key_bytes: Option<usize>,
+    value_bytes: Option<usize>,
+}
+
+impl From<Record> for RecordJson {
+    fn from(record: Record) -> RecordJson {
+        let len = |part: &Option<Part>| part.as_ref().map(|part| part.len);
+        RecordJson {
+            partition: record.partition,
+            offset: record.offset,
+            timestamp: record.timestamp,
+            fields: KeyAndValue::new(record.key.as_ref(), record.value.as_ref()),
+            headers: record.headers.iter().map(|(key, value)| KeyAndValue::new(Some(key), value.as_ref())).collect(),
+            truncated: record
+                .is_truncated
+                .then(|| Truncation { key_bytes: len(&record.key), value_bytes: len(&record.value) }),
+            error: record.fault,
+        }
+    }
+}
+
+impl KeyAndValue {
+    fn new(key: Option<&Part>, value: Option<&Part>) -> KeyAndValue {
+        let split = |part: Option<&Part>| match part.map(|part| as_text(part).ok_or(part)).transpose() {
+            Ok(text) => (Some(text.map(str::to_owned)), None),
+            Err(part) => (None, Some(BASE64_STANDARD.encode(&part.bytes))),
+        };
+        let ((key, key_base64), (value, value_base64)) = (split(key), split(value));
+        KeyAndValue { key, key_base64, value, value_base64 }
+    }
+}
+
+/// `part` as text if it is UTF-8. A truncated one may end within a character, which is left out.
+pub(crate) fn as_text(part: &Part) -> Option<&str> {
+    match str::from_utf8(&part.bytes) {
+        Err(error) if part.is_truncated() && error.error_len().is_none() => {
+            str::from_utf8(&part.bytes[..error.valid_up_to()]).ok()
+        }
+        text => text.ok(),
+    }
+}

@@ -1,0 +1,168 @@
+//! The table of all routes. The router, the OpenAPI document and the table of permissions derive from it.
+
+mod route;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::routing::{MethodFilter, on};
+use hyper::{Method, StatusCode};
+
+pub use self::route::{Access, Route};
+pub(crate) use self::route::{Content, JSON, Load, SchemaFn};
+use crate::actions::{AlterTopic, CreateTopic, DryRun, Rebalance, Resend, ResetOffsets, SkipRecord};
+use crate::error::Error;
+use crate::produce::{plain, v2};
+use crate::records::{download, events, query};
+use crate::stream::EVENTS;
+use crate::{api, assets, gate, pages};
+
+const GET: Method = Method::GET;
+const POST: Method = Method::POST;
+
+const NOTHING: &[&str] = &[];
+const DESCRIBE_CLUSTER: &[&str] = &["DESCRIBE on cluster"];
+const DESCRIBE_TOPIC: &[&str] = &["DESCRIBE on topic"];
+const DESCRIBE_GROUP: &[&str] = &["DESCRIBE on group"];
+const DESCRIBE_TRANSACTION: &[&str] = &["DESCRIBE on transactional id"];
+const DESCRIBE_CONFIGS: &[&str] = &["DESCRIBE on topic", "DESCRIBE_CONFIGS on topic"];
+const DESCRIBE_QUOTAS: &[&str] = &["DESCRIBE_CONFIGS on cluster"];
+const READ: &[&str] = &["READ on topic"];
+const WRITE: &[&str] = &["WRITE on topic"];
+const CREATE: &[&str] = &["CREATE on topic"];
+const ALTER: &[&str] = &["ALTER on topic", "ALTER_CONFIGS on topic"];
+const DELETE: &[&str] = &["DELETE on topic"];
+const RESEND: &[&str] = &["READ on topic", "WRITE on topic"];
+const RESET: &[&str] = &["READ on group", "READ on topic"];
+const SKIP: &[&str] = &["READ on group", "READ on topic", "WRITE on topic", "CREATE on topic"];
+const REBALANCE: &[&str] =
+    &["ALTER on cluster", "ALTER_CONFIGS on cluster", "DESCRIBE on topic", "ALTER_CONFIGS on topic"];
+
+/// All routes.
+pub fn routes() -> Vec<Route> {
+    [views(), records(), actions(), console(), dialogs()].into_iter().flatten().collect()
+}
+
+pub(crate) fn router(prefix: &str) -> Router {
+    let add = |router: Router, route: Route| {
+        let (path, route) = (format!("{prefix}{}", route.path), Arc::new(route));
+        let method = MethodFilter::try_from(route.method.clone()).expect("the method is a standard one");
+        router.route(&path, on(method, move |request| gate::enter(route.clone(), request)))
+    };
+    let wrong_method = async || Error::new(StatusCode::METHOD_NOT_ALLOWED, "the path does not have this method");
+    routes().into_iter().fold(Router::new(), add).fallback(gate::not_found).method_not_allowed_fallback(wrong_method)
+}
+
+#[rustfmt::skip]
+fn views() -> Vec<Route> {
+    use api::views::*;
+    vec![
+        Route::json(GET, "/api/v1/openapi.json", api::openapi::document).public().about("This API in OpenAPI 3.1.", NOTHING),
+        Route::json(GET, "/api/v1/cluster", cluster).about("Health, brokers, controllers and disks.", DESCRIBE_CLUSTER),
+        Route::json(GET, "/api/v1/cluster/history", history).about("Throughput and latency of the last three hours.", DESCRIBE_CLUSTER),
+        Route::json(GET, "/api/v1/topics", topics).about("Topics with size, rates and lag.", NOTHING),
+        Route::json(GET, "/api/v1/topics/{topic}", topic).about("A topic with its partitions and groups.", DESCRIBE_TOPIC),
+        Route::json(GET, "/api/v1/topics/{topic}/configs", configs).about("A topic's settings with their source.", DESCRIBE_CONFIGS),
+        Route::json(GET, "/api/v1/groups", groups).about("Groups with their lag.", NOTHING),
+        Route::json(GET, "/api/v1/groups/{group}", group).about("A group with its members, offsets and lag curve.", DESCRIBE_GROUP),
+        Route::json(GET, "/api/v1/transactions", transactions).about("Transactional ids.", NOTHING),
+        Route::json(GET, "/api/v1/transactions/{id}", transaction).about("A transactional id.", DESCRIBE_TRANSACTION),
+        Route::json(GET, "/api/v1/clients", clients).about("Connected clients.", DESCRIBE_CLUSTER),
+        Route::json(GET, "/api/v1/users", users).about("SCRAM users.", DESCRIBE_CLUSTER),
+        Route::json(GET, "/api/v1/acls", acls).about("ACLs.", DESCRIBE_CLUSTER),
+        Route::json(GET, "/api/v1/quotas", quotas).about("Client quotas.", DESCRIBE_QUOTAS),
+        Route::json(GET, "/api/v1/rebalance", rebalance).about("The progress of partition reassignments.", DESCRIBE_CLUSTER),
+    ]
+}
+
+#[rustfmt::skip]
+fn records() -> Vec<Route> {
+    use api::records::*;
+    let v2_produce = |path| {
+        let route = Route::raw(POST, path, v2::RESPONSE_TYPE, v2::produce).with_records().returns::<v2::ProduceResponse>();
+        route.takes::<v2::ProduceRequest<'_>>(v2::JSON_TYPE).takes::<v2::ProduceRequest<'_>>(v2::BINARY_TYPE)
+    };
+    vec![
+        Route::json(POST, "/api/v1/topics/{topic}/records", plain::produce).with_records().query::<plain::Parameters>().takes_bytes()
+            .about("Produce a record whose value is the body.", WRITE),
+        v2_produce("/topics/{topic}").about("Produce records, as with v2 of Confluent's REST proxy.", WRITE),
+        v2_produce("/topics/{topic}/partitions/{partition}").about("The same, to one partition.", WRITE),
+        Route::json(GET, "/api/v1/topics/{topic}/records", poll).with_own_limits().query::<query::Parameters>()
+            .about("Read records, and wait for some if there are none. Pass the returned cursor to read on.", READ),
+        Route::raw(GET, "/api/v1/topics/{topic}/events", EVENTS, events::json).with_own_limits().query::<query::Parameters>()
+            .about("Follow a topic as server-sent events. Last-Event-ID resumes the stream.", READ),
+        Route::json(GET, "/api/v1/topics/{topic}/search", search).query::<query::Parameters>()
+            .about("Search for about half a second. Pass the returned cursor to search on, until it is null.", READ),
+        Route::raw(GET, "/api/v1/topics/{topic}/download", "*/*", download::records).with_own_limits().query::<query::Parameters>()
+            .about("Download records up to the current end, as JSON lines or CSV.", READ),
+        Route::json(GET, "/api/v1/topics/{topic}/partitions/{partition}/records/{offset}", record).about("One record.", READ),
+        Route::raw(GET, "/api/v1/topics/{topic}/partitions/{partition}/records/{offset}/value", download::BYTES, download::value)
+            .with_own_limits().about("Download the value of a record, whatever its size.", READ),
+    ]
+}
+
+#[rustfmt::skip]
+fn actions() -> Vec<Route> {
+    use api::actions::*;
+    let actions = [
+        Route::json(POST, "/api/v1/topics", create_topic).takes::<CreateTopic>(JSON).about("Create a topic.", CREATE),
+        Route::json(Method::PATCH, "/api/v1/topics/{topic}", alter_topic).takes::<AlterTopic>(JSON)
+            .about("Add partitions to a topic, and change its settings.", ALTER),
+        Route::json(Method::DELETE, "/api/v1/topics/{topic}", delete_topic).about("Delete a topic.", DELETE),
+        Route::json(POST, "/api/v1/topics/{topic}/partitions/{partition}/records/{offset}/resend", resend).takes::<Resend>(JSON)
+            .about("Produce a copy of a record.", RESEND),
+        Route::json(POST, "/api/v1/groups/{group}/reset", reset_offsets).takes::<ResetOffsets>(JSON)
+            .about("Reset the offsets of an empty group.", RESET),
+        Route::json(POST, "/api/v1/groups/{group}/skip", skip_record).takes::<SkipRecord>(JSON)
+            .about("Skip the record that an empty group is stuck at, and keep a copy.", SKIP),
+        Route::json(POST, "/api/v1/rebalance", rebalance).takes::<Rebalance>(JSON)
+            .about("Begin to balance replicas and leaders over all brokers.", REBALANCE),
+    ];
+    actions.into_iter().map(Route::query::<DryRun>).collect()
+}
+
+#[rustfmt::skip]
+fn console() -> Vec<Route> {
+    use pages::*;
+    vec![
+        Route::page(GET, "/assets/{file}", assets::serve).public().about("Style sheet, script and icon.", NOTHING),
+        Route::page(GET, "/login", login::form).public().about("The login form.", NOTHING),
+        Route::page(POST, "/login", login::log_in).public().about("Begin a session.", NOTHING),
+        Route::page(POST, "/logout", login::log_out).public().about("End a session.", NOTHING),
+        Route::page(GET, "/", overview::page).about("Overview. A user who may not see it is sent to the topics.", NOTHING),
+        Route::page(GET, "/topics", topics::list).about("Topics.", NOTHING),
+        Route::page(GET, "/topics/{topic}", topic::partitions).about("A topic's partitions and groups.", DESCRIBE_TOPIC),
+        Route::page(GET, "/topics/{topic}/settings", topic::settings).about("A topic's settings.", DESCRIBE_CONFIGS),
+        Route::page(GET, "/topics/{topic}/records", records::page).about("Browse and search records.", READ),
+        Route::page(GET, "/topics/{topic}/tail", records::tail).with_own_limits().about("The events of the live tail.", READ),
+        Route::page(GET, "/topics/{topic}/partitions/{partition}/records/{offset}", record::page).about("One record.", READ),
+        Route::page(GET, "/groups", groups::list).about("Groups.", NOTHING),
+        Route::page(GET, "/group", group::page).about("The group `?id=`.", DESCRIBE_GROUP),
+        Route::page(GET, "/transactions", transactions::list).about("Transactional ids.", NOTHING),
+        Route::page(GET, "/transaction", transactions::page).about("The transactional id `?id=`.", DESCRIBE_TRANSACTION),
+        Route::page(GET, "/clients", clients::list).about("Connected clients.", DESCRIBE_CLUSTER),
+        Route::page(GET, "/users", security::users).about("SCRAM users.", DESCRIBE_CLUSTER),
+        Route::page(GET, "/acls", security::acls).about("ACLs.", DESCRIBE_CLUSTER),
+        Route::page(GET, "/quotas", security::quotas).about("Client quotas.", DESCRIBE_QUOTAS),
+        Route::page(GET, "/reassignments", reassignments::page).about("The progress of a rebalance.", DESCRIBE_CLUSTER),
+    ]
+}
+
+/// Each dialog is a form (GET), whose POST shows a preview, and with `step=confirm` makes the change.
+#[rustfmt::skip]
+fn dialogs() -> Vec<Route> {
+    use pages::dialogs::*;
+    let dialogs = |method: Method| [
+        Route::page(method.clone(), "/create-topic", topics::create).about("Create a topic.", CREATE),
+        Route::page(method.clone(), "/topics/{topic}/alter", topics::alter).about("Alter a topic.", ALTER),
+        Route::page(method.clone(), "/topics/{topic}/delete", topics::delete).about("Delete a topic.", DELETE),
+        Route::page(method.clone(), "/topics/{topic}/produce", records::produce).with_records().about("Produce a record.", WRITE),
+        Route::page(method.clone(), "/topics/{topic}/partitions/{partition}/records/{offset}/resend", records::resend)
+            .about("Send a record again.", RESEND),
+        Route::page(method.clone(), "/group/reset", groups::reset).about("Reset the offsets of the group `?id=`.", RESET),
+        Route::page(method.clone(), "/group/skip", groups::skip).about("Skip a record of the group `?id=`.", SKIP),
+        Route::page(method, "/rebalance", rebalance::dialog).about("Rebalance the cluster.", REBALANCE),
+    ];
+    let forms = dialogs(GET).map(|route| route.of_change().about("The form for the POST of this path.", NOTHING));
+    forms.into_iter().chain(dialogs(POST)).collect()
+}

@@ -1,0 +1,105 @@
+//! [`LazyConsole`]: starts the console and its thread with its first request, so that a node at which nobody looks pays nothing for them.
+
+use std::sync::{Arc, OnceLock};
+
+use anyhow::Context as _;
+use axum::response::Response;
+use futures_util::future::BoxFuture;
+use hyper::Method;
+use ottla_http::{Cluster, Console, Options, Seams};
+use ottla_net::transport::{Endpoint, Transport};
+use ottla_net::{Acceptor, ClientName, Forwarded, TaskScope};
+use ottla_server::Forwarder;
+use ottla_settings::ConsoleAccess;
+use parking_lot::Mutex;
+
+use super::{NodeView, pages};
+use crate::Environment;
+use crate::descriptors::DescriptorShares;
+
+/// The console of a node.
+pub(super) struct LazyConsole {
+    view: Arc<OnceLock<NodeView>>,
+    started: Mutex<Option<Arc<Console>>>,
+}
+
+/// The node as its console sees it.
+struct Node {
+    view: Arc<OnceLock<NodeView>>,
+    forwarder: Forwarder,
+    acceptor: Acceptor,
+    scope: TaskScope,
+}
+
+impl LazyConsole {
+    pub(super) fn new(view: Arc<OnceLock<NodeView>>) -> LazyConsole {
+        LazyConsole { view, started: Mutex::default() }
+    }
+
+    /// The console; `None` if it is off, or the node is starting.
+    pub(super) fn get(&self) -> Option<Arc<Console>> {
+        let (node, mut started) = (self.view.get()?, self.started.lock());
+        if started.is_none() {
+            *started = self.start(node).unwrap_or_else(|error| {
+                tracing::warn!(
+                    code = "console-unavailable",
+                    error = format!("{error:#}"),
+                    "failed to start the console"
+                );
+                None
+            });
+        }
+        started.clone()
+    }
+
+    fn start(&self, node: &NodeView) -> anyhow::Result<Option<Arc<Console>>> {
+        let (settings, listeners) = (&node.context.settings, &node.listeners);
+        let Environment { clock, workers, on_demand, open_files_max, .. } = node.context.environment.clone();
+        let login = match settings.console_access() {
+            ConsoleAccess::Off(_) => return Ok(None),
+            ConsoleAccess::Open => None,
+            ConsoleAccess::Login(listener) => Some(node.security.console_login(&listener)?),
+        };
+        let address = listeners.inter_broker_address.context("the node has no client listener")?;
+        // The console stops with the client listeners.
+        let scope = listeners.connections.child("console", on_demand.start("ottla-http")?);
+        let forwarder = Forwarder::new(node.server.clone(), listeners.acceptor.clone(), address);
+        let network = &settings.network;
+        let kafka_hosts =
+            network.listeners.iter().chain(network.advertised_listeners.iter().flatten()).map(|it| it.host.clone());
+        let admin_hosts = network.admin_listeners.iter().flatten().map(|endpoint| endpoint.host.clone());
+        let options = Options {
+            node_id: node.context.node_id.0,
+            cluster_id: node.cluster_id.clone(),
+            own_hosts: kafka_hosts.chain(admin_hosts).filter(|host| !host.is_empty()).collect(),
+            proxy_hosts: settings.console.hosts.clone(),
+            is_read_only: settings.console.read_only,
+            path_prefix: settings.console_path_prefix(),
+            connections_max: DescriptorShares::of(open_files_max).http,
+        };
+        let cluster = Box::new(Node {
+            view: self.view.clone(),
+            forwarder,
+            acceptor: listeners.acceptor.clone(),
+            scope: scope.clone(),
+        });
+        Ok(Some(Console::new(options, Seams { cluster, login, clock, workers, scope })))
+    }
+}
+
+impl Cluster for Node {
+    fn connect(&self, client: Forwarded) -> (Endpoint, Arc<dyn Transport>) {
+        (self.forwarder.own_endpoint().clone(), self.forwarder.transport(client, self.scope.clone()))
+    }
+
+    fn client_name(&self) -> ClientName {
+        self.acceptor.client_name()
+    }
+
+    fn respond(&self, method: &Method, path: &str) -> Option<BoxFuture<'static, Response>> {
+        pages::is_own(path).then(|| -> BoxFuture<'static, Response> {
+            let (view, method, path) = (self.view.clone(), method.clone(), path.to_owned());
+            Box::pin(async move { pages::respond(view.get(), &method, &path).await })
+        })
+    }
+}

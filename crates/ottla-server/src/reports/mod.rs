@@ -1,0 +1,132 @@
+//! [`Reports`]: the state of this broker that Kafka's protocol has no request for. The console, `ottla group describe` and `/metrics` show
+//! it.
+//!
+//! - `lag.rs`: measures the lag of the groups that this node coordinates, from the positions of their offsets.
+//! - `positions.rs`: looks those up in this node's logs, or asks the leaders.
+//! - `history.rs`: keeps samples of traffic and lag in bounded rings. `topics.rs`: the sizes and rates of topics.
+//!
+//! A client sees the topics and groups that it may describe. History and clients need DESCRIBE on the cluster.
+
+mod history;
+mod lag;
+mod positions;
+mod topics;
+
+use std::sync::{Arc, OnceLock};
+
+use ottla_base::{Instant, Lane};
+use ottla_metadata::AclOperation::{ClusterAction, Describe};
+use ottla_net::{Clients, Forwarded, offload, timer};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::DescribeClusterResponse;
+use ottla_protocol::report::{ClientReport, GroupReport, Report, ReportRequest, Selection};
+use ottla_security::acl::{Resource, Rights};
+use parking_lot::Mutex;
+
+use self::history::History;
+pub use self::history::keep_history;
+use self::lag::LagMonitor;
+pub use self::lag::{Lags, lags_within};
+use self::positions::Positions;
+use crate::Broker;
+use crate::api::Call;
+
+/// The state behind the reports of a broker.
+pub struct Reports {
+    lag: LagMonitor,
+    positions: Positions,
+    history: Mutex<History>,
+    clients: OnceLock<Clients>,
+}
+
+impl Reports {
+    pub(crate) fn new(now: Instant) -> Reports {
+        let history = Mutex::new(History::new(now));
+        Reports { lag: LagMonitor::new(), positions: Positions::new(), history, clients: OnceLock::new() }
+    }
+
+    /// Lists `clients` in reports from now on.
+    pub fn show_clients(&self, clients: &Clients) {
+        self.clients.get_or_init(|| clients.clone());
+    }
+}
+
+/// Checks the rights for the parts of a report that are not filtered.
+pub(crate) fn authorize(broker: &Broker, call: &Call<'_>, request: &ReportRequest) -> Result<(), ErrorCode> {
+    if request.history || request.clients {
+        call.rights.check(Describe, Resource::CLUSTER)?;
+    }
+    if let Some((proof, _)) = &request.probes {
+        call.rights.check(ClusterAction, Resource::CLUSTER)?;
+        broker.cluster.accepts(proof).then_some(()).ok_or(ErrorCode::ClusterAuthorizationFailed)?;
+        call.connection.session.mark_as_broker();
+    }
+    Ok(())
+}
+
+/// Adds the report for an [authorized](authorize) `request` to `response`.
+pub(crate) async fn add_to(
+    response: DescribeClusterResponse,
+    broker: Arc<Broker>,
+    rights: Rights,
+    request: ReportRequest,
+) -> DescribeClusterResponse {
+    let mut report = Report::default();
+    if !rights.has_any() {
+        return report.add_to(response);
+    }
+    let ReportRequest { topics, groups, history, clients, probes } = request;
+    if let Some((_, probes)) = probes {
+        report.positions = positions::as_leader(&broker, probes).await;
+        // The coordinator does not wait long, and a disk that hangs may hold the worker.
+        return report.add_to(response);
+    }
+    let lags = match &groups {
+        Some(Selection::All) => Some(lag::of_all(&broker).await),
+        Some(Selection::One(group)) if rights.allows(Describe, Resource::group(group)) => {
+            Some(Arc::new(lag::measure(&broker, Some(group.clone())).await))
+        }
+        Some(Selection::One(_)) | None => None,
+    };
+    let workers = broker.workers().clone();
+    let finish = move || {
+        if let Some(lags) = lags {
+            let with_history = matches!(groups, Some(Selection::One(_)));
+            report.groups = lags.groups.iter().filter_map(|it| visible(&broker, &rights, it, with_history)).collect();
+            report.lacks_groups = !lags.is_complete;
+        }
+        report.topics = topics.map(|selection| topics::report(&broker, &rights, &selection)).unwrap_or_default();
+        report.history = history.then(|| broker.reports.history.lock().samples()).unwrap_or_default();
+        report.clients = clients.then(|| connected_clients(&broker)).unwrap_or_default();
+        report.add_to(response)
+    };
+    offload(&*workers, Lane::Reports, finish).await
+}
+
+/// The part of `group` that a client with `rights` may see.
+fn visible(broker: &Broker, rights: &Rights, group: &GroupReport, with_history: bool) -> Option<GroupReport> {
+    // As in ListGroups, the right on the cluster shows the group, though not its offsets.
+    let may_describe = rights.allows(Describe, Resource::group(&group.group));
+    let mut shown = (may_describe || rights.allows(Describe, Resource::CLUSTER)).then(|| group.clone())?;
+    shown.topics.retain(|lag| may_describe && rights.allows(Describe, Resource::topic(&lag.topic)));
+    // The history is a sum over all topics.
+    if with_history && shown.topics.len() == group.topics.len() {
+        shown.history = broker.reports.history.lock().of_group(&group.group);
+    }
+    Some(shown)
+}
+
+fn connected_clients(broker: &Broker) -> Vec<ClientReport> {
+    let (mut connections, now) = (broker.reports.clients.get().map(Clients::all).unwrap_or_default(), timer::now());
+    connections
+        .retain(|(connection, _)| !connection.session.is_broker() && connection.session.get::<Forwarded>().is_none());
+    let reports = connections.into_iter().map(|(connection, accepted_at)| ClientReport {
+        address: connection.peer_address,
+        listener: connection.listener.to_string(),
+        principal: connection.session.principal().to_string(),
+        client_id: connection.client.client_id().map(str::to_owned),
+        software: connection.client.software().map(|(name, version)| format!("{name} {version}")),
+        connected_ms: u64::try_from(now.saturating_duration_since(accepted_at).as_millis()).unwrap_or(u64::MAX),
+    });
+    reports.collect()
+}

@@ -1,0 +1,141 @@
+//! Finds the [`Position`] of committed offsets: in this node's logs, or by asking the leaders of their partitions.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use ottla_base::{BrokerId, Lane, Offset, PartitionIndex};
+use ottla_net::{Client, offload, timer};
+use ottla_protocol::report::{Position, Probe, Report, ReportRequest};
+use ottla_replica::Partition;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+use crate::Broker;
+
+/// The most probes in one request, which stays below the limit on frames with the longest topic names.
+const PROBES_MAX: usize = 5000;
+
+/// The time that a leader has for one request, connecting included.
+const REQUEST_TIME_MAX: Duration = Duration::from_millis(2500);
+
+/// The time that the disk has for the probes of one request. After it, only the offsets are reported.
+const READ_TIME_MAX: Duration = Duration::from_millis(1500);
+
+/// The state that lookups share.
+pub(super) struct Positions {
+    connections: Mutex<BTreeMap<BrokerId, Client>>,
+    /// Held by the job that reads logs, so that a disk that hangs holds one thread only.
+    disk: Arc<Semaphore>,
+}
+
+impl Positions {
+    pub(super) fn new() -> Positions {
+        Positions { connections: Mutex::default(), disk: Arc::new(Semaphore::new(1)) }
+    }
+}
+
+/// The position for each of `probes`. If a leader does not respond, a replica on this node stands in; without one, it is `None`.
+pub(super) async fn in_cluster(broker: &Arc<Broker>, probes: Vec<Probe>) -> Vec<Option<Position>> {
+    let (image, mut positions) = (broker.image(), vec![None; probes.len()]);
+    let mut by_leader = BTreeMap::<Option<BrokerId>, (Vec<usize>, Vec<Probe>)>::new();
+    for (index, probe) in probes.into_iter().enumerate() {
+        let partition = image.topics.by_name(&probe.topic).and_then(|it| it.partition(PartitionIndex(probe.partition)));
+        let leader = partition.and_then(|partition| partition.leader).filter(|leader| *leader != broker.broker_id());
+        let (indexes, probes) = by_leader.entry(leader).or_default();
+        indexes.push(index);
+        probes.push(probe);
+    }
+    let lookups = by_leader.into_iter().map(|(leader, (indexes, probes))| async move {
+        indexes.into_iter().zip(of_leader(broker, leader, &probes).await)
+    });
+    join_all(lookups).await.into_iter().flatten().for_each(|(index, position)| positions[index] = position);
+    positions
+}
+
+/// The position for each of `probes` whose partition this broker leads.
+pub(super) async fn as_leader(broker: &Broker, probes: Vec<Probe>) -> Vec<Option<Position>> {
+    in_own_logs(broker, &probes, |partition| partition.leader_epoch().is_ok()).await
+}
+
+async fn of_leader(broker: &Broker, mut leader: Option<BrokerId>, probes: &[Probe]) -> Vec<Option<Position>> {
+    let mut positions = Vec::with_capacity(probes.len());
+    for probes in probes.chunks(PROBES_MAX) {
+        let reported = match leader {
+            Some(leader) => timer::timeout(REQUEST_TIME_MAX, ask(broker, leader, probes)).await.ok().flatten(),
+            None => None,
+        };
+        match reported.filter(|reported| reported.len() == probes.len()) {
+            Some(reported) => positions.extend(reported),
+            None => {
+                // The next measurement opens a new connection.
+                leader.take().map(|leader| broker.reports.positions.connections.lock().remove(&leader));
+                positions.extend(in_own_logs(broker, probes, |_| true).await);
+            }
+        }
+    }
+    positions
+}
+
+async fn ask(broker: &Broker, leader: BrokerId, probes: &[Probe]) -> Option<Vec<Option<Position>>> {
+    let connections = &broker.reports.positions.connections;
+    let open = connections.lock().get(&leader).filter(|client| !client.is_closed()).cloned();
+    let client = match open {
+        Some(client) => client,
+        None => broker.inter_broker.connect(leader, "lag", REQUEST_TIME_MAX).await.ok()?,
+    };
+    connections.lock().insert(leader, client.clone());
+    let request =
+        ReportRequest { probes: Some((broker.cluster.proof()?, probes.to_vec())), ..ReportRequest::default() };
+    let response = client.call(0, &request.to_wire(), REQUEST_TIME_MAX).await.ok()?;
+    Some(Report::of(&response)?.positions)
+}
+
+async fn in_own_logs(broker: &Broker, probes: &[Probe], is_usable: fn(&Partition) -> bool) -> Vec<Option<Position>> {
+    let find = |probe: &Probe| {
+        let partition = broker.partitions.replicas().get(&probe.topic, PartitionIndex(probe.partition))?;
+        is_usable(&partition).then_some((partition, Offset(probe.committed), probe.processed.map(Offset)))
+    };
+    let found: Arc<[_]> = probes.iter().map(find).collect();
+    let reading = async {
+        let (turn, found) = (broker.reports.positions.disk.clone().acquire_owned().await, found.clone());
+        offload(&**broker.workers(), Lane::Reports, move || {
+            let _turn = turn;
+            found
+                .iter()
+                .map(|it| it.as_ref().map(|(partition, at, processed)| read(partition, *at, *processed)))
+                .collect()
+        })
+        .await
+    };
+    let shallow = |_| found.iter().map(|it| it.as_ref().map(|(partition, ..)| bounds(partition))).collect();
+    timer::timeout(READ_TIME_MAX, reading).await.unwrap_or_else(shallow)
+}
+
+/// The part of a position that needs no disk.
+fn bounds(partition: &Partition) -> Position {
+    let config = partition.config();
+    let deletes = config.log.delete_old_segments;
+    Position {
+        start: partition.log().log_start_offset().0,
+        end: partition.high_watermark().0,
+        retention_ms: config.log.retention_ms.filter(|_| deletes),
+        retention_bytes: config.log.retention_bytes.filter(|_| deletes),
+        is_shallow: true,
+        ..Position::default()
+    }
+}
+
+fn read(partition: &Partition, committed: Offset, processed: Option<Offset>) -> Position {
+    let (bounds, log) = (bounds(partition), partition.log());
+    let Ok(unread) = log.locate(committed..Offset(bounds.end)) else { return bounds };
+    let processed = processed.filter(|offset| offset.0 >= bounds.start);
+    let processed = processed.and_then(|offset| log.locate(offset..committed).ok().flatten());
+    Position {
+        unread: unread.map(|record| (record.timestamp.0, record.bytes_to_end)),
+        processed_at: processed.map(|record| record.timestamp.0),
+        is_shallow: false,
+        ..bounds
+    }
+}

@@ -1,0 +1,46 @@
+//! The sizes and rates of the topics that have a replica on this broker.
+
+use std::sync::Arc;
+
+use ottla_metadata::AclOperation;
+use ottla_protocol::report::{Selection, TopicReport};
+use ottla_replica::{Partition, Traffic};
+use ottla_security::acl::{Resource, Rights};
+
+use crate::Broker;
+
+/// The selected topics that a client with `rights` may describe, sorted by name.
+pub(super) fn report(broker: &Broker, rights: &Rights, selection: &Selection) -> Vec<TopicReport> {
+    let (replicas, now) = (broker.partitions.replicas().all(), broker.clock().now());
+    let baseline = broker.reports.history.lock().baseline();
+    let report = |replicas: &[Arc<Partition>]| {
+        let topic = &replicas[0].topic_partition().topic;
+        let is_selected = !matches!(selection, Selection::One(name) if name != topic.as_str());
+        if !is_selected || !rights.allows(AclOperation::Describe, Resource::topic(topic.as_str())) {
+            return None;
+        }
+        let rates = baseline.rates_of(topic, traffic(replicas), now);
+        let mut report = TopicReport { topic: topic.to_string(), rates, ..TopicReport::default() };
+        for led in replicas.iter().filter(|replica| replica.leader_epoch().is_ok()) {
+            let bytes = led.log().size_in_bytes();
+            report.bytes += bytes;
+            report.records += (led.high_watermark().0 - led.log().log_start_offset().0).max(0);
+            report
+                .partitions
+                .extend((*selection != Selection::All).then_some((led.topic_partition().partition.0, bytes)));
+        }
+        Some(report)
+    };
+    by_topic(&replicas).filter_map(report).collect()
+}
+
+/// Splits the sorted `replicas` into those of each topic.
+pub(super) fn by_topic(replicas: &[Arc<Partition>]) -> impl Iterator<Item = &[Arc<Partition>]> {
+    replicas.chunk_by(|one, other| one.topic_partition().topic == other.topic_partition().topic)
+}
+
+pub(super) fn traffic(replicas: &[Arc<Partition>]) -> Traffic {
+    let mut traffic = Traffic::default();
+    replicas.iter().for_each(|replica| traffic += replica.traffic());
+    traffic
+}

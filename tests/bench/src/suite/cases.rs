@@ -44,6 +44,7 @@ pub(super) enum Table {
     Transactions,
     Compaction,
     HotPath,
+    Http,
 }
 
 /// The nodes of a case.
@@ -84,6 +85,8 @@ pub(super) enum Load {
     Transactions(usize),
     Compaction,
     HotPath(&'static hot_path::Case),
+    /// So many HTTP connections, each of which posts a record and waits for the response.
+    Http(usize),
 }
 
 /// Keyed records from producers that behave like Kafka's Java producer.
@@ -235,6 +238,8 @@ fn one_node() -> Vec<Case> {
     ]);
     cases.extend(hot_path::CASES.iter().map(hot));
     cases.extend([
+        http(50, 10).quick(ALONE),
+        http(1, 1).quick(Quick::Once),
         transactions(1),
         transactions(32),
         Case::new("compaction", "1 KiB records, five for each key", Table::Compaction, site, 1, Load::Compaction),
@@ -368,6 +373,14 @@ fn hot(case: &'static hot_path::Case) -> Case {
     }
 }
 
+fn http(connections: usize, partitions: usize) -> Case {
+    let plural = |count| if count == 1 { "" } else { "s" };
+    let title =
+        format!("{connections} connection{}, {partitions} partition{}", plural(connections), plural(partitions));
+    let (name, load) = (format!("http-{connections}"), Load::Http(connections));
+    Case { acks: Acks::Cached, ..Case::new(&name, &title, Table::Http, Site::OneNode, partitions, load) }
+}
+
 impl Case {
     fn new(name: &str, title: &str, table: Table, site: Site, partitions: usize, load: Load) -> Case {
         let (name, title) = (name.to_owned(), title.to_owned());
@@ -380,14 +393,19 @@ impl Case {
 
     pub(super) fn applies_to(&self, subject: Subject) -> bool {
         match subject {
-            Subject::Ottla | Subject::Baseline => true,
-            Subject::Kafka => self.site != Site::Distant,
+            Subject::Ottla => true,
+            Subject::Baseline => !self.is_http(),
+            Subject::Kafka => self.site != Site::Distant && !self.is_http(),
             Subject::Floor => matches!(self.load, Load::HotPath(case) if case.has_floor()),
         }
     }
 
     pub(super) fn is_sustained(&self) -> bool {
         self.table == Table::Sustained
+    }
+
+    pub(super) fn is_http(&self) -> bool {
+        matches!(self.load, Load::Http(_))
     }
 
     pub(super) fn is_tls(&self) -> bool {

@@ -10,7 +10,7 @@ use testkit::certificates::Authority;
 use testkit::requests::METADATA_VERSION;
 use testkit::{Broker, Client, DelayingProxy, Kafka, KafkaTools, Launcher, TlsClient, free_port, wait};
 
-use super::cases::Site;
+use super::cases::{Case, Site};
 use super::data::DataDirectory;
 use crate::report::Subject;
 
@@ -28,6 +28,8 @@ pub(super) struct Cluster {
     pub(super) subject: Subject,
     /// The node with the id 1 is the first.
     pub(super) nodes: Vec<Node>,
+    /// The HTTP API of the first node, if its case needs it.
+    pub(super) http_address: Option<SocketAddr>,
     tls: Option<Tls>,
     _processes: (Vec<Broker>, Vec<Kafka>, Option<DelayingProxy>),
     directory: DataDirectory,
@@ -48,21 +50,21 @@ struct Tls {
 }
 
 impl Cluster {
-    /// Starts `binary`, or the binary under test, with its data below `parent`.
+    /// Starts `binary`, or the binary under test, for `case`, with its data below `parent`.
     pub(super) fn ottla(
         subject: Subject,
         binary: Option<&Path>,
-        site: Site,
-        has_tls: bool,
+        case: &Case,
         parent: &DataDirectory,
     ) -> Result<Cluster> {
-        let directory = parent.child()?;
+        let (site, directory) = (case.site, parent.child()?);
         let binary = binary.map_or_else(|| Ok(testkit::binary()), std::path::absolute).context("find the binary")?;
         let addresses = || (0..site.nodes()).map(|_| free_address()).collect::<Result<Vec<_>>>();
         let (clients, controllers) = (addresses()?, addresses()?);
         let voters: Vec<String> = (1..).zip(&controllers).map(|(id, address)| format!("{id}@{address}")).collect();
         let relay = (site == Site::Distant).then(|| DelayingProxy::start(clients[0], ROUND_TRIP / 2)).transpose()?;
-        let tls = has_tls.then(Tls::new).transpose()?;
+        let tls = case.is_tls().then(Tls::new).transpose()?;
+        let http_address = case.is_http().then(free_address).transpose()?;
         let mut brokers = Vec::new();
         for (index, (client, controller)) in clients.iter().zip(&controllers).enumerate() {
             let mut settings = vec![format!("node.id={}", index + 1)];
@@ -76,6 +78,9 @@ impl Cluster {
                 settings.push(format!("listeners=PLAINTEXT://{client},SSL://{}", tls.address));
                 settings.extend(tls.settings());
             }
+            if let Some(address) = http_address.filter(|_| index == 0) {
+                settings.extend([format!("admin.listeners=http://{address}"), "console.access=open".to_owned()]);
+            }
             let log_dir = directory.path().join((index + 1).to_string());
             let launcher = Launcher::default().binary(&binary).listen_at(*client).data_dir(&log_dir);
             brokers.push(launcher.settings(settings).spawn()?);
@@ -83,7 +88,7 @@ impl Cluster {
         brokers.iter_mut().try_for_each(Broker::wait_until_ready)?;
         let node = |it: &Broker| Node { address: it.address(), pid: it.pid(), log_dir: it.data_dir().to_owned() };
         let nodes = brokers.iter().map(node).collect();
-        Cluster { subject, nodes, tls, _processes: (brokers, Vec::new(), relay), directory }.joined()
+        Cluster { subject, nodes, http_address, tls, _processes: (brokers, Vec::new(), relay), directory }.joined()
     }
 
     /// Starts Apache Kafka with its data below `parent`.
@@ -101,7 +106,8 @@ impl Cluster {
         let log_dirs = (1..).map(|id: u8| directory.path().join(id.to_string()));
         let node = |(it, log_dir): (&Kafka, _)| Node { address: it.address(), pid: it.pid(), log_dir };
         let nodes = kafkas.iter().zip(log_dirs).map(node).collect();
-        Cluster { subject: Subject::Kafka, nodes, tls, _processes: (Vec::new(), kafkas, None), directory }.joined()
+        let processes = (Vec::new(), kafkas, None);
+        Cluster { subject: Subject::Kafka, nodes, http_address: None, tls, _processes: processes, directory }.joined()
     }
 
     /// Waits until every node knows all others.

@@ -116,6 +116,7 @@ pub(super) fn all() -> Vec<Limit> {
         limit("transactions-32", CpuUsPerRecord, AtMost(1.0 / 3.0), KAFKA),
         limit("compaction", CpuSPerGb, AtMost(1.0), KAFKA),
         limit("compaction", ResidentMb, AtMost(200.0), Absolute),
+        limit("http-50", CpuUsPerRequest, AtMost(40.0), Absolute),
     ]);
     limits
 }

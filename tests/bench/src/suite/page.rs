@@ -18,7 +18,7 @@ const PAGE: &str = "docs/benchmarks.md";
 const README: &str = "README.md";
 
 /// The marker and the columns of each table.
-const TABLES: [(Table, &str, &[Metric]); 15] = {
+const TABLES: [(Table, &str, &[Metric]); 16] = {
     use Metric::*;
     [
         (Table::Keyed, "keyed", &[P50Ms, P99Ms, P999Ms, EndToEndP99Ms, Cores, CpuUsPerBatch, ResidentMb]),
@@ -36,6 +36,7 @@ const TABLES: [(Table, &str, &[Metric]); 15] = {
         (Table::Transactions, "transactions", &[RecordsPerS, P50Ms, P99Ms, CpuUsPerRecord]),
         (Table::Compaction, "compaction", &[CpuSPerGb, ResidentMb]),
         (Table::HotPath, "hot-path", &[RequestsPerS, P50Ms, P99Ms, CpuUsPerRequest, CpuSPerGb]),
+        (Table::Http, "http", &[RequestsPerS, P50Ms, P99Ms, CpuUsPerRequest]),
     ]
 };
 
@@ -162,7 +163,9 @@ fn verdicts(results: &Results) -> String {
 
 fn table(results: &Results, table: Table, columns: &[Metric]) -> String {
     let mut cases: Vec<Case> = cases::all().into_iter().filter(|case| case.table == table).collect();
-    cases.sort_by_key(|case| (case.site.nodes(), if table == Table::HotPath { 0 } else { case.partitions }));
+    cases.sort_by_key(|case| {
+        (case.site.nodes(), if matches!(table, Table::HotPath | Table::Http) { 0 } else { case.partitions })
+    });
     let (measured, others): (Vec<_>, Vec<_>) =
         cases.iter().partition(|case| results.of_case(&case.name).next().is_some());
     let mut paragraphs = Vec::new();

@@ -116,7 +116,7 @@ impl<'a> Runner<'a> {
         let first = cases[0];
         let builds = [(Subject::Ottla, &self.options.ottla), (Subject::Baseline, &self.options.baseline)];
         let start = |(subject, binary): (Subject, &Option<PathBuf>)| {
-            (subject, Cluster::ottla(subject, binary.as_deref(), first.site, first.is_tls(), &self.directory))
+            (subject, Cluster::ottla(subject, binary.as_deref(), first, &self.directory))
         };
         let builds: Vec<_> = builds.into_iter().filter(|(it, _)| self.takes_part(*it, cases)).map(start).collect();
         let kafka = kafka.filter(|_| self.takes_part(Subject::Kafka, cases)).map(|kafka| (Subject::Kafka, kafka));

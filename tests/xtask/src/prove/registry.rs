@@ -427,6 +427,16 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "console",
+        shows: "With 10,000 topics and 10,000 groups, each page of the console and each list of the HTTP API responds within a second. \
+                Viewing or downloading a 100 MB record, or searching 10 GB, raises a node's resident memory by at most 50 MB. The search \
+                at most doubles the p99 latency of a producer with `acks=all`.",
+        method: Method::RealBinary { module: "console_scale" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
         name: "suites",
         shows: "The client libraries' own test suites pass, except for the tests that `tests/suites/expected` lists with a reason. A case \
                 is one run of all suites.",

@@ -5,6 +5,7 @@ mod compaction;
 mod consumer;
 mod distance;
 mod hot_path;
+mod http;
 mod keyed;
 mod neighbour;
 mod perf_test;
@@ -49,6 +50,7 @@ pub(super) fn prepare<'c>(case: &Case, topic: &Topic<'c>, seconds: f64) -> Resul
         Load::Transactions(producers) => Box::new(transactions::Transactions::new(topic, producers)?),
         Load::Compaction => Box::new(compaction::Compaction::new(topic.cluster)),
         Load::HotPath(case) => Box::new(hot_path::HotPath::on_broker(case, topic)?),
+        Load::Http(connections) => Box::new(http::Posting::new(topic, connections)?),
     })
 }
 
@@ -66,6 +68,7 @@ pub(super) fn size(case: &Case, seconds: f64) -> String {
         Load::PerfTest(None) => (seconds * f64::from(perf_test::UNTHROTTLED_RECORDS), "records"),
         Load::Replay(replay) => (replay.requests(seconds) as f64, "requests"),
         Load::HotPath(case) => (hot_path::requests(case, seconds) as f64, "requests"),
+        Load::Http(_) => (http::requests(seconds) as f64, "requests"),
         Load::Fetch(_) | Load::Distance => (megabytes, "MB"),
         Load::Compaction => (megabytes * compaction::VERSIONS as f64, "MB"),
     };
@@ -93,7 +96,7 @@ mod tests {
     fn tiny_turn(name: &str) -> Round {
         let case = cases::all().into_iter().find(|case| case.name == name).unwrap();
         let directory = DataDirectory::new(&std::env::temp_dir(), false).unwrap();
-        let cluster = Cluster::ottla(Subject::Ottla, None, case.site, case.is_tls(), &directory).unwrap();
+        let cluster = Cluster::ottla(Subject::Ottla, None, &case, &directory).unwrap();
         let topic = runner::create_topic(&cluster, name, &case).unwrap();
         let mut driver = prepare(&case, &topic, 0.02).unwrap();
         driver.warm_up(0.02).unwrap();
@@ -106,6 +109,13 @@ mod tests {
         let round = tiny_turn("groups-10");
         assert!(round[&Metric::P50Ms] > 0.0 && round[&Metric::EndToEndP50Ms] > 0.0, "{round:?}");
         assert!(!round.contains_key(&Metric::DiskWritesPerS), "the disk was not measured");
+    }
+
+    // A turn fails unless the topic has a record for each request.
+    #[test]
+    fn every_http_request_stores_a_record() {
+        let round = tiny_turn("http-50");
+        assert!(round[&Metric::P50Ms] > 0.0 && round[&Metric::CpuUsPerRequest] > 0.0, "{round:?}");
     }
 
     #[test]

@@ -12,6 +12,7 @@ use ottla_net::{ClientOptions, TaskScope, timer};
 use ottla_protocol::messages::{BrokerId, MetadataResponse, SaslHandshakeRequest};
 use ottla_protocol::{ErrorCode, Request};
 
+use crate::records::Pace;
 use crate::{Error, Result};
 
 /// The options of an [`Admin`].
@@ -43,6 +44,7 @@ impl Options {
 #[derive(Debug)]
 pub struct Admin {
     pub(crate) cluster: Arc<ClusterClient>,
+    pub(crate) pace: Pace,
     options: Options,
     /// True once a request has succeeded.
     has_succeeded: AtomicBool,
@@ -66,7 +68,7 @@ impl Admin {
         };
         let cluster = ClusterClient::new(transport, cluster_options, scope);
         let cluster = Arc::new(if options.is_in_process { cluster.pinned() } else { cluster });
-        Admin { cluster, options, has_succeeded: AtomicBool::new(false) }
+        Admin { cluster, pace: Pace::new(), options, has_succeeded: AtomicBool::new(false) }
     }
 
     /// The underlying client, for producers and consumers that share its connections.

@@ -44,28 +44,34 @@ impl Admin {
     pub async fn available_offsets(&self, partitions: &Partitions, spec: OffsetSpec) -> Result<ByPartition<i64>> {
         let names: Vec<&str> = partitions.keys().map(String::as_str).collect();
         self.metadata(Topics::Named(&names)).await?;
-        let mut offsets = ByPartition::new();
-        for (topic, partitions) in partitions {
-            for (partition, offset) in self.look_up_available(topic, partitions, spec).await {
-                offsets.insert(TopicPartition::new(topic, partition), offset);
+        let topics = Vec::from_iter(partitions.iter().map(|(topic, numbers)| (topic.as_str(), &numbers[..])));
+        Ok(match spec.into() {
+            StartOffset::Position(position) => {
+                let known = offsets::known_in_topics(&self.cluster, &topics, position).await.into_iter();
+                let found = known.filter(|(_, (_, offset))| *offset >= 0);
+                found
+                    .map(|(topic, (partition, offset))| (TopicPartition::new(topic.as_str(), partition), offset))
+                    .collect()
             }
-        }
-        Ok(offsets)
+            StartOffset::Offset(offset) => {
+                let all = topics.iter().flat_map(|(topic, numbers)| numbers.iter().map(move |number| (topic, number)));
+                all.map(|(topic, partition)| (TopicPartition::new(*topic, *partition), offset)).collect()
+            }
+        })
     }
 
-    /// Like [`Admin::available_offsets`], for one topic whose metadata was just fetched.
+    /// Resolves `spec` in a single attempt, in one topic whose metadata was just fetched. A partition is left out if it is offline, and has
+    /// -1 if no record matches.
     pub(crate) async fn look_up_available(
         &self,
         topic: &str,
         partitions: &[i32],
         spec: OffsetSpec,
     ) -> BTreeMap<i32, i64> {
-        let mut known = match spec.into() {
+        match spec.into() {
             StartOffset::Position(position) => offsets::known(&self.cluster, topic, partitions, position).await,
             StartOffset::Offset(offset) => everywhere(partitions, offset),
-        };
-        known.retain(|_, offset| *offset >= 0);
-        known
+        }
     }
 }
 

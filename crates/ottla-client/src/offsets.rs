@@ -8,7 +8,7 @@ use ottla_base::Timestamp;
 use ottla_protocol::ApiKey;
 use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
-use ottla_protocol::messages::{BrokerId, ListOffsetsRequest};
+use ottla_protocol::messages::{BrokerId, ListOffsetsRequest, TopicName};
 
 use crate::retry::retrying;
 use crate::{ClusterClient, Error, Rejection, Result, Topics, topic_name};
@@ -18,6 +18,9 @@ const VERSIONS: RangeInclusive<i16> = 2..=11;
 
 /// An offset for each of some partitions of one topic.
 pub type Offsets = BTreeMap<i32, i64>;
+
+/// A topic, with one of its partitions and the offset that was found there.
+type Listed = Result<(TopicName, (i32, i64))>;
 
 /// A position in a partition whose offset the leader can look up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,49 +68,68 @@ pub async fn find(cluster: &ClusterClient, topic: &str, partitions: &[i32], posi
 
 /// Like [`find`], in a single attempt with the last metadata. Partitions whose leader returns no offset are left out.
 pub async fn known(cluster: &ClusterClient, topic: &str, partitions: &[i32], position: Position) -> Offsets {
-    list(cluster, topic, partitions, position).await.into_iter().flatten().collect()
+    list(cluster, &[(topic, partitions)], position).await.into_iter().flatten().map(|(_, found)| found).collect()
+}
+
+/// The same for several topics, with one request to each leader. Each partition and offset comes with its topic.
+pub async fn known_in_topics(
+    cluster: &ClusterClient,
+    topics: &[(&str, &[i32])],
+    position: Position,
+) -> Vec<(TopicName, (i32, i64))> {
+    list(cluster, topics, position).await.into_iter().flatten().collect()
 }
 
 async fn list_all(cluster: &ClusterClient, topic: &str, partitions: &[i32], position: Position) -> Result<Offsets> {
     let attempt = || async move {
         cluster.metadata(Topics::Named(&[topic])).await?;
-        list(cluster, topic, partitions, position).await.into_iter().collect()
+        list(cluster, &[(topic, partitions)], position).await.into_iter().map(|listed| Ok(listed?.1)).collect()
     };
     retrying(cluster.timeout(), attempt).await
 }
 
-async fn list(cluster: &ClusterClient, topic: &str, partitions: &[i32], position: Position) -> Vec<Result<(i32, i64)>> {
-    let by_leader = cluster.by_leader(topic, partitions.iter().copied());
-    let requests = by_leader.into_iter().map(|(leader, led)| list_at_leader(cluster, topic, leader, led, position));
-    join_all(requests).await.into_iter().flat_map(|listed| listed.unwrap_or_else(|error| vec![Err(error)])).collect()
-}
-
-async fn list_at_leader(
-    cluster: &ClusterClient,
-    topic: &str,
-    leader: Option<BrokerId>,
-    partitions: Vec<i32>,
-    position: Position,
-) -> Result<Vec<Result<(i32, i64)>>> {
-    let broker = cluster.leader_connection(leader).await?;
+async fn list(cluster: &ClusterClient, topics: &[(&str, &[i32])], position: Position) -> Vec<Listed> {
     let partition = |index| {
         ListOffsetsPartition::default()
             .with_partition_index(index)
             .with_current_leader_epoch(-1)
             .with_timestamp(position.timestamp())
     };
-    let requested = ListOffsetsTopic::default()
-        .with_name(topic_name(topic))
-        .with_partitions(partitions.into_iter().map(partition).collect());
+    let mut by_leader: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (topic, partitions) in topics {
+        for (leader, led) in cluster.by_leader(topic, partitions.iter().copied()) {
+            let requested = ListOffsetsTopic::default().with_name(topic_name(topic));
+            by_leader
+                .entry(leader)
+                .or_default()
+                .push(requested.with_partitions(led.into_iter().map(partition).collect()));
+        }
+    }
+    let requests = by_leader.into_iter().map(|(leader, led)| list_at_leader(cluster, leader, led, position));
+    join_all(requests).await.into_iter().flat_map(|listed| listed.unwrap_or_else(|error| vec![Err(error)])).collect()
+}
+
+async fn list_at_leader(
+    cluster: &ClusterClient,
+    leader: Option<BrokerId>,
+    topics: Vec<ListOffsetsTopic>,
+    position: Position,
+) -> Result<Vec<Listed>> {
+    let broker = cluster.leader_connection(leader).await?;
     let request = ListOffsetsRequest::default()
         .with_replica_id(BrokerId(-1))
         .with_isolation_level(position.isolation_level())
-        .with_topics(vec![requested]);
+        .with_topics(topics);
     let response = broker.call(VERSIONS, &request).await?;
-    let listed = response.topics.first().ok_or(Error::IncompleteResponse { api: ApiKey::ListOffsets })?;
-    let offset = |found: &ListOffsetsPartitionResponse| match Rejection::of(found.error_code, None) {
-        None => Ok((found.partition_index, found.offset)),
-        Some(source) => Err(Error::Partition { topic: topic.to_owned(), partition: found.partition_index, source }),
+    if response.topics.is_empty() {
+        return Err(Error::IncompleteResponse { api: ApiKey::ListOffsets });
+    }
+    let offset = |topic: &TopicName, found: &ListOffsetsPartitionResponse| match Rejection::of(found.error_code, None) {
+        None => Ok((topic.clone(), (found.partition_index, found.offset))),
+        Some(source) => {
+            Err(Error::Partition { topic: topic.as_str().to_owned(), partition: found.partition_index, source })
+        }
     };
-    Ok(listed.partitions.iter().map(offset).collect())
+    let topics = response.topics.iter();
+    Ok(topics.flat_map(|topic| topic.partitions.iter().map(|found| offset(&topic.name, found))).collect())
 }

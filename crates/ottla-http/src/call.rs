@@ -10,6 +10,7 @@ use hyper::http::request::Parts;
 use ottla_admin::Admin;
 use ottla_admin::records::TopicReader;
 use serde::de::DeserializeOwned;
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::connection::Peer;
 use crate::error::{Error, Result};
@@ -27,6 +28,8 @@ pub(crate) struct Call {
     /// The parameters in the route's path, decoded.
     pub(crate) params: Vec<(String, String)>,
     pub(crate) body: Bytes,
+    /// The body's share of the memory for all bodies. Whatever keeps the body beyond the request keeps this too.
+    pub(crate) body_memory: Option<Arc<OwnedSemaphorePermit>>,
 }
 
 impl Call {
@@ -46,7 +49,7 @@ impl Call {
 
     /// The reader of the topic in the path.
     pub(crate) fn reader(&self) -> TopicReader<'_> {
-        self.views().reader(self.param("topic"), &self.console.read_limits)
+        self.session().records.reader(self.param("topic"), &self.console.read_limits)
     }
 
     /// Errors: the user's session has ended since the request began.

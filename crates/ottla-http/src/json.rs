@@ -8,9 +8,15 @@ pub(crate) const DEPTH_MAX: usize = 128;
 
 /// `value` as JSON, with a line break at the end.
 pub(crate) fn to_line(value: &impl Serialize) -> Vec<u8> {
-    let mut line = serde_json::to_vec(value).expect("results have only texts as keys");
-    line.push(b'\n');
+    let mut line = Vec::with_capacity(128);
+    append_line(&mut line, value);
     line
+}
+
+/// The same, at the end of `lines`.
+pub(crate) fn append_line(lines: &mut Vec<u8>, value: &impl Serialize) {
+    serde_json::to_writer(&mut *lines, value).expect("results have only texts as keys");
+    lines.push(b'\n');
 }
 
 /// Returns true if `text` is one JSON value.

@@ -28,9 +28,10 @@ const SESSIONS_MAX: usize = 256;
 /// A session is dropped after one to two of these without a request.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(300);
 
-/// The clients of one user at one address. Brokers respond in order, so views and changes have separate connections.
+/// The clients of one user at one address. Brokers respond in order, and a quota mutes a connection, so each purpose has its own.
 pub(crate) struct Session {
     pub(crate) views: Admin,
+    pub(crate) records: Admin,
     pub(crate) changes: Arc<Admin>,
     pub(crate) producers: Producers,
 }
@@ -84,6 +85,7 @@ impl Console {
         };
         Session {
             views: admin(VIEW_TIMEOUT),
+            records: admin(VIEW_TIMEOUT),
             changes: Arc::new(admin(CHANGE_TIMEOUT)),
             producers: Producers::default(),
         }

@@ -16,7 +16,8 @@ pub(crate) const EVENTS: &str = "text/event-stream";
 
 /// Takes the pieces of a body, no faster than the client does.
 pub(crate) struct Sink {
-    pieces: mpsc::Sender<io::Result<Bytes>>,
+    /// `None` is the end of a complete body.
+    pieces: mpsc::Sender<Option<Bytes>>,
     /// Decides the status of the response. It is gone after the first piece.
     status: Option<oneshot::Sender<Result<()>>>,
 }
@@ -26,7 +27,7 @@ impl Sink {
     pub(crate) async fn send(&mut self, piece: impl Into<Bytes>) {
         self.status.take().map(|status| status.send(Ok(())));
         // The writer is dropped once the client has gone.
-        let _ = self.pieces.send(Ok(piece.into())).await;
+        let _ = self.pieces.send(Some(piece.into())).await;
     }
 
     /// Returns true once the response has begun, after which an error no longer changes its status.
@@ -35,8 +36,8 @@ impl Sink {
     }
 }
 
-/// Responds with what `write` sends. If that fails before its first piece, this fails too. If it fails later, the connection is aborted,
-/// so that the client does not take a part for the whole.
+/// Responds with what `write` sends. If that fails before its first piece, this fails too. If it fails later, or the node stops, the
+/// connection is aborted, so that the client does not take a part for the whole.
 pub(crate) async fn respond<W>(call: Call, content_type: &'static str, write: W) -> Result<Response>
 where
     W: for<'a> FnOnce(&'a Call, &'a mut Sink) -> futures_util::future::BoxFuture<'a, Result<()>> + Send + 'static,
@@ -48,16 +49,18 @@ where
             () = client.closed() => return,
             written = write(&call, &mut sink) => written,
         };
-        match (sink.status, written) {
-            (Some(status), written) => drop(status.send(written)),
-            (None, Err(error)) => drop(client.send(Err(io::Error::other(error.message))).await),
-            (None, Ok(())) => {}
+        let is_complete = written.is_ok();
+        sink.status.map(|status| status.send(written));
+        if is_complete {
+            drop(client.send(None).await);
         }
     });
     begun
         .await
         .unwrap_or_else(|_| Err(Error::new(hyper::StatusCode::SERVICE_UNAVAILABLE, "the node is shutting down")))?;
-    let body = Body::from_stream(futures_util::stream::poll_fn(move |context| body.poll_recv(context)));
+    let next =
+        |piece: Option<Option<Bytes>>| piece.ok_or(io::ErrorKind::UnexpectedEof).map_err(io::Error::from).transpose();
+    let body = Body::from_stream(futures_util::stream::poll_fn(move |context| body.poll_recv(context).map(next)));
     // The last header keeps nginx from buffering the stream.
     let headers = [(CONTENT_TYPE.as_str(), content_type), (CONNECTION.as_str(), "close"), ("x-accel-buffering", "no")];
     Ok((headers, body).into_response())

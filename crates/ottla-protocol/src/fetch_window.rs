@@ -3,7 +3,7 @@
 
 use bytes::{Buf, Bytes};
 
-use crate::messages::{FetchRequest, FetchResponse};
+use crate::messages::FetchRequest;
 use crate::tags;
 
 /// The part of each partition's record data that a response is to have.
@@ -28,14 +28,8 @@ impl FetchWindow {
         Some(FetchWindow { skip: field.try_get_u32().ok()? as usize, len: field.try_get_u32().ok()? as usize })
     }
 
-    /// Truncates the record data in `response`. This reads none of it.
-    pub fn apply(self, mut response: FetchResponse) -> FetchResponse {
-        let partitions = response.responses.iter_mut().flat_map(|topic| &mut topic.partitions);
-        partitions.filter_map(|data| data.records.as_mut()).for_each(|records| *records = self.slice(records));
-        response
-    }
-
-    fn slice(self, records: &Bytes) -> Bytes {
+    /// The part of `records` in the window. This reads none of it.
+    pub fn slice(self, records: &Bytes) -> Bytes {
         let start = self.skip.min(records.len());
         records.slice(start..start.saturating_add(self.len).min(records.len()))
     }

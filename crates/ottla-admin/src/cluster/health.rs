@@ -71,7 +71,9 @@ impl Admin {
             Err(error) => (None, vec![Problem::NoActiveController(error)]),
         };
         let topics = self.list_topics().await?;
-        let reassignments = match self.try_list_reassignments().await {
+        // Without an active controller, this request would only wait for its timeout too.
+        let has_controller = !matches!(problems[..], [Problem::NoActiveController(_)]);
+        let reassignments = match if has_controller { self.try_list_reassignments().await } else { Ok(Vec::new()) } {
             Err(error) if error.is_unsupported() || error.is_transient() => Vec::new(),
             reassignments => reassignments?,
         };

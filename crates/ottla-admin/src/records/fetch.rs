@@ -1,21 +1,17 @@
-//! [`TopicReader`]: fetches and decodes one chunk of a partition, within limits that all readers of a process share.
+//! [`TopicReader`]: fetches and decodes one chunk of a partition.
 
 use std::ops::{ControlFlow, Range, RangeInclusive};
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{Lane, Workers};
 use ottla_client::{AbortedTransactions, Topics, topic_name};
-use ottla_net::offload;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_protocol::messages::{BrokerId, FetchRequest};
 use ottla_protocol::{ApiKey, ErrorCode, FetchWindow};
 use ottla_records::{Batch, Excerpt, HEADER_LEN, Header, excerpts};
-use tokio::sync::Semaphore;
 
-use super::{Filter, FilterKind, InvalidFilter, Isolation, Query, Record};
+use super::{Isolation, Query, ReadLimits, Record};
 use crate::offsets::OffsetSpec;
 use crate::text::{size, with_causes};
 use crate::{Admin, Error, Rejection, Result, TopicPartition};
@@ -29,21 +25,8 @@ const CHUNK_BYTES: usize = (1 << 20) + 1024;
 /// The bytes that are fetched for a page without a filter, which needs few records of each partition.
 const BROWSE_BYTES: usize = 128 << 10;
 
-/// The most ordinary fetches at a time.
-const FETCHES_MAX: usize = 8;
-
 /// The most memory of the records of a page, unless it has only one.
 pub(super) const PAGE_BYTES_MAX: usize = 2 << 20;
-
-/// The limits that readers share. Together they hold a few chunks and one large batch, and decode on one thread.
-#[derive(Debug)]
-pub struct ReadLimits {
-    pub(super) workers: Arc<dyn Workers>,
-    /// The most bytes that are read of a batch, and searched of a record.
-    pub(super) batch_bytes_max: usize,
-    fetches: Semaphore,
-    pub(super) large_fetch: Semaphore,
-}
 
 /// Reads the records of one topic.
 #[derive(Clone, Copy, Debug)]
@@ -63,18 +46,6 @@ pub(super) struct Chunk {
     pub(super) scanned_records: u64,
 }
 
-impl ReadLimits {
-    /// Limits under which the first `batch_bytes_max` of a batch are read. `workers` decode them.
-    pub fn new(workers: Arc<dyn Workers>, batch_bytes_max: usize) -> ReadLimits {
-        ReadLimits { workers, batch_bytes_max, fetches: Semaphore::new(FETCHES_MAX), large_fetch: Semaphore::new(1) }
-    }
-
-    /// [`Filter::new`] on the thread that decodes.
-    pub async fn compile(&self, kind: FilterKind, text: String) -> Result<Arc<Filter>, InvalidFilter> {
-        offload(&*self.workers, Lane::Search, move || Filter::new(kind, &text).map(Arc::new)).await
-    }
-}
-
 impl Admin {
     /// A reader of `topic`.
     pub fn reader<'a>(&'a self, topic: &'a str, limits: &'a ReadLimits) -> TopicReader<'a> {
@@ -85,7 +56,7 @@ impl Admin {
 impl TopicReader<'_> {
     /// Reads from the start of `offsets` on, up to a page of records. Deleted offsets are skipped. Errors: [`Error::OffsetBeyondEnd`].
     pub(super) async fn read_chunk(&self, partition: i32, offsets: Range<i64>, query: &Query) -> Result<Chunk> {
-        let _turn = self.limits.fetches.acquire().await;
+        let turn = self.limits.turn(&self.admin.pace).await;
         let wanted_bytes = if query.filter.is_some() { CHUNK_BYTES } else { BROWSE_BYTES };
         let fetch =
             |len| self.fetch(partition, offsets.start, query.isolation, wanted_bytes, FetchWindow { skip: 0, len });
@@ -95,15 +66,19 @@ impl TopicReader<'_> {
             }
             data => data?,
         };
+        // A new leader's high watermark is too low at first. Fetch does not say so, but ListOffsets fails until it has caught up.
+        if data.high_watermark <= offsets.start && self.find(partition, OffsetSpec::Latest).await? > offsets.start {
+            data = fetch(CHUNK_BYTES).await?;
+        }
         let records = data.records.as_deref().unwrap_or_default();
         let is_large = Header::read(records).is_ok_and(|first| first.size_in_bytes() > records.len());
-        let _large_turn = if is_large { Some(self.limits.large_fetch.acquire().await) } else { None };
+        let large_turn = if is_large { Some(self.limits.large_turn(&self.admin.pace).await) } else { None };
         if is_large {
             drop(data);
             data = fetch(self.limits.batch_bytes_max).await?;
         }
         let decoder = Decoder { partition, offsets, query: query.clone(), bytes_max: self.limits.batch_bytes_max };
-        Ok(offload(&*self.limits.workers, Lane::Search, move || decoder.decode(data)).await)
+        Ok(self.limits.run((turn, large_turn), move || decoder.decode(data)).await)
     }
 
     /// Fetches from `offset` on without waiting for records, and retries while the leader changes.
@@ -117,11 +92,13 @@ impl TopicReader<'_> {
     ) -> Result<PartitionData> {
         let request =
             window.add_to(request(self.topic, &[(partition, offset)], isolation, wanted_bytes, Duration::ZERO));
+        self.admin.pace.ready().await;
         let cluster = &self.admin.cluster;
         let attempt = || async {
             let leader = self.admin.connect_to_leader(cluster.leader(self.topic, partition)).await?;
-            let mut data =
-                leader.call(VERSIONS, &request).await?.responses.into_iter().flat_map(|topic| topic.partitions);
+            let response = leader.call(VERSIONS, &request).await?;
+            self.admin.pace.throttle(response.throttle_time_ms);
+            let mut data = response.responses.into_iter().flat_map(|topic| topic.partitions);
             let data = data.next().ok_or(Error::InvalidResponse(ApiKey::Fetch))?;
             Rejection::check(data.error_code, None)?;
             Ok(data)
@@ -137,11 +114,13 @@ impl TopicReader<'_> {
             .await
     }
 
+    async fn find(&self, partition: i32, spec: OffsetSpec) -> Result<i64> {
+        Ok(self.admin.list_offsets(self.topic, &[partition], spec).await?.into_values().sum())
+    }
+
     async fn skip_deleted(&self, partition: i32, offset: i64) -> Result<Chunk> {
-        let find = |spec| async move {
-            Ok::<_, Error>(self.admin.list_offsets(self.topic, &[partition], spec).await?.into_values().sum())
-        };
-        let (start, end) = (find(OffsetSpec::Earliest).await?, find(OffsetSpec::Latest).await?);
+        let (start, end) =
+            (self.find(partition, OffsetSpec::Earliest).await?, self.find(partition, OffsetSpec::Latest).await?);
         match offset <= end {
             true => Ok(Chunk { next_offset: offset.max(start), ..Chunk::default() }),
             false => Err(Error::OffsetBeyondEnd { partition: TopicPartition::new(self.topic, partition), offset, end }),
@@ -222,6 +201,9 @@ impl Decoder {
                     let record = Record::new(self.partition, header.crc, excerpt, *record_bytes_max);
                     *page_bytes += record.size();
                     chunk.records.push(record);
+                } else if !excerpt.is_whole {
+                    let fault = format!("only the first {} of this record were searched", size(self.bytes_max as u64));
+                    chunk.records.push(self.fault(header, excerpt.offset.0, fault));
                 }
             }
             if excerpt.offset.0 >= self.offsets.end { ControlFlow::Break(()) } else { flow }
@@ -239,11 +221,14 @@ impl Decoder {
             }),
         };
         let offset = chunk.next_offset.max(header.base_offset.0);
-        if fault.is_some() && offset < header.next_offset().0.min(self.offsets.end) {
-            let (partition, timestamp) = (self.partition, header.max_timestamp.0);
-            chunk.records.push(Record { partition, offset, timestamp, is_truncated: true, fault, ..Record::default() });
-        }
+        let fault = fault.filter(|_| offset < header.next_offset().0.min(self.offsets.end));
+        chunk.records.extend(fault.map(|fault| self.fault(header, offset, fault)));
         flow
+    }
+
+    fn fault(&self, header: &Header, offset: i64, fault: String) -> Record {
+        let (partition, timestamp) = (self.partition, header.max_timestamp.0);
+        Record { partition, offset, timestamp, is_truncated: true, fault: Some(fault), ..Record::default() }
     }
 
     fn is_full(&self, chunk: &Chunk, page_bytes: usize) -> bool {
@@ -253,10 +238,13 @@ impl Decoder {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use ottla_base::{LeaderEpoch, Offset, Timestamp};
     use ottla_records::{BatchBuilder, Compression};
 
     use super::*;
+    use crate::records::{Filter, FilterKind};
 
     /// A batch from `base` on, with a record for each of `values`.
     fn batch(base: i64, values: &[&[u8]]) -> Vec<u8> {
@@ -292,6 +280,7 @@ mod tests {
     fn records_that_cannot_be_read_are_named_and_passed() {
         let mut data = batch(10, &[b"a", &[b'x'; 5000], b"c", b"d"]);
         assert_eq!(decode(&data[..1000], 10..99, None, 9), (vec![10, 11, -12], 14));
+        assert_eq!(decode(&batch(10, &[&[b'x'; 20_000], b"y"]), 10..99, Some("y"), 9), (vec![-10, 11], 12));
         data[100] ^= 1;
         assert_eq!(decode(&data, 10..99, Some("nothing"), 9), (vec![-10], 14));
     }

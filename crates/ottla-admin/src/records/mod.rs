@@ -1,6 +1,6 @@
 //! Browses, searches and follows the records of a topic in bounded memory. It joins no group and commits nothing.
 //!
-//! - `fetch.rs`: [`TopicReader`], which fetches and decodes one chunk of a partition within the [`ReadLimits`].
+//! - `fetch.rs`: [`TopicReader`], which fetches and decodes one chunk of a partition. `limits.rs`: the [`ReadLimits`] on that.
 //! - `pages.rs`: pages of records over many partitions, forward and backward. `tail.rs`: [`Tail`], which waits for new ones.
 //! - `cursor.rs`: [`Cursor`], the offsets that are left to read. It is all the state of a search, so the caller can stop at any page.
 //! - `filter.rs`, `json_path.rs`: [`Filter`], which runs in linear time. `single.rs`: one record, and its value in pieces.
@@ -9,6 +9,7 @@ mod cursor;
 mod fetch;
 mod filter;
 mod json_path;
+mod limits;
 mod pages;
 mod single;
 mod tail;
@@ -22,10 +23,15 @@ use ottla_client::ProducerRecord;
 use ottla_records::{Excerpt, Field};
 
 pub use self::cursor::{Cursor, InvalidCursor};
-pub use self::fetch::{ReadLimits, TopicReader};
+pub use self::fetch::TopicReader;
 pub use self::filter::{Filter, FilterKind, InvalidFilter};
+pub(crate) use self::limits::Pace;
+pub use self::limits::ReadLimits;
 pub use self::pages::Page;
 pub use self::tail::Tail;
+
+/// The most bytes that are kept of a record that cannot be kept whole.
+const TRUNCATED_BYTES_MAX: usize = 256 << 10;
 
 /// The records to read.
 #[derive(Clone, Debug)]
@@ -57,7 +63,7 @@ pub struct Record {
     pub headers: Vec<(Part, Option<Part>)>,
     /// True if a field is truncated, or headers are missing.
     pub is_truncated: bool,
-    /// If set, this is no record: it stands for those from `offset` to the end of their batch, which cannot be read for this reason.
+    /// If set, this is no record: it says why records from `offset` on, at most to the end of their batch, were not read or searched.
     pub fault: Option<String>,
     /// The checksum of the record's batch.
     batch_crc: u32,
@@ -77,6 +83,7 @@ pub struct Part {
 impl Record {
     /// Copies about `bytes_max` of `excerpt`. The key and the headers come first, because they are mostly short.
     fn new(partition: i32, batch_crc: u32, excerpt: &Excerpt<'_>, bytes_max: usize) -> Record {
+        let bytes_max = if excerpt.is_whole { bytes_max } else { bytes_max.min(TRUNCATED_BYTES_MAX) };
         let mut budget = bytes_max;
         let key = excerpt.key.map(|key| Part::new(key, &mut budget));
         let mut headers = Vec::new();

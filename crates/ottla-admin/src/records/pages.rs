@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{join3, try_join_all};
 use ottla_net::timer;
 
 use super::cursor::OPEN;
@@ -43,14 +43,15 @@ impl TopicReader<'_> {
         let partitions = self.admin.topic(self.topic).await?.select(partitions)?;
         let look_up = |spec| self.admin.look_up_available(self.topic, &partitions, spec);
         let (firsts, starts, ends) =
-            (look_up(OffsetSpec::Earliest).await, look_up(from).await, look_up(OffsetSpec::Latest).await);
-        let range = |(partition, end): (&i32, &i64)| {
+            join3(look_up(OffsetSpec::Earliest), look_up(from), look_up(OffsetSpec::Latest)).await;
+        let range = |partition: &i32| {
+            let (first, start, end) = (*firsts.get(partition)?, *starts.get(partition)?, *ends.get(partition)?);
             // A time after the last record has no offset.
-            let start = starts.get(partition).unwrap_or(end).max(firsts.get(partition).unwrap_or(&0));
-            (*partition, *start..*end)
+            let is_after_end = start < 0 && !matches!(from, OffsetSpec::Offset(_));
+            Some((*partition, if is_after_end { end } else { start.max(first) }..end))
         };
-        let offline = partitions.iter().copied().filter(|partition| !ends.contains_key(partition)).collect();
-        Ok((ends.iter().map(range).collect(), offline))
+        let offline = partitions.iter().copied().filter(|partition| range(partition).is_none()).collect();
+        Ok((partitions.iter().filter_map(range).collect(), offline))
     }
 
     /// A cursor from `from` on that has no end. Errors: the topic or a partition does not exist, or is offline.
@@ -106,13 +107,15 @@ impl TopicReader<'_> {
             &Query { record_bytes_max: query.record_bytes_max.min(PAGE_BYTES_MAX / query.limit), ..query.clone() };
         let (deadline, mut selection) = (timer::now() + NEWEST_TIME, Selection::new(query.limit));
         let (mut left, mut scanned_records) = (BTreeMap::from_iter(cursor.0), 0);
-        let mut window = (2 * query.limit / left.len().max(1)).clamp(WINDOW_MIN, query.limit.max(WINDOW_MIN)) as i64;
+        let first_window = (2 * query.limit / left.len().max(1)).clamp(WINDOW_MIN, query.limit.max(WINDOW_MIN)) as i64;
+        let mut next_windows = BTreeMap::new();
         // Each round reads further back in the partitions whose records have all made it onto the page so far.
         'rounds: loop {
             let is_open = |(partition, offsets): &(&i32, &Range<i64>)| {
                 !offsets.is_empty() && !selection.dropped.contains_key(partition)
             };
             let last = |(partition, offsets): (&i32, &Range<i64>)| {
+                let window = *next_windows.get(partition).unwrap_or(&first_window);
                 (*partition, (offsets.end - window).max(offsets.start)..offsets.end)
             };
             let windows = Vec::from_iter(left.iter().filter(is_open).map(last));
@@ -122,9 +125,10 @@ impl TopicReader<'_> {
             for turn in windows.chunks(PARALLEL) {
                 let reads =
                     turn.iter().map(|(partition, offsets)| self.last_records(*partition, offsets.clone(), query));
-                for ((partition, _), (records, start)) in turn.iter().zip(try_join_all(reads).await?) {
+                for ((partition, window), (records, start)) in turn.iter().zip(try_join_all(reads).await?) {
                     scanned_records += records.len() as u64;
                     left.entry(*partition).and_modify(|offsets| offsets.end = start);
+                    next_windows.insert(*partition, (window.end - start).saturating_mul(2));
                     records
                         .into_iter()
                         .rev()
@@ -134,7 +138,6 @@ impl TopicReader<'_> {
                     break 'rounds;
                 }
             }
-            window = window.saturating_mul(2);
         }
         for (partition, offset) in &selection.dropped {
             left.entry(*partition).and_modify(|offsets| offsets.end = offset + 1);
@@ -151,6 +154,12 @@ impl TopicReader<'_> {
             let surplus = records.drain(..records.len().saturating_sub(query.limit));
             start = surplus.last().map_or(start, |record: Record| record.offset + 1);
             offsets.start = if chunk.next_offset > offsets.start { chunk.next_offset } else { offsets.end };
+            // A window that has grown over a gap may begin millions of records before it, so its end is found by bisection.
+            let unread = offsets.end - offsets.start;
+            if records.len() >= query.limit && unread > query.limit as i64 {
+                offsets.start += unread / 2;
+                (records, start) = (Vec::new(), offsets.start);
+            }
         }
         Ok((records, start))
     }

@@ -3,8 +3,6 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla_base::Lane;
-use ottla_net::offload;
 use ottla_protocol::FetchWindow;
 use ottla_records::{Compression, HEADER_LEN, Header, decoded_range};
 
@@ -15,6 +13,7 @@ use crate::{Error, Result, TopicPartition};
 impl TopicReader<'_> {
     /// The record at `offset`, with about `bytes_max` of its fields. Errors: [`Error::UnknownRecord`].
     pub async fn record(&self, partition: i32, offset: i64, bytes_max: usize) -> Result<Record> {
+        self.admin.pace.ready().await;
         self.admin.topic(self.topic).await?.partition(partition)?;
         let query =
             Query { filter: None, limit: 1, record_bytes_max: bytes_max, isolation: Isolation::ReadUncommitted };
@@ -50,9 +49,10 @@ impl TopicReader<'_> {
             |bytes: &[u8]| Header::read(bytes).ok().filter(|header| header.crc == batch_crc).ok_or_else(gone);
         let (header, range) =
             (same_header(&fetch(0, HEADER_LEN).await?)?, part.position + range.start..part.position + range.end);
-        let _turn = self.limits.large_fetch.acquire().await;
+        let turn = self.limits.large_turn(&self.admin.pace).await;
         if header.attributes.compression() == Ok(Compression::None) {
             let piece = fetch(HEADER_LEN + range.start, range.len()).await?;
+            drop(turn);
             same_header(&fetch(0, HEADER_LEN).await?)?;
             return if piece.len() == range.len() { Ok(piece) } else { Err(gone()) };
         }
@@ -62,8 +62,7 @@ impl TopicReader<'_> {
         }
         let batch = fetch(0, header.size_in_bytes()).await?;
         same_header(&batch)?;
-        let piece =
-            offload(&*self.limits.workers, Lane::Search, move || decoded_range(&header, &batch[HEADER_LEN..], range));
+        let piece = self.limits.run(turn, move || decoded_range(&header, &batch[HEADER_LEN..], range));
         piece.await.map(Bytes::from).map_err(|error| Error::RecordTooLarge { offset, reason: with_causes(&error) })
     }
 }

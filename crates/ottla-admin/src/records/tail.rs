@@ -44,6 +44,7 @@ pub struct Tail<'a> {
 impl<'a> TopicReader<'a> {
     /// Follows the partitions of `cursor`. Errors: the topic or a partition does not exist, or the caller may not read it.
     pub async fn tail(self, cursor: Cursor, query: Query) -> Result<Tail<'a>> {
+        self.admin.pace.ready().await;
         let partitions = self.admin.topic(self.topic).await?.select(&cursor.partitions())?;
         let mut ends = self.admin.look_up_available(self.topic, &partitions, OffsetSpec::Latest).await;
         for (partition, offsets) in &cursor.0 {
@@ -65,7 +66,9 @@ impl<'a> TopicReader<'a> {
 
     /// Fails if the caller may not read the topic, also while it has no records.
     pub async fn check_access(&self, partition: i32) -> Result<()> {
-        let request = request(self.topic, &[(partition, 0)], Isolation::ReadUncommitted, 0, Duration::ZERO);
+        self.admin.pace.ready().await;
+        // No log has this offset, so nothing is read.
+        let request = request(self.topic, &[(partition, -1)], Isolation::ReadUncommitted, 0, Duration::ZERO);
         // Brokers check the right first, whether or not they lead the partition.
         let response = self.admin.cluster.call_any(VERSIONS, &FetchWindow { skip: 0, len: 0 }.add_to(request)).await?;
         let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);

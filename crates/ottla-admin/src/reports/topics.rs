@@ -106,7 +106,7 @@ fn summaries(topics: &[Topic], reports: &[(i32, Report)]) -> Vec<TopicSummary> {
         let Some(summary) = index_of(&lag.topic).map(|index| &mut summaries[index]) else { continue };
         let seconds = super::Delay::from(lag.lag).lag_seconds;
         summary.groups += 1;
-        summary.lag = summary.lag.max(Some(lag.lag.records));
+        summary.lag = summary.lag.max((!lag.lag.is_partial).then_some(lag.lag.records));
         summary.lag_seconds = summary.lag_seconds.into_iter().chain(seconds).reduce(f64::max);
     }
     summaries

@@ -58,8 +58,9 @@ impl Admin {
     /// Adds the offsets to the partitions of `topic`, whose metadata was just fetched.
     pub async fn describe_partitions(&self, topic: &Topic) -> Vec<PartitionDescription> {
         let numbers = topic.partition_numbers();
-        let starts = self.look_up_available(&topic.name, &numbers, OffsetSpec::Earliest).await;
-        let ends = self.look_up_available(&topic.name, &numbers, OffsetSpec::Latest).await;
+        let look_up = |spec| self.look_up_available(&topic.name, &numbers, spec);
+        let (starts, ends) =
+            futures_util::future::join(look_up(OffsetSpec::Earliest), look_up(OffsetSpec::Latest)).await;
         let partition = |metadata: &Partition| PartitionDescription {
             start_offset: starts.get(&metadata.partition).copied(),
             end_offset: ends.get(&metadata.partition).copied(),

@@ -47,6 +47,11 @@ impl Activity {
         Activity(Mutex::new(State { phase: Phase::Head, seconds: 0, blocked_seconds: None }))
     }
 
+    /// The time for the first head begins after the TLS handshake.
+    pub(super) fn on_handshake(&self) {
+        self.0.lock().seconds = 0;
+    }
+
     pub(super) fn on_received(&self) {
         let mut state = self.0.lock();
         if state.phase == Phase::Idle {

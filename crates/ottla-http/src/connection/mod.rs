@@ -5,12 +5,13 @@ mod socket;
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::body::Body;
 use axum::response::Response;
 use hyper::body::Incoming;
-use hyper::header::CONNECTION;
+use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, StatusCode};
@@ -43,6 +44,8 @@ const LINGER: Duration = Duration::from_secs(1);
 pub(crate) struct Peer {
     pub(crate) info: ConnectionInfo,
     pub(crate) has_tls: bool,
+    /// True once a request has been authenticated.
+    pub(crate) has_user: AtomicBool,
 }
 
 pub(crate) async fn serve(console: Arc<Console>, mut stream: Box<dyn Stream>, received: Vec<u8>) {
@@ -73,9 +76,10 @@ pub(crate) async fn serve(console: Arc<Console>, mut stream: Box<dyn Stream>, re
                 _ => return,
             },
         };
-        activity.on_idle();
+        activity.on_handshake();
     }
-    if let Some(stream) = exchange(&console, stream, Arc::new(Peer { info, has_tls }), activity).await {
+    let peer = Arc::new(Peer { info, has_tls, has_user: AtomicBool::new(false) });
+    if let Some(stream) = exchange(&console, stream, peer, activity).await {
         tokio::select! {
             () = console.seams.scope.stopping() => (),
             _ = timer::timeout(LINGER, linger(stream)) => (),
@@ -122,13 +126,18 @@ async fn respond(
     request: Request<Incoming>,
 ) -> Result<Response, Infallible> {
     activity.on_request();
-    let response = match console.seams.cluster.respond(request.method(), request.uri().path()) {
+    let needs_login = console.seams.login.is_some();
+    let mut response = match console.seams.cluster.respond(request.method(), request.uri().path()) {
         Some(of_node) => of_node.await,
-        None => gate::pass(console, peer, request.map(Body::new)).await,
+        None => gate::pass(console, peer.clone(), request.map(Body::new)).await,
     };
     // A stream closes its connection, and may be silent for as long as it likes.
     if !response.headers().contains_key(CONNECTION) {
         activity.on_idle();
+    }
+    // Anonymous clients must not keep the connections that users need.
+    if needs_login && !peer.has_user.load(Ordering::Relaxed) {
+        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     Ok(response)
 }

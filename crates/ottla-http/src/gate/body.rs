@@ -1,5 +1,6 @@
 //! Reads the body of a request, within limits on its size, its time, and the memory of all bodies.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody};
@@ -9,7 +10,7 @@ use http_body_util::BodyExt;
 use hyper::StatusCode;
 use ottla_admin::text::size;
 use ottla_net::timer;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::error::{Error, Result};
 
@@ -25,10 +26,10 @@ const BYTES_PER_SECOND_MIN: usize = 64 << 10;
 
 /// Returns the body, and its share of `memory`.
 pub(super) async fn read(
-    memory: &Semaphore,
+    memory: &Arc<Semaphore>,
     bytes_max: usize,
     mut body: Body,
-) -> Result<(Bytes, Option<SemaphorePermit<'_>>)> {
+) -> Result<(Bytes, Option<OwnedSemaphorePermit>)> {
     let too_large = || {
         Error::new(StatusCode::PAYLOAD_TOO_LARGE, format_args!("the body may have at most {}", size(bytes_max as u64)))
     };
@@ -72,7 +73,7 @@ mod tests {
     use super::*;
 
     async fn status_of(body: Body) -> Result<usize, u16> {
-        let memory = Semaphore::new(ALL_BYTES_MAX);
+        let memory = Arc::new(Semaphore::new(ALL_BYTES_MAX));
         read(&memory, 100_000, body).await.map(|(bytes, _)| bytes.len()).map_err(|error| error.status.as_u16())
     }
 

@@ -6,6 +6,7 @@ mod login;
 mod origin;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::RequestPartsExt;
@@ -15,7 +16,7 @@ use hyper::header::{self, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
 use ottla_net::timer;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tower_service::Service;
 
 pub(crate) use self::login::{User, cookie};
@@ -45,8 +46,8 @@ const PROTECTION: [(HeaderName, &str); 4] = [
 
 /// The resources that all requests share.
 pub(crate) struct Budgets {
-    views: Semaphore,
-    body_bytes: Semaphore,
+    views: Arc<Semaphore>,
+    body_bytes: Arc<Semaphore>,
 }
 
 /// The part of a request's context that the router carries to [`enter`].
@@ -55,7 +56,7 @@ struct Context(Arc<Console>, Arc<Peer>);
 
 impl Budgets {
     pub(crate) fn new() -> Budgets {
-        Budgets { views: Semaphore::new(VIEWS_MAX), body_bytes: Semaphore::new(body::ALL_BYTES_MAX) }
+        Budgets { views: Semaphore::new(VIEWS_MAX).into(), body_bytes: Semaphore::new(body::ALL_BYTES_MAX).into() }
     }
 }
 
@@ -88,16 +89,27 @@ pub(crate) async fn enter(route: Arc<Route>, request: Request) -> Response {
             Access::Public => None,
             Access::Read | Access::Change => Some(login::authenticate(&console, &peer, &head.headers).await?),
         };
+        peer.has_user.fetch_or(user.is_some(), Ordering::Relaxed);
         principal = user.as_ref().filter(|_| route.is_page()).cloned();
         if route.access == Access::Change && console.options.is_read_only {
             return Err(Error::forbidden("the console is read-only (console.read.only)"));
         }
         let params = params(&mut head).await?;
-        let (body, _memory) = body::read(&console.budgets.body_bytes, route.body_bytes_max, body).await?;
+        let (body, memory) = body::read(&console.budgets.body_bytes, route.body_bytes_max, body).await?;
         let _turn = if route.load == Load::View { Some(acquire(&console.budgets.views, 1).await?) } else { None };
         let user = user.map(|user| (console.session(&user.principal, peer.info.peer_address), user));
         let user = user.map(|(session, user)| (user, session));
-        route.handle(Call { console: console.clone(), peer, user, head, params, body }).await
+        route
+            .handle(Call {
+                console: console.clone(),
+                peer,
+                user,
+                head,
+                params,
+                body,
+                body_memory: memory.map(Arc::new),
+            })
+            .await
     };
     match response.await {
         Ok(response) => response,
@@ -148,8 +160,8 @@ async fn params(head: &mut Parts) -> Result<Vec<(String, String)>> {
     }
 }
 
-async fn acquire(budget: &Semaphore, count: usize) -> Result<SemaphorePermit<'_>> {
-    let permit = timer::timeout(QUEUE_TIME_MAX, budget.acquire_many(count as u32)).await;
+async fn acquire(budget: &Arc<Semaphore>, count: usize) -> Result<OwnedSemaphorePermit> {
+    let permit = timer::timeout(QUEUE_TIME_MAX, budget.clone().acquire_many_owned(count as u32)).await;
     permit
         .ok()
         .and_then(Result::ok)

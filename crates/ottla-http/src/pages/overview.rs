@@ -98,13 +98,17 @@ fn controllers(quorum: &Quorum) -> Markup {
         Controller { voter: true, .. } => badge(Tone::Plain, "voter"),
         Controller { .. } => badge(Tone::Plain, "observer"),
     };
+    let last_seen = |controller: &Controller| {
+        let since_ms = controller.since_last_seen_ms.filter(|_| controller.id != quorum.leader)?;
+        Some(format!("{} ago", span(since_ms.max(0) as f64 / 1000.0)))
+    };
     let rows = html! {
         @for controller in &quorum.controllers {
             tr {
                 td { (controller.id) }
                 td { (role(controller)) }
                 td.number { (or_dash(controller.lag.map(count))) }
-                td.number { (or_dash(controller.since_last_seen_ms.map(|ms| format!("{} ago", span(ms.max(0) as f64 / 1000.0))))) }
+                td.number { (or_dash(last_seen(controller))) }
             }
         }
     };

@@ -77,9 +77,9 @@ fn parameters(call: &Call) -> Result<Parameters> {
 
 fn form(call: &Call, parameters: &Parameters, partition_count: usize, is_live: bool, view: Option<View>) -> Markup {
     let kinds = [
-        (FilterKind::Text, "text", "Text"),
-        (FilterKind::Regex, "regex", "Regex"),
-        (FilterKind::JsonPath, "json_path", "JSON path"),
+        (FilterKind::Text, "text", "Text", "user-42"),
+        (FilterKind::Regex, "regex", "Regex", "(?i)^error: .*timeout"),
+        (FilterKind::JsonPath, "json_path", "JSON path", "$.user.id == 42"),
     ];
     let from = parameters.from.as_deref().filter(|from| *from != NEWEST);
     let download = |format| {
@@ -88,11 +88,11 @@ fn form(call: &Call, parameters: &Parameters, partition_count: usize, is_live: b
     };
     html! {
         form.toolbar role="search" {
-            label.grow { "Search" input type="search" name="q" value=[&parameters.q] placeholder="Key, value or header; or $.user.id == 42"; }
+            label.grow { "Search" input type="search" name="q" value=[&parameters.q] placeholder="In keys, values and headers"; }
             label { "Match" select name="match" {
-                @for (kind, name, label) in kinds { option value=(name) selected[parameters.kind == Some(kind)] { (label) } }
+                @for (kind, name, label, example) in kinds { option value=(name) title=(example) selected[parameters.kind == Some(kind)] { (label) } }
             } }
-            label { "From" input name="from" value=[from] list="positions" placeholder="newest" autocomplete="off" size="14"
+            label { "From" input name="from" value=[from] list="positions" placeholder=(if parameters.q.is_some() && !is_live { "beginning" } else { NEWEST }) autocomplete="off" size="14"
                 title="newest, beginning, an offset, a time such as 2026-11-24T10:00:00Z, or how long ago, such as 15m"; }
             datalist #positions { @for position in [NEWEST, "beginning", "5m", "1h", "1d"] { option value=(position) {} } }
             label { "Partition" input.short type="number" name="partition" value=[parameters.partition] min="0" max=(partition_count.saturating_sub(1))
@@ -221,7 +221,7 @@ fn rows(call: &Call, records: &[Record], view: Option<View>) -> Markup {
     html! {
         @for record in records {
             @if let Some(fault) = &record.fault {
-                (note(&format!("partition {}, offset {} to the end of its batch: {fault}", record.partition, record.offset)))
+                (note(&format!("partition {}, offset {}: {fault}", record.partition, record.offset)))
             } @else {
                 tr {
                     td.time { (timestamp(record.timestamp)) }

@@ -18,7 +18,7 @@ use ottla_protocol::ErrorCode;
 use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::Serialize;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use crate::call::Call;
 use crate::error::{Error, Result};
@@ -46,12 +46,14 @@ pub(crate) struct Producers(Mutex<BTreeMap<String, mpsc::Sender<Job>>>);
 struct Job {
     records: Vec<ProducerRecord>,
     outcomes: oneshot::Sender<Result<Vec<Result<Written>>>>,
+    /// The job stays in the queue if its client hangs up.
+    _memory: Option<Arc<OwnedSemaphorePermit>>,
 }
 
 /// Writes `records` to `topic`, and returns the outcome of each. Errors: none was sent.
 pub(crate) async fn send(call: &Call, topic: &str, records: Vec<ProducerRecord>) -> Result<Vec<Result<Written>>> {
     let (outcomes, done) = oneshot::channel();
-    let mut job = Job { records, outcomes };
+    let mut job = Job { records, outcomes, _memory: call.body_memory.clone() };
     // A producer that has failed closes its queue, and the next attempt starts another.
     while let Err(mpsc::error::SendError(returned)) = queue(call, topic)?.send(job).await {
         job = returned;

@@ -58,10 +58,10 @@ async fn write_records(call: &Call, format: Format, sink: &mut Sink) -> Result<(
         while !cursor.is_finished() {
             let (page, mut lines) = (call.reader().oldest(cursor, &query).await?, Vec::new());
             for record in page.records {
-                lines.extend(match format {
-                    Format::Jsonl => json::to_line(&RecordJson::from(record)),
-                    Format::Csv => csv_line(&record).into_bytes(),
-                });
+                match format {
+                    Format::Jsonl => json::append_line(&mut lines, &RecordJson::from(record)),
+                    Format::Csv => lines.extend(csv_line(&record).into_bytes()),
+                }
             }
             call.check_session()?;
             sink.send(lines).await;

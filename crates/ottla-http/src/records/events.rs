@@ -36,7 +36,7 @@ async fn follow(call: &Call, sink: &mut Sink) -> Result<()> {
         let mut events = Vec::new();
         for record in page.records {
             events.extend_from_slice(if events.is_empty() { b"data: " } else { b"\ndata: " });
-            events.extend(json::to_line(&RecordJson::from(record)));
+            json::append_line(&mut events, &RecordJson::from(record));
         }
         events.extend(format!("id: {}\n\n", page.cursor).into_bytes());
         sink.send(events).await;

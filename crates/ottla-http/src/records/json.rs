@@ -5,7 +5,10 @@ use ottla_admin::records::{Part, Record};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// A record. A key or a value that is not UTF-8 is in `key_base64` or `value_base64` instead.
+/// The most control characters of a field that is returned as text. JSON takes six bytes for each.
+const CONTROLS_MAX: usize = 1 << 20;
+
+/// A record. A key or a value that is not UTF-8, or has over a million control characters, is in `key_base64` or `value_base64` instead.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "Record")]
 pub(crate) struct RecordJson {
@@ -19,7 +22,7 @@ pub(crate) struct RecordJson {
     /// Present if the record is too large to be returned whole.
     #[serde(skip_serializing_if = "Option::is_none")]
     truncated: Option<Truncation>,
-    /// Present if this is no record, but stands for those from `offset` to the end of a batch that cannot be read.
+    /// Present if this is no record, but says why records from `offset` on, at most to the end of their batch, were not read or searched.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
 }
@@ -63,7 +66,9 @@ impl From<Record> for RecordJson {
 
 impl KeyAndValue {
     fn new(key: Option<&Part>, value: Option<&Part>) -> KeyAndValue {
-        let split = |part: Option<&Part>| match part.map(|part| as_text(part).ok_or(part)).transpose() {
+        let is_plain = |text: &&str| text.bytes().filter(u8::is_ascii_control).nth(CONTROLS_MAX).is_none();
+        let split = |part: Option<&Part>| match part.map(|part| as_text(part).filter(is_plain).ok_or(part)).transpose()
+        {
             Ok(text) => (Some(text.map(str::to_owned)), None),
             Err(part) => (None, Some(BASE64_STANDARD.encode(&part.bytes))),
         };

@@ -45,6 +45,11 @@ impl FailedLogins {
         })
     }
 
+    /// Returns true if `address` has used up its burst.
+    pub(super) fn must_wait(&self, address: IpAddr, now: Instant) -> bool {
+        self.0.lock().get(&source(address)).is_some_and(|paid_at| *paid_at + COST > now + BURST)
+    }
+
     /// Takes back the count of a password that was right.
     pub(super) fn take_back(&self, address: IpAddr) {
         self.0.lock().entry(source(address)).and_modify(|paid_at| *paid_at -= COST);
@@ -74,6 +79,10 @@ mod tests {
         let waits: Vec<_> = (0..101).map(|host| count(&format!("2001:db8::{host}"), now)).collect();
         assert_eq!([waits[49], waits[50], waits[99], waits[100]], [Some(0), Some(100), Some(5000), None]);
         assert_eq!(count("2001:db8:0:1::1", now), Some(0));
+        assert_eq!(
+            ["2001:db8::1", "2001:db8:0:1::1"].map(|it| guesses.must_wait(it.parse().unwrap(), now)),
+            [true, false]
+        );
         assert_eq!(count("2001:db8::1", now + BURST + WAIT_MAX), Some(0));
     }
 

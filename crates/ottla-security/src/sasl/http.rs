@@ -125,7 +125,9 @@ impl HttpLogin {
     ) -> Result<Ticket, LoginError> {
         let parts = [mechanism].into_iter().chain(credentials.iter().copied()).map(str::as_bytes);
         let (key, now) = (signature(&self.context.own_secret, parts), self.context.seams.clock.wall());
-        let remembered = self.remembered.lock().get(&key).cloned();
+        // An address that has to wait must not learn from a quick success that a guess was right.
+        let must_wait = self.context.guesses.must_wait(client.peer_address.ip(), timer::now());
+        let remembered = self.remembered.lock().get(&key).filter(|_| !must_wait).cloned();
         if let Some((ticket, _)) = remembered.filter(|(ticket, until)| now < *until && self.is_valid(ticket)) {
             return Ok(ticket);
         }

@@ -58,20 +58,6 @@ impl<R> Outcome<R> {
         Outcome::Later(Box::pin(future))
     }
 
-    /// The same outcome, with `change` applied to the response.
-    pub(crate) fn map(self, change: impl FnOnce(R) -> R + Send + 'static) -> Outcome<R>
-    where
-        R: 'static,
-    {
-        match self {
-            Outcome::Done(response) => Outcome::Done(change(response)),
-            Outcome::Later(response) => Outcome::Later(Box::pin(response.map(change))),
-            Outcome::LaterAlone(response) => Outcome::LaterAlone(Box::pin(response.map(change))),
-            Outcome::Unfinished(rest) => Outcome::Unfinished(Box::pin(rest.map(|outcome| outcome.map(change)))),
-            Outcome::NoResponse | Outcome::Close => self,
-        }
-    }
-
     /// The response is the output of `future`, which runs up to its first wait within the ordered part.
     pub(crate) fn begun(future: impl Future<Output = R> + Send + 'static) -> Outcome<R> {
         let mut future = Box::pin(future);

@@ -20,8 +20,8 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, Entropy, Lane, LeaderEpoch, Offset, PartitionIndex, Wait, Workers};
 use ottla_metadata::AclOperation;
 use ottla_net::offload;
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::fetch_request::FetchPartition;
+use ottla_protocol::{ErrorCode, FetchWindow};
 use ottla_replica::{Isolation, Partition, ReadRequest, ReadResult};
 use ottla_security::acl::{Resource, Rights};
 use ottla_settings::BrokerSettings;
@@ -167,6 +167,8 @@ pub(crate) struct Terms {
     pub(crate) bytes_max: usize,
     /// True if the client may read from any replica, and false if only from leaders (KIP-392).
     pub(crate) reads_from_followers: bool,
+    /// The part of each partition's records that is sent, if not all.
+    pub(crate) window: Option<FetchWindow>,
 }
 
 impl Terms {
@@ -319,9 +321,12 @@ impl PendingFetch {
         // The client chooses how long a request waits, and must not get what was written after it has lost its right.
         let renewed = self.broker.authorization.renew(&self.rights);
         self.partitions.into_iter().map(move |partition| match partition.result {
-            PartitionResult::Read(read) => {
+            PartitionResult::Read(mut read) => {
                 if let (Some(rights), Some(query)) = (&renewed, &partition.query) {
                     may_read(rights, query.partition.topic_partition().topic.as_str()).map_err(Unread::Failed)?;
+                }
+                if let Some(window) = self.terms.window {
+                    read.records = window.slice(&read.records);
                 }
                 partition.query.iter().for_each(|query| query.partition.count_read(&read));
                 Ok(read)

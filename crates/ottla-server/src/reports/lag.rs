@@ -154,12 +154,14 @@ fn lag(progress: &PartitionProgress, position: Position, now: Timestamp) -> Lag 
     let by_time = age_ms.zip(position.retention_ms).map(|(age_ms, limit)| share(age_ms.unsigned_abs(), limit));
     let unread_bytes = position.unread.map_or(0, |(_, bytes)| bytes);
     let by_size = position.retention_bytes.filter(|_| !position.is_shallow).map(|limit| share(unread_bytes, limit));
+    // A consumer that has read everything may have committed the offset of a transaction marker, so one offset is no loss.
+    let deleted = if committed < 0 { 0 } else { position.start - committed };
     Lag {
         records: position.end.saturating_sub(committed).max(0),
         age_ms,
         processing_ms: position.processed_at.zip(progress.advance).and_then(|(timestamp, it)| since(timestamp, it.at)),
         retention_used: by_time.into_iter().chain(by_size).reduce(f32::max),
-        lost_records: if committed < 0 { 0 } else { (position.start - committed).max(0) },
+        lost_records: if deleted > 1 { deleted } else { 0 },
         is_partial: false,
     }
 }
@@ -203,6 +205,7 @@ mod tests {
         );
         let lag = lag(&committed(0, None, 10, 0), position, NOW);
         assert_eq!((lag.records, lag.age_ms, lag.lost_records), (20, Some(600_000), 2));
+        assert_eq!(super::lag(&committed(0, None, 11, 0), position, NOW).lost_records, 0);
     }
 
     #[test]

@@ -1,10 +1,10 @@
 //! Offset lookups by timestamp (ListOffsets). Timestamps may be in any order, both within a segment and across segments.
 
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
-use ottla_records::{Batch, Record};
+use ottla_records::{Batch, Excerpt, HEADER_LEN, excerpts};
 
 use super::{LogReader, segments_from};
 use crate::clean::is_older;
@@ -15,6 +15,9 @@ use crate::segment::batch_walk::{LocatedBatch, SCAN_CHUNK, read_range};
 
 /// Limit in bytes for the decompressed records of one batch, whose timestamps are read. Appending a batch has decompressed it before.
 const DECODED_BYTES_MAX: usize = 1 << 30;
+
+/// The bytes of a larger batch that are searched before the whole is read into memory. Most such batches have one large record.
+const BATCH_START_BYTES: u64 = 2 << 20;
 
 /// A record found by its timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,12 +131,7 @@ impl LogReader {
             if found.header.max_record_timestamp() < timestamp {
                 return Ok(None);
             }
-            let record = first_record(file, found, |record| record.timestamp >= timestamp && record.offset >= start)?;
-            Ok(record.map(|record| TimestampOffset {
-                timestamp: record.timestamp,
-                offset: record.offset,
-                leader_epoch: found.header.leader_epoch,
-            }))
+            first_record(file, found, |record| record.timestamp >= timestamp && record.offset >= start)
         })
     }
 
@@ -177,15 +175,29 @@ fn segments_within<'a>(
 fn first_record(
     file: &Arc<dyn File>,
     found: &LocatedBatch,
-    mut matches: impl FnMut(&Record) -> bool,
-) -> Result<Option<Record>> {
+    mut matches: impl FnMut(&TimestampOffset) -> bool,
+) -> Result<Option<TimestampOffset>> {
+    let leader_epoch = found.header.leader_epoch;
+    let mut matching =
+        |timestamp, offset| Some(TimestampOffset { timestamp, offset, leader_epoch }).filter(&mut matches);
+    if found.end_position() - found.position > BATCH_START_BYTES {
+        let start = read_range(&**file, found.position + HEADER_LEN as u64..found.position + BATCH_START_BYTES)?;
+        let mut first = None;
+        let visit = |record: &Excerpt<'_>| {
+            first = matching(record.timestamp, record.offset);
+            if first.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        };
+        // This fails at the end of `start`.
+        let _ = excerpts(&found.header, &start, 0, visit);
+        if first.is_some() {
+            return Ok(first);
+        }
+    }
     let bytes = read_range(&**file, found.position..found.end_position())?;
-    let corrupt = Error::CorruptBatch { offset: found.header.base_offset };
     for record in Batch::parse(bytes)?.records(DECODED_BYTES_MAX) {
-        match record {
-            Ok(record) if matches(&record) => return Ok(Some(record)),
-            Ok(_) => {}
-            Err(_) => return Err(corrupt),
+        let record = record.map_err(|_| Error::CorruptBatch { offset: found.header.base_offset })?;
+        if let Some(first) = matching(record.timestamp, record.offset) {
+            return Ok(Some(first));
         }
     }
     Ok(None)

@@ -110,13 +110,6 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
     if request.replica_id.max(request.replica_state.replica_id).0 >= 0 {
         return replica_fetch::handle(broker, &call, request);
     }
-    match FetchWindow::of(&request) {
-        Some(window) => fetch(broker, call, request).map(move |response| window.apply(response)),
-        None => fetch(broker, call, request),
-    }
-}
-
-fn fetch(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcome<FetchResponse> {
     // Most requests without a session look neither at the clock nor at the sessions.
     let concerns_session = (request.session_id, request.session_epoch) != (0, -1);
     let session = match concerns_session {
@@ -133,7 +126,7 @@ fn fetch(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcome
         Ok(session) => session,
         Err(error) => return Outcome::Done(FetchResponse::default().with_error_code(error.code())),
     };
-    let wait_max = wire::millis(request.max_wait_ms);
+    let (wait_max, window) = (wire::millis(request.max_wait_ms), FetchWindow::of(&request));
     let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes);
     let bytes_max = bytes_max.min(broker.quotas.fetch_bytes_max(&call));
     let bytes_min = usize::try_from(request.min_bytes).unwrap_or(0).min(bytes_max);
@@ -150,7 +143,7 @@ fn fetch(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcome
         }
     };
     let reads_from_followers = call.version >= RACKS_FROM;
-    let terms = Terms { isolation, bytes_min: bytes_min.min(bytes_possible), bytes_max, reads_from_followers };
+    let terms = Terms { isolation, bytes_min: bytes_min.min(bytes_possible), bytes_max, reads_from_followers, window };
     let selector = &broker.settings().replication.replica_selector_class;
     let rack = Some(request.rack_id).filter(|rack| !rack.is_empty() && selector.as_deref() == Some(RACK_AWARE));
     let unsynced = unsynced_ends(&queries);

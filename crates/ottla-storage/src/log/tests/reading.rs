@@ -211,6 +211,23 @@ fn a_record_within_a_batch_is_found_by_its_own_time() {
 }
 
 #[test]
+fn the_records_of_a_large_batch_are_found_in_its_start_and_after_it() {
+    let fixture = Fixture::new();
+    let mut log = fixture.create();
+    let mut builder = ottla_records::BatchBuilder::default();
+    for (timestamp, len) in [(10, 1), (20, 3 << 20), (30, 1)] {
+        builder.append(Timestamp(timestamp), None, Some(&vec![0; len]));
+    }
+    let (batch, max_timestamp) = (builder.build(), Timestamp(30));
+    let validated =
+        ottla_records::Validated { batch, max_timestamp, offset_delta_of_max_timestamp: 2, log_append_time: None };
+    log.append(&validated, LeaderEpoch(0), NOW).unwrap();
+    let find =
+        |timestamp| log.reader().offset_for_timestamp(Timestamp(timestamp), Offset(3)).unwrap().unwrap().offset.0;
+    assert_eq!([5, 15, 25].map(find), [0, 1, 2]);
+}
+
+#[test]
 fn lookups_by_time_pass_over_the_deleted_records_of_a_batch() {
     let fixture = Fixture::new();
     let mut log = fixture.create();

@@ -72,8 +72,8 @@ fn offsets_table(group: &GroupDescription) -> Table {
             or_dash(partition.committed_offset),
             or_dash(partition.end_offset),
             or_dash(partition.lag),
-            owner.map(|member| member.client_id.clone()).unwrap_or_default(),
-            owner.map(|member| member.host.clone()).unwrap_or_default(),
+            or_dash(owner.map(|member| &member.client_id)),
+            or_dash(owner.map(|member| &member.host)),
             or_dash(partition.delay.lag_seconds.map(compact_span)),
             or_dash(partition.delay.processing_latency_seconds.map(compact_span)),
         ]);

@@ -29,6 +29,11 @@ fn one_node_and_three_work_as_written() {
             let node = Terminal::run(folder.path(), start);
             node.wait_for("listening on");
             assert!(succeed(write_and_read).output().lines().any(|line| line == "hello"));
+            let [http] = commands("The console and HTTP")[..] else { panic!("one block") };
+            let curl = Terminal::run(folder.path(), http);
+            curl.wait_for("id: 0:3");
+            assert_eq!(curl.output().matches(r#""value":"{\"n\":1}""#).count(), 2, "{}", curl.output());
+            curl.interrupt();
             node.interrupt();
 
             assert!(succeed(&commands("Three nodes").concat()).output().contains("before\nafter\n"));

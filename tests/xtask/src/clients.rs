@@ -4,7 +4,7 @@
 use std::thread;
 
 use testkit::ClientProgram::{FranzGo, Java, Sarama};
-use testkit::{ClientProgram, ClientSuite, KafkaTools};
+use testkit::{Browser, ClientProgram, ClientSuite, KafkaTools};
 
 /// Installs all that is not there yet, with the package managers side by side.
 pub(crate) fn install() -> anyhow::Result<()> {
@@ -18,6 +18,7 @@ pub(crate) fn install() -> anyhow::Result<()> {
             scope.spawn(|| FranzGo.install()),
             scope.spawn(ClientSuite::install_kafka_python),
             scope.spawn(|| others.try_for_each(ClientProgram::install)),
+            scope.spawn(|| Browser::get().map(drop)),
         ];
         installations.into_iter().try_for_each(|installation| installation.join().expect("it ends with a result"))
     })

@@ -66,6 +66,11 @@ const REQUIRED: &[RequiredPackage] = &[
     RequiredPackage { package: "g++", purpose: "builds node-rdkafka for its suite", probe: &["g++", "--version"] },
     RequiredPackage { package: "nodejs", purpose: "runs the client in JavaScript", probe: &["node", "--version"] },
     RequiredPackage { package: "npm", purpose: "gets the client in JavaScript", probe: &["npm", "--version"] },
+    RequiredPackage {
+        package: "chromium-headless-shell",
+        purpose: "uses the web console",
+        probe: &["chromium-headless-shell", "--version"],
+    },
 ];
 
 /// The missing packages, once the user has agreed to their installation. Nobody is asked with `yes`, or under `CI=true`. Errors: they may

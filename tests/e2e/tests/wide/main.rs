@@ -13,6 +13,7 @@ mod clients;
 mod cluster;
 mod compaction;
 mod compose;
+mod console;
 mod console_scale;
 mod cost;
 mod data_folders;

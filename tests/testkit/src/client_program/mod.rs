@@ -1,5 +1,6 @@
 //! [`ClientProgram`]: the programs under `tests/clients`, each on a client library in its own language, and a similar one in Rust.
 
+mod browser;
 mod install;
 
 use std::io::Write as _;
@@ -8,6 +9,7 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 
+pub use browser::Browser;
 use install::{Program, beside_the_tests, debian_python, go, java, node, python};
 
 /// Time limit for a program. The slowest one reads the records of all other clients on a machine that is busy with other tests.

@@ -1,0 +1,63 @@
+// The login over HTTPS, under a path prefix, and the pages of users, ACLs and quotas.
+
+import assert from "node:assert/strict";
+
+import { MARKUP, hostile, shown } from "./fixture.js";
+
+const PASSWORD = "correct horse";
+
+/** A name that can be typed into the form. */
+const READER = `reader${MARKUP}`;
+
+async function logIn(tab, user, password) {
+  await tab.fill({ User: user, Password: password });
+  await tab.press("Log in");
+}
+
+export async function login(tab, fixture) {
+  await Promise.all([
+    ...["admin", READER, hostile("user")].map((user) => fixture.ottla(["user", "add", user, "--password-stdin"], PASSWORD)),
+    fixture.ottla(["acl", "add", "--user", READER, "--consumer", "--topic", "shared", "--group", hostile("group")]),
+    fixture.ottla(["quota", "set", "--user", hostile("user"), "--client", hostile("client"), "producer_byte_rate=1048576"]),
+    ...["shared", "secret"].map((topic) => fixture.createTopic(topic, 1, 1)),
+  ]);
+
+  await tab.open("/users");
+  tab.expectFailure(401);
+  await logIn(tab, READER, "wrong");
+  await tab.page.getByRole("alert").waitFor();
+  assert.equal(await tab.field("User").inputValue(), READER);
+  await logIn(tab, "admin", PASSWORD);
+  assert.equal(tab.page.url(), `${tab.base}/users`);
+  const cookies = await tab.page.context().cookies();
+  assert.deepEqual(cookies.map(({ secure, httpOnly }) => ({ secure, httpOnly })), [{ secure: true, httpOnly: true }]);
+  await tab.shows([READER, shown("user"), "SCRAM-SHA-256"]);
+  await tab.follow("ACLs");
+  await tab.shows([`User:${READER}`, shown("group")]);
+  await tab.follow("Quotas");
+  await tab.shows([shown("user"), shown("client"), "producer_byte_rate"]);
+
+  // The script's requests and the forms have the prefix and the session too.
+  await tab.follow("Topics");
+  await tab.follow("shared");
+  await tab.press("Live tail");
+  await tab.shows("Live: new records");
+  const other = await tab.another();
+  await other.open("/topics/shared/produce");
+  await other.fill({ Value: "behind the login" });
+  await other.press("Preview");
+  await other.press("Produce record");
+  await other.page.close();
+  await tab.shows("behind the login");
+
+  await tab.press("Log out");
+  await tab.open("/");
+  await logIn(tab, READER, PASSWORD);
+  await tab.shows(READER, tab.page.getByRole("banner"));
+  assert.deepEqual((await tab.rows("topics")).map(([topic]) => topic), ["shared"]);
+  tab.expectFailure(403);
+  await tab.open("/topics/secret/records");
+  await tab.shows("Not allowed");
+  await tab.press("Log out");
+  assert.deepEqual(await tab.page.context().cookies(), []);
+}

@@ -6,8 +6,8 @@
 //! `OTTLA_BIN` names the binary (default: the debug build), `OTTLA_E2E_BOOTSTRAP` another broker to test instead, and `KCAT` the kcat
 //! program if it is not on the path.
 //!
-//! **Architecture invariant:** the tests know the broker from outside only and share nothing of its code but the codecs. They expect what
-//! Kafka does or what the project promises.
+//! **Architecture invariant:** the tests know the broker from outside only and share nothing of its code but the codecs and the list of
+//! HTTP routes. They expect what Kafka does or what the project promises.
 
 mod compacted;
 mod group;

@@ -5,11 +5,11 @@
 //! - [`Cluster`]: several of them that form one cluster. [`network`]: hosts for them, and connections that can be cut.
 //! - [`Client`]: Kafka's protocol over a plain socket, request by request or byte by byte. [`requests`] builds the common requests.
 //! - [`certificates`]: keys and certificates for TLS. [`TlsClient`]: a [`Client`]'s use of them.
-//! - [`Page`]: the response of an admin page.
+//! - [`HttpClient`]: HTTP and HTTPS, for the admin pages and the console. [`Page`]: a response.
 //! - [`OttlaCli`]: the binary's command line. [`Kcat`], [`KafkaTools`]: other command-line clients. [`Kafka`]: Apache Kafka's broker.
 //! - [`KafkaApplication`]: MirrorMaker, Connect, or a program on Kafka Streams.
 //! - [`KubernetesTools`]: Helm, kubectl and an API server.
-//! - [`ClientProgram`]: the programs under `tests/clients`, on client libraries in their own languages.
+//! - [`ClientProgram`]: the programs under `tests/clients`, on client libraries in their own languages. [`Browser`]: the one on Chromium.
 //! - [`ClientSuite`]: the tests that client libraries ship in their packages.
 //! - [`slow_disk`], [`DelayingProxy`]: slow syncs and long round trips.
 //! - [`Tmpfs`]: a small file system that can be filled. [`ProcessUsage`], [`CpuTime`]: the kernel's figures of a process.
@@ -47,12 +47,12 @@ pub mod wait;
 pub use broker::{Broker, Launcher, free_port};
 pub use build::binary;
 pub use client::{Client, Reply};
-pub use client_program::ClientProgram;
+pub use client_program::{Browser, ClientProgram};
 pub use client_suite::{ClientSuite, Outcomes};
 pub use cluster::{Cluster, ClusterPlan, PartitionState};
 pub use cpu_time::CpuTime;
 pub use delays::{DelayingProxy, slow_disk};
-pub use http::Page;
+pub use http::{HttpClient, HttpConnection, Page};
 pub use kafka::Kafka;
 pub use kafka_application::KafkaApplication;
 pub use kafka_tools::KafkaTools;

@@ -13,9 +13,11 @@ pub(crate) fn run() -> anyhow::Result<()> {
         println!("wrote {}", path.display());
     }
     prove::write_page()?;
-    // Tests of the server write the tables of APIs: this binary does not depend on the server, so that it is built quickly.
+    // Tests write the tables of APIs and routes: this binary does not depend on their crates, so that it is built quickly.
     let apis = "api::tests::docs::the_table_of_served_apis_is_fresh";
     let rights = "api::access::tests::table::the_table_of_rights_is_fresh";
-    let tests = ["test", "--package", "ottla-server", "--lib", "--", "--exact", apis, rights];
+    let routes = "routes::docs::the_table_of_routes_is_fresh";
+    let packages = ["--package", "ottla-server", "--package", "ottla-http"];
+    let tests = [&["test"], &packages[..], &["--lib", "--", "--exact", apis, rights, routes]].concat();
     execute(cargo(&tests).env("OTTLA_WRITE_DOCS", "1"))
 }

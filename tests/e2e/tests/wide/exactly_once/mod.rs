@@ -4,4 +4,4 @@ mod pipeline;
 mod retries;
 mod stable_offsets;
 mod streams;
-mod support;
+pub(crate) mod support;

@@ -2,6 +2,6 @@
 
 mod acls;
 mod safe_cluster;
-mod sasl;
+pub(crate) mod sasl;
 mod tls;
 mod users;

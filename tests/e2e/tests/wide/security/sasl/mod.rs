@@ -4,4 +4,4 @@
 mod clients;
 mod nodes;
 mod refusals;
-mod support;
+pub(crate) mod support;

@@ -12,14 +12,14 @@ use testkit::{Broker, Launcher, Page, free_port};
 
 pub(super) const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/wide/security/sasl");
 pub(super) const MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
-pub(super) const PASSWORD: &str = "correct-horse";
+pub(crate) const PASSWORD: &str = "correct-horse";
 
 /// The process of `provider.mjs`.
-pub(super) struct Provider {
+pub(crate) struct Provider {
     process: Child,
-    pub(super) http: SocketAddr,
+    pub(crate) http: SocketAddr,
     https: SocketAddr,
-    pub(super) authority: Authority,
+    pub(crate) authority: Authority,
     folder: TempDir,
 }
 
@@ -41,7 +41,7 @@ pub(super) struct Way {
 
 impl Provider {
     /// Starts a provider whose tokens are valid for `seconds`.
-    pub(super) fn start(seconds: u32) -> Result<Provider> {
+    pub(crate) fn start(seconds: u32) -> Result<Provider> {
         let (authority, mut command) = (Authority::new(), Command::new("node"));
         command.arg(format!("{SOURCES}/provider.mjs")).arg(authority.issue("provider").keystore);
         command.args([PASSWORD, &seconds.to_string()]).stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -52,7 +52,7 @@ impl Provider {
     }
 
     /// A valid token for alice, with the `header` and `claims` of `changes`.
-    pub(super) fn token(&self, changes: &Value) -> Result<String> {
+    pub(crate) fn token(&self, changes: &Value) -> Result<String> {
         Ok(Page::put_json(self.http, "/sign", &changes.to_string())?.body)
     }
 
@@ -61,7 +61,7 @@ impl Provider {
     }
 
     /// Writes a file that lasts as long as the provider, and returns its path.
-    pub(super) fn write(&self, name: &str, lines: &[String]) -> Result<String> {
+    pub(crate) fn write(&self, name: &str, lines: &[String]) -> Result<String> {
         let path = self.folder.path().join(name);
         std::fs::write(&path, lines.join("\r\n"))?;
         Ok(path.display().to_string())
@@ -156,7 +156,7 @@ impl Way {
 }
 
 /// The JAAS line of `mechanism` with `options`.
-pub(super) fn jaas(mechanism: &str, options: &str) -> String {
+pub(crate) fn jaas(mechanism: &str, options: &str) -> String {
     let module = match mechanism {
         "PLAIN" => "plain.PlainLoginModule",
         "OAUTHBEARER" => "oauthbearer.OAuthBearerLoginModule",

@@ -1,0 +1,18 @@
+//! The console's routes and the HTTP API, as programs use them.
+//!
+//! - On a secured cluster (`secured.rs`): `rights.rs` sends the request that `cases.rs` has for each route as each kind of user, and checks
+//!   the responses with `openapi.rs`. `sessions.rs` logs in.
+//! - On one open node: `gate.rs` has origins, limits and switches, `producing.rs` and `reading.rs` the records.
+//! - On three open nodes, of which one is killed: `failover.rs` and `lag.rs`.
+
+mod cases;
+mod failover;
+mod gate;
+mod lag;
+mod openapi;
+mod producing;
+mod reading;
+mod rights;
+mod secured;
+mod sessions;
+mod support;

@@ -7,7 +7,7 @@ use ottla_base::{Clock as _, SystemClock};
 use ottla_client::{BrokerClient, BrokerError, Topics};
 use ottla_net::timer;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest};
-use ottla_protocol::{BrokerClock, BrokerProblems};
+use ottla_protocol::{BrokerClock, BrokerProblems, ErrorCode};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -68,6 +68,7 @@ impl Admin {
                 (Some(quorum), problems)
             }
             Err(error) if error.is_unsupported() => (None, Vec::new()),
+            Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => return Err(error),
             Err(error) => (None, vec![Problem::NoActiveController(error)]),
         };
         let topics = self.list_topics().await?;

@@ -1,5 +1,7 @@
 //! The table of all routes. The router, the OpenAPI document and the table of permissions derive from it.
 
+#[cfg(test)]
+mod docs;
 mod route;
 
 use std::sync::Arc;
@@ -156,13 +158,21 @@ fn dialogs() -> Vec<Route> {
         Route::page(method.clone(), "/create-topic", topics::create).about("Create a topic.", CREATE),
         Route::page(method.clone(), "/topics/{topic}/alter", topics::alter).about("Alter a topic.", ALTER),
         Route::page(method.clone(), "/topics/{topic}/delete", topics::delete).about("Delete a topic.", DELETE),
-        Route::page(method.clone(), "/topics/{topic}/produce", records::produce).with_records().about("Produce a record.", WRITE),
+        Route::page(method.clone(), "/topics/{topic}/produce", records::produce).about("Produce a record.", WRITE),
         Route::page(method.clone(), "/topics/{topic}/partitions/{partition}/records/{offset}/resend", records::resend)
             .about("Send a record again.", RESEND),
         Route::page(method.clone(), "/group/reset", groups::reset).about("Reset the offsets of the group `?id=`.", RESET),
         Route::page(method.clone(), "/group/skip", groups::skip).about("Skip a record of the group `?id=`.", SKIP),
         Route::page(method, "/rebalance", rebalance::dialog).about("Rebalance the cluster.", REBALANCE),
     ];
-    let forms = dialogs(GET).map(|route| route.of_change().about("The form for the POST of this path.", NOTHING));
+    let forms = dialogs(GET).map(|route| {
+        // These two forms show the topic as it is.
+        let needs = match route.path {
+            "/topics/{topic}/alter" => DESCRIBE_CONFIGS,
+            "/topics/{topic}/delete" => DESCRIBE_TOPIC,
+            _ => NOTHING,
+        };
+        route.of_change().about("The form for the POST of this path.", needs)
+    });
     forms.into_iter().chain(dialogs(POST)).collect()
 }

@@ -386,11 +386,11 @@ mod tests {
         world.connections[0].update(5 * MB, false, Waker::noop());
         let mut room = Box::pin(world.memory.clone().room());
         assert!(timer::timeout(LATE_REPLY_MAX / 2, &mut room).await.is_err());
-        assert_eq!(world.closing(), []);
+        assert_eq!(world.closing(), [0; 0]);
         // The earlier reply is there, and the client does not take it.
         world.hold(0, 5 * MB, false).await;
         assert!(timer::timeout(STALL_MIN / 2, &mut room).await.is_err());
-        assert_eq!(world.closing(), []);
+        assert_eq!(world.closing(), [0; 0]);
         assert!(timer::timeout(STALL_MIN, &mut room).await.is_err());
         assert_eq!(world.closing(), [0]);
     }
@@ -421,12 +421,12 @@ mod tests {
         world.connections.remove(0);
         assert_eq!(waiting.woken(), [0]);
         assert!(waiting.poll(0));
-        assert_eq!(waiting.woken(), [], "the first one's reply is not counted yet");
+        assert_eq!(waiting.woken(), [0; 0], "the first one's reply is not counted yet");
         world.connections[0].update(MB, true, Waker::noop());
         assert_eq!(waiting.woken(), [1]);
         assert!(waiting.poll(1));
         world.connections[0].update(5 * MB, true, Waker::noop());
-        assert_eq!(waiting.woken(), [], "the replies take the room");
+        assert_eq!(waiting.woken(), [0; 0], "the replies take the room");
         world.connections.clear();
         assert_eq!(waiting.woken(), [2]);
     }

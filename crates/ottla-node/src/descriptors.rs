@@ -59,8 +59,9 @@ mod tests {
     #[test]
     fn the_shares_leave_descriptors_for_everything_else() {
         for all in (256..2 << 20).step_by(97) {
-            let DescriptorShares { segments, connections, brokers } = DescriptorShares::of(all as u64);
+            let DescriptorShares { segments, connections, brokers, http } = DescriptorShares::of(all as u64);
             assert!(segments + connections + brokers + all / 32 <= all, "of {all}");
+            assert!(http <= (all / 64).max(HTTP_MIN), "of {all}");
         }
     }
 }

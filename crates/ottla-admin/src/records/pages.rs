@@ -22,6 +22,12 @@ const NEWEST_TIME: Duration = Duration::from_secs(5);
 /// The number of partitions that are fetched at a time.
 const PARALLEL: usize = 4;
 
+/// The same for a search, whose reads queue up at the disk with the syncs of producers.
+const SEARCH_PARALLEL: usize = 2;
+
+/// The shortest pause of a search. Timers are no finer.
+const PAUSE_MIN: Duration = Duration::from_millis(1);
+
 /// The fewest offsets that are read from the end of a partition. The last ones may be transaction markers.
 const WINDOW_MIN: usize = 3;
 
@@ -74,10 +80,11 @@ impl TopicReader<'_> {
     ) -> Result<(Page, BTreeMap<i32, i64>)> {
         let (deadline, mut selection) = (timer::now() + PAGE_TIME, Selection::new(query.limit));
         let (mut unvisited, mut scanned_records) = (cursor.0.len(), 0);
-        let mut visited = BTreeMap::new();
+        let (mut visited, parallel) =
+            (BTreeMap::new(), if query.filter.is_some() { SEARCH_PARALLEL } else { PARALLEL });
         // Every partition is visited before a full page is returned, because any may have the oldest record.
         while !cursor.is_finished() && (unvisited > 0 || !selection.is_full()) {
-            let turn = Vec::from_iter(cursor.0.drain(..PARALLEL.min(cursor.0.len())));
+            let (turn, began_at) = (Vec::from_iter(cursor.0.drain(..parallel.min(cursor.0.len()))), timer::now());
             let reads = turn.iter().map(|(partition, offsets)| self.read_chunk(*partition, offsets.clone(), query));
             for ((partition, offsets), chunk) in turn.iter().cloned().zip(try_join_all(reads).await?) {
                 (unvisited, scanned_records) = (unvisited.saturating_sub(1), scanned_records + chunk.scanned_records);
@@ -87,6 +94,11 @@ impl TopicReader<'_> {
                 if chunk.next_offset > offsets.start && chunk.next_offset < offsets.end {
                     cursor.0.push_back((partition, chunk.next_offset..offsets.end));
                 }
+            }
+            // A search leaves the disk idle for a third of the time, however slow that is.
+            let pause = (timer::now() - began_at) / 2;
+            if query.filter.is_some() && pause >= PAUSE_MIN && !cursor.is_finished() {
+                timer::sleep(pause).await;
             }
             if timer::now() >= deadline {
                 break;

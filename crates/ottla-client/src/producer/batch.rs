@@ -109,7 +109,7 @@ mod tests {
         let mut queue = VecDeque::new();
         for (id, size) in (1..).zip(sizes) {
             let (key, value) = (Some("k".into()), Some(vec![b'x'; *size].into()));
-            let headers = [("source".to_owned(), "test".into())].into();
+            let headers = [("source".to_owned(), Some("test".into()))].into();
             let record = ProducerRecord { id, partition: None, timestamp: Timestamp(7), key, value, headers };
             ProducerBatch::enqueue(&mut queue, record);
         }

@@ -96,8 +96,8 @@ pub(crate) async fn add_to(
             report.lacks_groups = !lags.is_complete;
         }
         report.topics = topics.map(|selection| topics::report(&broker, &rights, &selection)).unwrap_or_default();
-        report.history = history.then(|| broker.reports.history.lock().samples()).unwrap_or_default();
-        report.clients = clients.then(|| connected_clients(&broker)).unwrap_or_default();
+        report.history = if history { broker.reports.history.lock().samples() } else { Vec::new() };
+        report.clients = if clients { connected_clients(&broker) } else { Vec::new() };
         report.add_to(response)
     };
     offload(&*workers, Lane::Reports, finish).await

@@ -4,7 +4,7 @@ use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
-use ottla_records::{Batch, Excerpt, HEADER_LEN, excerpts};
+use ottla_records::{Batch, Compression, Excerpt, HEADER_LEN, excerpts};
 
 use super::{LogReader, segments_from};
 use crate::clean::is_older;
@@ -16,7 +16,7 @@ use crate::segment::batch_walk::{LocatedBatch, SCAN_CHUNK, read_range};
 /// Limit in bytes for the decompressed records of one batch, whose timestamps are read. Appending a batch has decompressed it before.
 const DECODED_BYTES_MAX: usize = 1 << 30;
 
-/// The bytes of a larger batch that are searched before the whole is read into memory. Most such batches have one large record.
+/// The bytes of a large or compressed batch that are searched as a stream, before the whole is decoded in memory.
 const BATCH_START_BYTES: u64 = 2 << 20;
 
 /// A record found by its timestamp.
@@ -180,14 +180,15 @@ fn first_record(
     let leader_epoch = found.header.leader_epoch;
     let mut matching =
         |timestamp, offset| Some(TimestampOffset { timestamp, offset, leader_epoch }).filter(&mut matches);
-    if found.end_position() - found.position > BATCH_START_BYTES {
-        let start = read_range(&**file, found.position + HEADER_LEN as u64..found.position + BATCH_START_BYTES)?;
+    let start_end = found.end_position().min(found.position + BATCH_START_BYTES);
+    if start_end < found.end_position() || found.header.attributes.compression() != Ok(Compression::None) {
+        let start = read_range(&**file, found.position + HEADER_LEN as u64..start_end)?;
         let mut first = None;
         let visit = |record: &Excerpt<'_>| {
             first = matching(record.timestamp, record.offset);
             if first.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
-        // This fails at the end of `start`.
+        // This fails if the batch is longer than `start`, or corrupt.
         let _ = excerpts(&found.header, &start, 0, visit);
         if first.is_some() {
             return Ok(first);

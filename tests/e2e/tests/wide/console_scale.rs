@@ -217,8 +217,9 @@ fn look_at_huge_record(what: &str, compression: Compression, value: &[u8]) {
     measure(&format!("{api}/search?q={NEEDLE}"), &|path| {
         let mut search = Search::new(address, path.to_owned(), 0);
         search.advance(u64::MAX);
-        assert_eq!((search.scanned_records, search.matches.len()), (3, 1));
-        assert_eq!(search.matches[0]["value"], NEEDLE);
+        assert_eq!((search.scanned_records, search.matches.len()), (3, 2));
+        assert!(search.matches[0]["error"].is_string(), "the rest of the huge record is not searched");
+        assert_eq!(search.matches[1]["value"], NEEDLE);
     });
     for (path, prefix) in [("events?from=beginning", "data: "), ("download", "")] {
         measure(&format!("{api}/{path}"), &|path| {

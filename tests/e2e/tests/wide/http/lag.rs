@@ -134,7 +134,8 @@ fn all_agree(consumers: &[Consumer], nodes: &[HttpClient], cli: &OttlaCli) {
         let value = |name, unit: f64| Some((series(&pages, name, topic)? * unit).round() as i64);
         Ok([value("lag_records", 1.0), value("lag_seconds", 1000.0), value("processing_latency_seconds", 1000.0)])
     };
-    let sources: [(&str, &dyn Fn(&str) -> Result<Reported>); 4] = [
+    type Source<'a> = &'a dyn Fn(&str) -> Result<Reported>;
+    let sources: [(&str, Source<'_>); 4] = [
         ("/metrics", &of_metrics),
         ("the API of one node", &|topic| of_api(&nodes[0], topic)),
         ("the API of another node", &|topic| of_api(&nodes[nodes.len() - 1], topic)),

@@ -62,7 +62,8 @@ fn v2_takes_json_and_base64(node: &Broker) -> Result<()> {
     assert_fails(&post("json", "/topics/missing", records)?, 404, "40401");
 
     let read = e2e::read(&node.bootstrap(), "v2", 1, Offset::Beginning, 3);
-    let expected: [(Option<&[u8]>, Option<&[u8]>); 3] =
+    type Field<'a> = Option<&'a [u8]>;
+    let expected: [(Field<'_>, Field<'_>); 3] =
         [(Some(b"\"k\""), Some(br#"{"id":12345678901234567890123}"#)), (None, Some(b"1.50")), (Some(b"\xff\0"), None)];
     assert_eq!(Vec::from_iter(read.iter().map(|it| (it.key.as_deref(), it.value.as_deref()))), expected);
     assert_eq!(elements(&client_of(node).get("/api/v1/topics/v2/records")?.json()?["records"]).len(), 3);

@@ -132,7 +132,7 @@ fn state(bootstrap: &str) -> Value {
         "records": records,
         "topic_id": topic["topic_id"],
         "settings": topic["settings"],
-        "group": json("group describe billing")[0],
+        "group": crate::cli::groups::describe(&OttlaCli::new(bootstrap), "billing"),
         "users": json("user list"),
         "acls": json("acl list"),
     })

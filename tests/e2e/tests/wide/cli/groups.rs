@@ -19,8 +19,16 @@ pub(crate) fn run_json(cli: &OttlaCli, arguments: &[&str]) -> Value {
     serde_json::from_str(&written).expect("one JSON value")
 }
 
-fn describe(cli: &OttlaCli, group: &str) -> Value {
-    run_json(cli, &["group", "describe", group])[0].take()
+/// The description of `group` without the fields that change with time, which `http/lag.rs` checks.
+pub(crate) fn describe(cli: &OttlaCli, group: &str) -> Value {
+    let drop_times = |fields: &mut Value| {
+        let times = ["lag_seconds", "processing_latency_seconds", "retention_used", "lost_records"];
+        fields.as_object_mut().expect("an object").retain(|name, _| !times.contains(&name.as_str()));
+    };
+    let mut described = run_json(cli, &["group", "describe", group])[0].take();
+    drop_times(&mut described);
+    described["partitions"].as_array_mut().expect("a list").iter_mut().for_each(drop_times);
+    described
 }
 
 /// One line for each number in `range`.

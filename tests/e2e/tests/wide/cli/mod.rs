@@ -3,7 +3,7 @@
 mod altering;
 mod cluster;
 mod files;
-mod groups;
+pub(crate) mod groups;
 mod kafka_tools;
 mod records;
 mod settings;

@@ -14,6 +14,7 @@
 //! - [`waits`]: the time for which each fault kept clients waiting.
 //! - [`report`]: the verdict.
 //! - [`groups`]: the same for consumer groups and their committed offsets, which have a history of their own.
+//! - [`queues`]: the same for the deliveries, acknowledgements and dead letters of queues.
 //! - [`replicas`]: the logs that the nodes of a cluster have on disk after the run, which must agree.
 //!
 //! **Architecture invariant:** the checker depends on no crate of the broker, so that it cannot share a defect with it.
@@ -25,6 +26,7 @@ pub mod groups;
 pub mod history;
 pub mod index;
 pub mod measures;
+pub mod queues;
 pub mod replicas;
 pub mod report;
 pub mod strays;

@@ -1,0 +1,101 @@
+//! All anomalies of queues that the checker looks for. A broker must not show any of them.
+//!
+//! | name | observation | file |
+//! |---|---|---|
+//! | wrong-record | a delivery or a dead letter with other bytes than the log has at that offset | `contents.rs` |
+//! | uncommitted | the same with a record whose transaction was not committed, under `read_committed` | `contents.rs` |
+//! | early | a delivery before the due time | `contents.rs` |
+//! | repeat | a delivery of a record that repeats a unique id within the window | `contents.rs` |
+//! | wrong-count | a delivery count that is 0, passes the limit, or does not rise | `holds.rs` |
+//! | two-holders | a delivery while an earlier one is still held | `holds.rs` |
+//! | early-retry | a delivery before the end of the pause | `holds.rs` |
+//! | finished-again | a delivery after a confirmed accept or reject | `holds.rs` |
+//! | foreign-acknowledgement | an acknowledgement confirmed while another member held the record | `holds.rs` |
+//! | needless-letter | a dead letter of a record that was accepted, or neither rejected nor out of attempts | `endings.rs` |
+//! | missing-letter | no dead letter of a rejected record | `endings.rs` |
+//! | unfinished | a record that is neither accepted nor given up, although its queue is empty | `endings.rs` |
+//! | too-many-locks | more records held at once than the limit allows | `limits.rs` |
+//! | starved | a waiting fetch that got nothing, although a record had long been ready | `limits.rs` |
+
+use std::fmt;
+
+use super::event::Place;
+
+/// An anomaly that a broker must not show.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct QueueAnomaly {
+    /// The kind.
+    pub flaw: Flaw,
+    /// The record that shows it.
+    pub place: Place,
+    /// The observations that contradict each other, for people.
+    pub evidence: String,
+}
+
+/// The kinds of anomalies. The table above describes them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Flaw {
+    /// Other bytes than the log has.
+    WrongRecord,
+    /// A record that `read_committed` must hide.
+    Uncommitted,
+    /// A delivery before the due time.
+    Early,
+    /// A delivery of a repeated unique id.
+    Repeat,
+    /// A delivery count that is out of range or does not rise.
+    WrongCount,
+    /// Holds that overlap.
+    TwoHolders,
+    /// A delivery during the pause.
+    EarlyRetry,
+    /// A delivery of a finished record.
+    FinishedAgain,
+    /// A confirmed acknowledgement of another member's record.
+    ForeignAcknowledgement,
+    /// A dead letter without a reason.
+    NeedlessLetter,
+    /// A rejected record without a dead letter.
+    MissingLetter,
+    /// A forgotten record.
+    Unfinished,
+    /// More held records than the limit.
+    TooManyLocks,
+    /// A ready record that a waiting fetch did not get.
+    Starved,
+}
+
+impl QueueAnomaly {
+    /// The name in the table above.
+    pub fn name(&self) -> &'static str {
+        match self.flaw {
+            Flaw::WrongRecord => "wrong-record",
+            Flaw::Uncommitted => "uncommitted",
+            Flaw::Early => "early",
+            Flaw::Repeat => "repeat",
+            Flaw::WrongCount => "wrong-count",
+            Flaw::TwoHolders => "two-holders",
+            Flaw::EarlyRetry => "early-retry",
+            Flaw::FinishedAgain => "finished-again",
+            Flaw::ForeignAcknowledgement => "foreign-acknowledgement",
+            Flaw::NeedlessLetter => "needless-letter",
+            Flaw::MissingLetter => "missing-letter",
+            Flaw::Unfinished => "unfinished",
+            Flaw::TooManyLocks => "too-many-locks",
+            Flaw::Starved => "starved",
+        }
+    }
+}
+
+impl Flaw {
+    /// The anomaly of this kind at `place`.
+    pub(super) fn at(self, place: Place, evidence: String) -> QueueAnomaly {
+        QueueAnomaly { flaw: self, place, evidence }
+    }
+}
+
+impl fmt::Display for QueueAnomaly {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}: {}", self.name(), self.place, self.evidence)
+    }
+}

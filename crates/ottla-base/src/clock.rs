@@ -69,6 +69,22 @@ pub trait Clock: Send + Sync + fmt::Debug {
     fn wall(&self) -> Timestamp;
 }
 
+/// The time of an operation. Deadlines use the monotonic time, records carry the wall-clock time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Now {
+    /// For sessions, rebalances and locks.
+    pub monotonic: Instant,
+    /// For commit timestamps, due times and retention.
+    pub wall: Timestamp,
+}
+
+impl Now {
+    /// Reads both times from `clock`.
+    pub fn of(clock: &dyn Clock) -> Now {
+        Now { monotonic: clock.now(), wall: clock.wall() }
+    }
+}
+
 /// The operating system's clocks.
 #[derive(Debug)]
 pub struct SystemClock {

@@ -6,6 +6,7 @@
 //! **Architecture invariant:** base holds no policy: no file, no socket, no setting, no message. It knows no async runtime.
 
 mod clock;
+mod due;
 mod entropy;
 mod histogram;
 mod ids;
@@ -18,7 +19,8 @@ mod uuid;
 mod watch;
 mod workers;
 
-pub use clock::{Clock, Instant, SystemClock, Timestamp};
+pub use clock::{Clock, Instant, Now, SystemClock, Timestamp};
+pub use due::{Delayed, DueKey, Lookahead, Mark, queue_headers};
 pub use entropy::{Entropy, OsEntropy, SeededEntropy};
 pub use histogram::{BUCKET_BOUNDS, DurationCounts, DurationHistogram};
 pub use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerEpoch, ProducerId};

@@ -9,7 +9,7 @@ use tidy::{assert_none, metadata};
 const LAYERS: &[&[&str]] = &[
     &["ottla-base", "base2histogram"],
     &["ottla-records", "ottla-protocol", "ottla-settings"],
-    &["ottla-storage", "ottla-metadata", "ottla-coordinator", "ottla-net"],
+    &["ottla-storage", "ottla-metadata", "ottla-coordinator", "ottla-queue", "ottla-net"],
     &["ottla-replica", "ottla-controller", "ottla-security", "ottla-client"],
     &["ottla-server", "ottla-peer"],
     &["ottla-admin"],
@@ -38,6 +38,7 @@ const SANS_IO: &[&str] = &[
     "ottla-storage",
     "ottla-metadata",
     "ottla-coordinator",
+    "ottla-queue",
     "ottla-replica",
 ];
 

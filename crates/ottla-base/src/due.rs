@@ -1,0 +1,74 @@
+//! The vocabulary that queues share with the due index: the headers of jobs, and the index's entries.
+
+use crate::{Offset, Timestamp};
+
+/// The record headers that queues obey in a topic with `queue.headers=true`.
+pub mod queue_headers {
+    /// The due time, in milliseconds since 1970, as decimal text.
+    pub const DELIVER_AT: &str = "ottla-deliver-at";
+    /// The milliseconds from the record's timestamp to its due time, as decimal text.
+    pub const DELAY_MS: &str = "ottla-delay-ms";
+    /// An id. Queues skip the record if its partition has had the same id within `queue.unique.window.ms`.
+    pub const UNIQUE: &str = "ottla-unique";
+    /// The only group whose queue delivers the record.
+    pub const ONLY_GROUP: &str = "ottla-only-group";
+}
+
+/// The place of a delayed record in the order of delivery: by due time, and then by offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct DueKey {
+    /// The due time.
+    pub at: Timestamp,
+    /// The record's offset.
+    pub offset: Offset,
+}
+
+impl DueKey {
+    /// Sorts before the key of every record.
+    pub const MIN: DueKey = DueKey { at: Timestamp(i64::MIN), offset: Offset(i64::MIN) };
+
+    /// Sorts after the key of every record that is due at `now`, and before all others.
+    pub const fn last_due_at(now: Timestamp) -> DueKey {
+        DueKey { at: now, offset: Offset::MAX }
+    }
+}
+
+/// The effect of a record's headers on queues. Most records have none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mark {
+    /// The record is delivered from this time on.
+    Due(Timestamp),
+    /// The record repeats a unique id, and is not delivered.
+    Duplicate,
+    /// The record is delivered at once, and only to the group with this [`Mark::group_hash`].
+    OnlyFor(u64),
+}
+
+impl Mark {
+    /// The 64-bit FNV-1a hash of a group id. **It is stored in the due index.**
+    pub fn group_hash(group_id: &[u8]) -> u64 {
+        group_id.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
+    }
+}
+
+/// The entries of a due index that lie ahead of a queue's two cursors.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Lookahead {
+    /// The marks from the offset cursor up to `marks_end`, by offset.
+    pub marks: Vec<(Offset, Mark)>,
+    /// The offset up to which `marks` is complete. It is at most `index_end`, and below the offset cursor only if that is.
+    pub marks_end: Offset,
+    /// The first keys after the time cursor among all records below `index_end`, ascending, whether they are due yet or not.
+    pub due: Vec<DueKey>,
+    /// The offset up to which the log is indexed. It is at most the high watermark.
+    pub index_end: Offset,
+}
+
+/// The delayed records after some [`DueKey`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Delayed {
+    /// Their number.
+    pub count: u64,
+    /// The lowest of their offsets; `None` if there are none.
+    pub first_offset: Option<Offset>,
+}

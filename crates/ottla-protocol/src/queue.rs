@@ -1,0 +1,197 @@
+//! [`QueueCommand`]: the administration of a *queue*, which is one share group's progress in one partition.
+//!
+//! A command goes to the partition's leader, from a client or from the group's coordinator. Clients send a list of them as JSON in a tagged
+//! field of a ShareAcknowledge that has no other content. **The names of fields are on the wire**, and a missing field has its default.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use ottla_base::{Offset, PartitionIndex, Timestamp, TopicId};
+use serde::{Deserialize, Serialize};
+
+use crate::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
+use crate::{BrokerProof, json_field, tags};
+
+/// The most commands in a request.
+pub const COMMANDS_MAX: usize = 1000;
+
+/// The most records that [`QueueAction::ListOpen`] returns, and that [`QueueAction::Reopen`] takes.
+pub const RECORDS_MAX: usize = 10_000;
+
+/// An action on the queue of one group in one partition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueueCommand {
+    /// The share group.
+    pub group_id: String,
+    /// The partition's topic.
+    pub topic_id: TopicId,
+    /// The partition.
+    pub partition: PartitionIndex,
+    /// The action.
+    pub action: QueueAction,
+}
+
+/// An action on a queue. A client needs DESCRIBE on group and topic for the first two, and READ on both for the next three. The last three
+/// are for the group's coordinator alone. Every action may be repeated.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QueueAction {
+    /// Returns [`QueueReply::Status`].
+    Describe,
+    /// Returns [`QueueReply::Open`]: the first `count` open records from `from` on.
+    ListOpen {
+        /// The lowest offset.
+        from: Offset,
+        /// The most records.
+        count: usize,
+    },
+    /// Makes finished records available again with a delivery count of 0, and ends the backoff of those that wait for a retry. Returns
+    /// [`QueueReply::Reopened`].
+    Reopen(Vec<Offset>),
+    /// Ends the backoff of all records that wait for a retry.
+    RetryNow,
+    /// Finishes every record below the high watermark, also held and delayed ones. Those that are being dead-lettered stay.
+    Purge,
+    /// Creates the queue at this offset, unless it exists.
+    Create(Offset),
+    /// Creates or replaces the queue, so that it begins at this offset.
+    Reset(Offset),
+    /// Deletes the queue, if it exists.
+    Delete,
+}
+
+/// The result of a command, or its error code.
+pub type QueueResult = Result<QueueReply, i16>;
+
+/// The result of a [`QueueAction`]. Its effect is durable.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum QueueReply {
+    /// The action is carried out.
+    Done,
+    /// The group has no queue in the partition: no member has fetched from it, and its offset was never set.
+    NoQueue,
+    /// The queue's state.
+    Status(Box<QueueStatus>),
+    /// Open records, by offset.
+    Open(Vec<OpenRecord>),
+    /// The records are available again, but for those that the log or the queue does not have.
+    Reopened {
+        /// The offsets that were not reopened.
+        missing: Vec<Offset>,
+    },
+}
+
+/// The state of a queue. The numbers of records count offsets, among which may be transaction markers and compacted records.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct QueueStatus {
+    /// A lower bound of the unfinished offsets.
+    pub start_offset: Offset,
+    /// The leader's epoch.
+    pub leader_epoch: i32,
+    /// The partition's high watermark.
+    pub end_offset: Offset,
+    /// Records that a fetch could acquire now.
+    pub waiting: u64,
+    /// Records that members hold.
+    pub active: u64,
+    /// Records that wait for the end of their backoff.
+    pub retrying: u64,
+    /// Records that are not due yet.
+    pub delayed: u64,
+    /// Records that wait to be written to the dead-letter topic.
+    pub dying: u64,
+    /// The timestamp, or the due time, of the oldest waiting record.
+    pub oldest_waiting: Option<Timestamp>,
+    /// The counts since this leader loaded the queue.
+    pub totals: QueueTotals,
+}
+
+/// The counts of a queue since its leader loaded it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct QueueTotals {
+    /// Deliveries.
+    pub delivered: u64,
+    /// Accepted records.
+    pub accepted: u64,
+    /// Releases by members.
+    pub released: u64,
+    /// Rejected records.
+    pub rejected: u64,
+    /// Locks that have expired.
+    pub expired: u64,
+    /// Records that were written to the dead-letter topic.
+    pub dead_lettered: u64,
+    /// Records that were given up in a group without a dead-letter topic.
+    pub archived: u64,
+    /// Unfinished records that retention or DeleteRecords has removed.
+    pub lost: u64,
+    /// Accepted records by their delivery count, beginning with 1.
+    pub attempts: Vec<u64>,
+    /// Accepted records by the time from their last delivery, in the buckets of [`ottla_base::BUCKET_BOUNDS`] and one above them.
+    pub processing: Vec<u64>,
+    /// The sum of these times, in microseconds.
+    pub processing_micros: u64,
+}
+
+/// A record that a queue has taken in and not finished.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenRecord {
+    /// Its offset.
+    pub offset: Offset,
+    /// Its deliveries so far.
+    pub delivery_count: u16,
+    /// Its state.
+    pub state: OpenState,
+}
+
+/// The state of an [`OpenRecord`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OpenState {
+    /// A fetch can acquire it.
+    Waiting,
+    /// A member holds it.
+    Active {
+        /// The member.
+        member_id: String,
+        /// The end of its lock.
+        until: Timestamp,
+    },
+    /// It waits for the end of its backoff.
+    Retrying {
+        /// The end of the backoff.
+        until: Timestamp,
+    },
+    /// It waits to be written to the dead-letter topic.
+    Dying,
+}
+
+/// The request that carries `commands`.
+pub fn request_of(commands: &[QueueCommand]) -> ShareAcknowledgeRequest {
+    ShareAcknowledgeRequest::default().with_unknown_tagged_field(tags::QUEUE_COMMANDS, json_field::encode(&commands))
+}
+
+/// The commands of `request`; `None` if it has none that this version understands.
+pub fn commands_of(request: &ShareAcknowledgeRequest) -> Option<Vec<QueueCommand>> {
+    json_field::decode(&request.unknown_tagged_fields, tags::QUEUE_COMMANDS)
+}
+
+/// The response that carries `results`, which are in the order of the commands.
+pub fn response_of(results: &[QueueResult]) -> ShareAcknowledgeResponse {
+    ShareAcknowledgeResponse::default().with_unknown_tagged_field(tags::QUEUE_COMMANDS, json_field::encode(&results))
+}
+
+/// The results of `response`; `None` if the broker, such as Kafka, has not understood the commands.
+pub fn results_of(response: &ShareAcknowledgeResponse) -> Option<Vec<QueueResult>> {
+    json_field::decode(&response.unknown_tagged_fields, tags::QUEUE_COMMANDS)
+}
+
+/// Adds `proof` to the tagged `fields` of a request that a broker sends.
+pub fn prove(fields: &mut BTreeMap<i32, Bytes>, proof: &BrokerProof) {
+    fields.insert(tags::QUEUE_PROOF, json_field::encode(proof));
+}
+
+/// The proof among the tagged `fields` of a request, if it has one.
+pub fn proof_of(fields: &BTreeMap<i32, Bytes>) -> Option<BrokerProof> {
+    json_field::decode(fields, tags::QUEUE_PROOF)
+}

@@ -1,0 +1,105 @@
+//! [`PartitionQueues`]: the queues of all groups in one partition, and the changes that their stored state lacks.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ottla_base::{LeaderEpoch, Now, Offset};
+
+use crate::queue::Head;
+use crate::stored::{self, Change, Key, Malformed};
+use crate::{Policy, Queue};
+
+/// The queues of a partition, for one epoch of its leader.
+#[derive(Debug)]
+pub struct PartitionQueues {
+    leader_epoch: LeaderEpoch,
+    queues: BTreeMap<Arc<str>, Queue>,
+    /// The stored keys of queues that were deleted or replaced.
+    deleted_keys: BTreeSet<Vec<u8>>,
+}
+
+impl PartitionQueues {
+    /// Loads the queues from their stored `entries`.
+    ///
+    /// `end_of_epoch` returns the offset up to which the log has records of that epoch or earlier ones. A queue that is beyond it goes back
+    /// there, because the log has lost records in an unclean election.
+    pub fn load<'a>(
+        entries: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+        leader_epoch: LeaderEpoch,
+        policy_of: impl Fn(&str) -> Policy,
+        end_of_epoch: impl Fn(LeaderEpoch) -> Offset,
+        now: Now,
+    ) -> Result<PartitionQueues, Malformed> {
+        let entries = entries.map(|(key, value)| Ok((Key::decode(key)?, value))).collect::<Result<Vec<_>, _>>()?;
+        let mut queues = BTreeMap::new();
+        for (Key { group_id, .. }, value) in entries.iter().filter(|(key, _)| key.page.is_none()) {
+            let (head, written_in) = stored::decode_head(value)?;
+            let mut queue = Queue::new(group_id, head, policy_of(group_id), now);
+            queue.stored_head = Some(head);
+            queues.insert(*group_id, (queue, end_of_epoch(written_in)));
+        }
+        for (key, value) in &entries {
+            let Some(page) = key.page else { continue };
+            let (queue, _) = queues.get_mut(key.group_id).ok_or(Malformed)?;
+            stored::decode_page(&mut queue.open, page, value, now)?;
+            queue.stored_pages.insert(page);
+        }
+        let queues = queues.into_iter().map(|(group_id, (mut queue, end))| {
+            queue.open.changed_pages.clear();
+            queue.truncate(end);
+            (Arc::from(group_id), queue)
+        });
+        Ok(PartitionQueues { leader_epoch, queues: queues.collect(), deleted_keys: BTreeSet::new() })
+    }
+
+    /// The queue of a group, if it has one.
+    pub fn get_mut(&mut self, group_id: &str) -> Option<&mut Queue> {
+        self.queues.get_mut(group_id)
+    }
+
+    /// All queues, by group.
+    pub fn iter_mut(&mut self) -> impl ExactSizeIterator<Item = (&Arc<str>, &mut Queue)> {
+        self.queues.iter_mut()
+    }
+
+    /// Gives a group a queue that begins at `start`, in place of any that it has.
+    pub fn reset(&mut self, group_id: &str, start: Offset, policy: Policy, now: Now) {
+        self.delete(group_id);
+        self.queues.insert(group_id.into(), Queue::new(group_id, Head::at(start), policy, now));
+    }
+
+    /// Deletes the queue of a group, if it has one.
+    pub fn delete(&mut self, group_id: &str) {
+        let Some(queue) = self.queues.remove(group_id) else { return };
+        let pages = queue.stored_pages.into_iter().map(Some).chain(queue.stored_head.map(|_| None));
+        self.deleted_keys.extend(pages.map(|page| Key { group_id, page }.encode()));
+    }
+
+    /// Returns false if [`PartitionQueues::take_changes`] would return nothing.
+    pub fn has_changes(&self) -> bool {
+        let has_changed = |queue: &Queue| queue.stored_head != Some(queue.head) || !queue.open.changed_pages.is_empty();
+        !self.deleted_keys.is_empty() || self.queues.values().any(has_changed)
+    }
+
+    /// Takes the changes since the last call. They must be stored all together, and after those of the last call.
+    pub fn take_changes(&mut self, now: Now) -> Vec<Change> {
+        let deleted = std::mem::take(&mut self.deleted_keys);
+        let mut changes: BTreeMap<_, _> = deleted.into_iter().map(|key| (key, None)).collect();
+        for (group_id, queue) in &mut self.queues {
+            if queue.stored_head.replace(queue.head) != Some(queue.head) {
+                let value = stored::encode_head(&queue.head, self.leader_epoch);
+                changes.insert(Key { group_id, page: None }.encode(), Some(value));
+            }
+            for page in std::mem::take(&mut queue.open.changed_pages) {
+                let value = stored::encode_page(&queue.open, page, queue.policy().lock_duration, now);
+                if value.is_some() {
+                    queue.stored_pages.insert(page);
+                } else if !queue.stored_pages.remove(&page) {
+                    continue;
+                }
+                changes.insert(Key { group_id, page: Some(page) }.encode(), value);
+            }
+        }
+        changes.into_iter().collect()
+    }
+}

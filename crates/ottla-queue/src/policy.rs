@@ -1,0 +1,45 @@
+//! [`Policy`]: the settings of group, topic and broker that a queue follows.
+
+use std::time::Duration;
+
+use ottla_base::Offset;
+
+/// The settings of a queue. They may change at any time, and apply to what happens from then on.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Policy {
+    /// `share.record.lock.duration.ms`.
+    pub lock_duration: Duration,
+    /// `share.delivery.count.limit`.
+    pub delivery_count_limit: u16,
+    /// `share.partition.max.record.locks`: the most records that are reserved, granted or held.
+    pub locks_max: u64,
+    /// `queue.max.open.records`.
+    pub open_max: u64,
+    /// `share.retry.backoff.ms`.
+    pub backoff: Duration,
+    /// `share.retry.backoff.max.ms`.
+    pub backoff_max: Duration,
+    /// `share.retry.backoff.jitter`: the largest part of a backoff that is left out, from 0 to 1.
+    pub jitter: f64,
+    /// This partition's part of `share.delivery.rate.max`, in records per second.
+    pub rate_max: Option<f64>,
+    /// `share.renew.acknowledge.enable`.
+    pub allows_renew: bool,
+    /// True if `share.isolation.level` is `read_committed`.
+    pub is_read_committed: bool,
+    /// True if the group has a dead-letter topic.
+    pub has_dead_letters: bool,
+    /// The topic's `queue.headers`.
+    pub obeys_headers: bool,
+}
+
+impl Policy {
+    /// The pause of the record at `offset` after its delivery number `count` has failed.
+    pub(crate) fn backoff_after(&self, count: u16, offset: Offset) -> Duration {
+        let factor = 1u32.checked_shl(count.saturating_sub(1).into()).unwrap_or(u32::MAX);
+        let full = self.backoff.saturating_mul(factor).min(self.backoff_max);
+        // Fibonacci hashing spreads consecutive offsets evenly, which is all that a jitter is for.
+        let hash = (offset.0.cast_unsigned() ^ (u64::from(count) << 48)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        full.mul_f64(1.0 - self.jitter.clamp(0.0, 1.0) * (hash as f64 / u64::MAX as f64))
+    }
+}

@@ -1,0 +1,172 @@
+//! The way of records from a queue to a fetch: [`Queue::reserve`], [`Queue::grant`] and [`Queue::deliver`], or [`Queue::revoke`].
+//!
+//! The lock begins with the delivery. So neither a slow read nor a slow write uses up a member's time, or one of a record's attempts.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use ottla_base::{Instant, Lookahead, Now, Offset};
+
+use super::{Cursors, Queue, monotonic_time};
+use crate::open_set::{Condition, State, Ticket, len};
+
+/// The records that a fetch asks for.
+#[derive(Clone, Debug)]
+pub struct Want<'a> {
+    /// The most records.
+    pub count: u64,
+    /// The end of their offsets, which is at most that of the records that the group may see.
+    pub end: Offset,
+    /// For a queue that [needs the due index](Queue::delayed_from): a lookahead, and the cursors for which it was made.
+    pub index: Option<(Cursors, &'a Lookahead)>,
+}
+
+/// Consecutive records that a member holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Acquired {
+    /// Their offsets.
+    pub offsets: Range<Offset>,
+    /// Their deliveries, including this one.
+    pub delivery_count: u16,
+}
+
+impl Queue {
+    /// Returns false if [`Queue::reserve`] would find nothing below `end`.
+    pub fn may_deliver(&self, end: Offset, now: Now) -> bool {
+        let has_new = self.head.cursors.offset < end || self.next_due.is_some_and(|due| due <= now.wall);
+        let has_ready = self.first_ready().is_some_and(|offset| offset < end);
+        self.allowance(now) > 0 && (has_ready || (has_new && self.has_room()))
+    }
+
+    /// The next time at which [`Queue::may_deliver`] may become true without a change of the queue or the log.
+    pub fn next_delivery_at(&self, now: Now) -> Option<Instant> {
+        let due_at = self.next_due.map(|due| monotonic_time(due, now));
+        let token_at = self.policy.rate_max.map(|rate| self.rate.next_token_at(rate));
+        due_at.into_iter().chain(token_at).filter(|at| *at > now.monotonic).min()
+    }
+
+    /// The part of the records below `end` that falls to each of `fetches` fetches. Due records are not counted, because only the index
+    /// knows their number.
+    pub fn fair_share(&self, end: Offset, fetches: usize, now: Now) -> u64 {
+        let has_due = self.next_due.is_some_and(|due| due <= now.wall);
+        let known = self.counts().ready + len(&(self.head.cursors.offset..end));
+        let available = if has_due { self.policy.locks_max } else { known.min(self.policy.locks_max) };
+        available.div_ceil(fetches.max(1) as u64).max(1)
+    }
+
+    /// Reserves records for the fetch with `ticket`, and returns their offsets, ascending. Each must be granted, discarded or revoked.
+    pub fn reserve(&mut self, ticket: Ticket, want: Want<'_>, now: Now) -> Vec<Range<Offset>> {
+        self.reserve_from(None, ticket, want, now)
+    }
+
+    /// Reserves further records from `from` on, where those that `ticket` has end. A fetch rounds up to the end of a batch with this.
+    pub fn reserve_more(&mut self, from: Offset, ticket: Ticket, want: Want<'_>, now: Now) -> Vec<Range<Offset>> {
+        let last = self.open.within(from + -1..from).next();
+        if last.is_none_or(|(_, last)| self.suspect_portion(1, last.count).is_some()) {
+            return Vec::new();
+        }
+        self.reserve_from(Some(from), ticket, want, now)
+    }
+
+    /// Finishes the waiting records among `offsets`, because the log has nothing to deliver there: only gaps, markers or aborted records.
+    pub fn discard(&mut self, offsets: Range<Offset>, now: Now) {
+        if offsets.contains(&self.head.cursors.offset) {
+            self.head.cursors.offset = offsets.end;
+        }
+        let discarded = self.open.take(offsets, |state| matches!(state, State::Ready | State::Reserved(_)));
+        let reserved = discarded.iter().filter(|(_, condition)| condition.state != State::Ready);
+        self.spend(reserved.map(|(part, _)| part.start - part.end).sum(), now);
+    }
+
+    /// Counts a delivery to `owner` of the records among `offsets` that `ticket` has reserved. From here on they are stored as held.
+    pub fn grant(&mut self, ticket: Ticket, offsets: Range<Offset>, owner: &Arc<str>) {
+        for (part, reserved) in self.open.take(offsets, |state| *state == State::Reserved(ticket)) {
+            let state = State::Granted { ticket, owner: owner.clone() };
+            self.open.insert(part, Condition { count: reserved.count.saturating_add(1), state });
+        }
+    }
+
+    /// Starts the locks of the records among `offsets` that were granted to `ticket`, and returns them. The grant must be durable.
+    pub fn deliver(&mut self, ticket: Ticket, offsets: Range<Offset>, now: Now) -> Vec<Acquired> {
+        // The stored lock began with the write, which is late enough: the member had asked before that. So no page is written again.
+        let changed_pages = std::mem::take(&mut self.open.changed_pages);
+        let mut acquired = Vec::new();
+        let is_granted = |state: &State| matches!(state, State::Granted { ticket: of, .. } if *of == ticket);
+        for (part, Condition { count, state }) in self.open.take(offsets, is_granted) {
+            let State::Granted { owner, .. } = state else { unreachable!("only granted records are taken") };
+            let state = State::Held { owner, since: now.monotonic, until: now.monotonic + self.policy.lock_duration };
+            self.open.insert(part.clone(), Condition { count, state });
+            self.totals.delivered += len(&part);
+            acquired.push(Acquired { offsets: part, delivery_count: count });
+        }
+        self.open.changed_pages = changed_pages;
+        acquired
+    }
+
+    /// Makes the records among `offsets` ready again that `ticket` has and that were not delivered. It costs them no attempt.
+    pub fn revoke(&mut self, ticket: Ticket, offsets: Range<Offset>, now: Now) {
+        let is_claimed =
+            |state: &State| matches!(state, State::Reserved(of) | State::Granted { ticket: of, .. } if *of == ticket);
+        for (part, Condition { count, state }) in self.open.take(offsets, is_claimed) {
+            let count = count - u16::from(matches!(state, State::Granted { .. }));
+            self.spend(part.start - part.end, now);
+            self.open.insert(part, Condition { count, state: State::Ready });
+        }
+    }
+
+    /// Reserves the first ready records, or those from `from` on for a fetch that has some already.
+    fn reserve_from(&mut self, from: Option<Offset>, ticket: Ticket, want: Want<'_>, now: Now) -> Vec<Range<Offset>> {
+        let count = want.count.min(self.allowance(now));
+        if let Some(lacking) = count.checked_sub(self.counts().ready).filter(|lacking| *lacking > 0) {
+            self.take_in(lacking, want.end, want.index, now);
+        }
+        let reserved = self.choose(count, from, want.end);
+        for offsets in &reserved {
+            for (part, ready) in self.open.take(offsets.clone(), |_| true) {
+                self.open.insert(part, Condition { state: State::Reserved(ticket), ..ready });
+            }
+        }
+        self.spend(reserved.iter().map(|offsets| offsets.end - offsets.start).sum(), now);
+        reserved
+    }
+
+    fn choose(&self, mut count: u64, from: Option<Offset>, end: Offset) -> Vec<Range<Offset>> {
+        let mut chosen = Vec::new();
+        for (run, condition) in self.open.ready(from.unwrap_or_default()) {
+            let run = run.start..run.end.min(end);
+            let portion = self.suspect_portion(len(&run), condition.count);
+            let has_others = from.is_some() || !chosen.is_empty();
+            if count == 0 || run.is_empty() || (portion.is_some() && has_others) {
+                break;
+            }
+            let taken = count.min(portion.unwrap_or(len(&run)));
+            chosen.push(run.start..run.start + taken.cast_signed());
+            count = if portion.is_some() { 0 } else { count - taken };
+        }
+        chosen
+    }
+
+    /// The number of records that a fetch takes, and nothing else, from a run that has used half its attempts. The portions shrink and the
+    /// last attempt comes alone, so that a record which crashes its workers takes no others with it. Source: Kafka `SharePartition`.
+    fn suspect_portion(&self, run_len: u64, count: u16) -> Option<u64> {
+        let limit = self.policy.delivery_count_limit;
+        let halvings = count.checked_sub(limit.div_ceil(2).max(2))? + 1;
+        Some(if count >= limit - 1 { 1 } else { run_len.checked_shr(halvings.into()).unwrap_or(0).max(1) })
+    }
+
+    /// The records that the limits on locks and on the rate allow now.
+    fn allowance(&self, now: Now) -> u64 {
+        let by_rate = self.policy.rate_max.map_or(u64::MAX, |rate| self.rate.allowance(rate, now.monotonic));
+        self.policy.locks_max.saturating_sub(self.counts().locked).min(by_rate)
+    }
+
+    fn has_room(&self) -> bool {
+        self.counts().total() < self.policy.open_max
+    }
+
+    fn spend(&mut self, records: i64, now: Now) {
+        if let Some(rate) = self.policy.rate_max {
+            self.rate.spend(records, rate, now.monotonic);
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! The two cursors of a queue, which take each record in exactly once.
+//!
+//! The offset cursor takes a record in unless it sorts after the time cursor. The time cursor takes a record in if the offset cursor has
+//! passed it. So whichever cursor comes second takes a delayed record in.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use ottla_base::{DueKey, Lookahead, Mark, Now, Offset, Timestamp};
+
+use super::{Cursors, Queue, monotonic_time};
+use crate::open_set::{Condition, State, len};
+
+/// The pause, in milliseconds, before the time cursor looks again at an index that ends below the offset cursor.
+const INDEX_RETRY_MS: i64 = 20;
+
+/// The longest time for which an early record does not look at the wall clock, which may be set right again.
+const EARLY_CHECK_MAX: Duration = Duration::from_secs(1);
+
+const UNDELIVERED: Condition = Condition { count: 0, state: State::Ready };
+
+impl Queue {
+    /// Takes in up to `count` records below `end`. `index` has the lookahead and the cursors for which it was made.
+    pub(super) fn take_in(&mut self, count: u64, end: Offset, index: Option<(Cursors, &Lookahead)>, now: Now) {
+        let mut room = count.min(self.policy.open_max.saturating_sub(self.counts().total()));
+        if !self.head.obeys_headers {
+            self.take_in_new(&mut room, end, &[], now);
+            return;
+        }
+        // Cursors that have moved on can use the rest of a lookahead, those that a reset has moved back cannot.
+        let Cursors { offset, time } = self.head.cursors;
+        let Some((_, ahead)) = index.filter(|(of, _)| of.offset <= offset && of.time <= time) else { return };
+        // Due and new records share the room, so that a backlog of one kind does not starve the other.
+        let mut for_due = room.div_ceil(2);
+        room -= for_due;
+        self.take_in_due(&mut for_due, ahead, now);
+        room += for_due;
+        self.take_in_new(&mut room, end.min(ahead.marks_end), &ahead.marks, now);
+        self.take_in_due(&mut room, ahead, now);
+    }
+
+    /// Moves the offset cursor toward `end`. `marks` is complete up to there.
+    fn take_in_new(&mut self, room: &mut u64, end: Offset, marks: &[(Offset, Mark)], now: Now) {
+        let mut marks = &marks[marks.partition_point(|(offset, _)| *offset < self.head.cursors.offset)..];
+        while *room > 0 && self.head.cursors.offset < end {
+            let from = self.head.cursors.offset;
+            self.head.cursors.offset = match marks {
+                [(offset, mark), rest @ ..] if *offset == from => {
+                    marks = rest;
+                    *room -= u64::from(self.take_in_marked(from, *mark, now));
+                    from + 1
+                }
+                _ => {
+                    let unmarked_end = marks.first().map_or(end, |(offset, _)| end.min(*offset));
+                    let taken = from..unmarked_end.min(from + room.cast_signed());
+                    *room -= len(&taken);
+                    self.open.insert(taken.clone(), UNDELIVERED);
+                    taken.end
+                }
+            };
+        }
+    }
+
+    /// Returns true if the record is taken in.
+    fn take_in_marked(&mut self, offset: Offset, mark: Mark, now: Now) -> bool {
+        let state = match mark {
+            Mark::Due(at) if (DueKey { at, offset }) > self.head.cursors.time => {
+                self.next_due = Some(self.next_due.map_or(at, |next| next.min(at)));
+                return false;
+            }
+            Mark::Due(at) => State::due_at(at, now),
+            Mark::OnlyFor(hash) if hash == self.group_hash => State::Ready,
+            Mark::OnlyFor(_) | Mark::Duplicate => return false,
+        };
+        self.open.insert(offset..offset + 1, Condition { count: 0, state });
+        true
+    }
+
+    /// Moves the time cursor toward `now`.
+    fn take_in_due(&mut self, room: &mut u64, ahead: &Lookahead, now: Now) {
+        if ahead.index_end < self.head.cursors.offset {
+            // The index may lack records that the offset cursor has skipped.
+            self.next_due = Some(Timestamp(now.wall.0.saturating_add(INDEX_RETRY_MS)));
+            return;
+        }
+        let unpassed = &ahead.due[ahead.due.partition_point(|key| *key <= self.head.cursors.time)..];
+        for key in unpassed {
+            if *room == 0 || key.at > now.wall {
+                self.next_due = Some(key.at);
+                return;
+            }
+            self.head.cursors.time = *key;
+            let record = key.offset..key.offset + 1;
+            if self.skipped_offsets().contains(&key.offset) && self.open.within(record.clone()).next().is_none() {
+                self.open.insert(record, UNDELIVERED);
+                *room -= 1;
+            }
+        }
+        // Only an empty lookahead proves that the index has no further key.
+        self.next_due = ahead.due.last().map(|key| key.at);
+    }
+
+    /// The offsets among which the offset cursor may have skipped delayed records.
+    fn skipped_offsets(&self) -> Range<Offset> {
+        self.head.floor..self.head.cursors.offset
+    }
+}
+
+impl State {
+    /// The state of a record that is taken in and is due at `due`.
+    pub(crate) fn due_at(due: Timestamp, now: Now) -> State {
+        let check_at = monotonic_time(due, now).min(now.monotonic + EARLY_CHECK_MAX);
+        if due <= now.wall { State::Ready } else { State::Early { due, check_at } }
+    }
+}

@@ -1,0 +1,168 @@
+//! [`Queue`]: one group's progress in one partition.
+//!
+//! A record has been *taken in* if its offset is below the offset cursor, and it has no due time or its key is at most the time cursor.
+//! Taken in and not open means finished. So finished, unread and delayed records take no memory.
+//!
+//! - `intake.rs`: moves the cursors. `delivery.rs`: hands records to a fetch.
+//! - `acknowledge.rs`: ends holds, by acknowledgements, deadlines and the ends of sessions.
+//! - `upkeep.rs`: dead letters, changes of the log, and the commands of operators.
+
+mod acknowledge;
+mod delivery;
+mod intake;
+mod upkeep;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ottla_base::{DueKey, Instant, Mark, Now, Offset, Timestamp};
+use ottla_protocol::queue::{OpenRecord, OpenState, QueueTotals};
+
+pub use acknowledge::{AckError, AckKind, Acknowledgement};
+pub use delivery::{Acquired, Want};
+pub use upkeep::Dying;
+
+use crate::Policy;
+use crate::open_set::{Counts, OpenSet, State};
+use crate::rate::Rate;
+
+/// The places up to which a queue has taken records in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Cursors {
+    /// The first offset that the queue has not looked at.
+    pub offset: Offset,
+    /// The last key of the due index that the queue has passed.
+    pub time: DueKey,
+}
+
+/// The stored state of a queue besides its open records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Head {
+    /// The lowest offset that the time cursor takes in.
+    pub(crate) floor: Offset,
+    pub(crate) cursors: Cursors,
+    /// True once the topic has had `queue.headers`. It stays true, because records that were skipped as delayed would otherwise be lost.
+    pub(crate) obeys_headers: bool,
+}
+
+/// One group's progress in one partition.
+#[derive(Debug)]
+pub struct Queue {
+    pub(crate) head: Head,
+    pub(crate) open: OpenSet,
+    /// The head as it was last taken for a write, if it was.
+    pub(crate) stored_head: Option<Head>,
+    /// The pages that were not empty when they were last taken for a write.
+    pub(crate) stored_pages: BTreeSet<i64>,
+    group_hash: u64,
+    policy: Policy,
+    /// The time from which the due index may have a record for the time cursor; `None` if it has none.
+    next_due: Option<Timestamp>,
+    rate: Rate,
+    totals: QueueTotals,
+}
+
+impl Head {
+    /// The head of a queue that has taken in nothing from `start` on.
+    pub(crate) fn at(start: Offset) -> Head {
+        Head { floor: start, cursors: Cursors { offset: start, time: DueKey::MIN }, obeys_headers: false }
+    }
+}
+
+impl Queue {
+    pub(crate) fn new(group_id: &str, head: Head, policy: Policy, now: Now) -> Queue {
+        let mut queue = Queue {
+            head,
+            open: OpenSet::default(),
+            stored_head: None,
+            stored_pages: BTreeSet::new(),
+            group_hash: Mark::group_hash(group_id.as_bytes()),
+            policy,
+            next_due: head.obeys_headers.then_some(DueKey::MIN.at),
+            rate: Rate::new(now.monotonic),
+            totals: QueueTotals::default(),
+        };
+        queue.set_policy(policy);
+        queue
+    }
+
+    /// The queue's settings.
+    pub fn policy(&self) -> &Policy {
+        &self.policy
+    }
+
+    /// Replaces the queue's settings.
+    pub fn set_policy(&mut self, policy: Policy) {
+        if policy.obeys_headers && !self.head.obeys_headers {
+            // The records that were taken in regardless of their headers must not be taken in again when they are due.
+            self.head = Head { floor: self.head.cursors.offset, obeys_headers: true, ..self.head };
+        }
+        self.policy = policy;
+    }
+
+    /// The places up to which the queue has taken records in.
+    pub fn cursors(&self) -> Cursors {
+        self.head.cursors
+    }
+
+    /// The lowest offset that may be a delayed record of this queue; `None` if the queue does not need the due index.
+    pub fn delayed_from(&self) -> Option<Offset> {
+        self.head.obeys_headers.then_some(self.head.floor)
+    }
+
+    /// The lowest unfinished offset, apart from delayed records.
+    pub fn start_offset(&self) -> Offset {
+        self.open.first().unwrap_or(self.head.cursors.offset)
+    }
+
+    /// The lowest offset that is ready.
+    pub fn first_ready(&self) -> Option<Offset> {
+        self.open.ready(Offset::ZERO).next().map(|(offsets, _)| offsets.start)
+    }
+
+    /// The numbers of open records.
+    pub fn counts(&self) -> Counts {
+        self.open.counts()
+    }
+
+    /// The counts since the queue was loaded.
+    pub fn totals(&self) -> &QueueTotals {
+        &self.totals
+    }
+
+    /// The open records from `from` on, ascending.
+    pub fn open_records(&self, from: Offset, now: Now) -> impl Iterator<Item = OpenRecord> {
+        self.open.within(from..Offset::MAX).flat_map(move |(offsets, condition)| {
+            let state = match &condition.state {
+                State::Ready | State::Reserved(_) => OpenState::Waiting,
+                State::Granted { owner, .. } => {
+                    let until = wall_time(now.monotonic + self.policy.lock_duration, now);
+                    OpenState::Active { member_id: owner.to_string(), until }
+                }
+                State::Held { owner, until, .. } => {
+                    OpenState::Active { member_id: owner.to_string(), until: wall_time(*until, now) }
+                }
+                State::Paused { until } => OpenState::Retrying { until: wall_time(*until, now) },
+                State::Early { due, .. } => OpenState::Retrying { until: *due },
+                State::Dying(_) => OpenState::Dying,
+            };
+            let delivery_count = condition.count;
+            (offsets.start.0..offsets.end.0).map(move |offset| OpenRecord {
+                offset: Offset(offset),
+                delivery_count,
+                state: state.clone(),
+            })
+        })
+    }
+}
+
+/// The wall-clock time of `instant`, rounded up, and not before `now`.
+pub(crate) fn wall_time(instant: Instant, now: Now) -> Timestamp {
+    let millis = instant.since(now.monotonic).as_micros().div_ceil(1000);
+    Timestamp(now.wall.0.saturating_add(millis.try_into().unwrap_or(i64::MAX)))
+}
+
+/// The monotonic time of `timestamp`, and not before `now`.
+pub(crate) fn monotonic_time(timestamp: Timestamp, now: Now) -> Instant {
+    now.monotonic + Duration::from_millis(timestamp.0.saturating_sub(now.wall.0).max(0).cast_unsigned())
+}

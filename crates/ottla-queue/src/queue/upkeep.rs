@@ -1,0 +1,101 @@
+//! The changes of a queue that no member asks for: dead letters, a log that has lost records, and the commands of operators.
+
+use std::ops::Range;
+
+use ottla_base::Offset;
+
+use super::Queue;
+use crate::open_set::{Cause, Condition, State, len};
+
+const EVERYTHING: Range<Offset> = Offset::ZERO..Offset::MAX;
+
+/// A record that waits for its dead letter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Dying {
+    /// Its offset.
+    pub offset: Offset,
+    /// Its deliveries.
+    pub delivery_count: u16,
+    /// The cause for which it was given up.
+    pub cause: Cause,
+}
+
+impl Queue {
+    /// The records that wait for their dead letters, ascending.
+    pub fn dying(&self) -> impl Iterator<Item = Dying> {
+        self.open.dying().flat_map(|(offsets, Condition { count, state })| {
+            let State::Dying(cause) = *state else { unreachable!("the index has only dying runs") };
+            (offsets.start.0..offsets.end.0).map(move |offset| Dying {
+                offset: Offset(offset),
+                delivery_count: *count,
+                cause,
+            })
+        })
+    }
+
+    /// Finishes a dying record, whose letter is durable if `has_letter`, and which the log no longer has otherwise.
+    pub fn bury(&mut self, offset: Offset, has_letter: bool) {
+        let buried = self.open.take(offset..offset + 1, is_dying).len() as u64;
+        *if has_letter { &mut self.totals.dead_lettered } else { &mut self.totals.lost } += buried;
+    }
+
+    /// Finishes all dying records without letters, because the group no longer has a dead-letter topic.
+    pub fn archive_dying(&mut self) {
+        self.totals.archived += self.remove(EVERYTHING, is_dying);
+    }
+
+    /// Drops the unfinished records below the log's start, and returns their number. Those that a member has stay until it gives them back.
+    pub fn on_log_start(&mut self, log_start_offset: Offset) -> u64 {
+        let is_idle = |state: &State| !matches!(state, State::Reserved(_) | State::Granted { .. } | State::Held { .. });
+        let unread = len(&(self.head.cursors.offset..log_start_offset));
+        let lost = unread + self.remove(Offset::ZERO..log_start_offset, is_idle);
+        self.head.cursors.offset = self.head.cursors.offset.max(log_start_offset);
+        self.totals.lost += lost;
+        lost
+    }
+
+    /// Forgets the offsets from `end` on, which an unclean election has cut from the log. Other records get these offsets.
+    pub(crate) fn truncate(&mut self, end: Offset) {
+        self.remove(end..Offset::MAX, |_| true);
+        self.head.cursors.offset = self.head.cursors.offset.min(end);
+        self.head.floor = self.head.floor.min(end);
+    }
+
+    /// Makes the record at `offset`, which the log has, ready. If it was finished or given up, its attempts begin again.
+    pub fn reopen(&mut self, offset: Offset) {
+        let record = offset..offset + 1;
+        self.end_backoffs(record.clone());
+        self.remove(record.clone(), is_dying);
+        // The offset cursor will take in the records from there on.
+        if offset < self.head.cursors.offset && self.open.within(record.clone()).next().is_none() {
+            self.open.insert(record, Condition { count: 0, state: State::Ready });
+        }
+    }
+
+    /// Ends the backoff of all records that wait for a retry.
+    pub fn retry_now(&mut self) {
+        self.end_backoffs(EVERYTHING);
+    }
+
+    /// Finishes all records below `end`, but for those that wait for their dead letters.
+    pub fn purge(&mut self, end: Offset) {
+        self.remove(EVERYTHING, |state| !is_dying(state));
+        self.head.cursors.offset = self.head.cursors.offset.max(end);
+        self.head.floor = self.head.cursors.offset;
+    }
+
+    fn end_backoffs(&mut self, offsets: Range<Offset>) {
+        for (part, paused) in self.open.take(offsets, |state| matches!(state, State::Paused { .. })) {
+            self.open.insert(part, Condition { state: State::Ready, ..paused });
+        }
+    }
+
+    /// Returns the number of records removed.
+    fn remove(&mut self, offsets: Range<Offset>, is_wanted: impl Fn(&State) -> bool) -> u64 {
+        self.open.take(offsets, is_wanted).iter().map(|(part, _)| len(part)).sum()
+    }
+}
+
+fn is_dying(state: &State) -> bool {
+    matches!(state, State::Dying(_))
+}

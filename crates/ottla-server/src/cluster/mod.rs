@@ -3,13 +3,14 @@
 //! - `published_image.rs`: [`PublishedImage`], the metadata that the broker has applied.
 //! - `client_view.rs`, `current_leaders.rs`, `endpoints.rs`: partitions, leaders and endpoints for one client.
 //! - `known_brokers.rs`, `lost_leaders.rs`: brokers that have just crashed.
-//! - `inter_broker.rs`: connections to other brokers.
+//! - `inter_broker.rs`, `links.rs`: connections to other brokers, and the requests that share them.
 
 pub(crate) mod client_view;
 pub(crate) mod current_leaders;
 pub(crate) mod endpoints;
 pub(crate) mod inter_broker;
 pub(crate) mod known_brokers;
+pub(crate) mod links;
 pub(crate) mod lost_leaders;
 mod published_image;
 

@@ -16,7 +16,7 @@ use ottla_protocol::{ErrorCode, with_transaction_version};
 use ottla_records::TransactionResult;
 use ottla_replica::{AppendResult, Marker, MarkerTerms, Partition};
 
-use super::links::{BatchedRequest, PARTITIONS_MAX};
+use super::links::{self, PARTITIONS_MAX, TransactionItem};
 use super::stamp::{Stamper, Target};
 use crate::api::acknowledged;
 use crate::error::Failure;
@@ -192,7 +192,7 @@ async fn send(broker: &Broker, leader: BrokerId, item: &WriteMarker) -> Vec<Erro
     });
     tokio::select! {
         biased;
-        codes = broker.transactions.links.markers.send(leader, item.clone()) => codes,
+        codes = links::send(&broker.transactions.links.markers, leader, item.clone()) => codes,
         () = all_moved => vec![ErrorCode::NotLeaderOrFollower; item.targets.len()],
     }
 }
@@ -204,7 +204,7 @@ pub(super) struct WriteMarker {
     pub(super) targets: Vec<Target>,
 }
 
-impl BatchedRequest for WriteMarker {
+impl TransactionItem for WriteMarker {
     type Request = WriteTxnMarkersRequest;
 
     const VERSION: i16 = 2;

@@ -4,7 +4,7 @@
 //! - `endings.rs`: takes decided transactions to their completion. `metrics.rs`: their state for the metrics.
 //! - `add_partitions.rs`: adds partitions to a transaction that this node coordinates, or verifies that they are in it.
 //! - `verification.rs`: has the coordinator verify or add a partition that this node leads. `markers.rs`: delivers and appends markers.
-//! - `links.rs`: the connections over which both reach other brokers. `stamp.rs`: the field that they add to Kafka's requests.
+//! - `links.rs`: the requests by which both reach other brokers. `stamp.rs`: the field that they add to Kafka's requests.
 //! - `producer_ids.rs`: allocates producer ids.
 
 mod add_partitions;

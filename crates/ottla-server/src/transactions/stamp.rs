@@ -17,7 +17,7 @@ type Fields = BTreeMap<i32, Bytes>;
 
 /// A partition, as one broker knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Target {
+pub(crate) struct Target {
     pub(super) name: TopicPartition,
     pub(super) topic_id: TopicId,
     pub(super) leader_epoch: LeaderEpoch,
@@ -48,7 +48,7 @@ impl Stamp {
 
 /// Makes the stamps of one request.
 #[derive(Debug)]
-pub(super) struct Stamper {
+pub(crate) struct Stamper {
     /// The end of each stamp, which is about the sender.
     sender: Vec<u8>,
 }

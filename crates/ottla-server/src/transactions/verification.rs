@@ -11,7 +11,7 @@ use ottla_protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxn
 use ottla_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use ottla_replica::{Partition, TransactionGuard};
 
-use super::links::{BatchedRequest, PARTITIONS_MAX};
+use super::links::{self, PARTITIONS_MAX, TransactionItem};
 use super::stamp::{Stamper, Target};
 use super::{AddPartitions, add_partitions};
 use crate::coordinators::partition_of;
@@ -127,7 +127,7 @@ async fn ask(broker: &Broker, enlistment: Verification) -> Vec<ErrorCode> {
     }
     tokio::select! {
         biased;
-        codes = broker.transactions.links.verifications.send(coordinator, enlistment) => codes,
+        codes = links::send(&broker.transactions.links.verifications, coordinator, enlistment) => codes,
         () = broker.cluster.published().satisfies(move |image| leader(image) != Some(coordinator)) => unavailable,
     }
 }
@@ -158,7 +158,7 @@ pub(super) struct Verification {
     targets: Vec<Target>,
 }
 
-impl BatchedRequest for Verification {
+impl TransactionItem for Verification {
     type Request = AddPartitionsToTxnRequest;
 
     const VERSION: i16 = 5;

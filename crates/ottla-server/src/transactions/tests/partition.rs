@@ -19,7 +19,7 @@ use ottla_replica::{Marker, ProduceOptions, RequiredAcks, TransactionGuard};
 
 use crate::error::Failure;
 use crate::testing::{LedPartition, TestBroker, run};
-use crate::transactions::links::BatchedRequest;
+use crate::transactions::links::TransactionItem;
 use crate::transactions::markers::{Fenced, WriteMarker, deliver};
 use crate::transactions::stamp::{Stamper, Target};
 use crate::wire;

@@ -65,6 +65,8 @@ pub(crate) fn start(
         scope: replication.scope.clone(),
     }));
     context.scope.spawn(broker.quotas.follow_metadata());
+    context.scope.spawn(ottla_server::load_job_queues(broker.clone()));
+    replication.scope.spawn(ottla_server::tend_queues(broker.clone()));
     for thread in &*replication.threads {
         thread.spawn(ottla_server::end_transactions(broker.clone()));
     }

@@ -15,7 +15,7 @@ use crate::{BrokerProof, json_field, tags};
 /// The most commands in a request.
 pub const COMMANDS_MAX: usize = 1000;
 
-/// The most records that [`QueueAction::ListOpen`] returns, and that [`QueueAction::Reopen`] takes.
+/// The most records that a [`QueueAction::Reopen`] takes, and that the [`QueueAction::ListOpen`] of a request return, in equal shares.
 pub const RECORDS_MAX: usize = 10_000;
 
 /// An action on the queue of one group in one partition.

@@ -189,7 +189,7 @@ impl OpenSet {
         (start..*end, condition)
     }
 
-    fn mark_changed(&mut self, offsets: &Range<Offset>) {
+    pub(crate) fn mark_changed(&mut self, offsets: &Range<Offset>) {
         self.changed_pages.extend(offsets.start.0 / PAGE_OFFSETS..=(offsets.end.0 - 1) / PAGE_OFFSETS);
     }
 

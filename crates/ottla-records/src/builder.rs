@@ -87,6 +87,17 @@ impl BatchBuilder {
         value: Option<&[u8]>,
         headers: &[(&str, Option<&[u8]>)],
     ) {
+        self.append_with_any_headers(timestamp, key, value, headers);
+    }
+
+    /// Like [`BatchBuilder::append_with_headers`], for keys that need not be UTF-8, such as those of another record.
+    pub fn append_with_any_headers(
+        &mut self,
+        timestamp: Timestamp,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: &[(impl AsRef<[u8]>, Option<&[u8]>)],
+    ) {
         let header = &mut self.header;
         if header.record_count == 0 {
             (header.base_timestamp, header.max_timestamp) = (timestamp, timestamp);
@@ -99,7 +110,7 @@ impl BatchBuilder {
         let header_count = i32::try_from(headers.len()).expect("a record is below 2 GiB");
 
         let headers_len: usize =
-            headers.iter().map(|(key, value)| nullable_len(Some(key.as_bytes())) + nullable_len(*value)).sum();
+            headers.iter().map(|(key, value)| nullable_len(Some(key.as_ref())) + nullable_len(*value)).sum();
         let length = 1
             + varlong_len(timestamp_delta)
             + varint_len(offset_delta)
@@ -117,7 +128,7 @@ impl BatchBuilder {
         write_nullable(out, value);
         write_varint(out, header_count);
         for (key, value) in headers {
-            write_nullable(out, Some(key.as_bytes()));
+            write_nullable(out, Some(key.as_ref()));
             write_nullable(out, *value);
         }
     }

@@ -18,6 +18,7 @@ use crate::cluster::lost_leaders::LostLeaders;
 use crate::fetch::FetchState;
 use crate::metrics::request_errors::RequestErrors;
 use crate::metrics::request_times::RequestTimes;
+use crate::queues::Queues;
 use crate::topics::creation::TopicCreator;
 use crate::transactions::TransactionServices;
 use crate::{
@@ -42,6 +43,8 @@ pub struct Broker {
     /// The groups and transactions that this broker coordinates.
     pub coordinators: Arc<Coordinators>,
     pub(crate) transactions: TransactionServices,
+    /// The progress of share groups in the partitions that this broker leads.
+    pub queues: Arc<Queues>,
     /// The quotas of clients.
     pub quotas: Quotas,
     /// The metrics that clients have pushed.
@@ -92,6 +95,7 @@ impl Broker {
             topic_creator: Arc::new(TopicCreator::new(&cluster, &controller, &log_dirs, &scope)),
             fetch: FetchState::new(config.at_startup(), coordinators.entropy().clone(), workers.clone()),
             transactions: TransactionServices::new(&inter_broker, &controller),
+            queues: Arc::new(Queues::new(&inter_broker, parts.clock.clone())),
             quotas: Quotas::new(&config, cluster.published().clone()),
             telemetry: Telemetry::default(),
             request_metrics: RequestMetrics { times: RequestTimes::new(), errors: RequestErrors::default() },

@@ -68,7 +68,7 @@ impl Queue {
         self.reserve_from(Some(from), ticket, want, now)
     }
 
-    /// Finishes the waiting records among `offsets`, because the log has nothing to deliver there: only gaps, markers or aborted records.
+    /// Finishes the waiting records among `offsets`, because the log has nothing to deliver there: only gaps or aborted records.
     pub fn discard(&mut self, offsets: Range<Offset>, now: Now) {
         if offsets.contains(&self.head.cursors.offset) {
             self.head.cursors.offset = offsets.end;
@@ -101,6 +101,11 @@ impl Queue {
         }
         self.open.changed_pages = changed_pages;
         acquired
+    }
+
+    /// Has the locks among `offsets` stored again, after a delivery that came long after its grant.
+    pub fn store_locks(&mut self, offsets: Range<Offset>) {
+        self.open.mark_changed(&offsets);
     }
 
     /// Makes the records among `offsets` ready again that `ticket` has and that were not delivered. It costs them no attempt.

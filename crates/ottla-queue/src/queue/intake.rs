@@ -19,7 +19,15 @@ const EARLY_CHECK_MAX: Duration = Duration::from_secs(1);
 
 const UNDELIVERED: Condition = Condition { count: 0, state: State::Ready };
 
+/// The entries that a lookahead has for the records that a cursor passes without taking them in.
+const SKIPPED_ENTRIES_MAX: usize = 8192;
+
 impl Queue {
+    /// The numbers of marks and of keys that a lookahead for `count` records should have.
+    pub fn lookahead_sizes(&self, count: usize) -> (usize, usize) {
+        (count + SKIPPED_ENTRIES_MAX, count + if self.is_skipping_keys { SKIPPED_ENTRIES_MAX } else { 1 })
+    }
+
     /// Takes in up to `count` records below `end`. `index` has the lookahead and the cursors for which it was made.
     pub(super) fn take_in(&mut self, count: u64, end: Offset, index: Option<(Cursors, &Lookahead)>, now: Now) {
         let mut room = count.min(self.policy.open_max.saturating_sub(self.counts().total()));
@@ -84,6 +92,7 @@ impl Queue {
             return;
         }
         let unpassed = &ahead.due[ahead.due.partition_point(|key| *key <= self.head.cursors.time)..];
+        self.is_skipping_keys = false;
         for key in unpassed {
             if *room == 0 || key.at > now.wall {
                 self.next_due = Some(key.at);
@@ -98,10 +107,11 @@ impl Queue {
         }
         // Only an empty lookahead proves that the index has no further key.
         self.next_due = ahead.due.last().map(|key| key.at);
+        self.is_skipping_keys = self.next_due.is_some() && *room > 0;
     }
 
     /// The offsets among which the offset cursor may have skipped delayed records.
-    fn skipped_offsets(&self) -> Range<Offset> {
+    pub(super) fn skipped_offsets(&self) -> Range<Offset> {
         self.head.floor..self.head.cursors.offset
     }
 }

@@ -58,6 +58,8 @@ pub struct Queue {
     policy: Policy,
     /// The time from which the due index may have a record for the time cursor; `None` if it has none.
     next_due: Option<Timestamp>,
+    /// True if the time cursor has used up its last lookahead and had room left, as among the records from before the floor.
+    is_skipping_keys: bool,
     rate: Rate,
     totals: QueueTotals,
 }
@@ -79,6 +81,7 @@ impl Queue {
             group_hash: Mark::group_hash(group_id.as_bytes()),
             policy,
             next_due: head.obeys_headers.then_some(DueKey::MIN.at),
+            is_skipping_keys: false,
             rate: Rate::new(now.monotonic),
             totals: QueueTotals::default(),
         };

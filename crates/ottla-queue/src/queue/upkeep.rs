@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use ottla_base::Offset;
+use ottla_base::{DueKey, Offset, Timestamp};
 
 use super::Queue;
 use crate::open_set::{Cause, Condition, State, len};
@@ -61,8 +61,13 @@ impl Queue {
         self.head.floor = self.head.floor.min(end);
     }
 
-    /// Makes the record at `offset`, which the log has, ready. If it was finished or given up, its attempts begin again.
-    pub fn reopen(&mut self, offset: Offset) {
+    /// Makes the record at `offset`, which the log has, ready. If it was finished or given up, its attempts begin again. A record
+    /// with a `due` time that the queue has not reached stays delayed.
+    pub fn reopen(&mut self, offset: Offset, due: Option<Timestamp>) {
+        let is_delayed = due.is_some_and(|at| DueKey { at, offset } > self.head.cursors.time);
+        if is_delayed && self.head.obeys_headers && self.skipped_offsets().contains(&offset) {
+            return;
+        }
         let record = offset..offset + 1;
         self.end_backoffs(record.clone());
         self.remove(record.clone(), is_dying);

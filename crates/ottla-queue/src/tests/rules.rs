@@ -61,7 +61,7 @@ fn the_backoff_doubles_and_the_last_failure_is_a_dead_letter() {
     let dying = Dying { offset: Offset(0), delivery_count: 3, cause: Cause::Exhausted };
     assert_eq!(leader.queue().dying().collect::<Vec<_>>(), [dying]);
     leader.queue().bury(Offset(0), true);
-    leader.queue().reopen(Offset(0));
+    leader.queue().reopen(Offset(0), None);
     assert_eq!(leader.fetch("a", 1), [(0, 1)]);
 }
 
@@ -158,6 +158,32 @@ fn delayed_records_take_no_room_and_come_when_due() {
     leader.fail_over();
     leader.pass(1000);
     assert_eq!(leader.fetch("a", 10), [(1, 1)]);
+}
+
+#[test]
+fn reopening_a_delayed_record_does_not_deliver_it_twice() {
+    let mut leader = Leader::new(POLICY, 0);
+    leader.append_delayed(1000);
+    assert_eq!(leader.fetch("a", 1), []);
+    let due = Timestamp(leader.now.wall.0 + 1000);
+    leader.queue().reopen(Offset(0), Some(due));
+    assert_eq!(leader.fetch("a", 1), []);
+    leader.pass(1000);
+    assert_eq!(leader.fetch("a", 1), [(0, 1)]);
+}
+
+#[test]
+fn the_time_cursor_passes_the_records_below_its_floor_in_large_steps() {
+    let mut leader = Leader::new(POLICY, 0);
+    (0..10_000).for_each(|_| leader.append_delayed(-1));
+    leader.queues.reset(GROUP, leader.end(), POLICY, leader.now);
+    leader.append_delayed(0);
+    let fetches = [(); 3].map(|()| {
+        let (_, keys) = leader.queue().lookahead_sizes(1);
+        let ahead = leader.look_ahead(leader.end(), keys);
+        leader.fetch_with("a", 1, &ahead)
+    });
+    assert_eq!(fetches, [vec![], vec![], vec![(10_000, 1)]]);
 }
 
 #[test]

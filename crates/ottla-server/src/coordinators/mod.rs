@@ -31,6 +31,7 @@ pub(crate) use topic::create_topic;
 pub(crate) use writer::ReplicaWriter;
 
 use crate::groups::{GroupCoordinator, GroupSettings};
+use crate::queues::QueueStore;
 use crate::transactions::{TransactionCoordinator, TransactionSettings};
 
 /// The seams through which coordinators reach the clock, randomness, threads and tasks.
@@ -55,6 +56,8 @@ pub struct Coordinators {
     pub(crate) groups: Shards<GroupCoordinator>,
     /// The shards of `__transaction_state`.
     pub(crate) transactions: Shards<TransactionCoordinator>,
+    /// The shards of `__queue_state`.
+    pub(crate) queue_states: Shards<QueueStore>,
 }
 
 impl Coordinators {
@@ -64,6 +67,7 @@ impl Coordinators {
             acknowledgement_timeout: settings.groups.offsets_commit_timeout,
             groups: Shards::new(GroupSettings::new(settings, seams.entropy.clone())),
             transactions: Shards::new(TransactionSettings::new(settings)),
+            queue_states: Shards::new(settings.share_groups.share_coordinator_load_buffer_size),
             seams,
         }
     }
@@ -79,9 +83,10 @@ impl Coordinators {
         let leadership = Leadership { partition: partition.clone(), leader_epoch, acknowledgement_timeout };
         self.groups.lead(&leadership, &self.seams);
         self.transactions.lead(&leadership, &self.seams);
+        self.queue_states.lead(&leadership, &self.seams);
     }
 
-    /// Deletes the committed offsets of `topics`, which are deleted. This broker must take no commits for them any more.
+    /// Deletes the committed offsets and the queues of `topics`, which are deleted. This broker must take no commits for them any more.
     pub fn forget<'a>(&self, topics: impl Iterator<Item = &'a Topic>) {
         let partitions_of = |topic: &'a Topic| {
             topic.indexed_partitions().map(|(index, _)| DeletedPartition {
@@ -92,6 +97,7 @@ impl Coordinators {
         let partitions: Vec<_> = topics.flat_map(partitions_of).collect();
         if !partitions.is_empty() {
             self.groups.forget(&partitions);
+            self.queue_states.forget(&partitions);
         }
     }
 
@@ -99,11 +105,13 @@ impl Coordinators {
     pub fn leave(&self, partition: &TopicPartition) {
         self.groups.leave(partition);
         self.transactions.leave(partition);
+        self.queue_states.leave(partition);
     }
 
     /// Ends all coordinators. Requests that wait get NOT_COORDINATOR, after which clients look for the new coordinator.
     pub fn resign(&self) {
         self.groups.resign();
         self.transactions.resign();
+        self.queue_states.resign();
     }
 }

@@ -1,4 +1,4 @@
-//! Creates `__consumer_offsets` and `__transaction_state` when the first client looks for a coordinator.
+//! Creates `__consumer_offsets`, `__transaction_state` and `__queue_state` when they are first needed.
 
 use std::time::Duration;
 
@@ -8,10 +8,13 @@ use ottla_settings::BrokerSettings;
 
 use crate::error::Failure;
 use crate::topics::creation::TopicCreator;
-use crate::topics::internal::TRANSACTION_STATE;
+use crate::topics::internal::{QUEUE_STATE, TRANSACTION_STATE};
 
 /// The longest time that the response waits for the topic, which is well below clients' request timeouts.
 const WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// The largest write to `__queue_state`, which is one batch: a tombstone for each of a million scattered records, when a queue is purged.
+const QUEUE_WRITE_BYTES_MAX: usize = 100 << 20;
 
 /// Creates the topic of coordinators that has `name`, unless it exists, and waits up to [`WAIT_MAX`] until this broker has applied it.
 pub(crate) async fn create_topic(creator: &TopicCreator, settings: &BrokerSettings, name: &str) -> Result<(), Failure> {
@@ -39,14 +42,14 @@ pub(crate) async fn create_topic(creator: &TopicCreator, settings: &BrokerSettin
 /// The topic is compacted, so that retention never deletes from it. It has at least the replicas that the settings ask for, or one on each
 /// broker if there are fewer brokers; Kafka would wait for more brokers instead.
 fn new_topic(settings: &BrokerSettings, image: &Image, name: &str) -> NewTopic {
-    let (groups, transactions) = (&settings.groups, &settings.transactions);
+    let (groups, transactions, shares) = (&settings.groups, &settings.transactions, &settings.share_groups);
     let factor = |replicas| internal_replication_factor(image, replicas);
-    let (partitions, replicas, configs) = if name == TRANSACTION_STATE {
-        let replicas = i16::try_from(transactions.transaction_state_log_replication_factor).unwrap_or(i16::MAX);
-        let min_isr = transactions.transaction_state_log_min_isr;
+    // The topics in which a lost record would break a promise.
+    let strict = |partitions, replicas: i32, min_isr: i32, segment_bytes: String| {
+        let replicas = i16::try_from(replicas).unwrap_or(i16::MAX);
         let mut configs = vec![
             ("compression.type", "uncompressed".to_owned()),
-            ("segment.bytes", transactions.transaction_state_log_segment_bytes.to_string()),
+            ("segment.bytes", segment_bytes),
             ("unclean.leader.election.enable", "false".to_owned()),
         ];
         // In two cases the cluster's own minimum applies. Kafka's sample files have 1 for both settings, but a cluster keeps more replicas.
@@ -54,7 +57,24 @@ fn new_topic(settings: &BrokerSettings, image: &Image, name: &str) -> NewTopic {
         if (replicas > 1 || min_isr > 1) && factor(replicas) >= replicas {
             configs.push(("min.insync.replicas", min_isr.to_string()));
         }
-        (transactions.transaction_state_log_num_partitions, replicas, configs)
+        (partitions, replicas, configs)
+    };
+    let (partitions, replicas, configs) = if name == TRANSACTION_STATE {
+        strict(
+            transactions.transaction_state_log_num_partitions,
+            transactions.transaction_state_log_replication_factor,
+            transactions.transaction_state_log_min_isr,
+            transactions.transaction_state_log_segment_bytes.to_string(),
+        )
+    } else if name == QUEUE_STATE {
+        let (partitions, replicas, mut configs) = strict(
+            shares.share_coordinator_state_topic_num_partitions,
+            shares.share_coordinator_state_topic_replication_factor,
+            shares.share_coordinator_state_topic_min_isr,
+            shares.share_coordinator_state_topic_segment_bytes.to_string(),
+        );
+        configs.push(("max.message.bytes", QUEUE_WRITE_BYTES_MAX.to_string()));
+        (partitions, replicas, configs)
     } else {
         let configs = vec![
             ("compression.type", "producer".to_owned()),

@@ -87,6 +87,7 @@ fn refusal(error: Error) -> AppendError {
         | Error::Invalid(_)
         | Error::NoTransaction { .. }
         | Error::OnlyCompacted
+        | Error::QueueFull { .. }
         | Error::WouldBlock
         | Error::OffsetOutOfRange { .. }
         | Error::OffsetNotAvailable { .. } => {

@@ -25,10 +25,11 @@ impl Meter {
         if quotas.rules.load().is_empty() || is_exempt() {
             return Meter::default();
         }
-        let only_for = |charged, kind| if api == charged { quotas.account(kind, call) } else { None };
+        let only_for =
+            |charged: &[ApiKey], kind| if charged.contains(&api) { quotas.account(kind, call) } else { None };
         Meter {
-            request_bytes: only_for(ApiKey::Produce, QuotaKind::ProducerByteRate),
-            response_bytes: only_for(ApiKey::Fetch, QuotaKind::ConsumerByteRate),
+            request_bytes: only_for(&[ApiKey::Produce], QuotaKind::ProducerByteRate),
+            response_bytes: only_for(&[ApiKey::Fetch, ApiKey::ShareFetch], QuotaKind::ConsumerByteRate),
             thread_time: quotas.account(QuotaKind::RequestPercentage, call),
         }
     }

@@ -9,7 +9,10 @@ pub(crate) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 /// The topic that holds the state of transactional ids.
 pub(crate) const TRANSACTION_STATE: &str = "__transaction_state";
 
+/// The topic that holds the progress of share groups.
+pub(crate) const QUEUE_STATE: &str = "__queue_state";
+
 /// Returns true if brokers themselves write the topic. Source: Kafka `Topic.isInternal`.
 pub fn is_internal(topic: &str) -> bool {
-    matches!(topic, CONSUMER_OFFSETS | TRANSACTION_STATE | "__share_group_state")
+    matches!(topic, CONSUMER_OFFSETS | TRANSACTION_STATE | QUEUE_STATE | "__share_group_state")
 }

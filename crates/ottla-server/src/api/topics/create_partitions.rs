@@ -21,7 +21,7 @@ use crate::api::common::by_topic::{TopicChange, outcomes, read_by_name, valid_ch
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
 use crate::quotas::mutations::Mutations;
-use crate::topics::internal::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use crate::topics::internal::{CONSUMER_OFFSETS, QUEUE_STATE, TRANSACTION_STATE};
 use crate::{Broker, wire};
 
 /// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
@@ -76,6 +76,12 @@ fn new_partitions(rights: &Rights, topic: &CreatePartitionsTopic) -> Result<NewP
     }
     if name.as_str() == TRANSACTION_STATE {
         return Err(Failure::new(ErrorCode::InvalidRequest, "Transactions would be lost with more partitions"));
+    }
+    if name.as_str() == QUEUE_STATE {
+        return Err(Failure::new(
+            ErrorCode::InvalidRequest,
+            "Share groups would lose their progress with more partitions",
+        ));
     }
     let assignments = topic.assignments.as_ref().map(|assignments| {
         let replicas = assignments.iter().map(|assignment| assignment.broker_ids.iter().map(|id| BrokerId(id.0)));

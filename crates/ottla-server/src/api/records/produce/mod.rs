@@ -19,7 +19,7 @@ use futures_util::FutureExt;
 use ottla_base::{Lane, PartitionIndex};
 use ottla_metadata::AclOperation;
 use ottla_net::{ConnectionInfo, MemoryPermit, offload, timer};
-use ottla_protocol::ErrorCode;
+use ottla_protocol::{ErrorCode, tags};
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse,
@@ -35,7 +35,7 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::cluster::current_leaders::{CurrentLeaders, is_due};
 use crate::error::Failure;
 use crate::topics::internal::is_internal;
-use crate::{Broker, wire};
+use crate::{Broker, queues, wire};
 
 pub(crate) struct Produce;
 
@@ -48,6 +48,10 @@ impl Handler for Produce {
     fn error_codes(response: &mut ProduceResponse) -> impl Iterator<Item = &mut i16> {
         let partitions = response.responses.iter_mut().flat_map(|topic| &mut topic.partition_responses);
         partitions.map(|partition| &mut partition.error_code)
+    }
+
+    fn is_from_broker(broker: &Broker, request: &ProduceRequest) -> bool {
+        queues::is_proven(&broker.cluster, &request.unknown_tagged_fields)
     }
 
     fn name_leaders(response: &mut ProduceResponse, version: i16, mut leaders: CurrentLeaders) {
@@ -124,6 +128,9 @@ struct ResponseOffsets {
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outcome<ProduceResponse> {
+    if request.unknown_tagged_fields.contains_key(&tags::QUEUE_PROOF) {
+        return Outcome::later(queues::serve_letters(broker, call, request));
+    }
     let ProduceRequest { acks, timeout_ms, topic_data, transactional_id, .. } = request;
     let topics: Vec<_> = topic_data.into_iter().map(|data| TopicOutcome::new(broker, &call, data)).collect();
     let transaction = transactional_id.map_or(Ok(None), |id| Transaction::of(broker, &call, &id, &topics));

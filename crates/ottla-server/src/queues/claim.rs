@@ -1,0 +1,282 @@
+//! [`Claim`]: the records that one fetch takes from one queue, from their reservation to their delivery.
+//!
+//! A worker reserves offsets, reads their batches without the lock, and grants what it has read. Offsets with nothing to deliver are
+//! finished on the way. As in Kafka, transaction markers are delivered, and clients acknowledge them as gaps.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use ottla_base::{Instant, Now, Offset, Timestamp};
+use ottla_coordinator::PartitionId;
+use ottla_protocol::ErrorCode;
+use ottla_queue::{Acquired, Cursors, Policy, Queue, Ticket, Want};
+use ottla_records::{Batch, DecodedBatch, Header, batches};
+use ottla_replica::OffsetLookup;
+use ottla_settings::OffsetReset;
+use ottla_storage::AbortedTxn;
+
+use super::ShareSession;
+use super::fetch::Delivery;
+use super::led::{LedQueues, isolation_of};
+use super::status::follow_log_start;
+use crate::error::Failure;
+
+/// The age of a grant from which the stored lock is corrected at the delivery.
+const GRANT_AGE_MAX: Duration = Duration::from_secs(1);
+
+/// A batch of this size is cut down to the claimed records if those are at most a quarter of it.
+const CUT_BYTES_MIN: usize = 8 << 10;
+
+/// The most bytes to which a batch is decompressed to cut it down. A larger one is sent whole.
+const CUT_DECODED_BYTES_MAX: usize = 16 << 20;
+
+/// The limits of one claim.
+pub(super) struct ClaimTerms {
+    /// The queue's policy, and the place at which it is created if it does not exist; `None` if it must exist.
+    pub(super) policy: Policy,
+    pub(super) offset_reset: Option<OffsetReset>,
+    pub(super) records_max: u64,
+    /// True if `records_max` may be exceeded up to the end of a batch.
+    pub(super) rounds_up: bool,
+    pub(super) bytes_max: usize,
+    pub(super) at_least_one_batch: bool,
+}
+
+/// Reserved or granted records. If the claim is dropped before their delivery, they are ready again.
+pub(super) struct Claim {
+    led: Arc<LedQueues>,
+    group_id: Arc<str>,
+    member_id: Arc<str>,
+    ticket: Ticket,
+    /// Ascending.
+    reserved: Vec<Range<Offset>>,
+    batches: BytesMut,
+    record_count: u64,
+    began_at: Instant,
+    /// True if the queue's cursors have moved.
+    pub(super) has_advanced: bool,
+}
+
+/// The offsets that a claim has read.
+#[derive(Default)]
+struct Scan {
+    /// Those without anything to deliver.
+    void: Vec<Range<Offset>>,
+    /// The offset up to which all reserved ones are read.
+    end: Offset,
+}
+
+impl Claim {
+    pub(super) fn new(led: Arc<LedQueues>, session: &ShareSession, ticket: Ticket) -> Claim {
+        let (group_id, member_id) = (session.group_id.clone(), session.member_id.clone());
+        let (reserved, batches, began_at) = (Vec::new(), BytesMut::new(), led.now().monotonic);
+        Claim { led, group_id, member_id, ticket, reserved, batches, record_count: 0, began_at, has_advanced: false }
+    }
+
+    pub(super) fn partition_id(&self) -> PartitionId {
+        self.led.id()
+    }
+
+    pub(super) fn record_count(&self) -> u64 {
+        self.record_count
+    }
+
+    pub(super) fn size_in_bytes(&self) -> usize {
+        self.batches.len()
+    }
+
+    /// Reserves, reads and grants records. Blocks.
+    pub(super) fn fill(mut self, terms: &ClaimTerms) -> Result<Claim, Failure> {
+        if self.with_queue(|_, _| ()).is_none() {
+            self.create_queue(terms)?;
+        }
+        follow_log_start(&self.led, &self.group_id);
+        let (ticket, end) = (self.ticket, self.led.partition.visible_end(isolation_of(&terms.policy)));
+        self.reserve(terms.records_max, end, |queue, want, now| queue.reserve(ticket, want, now))?;
+        let mut scan = Scan::default();
+        match self.read(terms, &mut scan) {
+            // The log start has moved, which the next claim finds out.
+            Err(failure) if failure.code == ErrorCode::OffsetOutOfRange => (),
+            Err(failure) if self.record_count == 0 => return Err(failure),
+            // The next claim meets the error again.
+            Ok(()) | Err(_) => (),
+        }
+        self.with_queue(|queue, now| {
+            scan.void.into_iter().for_each(|offsets| queue.discard(offsets, now));
+            for offsets in &self.reserved {
+                queue.grant(ticket, offsets.start..offsets.end.min(scan.end), &self.member_id);
+                queue.revoke(ticket, offsets.start.max(scan.end)..offsets.end, now);
+            }
+        });
+        Ok(self)
+    }
+
+    /// Starts the locks, unless `session` has ended. The grant must be durable.
+    pub(super) fn deliver(mut self, session: &ShareSession) -> Delivery {
+        // A session ends before it releases its records under the queue's lock, so it misses none.
+        let delivered = self.with_queue(|queue, now| {
+            let deliver = |offsets: &Range<Offset>| queue.deliver(self.ticket, offsets.clone(), now);
+            (!session.has_ended()).then(|| joined(self.reserved.iter().flat_map(deliver)))
+        });
+        let Some(acquired) = delivered.flatten() else { return Delivery::default() };
+        let reserved = std::mem::take(&mut self.reserved);
+        if self.led.now().monotonic.since(self.began_at) > GRANT_AGE_MAX {
+            self.with_queue(|queue, _| reserved.into_iter().for_each(|offsets| queue.store_locks(offsets)));
+            self.led.write().request();
+        }
+        self.led.partition.count_delivery(self.batches.len(), self.record_count);
+        (std::mem::take(&mut self.batches).freeze(), acquired)
+    }
+
+    fn with_queue<R>(&self, work: impl FnOnce(&mut Queue, Now) -> R) -> Option<R> {
+        self.led.with_queue(&self.group_id, work)
+    }
+
+    fn create_queue(&self, terms: &ClaimTerms) -> Result<(), Failure> {
+        let find =
+            |lookup| self.led.partition.find_offset(lookup, isolation_of(&terms.policy), Some(self.led.leader_epoch));
+        let found = match terms.offset_reset.ok_or(ErrorCode::GroupIdNotFound)? {
+            OffsetReset::Earliest => find(OffsetLookup::Earliest)?,
+            OffsetReset::Latest => None,
+            OffsetReset::ByDuration(age) => {
+                let age_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
+                find(OffsetLookup::AtOrAfter(Timestamp(self.led.now().wall.0.saturating_sub(age_ms).max(0))))?
+            }
+        };
+        let found = if found.is_some() { found } else { find(OffsetLookup::Latest)? };
+        let start = found.ok_or(ErrorCode::OffsetNotAvailable)?.offset;
+        self.led.rewind(&self.group_id, start, |queues, now| {
+            if queues.get_mut(&self.group_id).is_none() {
+                queues.reset(&self.group_id, start, terms.policy, now);
+            }
+            Ok(())
+        })
+    }
+
+    /// Adds up to `count` offsets below `end` to the reserved ones. The due index is read without the lock.
+    fn reserve(
+        &mut self,
+        count: u64,
+        end: Offset,
+        reserve: impl FnOnce(&mut Queue, Want<'_>, Now) -> Vec<Range<Offset>>,
+    ) -> Result<(), Failure> {
+        let wants = self.with_queue(|queue, _| {
+            let count = count.min(queue.policy().locks_max);
+            (count, queue.delayed_from().map(|_| queue.cursors()), queue.lookahead_sizes(count as usize))
+        });
+        let Some((count @ 1.., cursors, (marks_max, due_max))) = wants else { return Ok(()) };
+        let look_ahead = |at: Cursors| self.led.partition.look_ahead(at.offset, marks_max, at.time, due_max);
+        let ahead = cursors.map(look_ahead).transpose()?;
+        let want = Want { count, end, index: cursors.zip(ahead.as_ref()) };
+        let reserved = self.with_queue(|queue, now| (queue.cursors(), reserve(queue, want, now), queue.cursors()));
+        if let Some((before, reserved, after)) = reserved {
+            self.has_advanced |= before != after;
+            self.reserved.extend(reserved);
+        }
+        Ok(())
+    }
+
+    /// Reads the batches of the reserved offsets, as far as they fit.
+    fn read(&mut self, terms: &ClaimTerms, scan: &mut Scan) -> Result<(), Failure> {
+        loop {
+            let Some(wanted) = self.reserved_within(scan.end..Offset::MAX).next() else { return Ok(()) };
+            let bytes_max = terms.bytes_max.saturating_sub(self.batches.len());
+            let (bytes, aborted) =
+                self.led.partition.read_batches(wanted.clone(), bytes_max, isolation_of(&terms.policy))?;
+            if bytes.is_empty() {
+                return Err(ErrorCode::OffsetNotAvailable.into());
+            }
+            scan.end = wanted.start;
+            for batch in batches(bytes) {
+                let batch = batch.map_err(|_| ErrorCode::CorruptMessage)?;
+                let offsets = batch.header().base_offset..batch.header().next_offset();
+                if is_void(batch.header(), &aborted) {
+                    scan.void.push(scan.end..offsets.end);
+                } else if self.add(&batch, terms)? {
+                    scan.void.extend(Some(scan.end..offsets.start).filter(|gap| !gap.is_empty()));
+                } else {
+                    return Ok(());
+                }
+                scan.end = offsets.end;
+            }
+        }
+    }
+
+    /// Adds `batch` to the response if it has reserved records. Returns false if it does not fit.
+    fn add(&mut self, batch: &Batch, terms: &ClaimTerms) -> Result<bool, Failure> {
+        let (ticket, offsets) = (self.ticket, batch.header().base_offset..batch.header().next_offset());
+        let last_end = self.reserved.last().map_or(Offset::ZERO, |last| last.end);
+        if terms.rounds_up && offsets.start < last_end && last_end < offsets.end {
+            let count = (offsets.end - last_end).cast_unsigned();
+            self.reserve(count, offsets.end, |queue, want, now| queue.reserve_more(last_end, ticket, want, now))?;
+        }
+        let count: i64 = self.reserved_within(offsets).map(|part| part.end - part.start).sum();
+        if count == 0 {
+            return Ok(true);
+        }
+        let is_worth_cutting =
+            batch.size_in_bytes() >= CUT_BYTES_MIN && count * 4 <= batch.header().record_count.into();
+        let bytes = is_worth_cutting.then(|| self.cut_down(batch)).flatten().unwrap_or_else(|| batch.bytes());
+        if self.batches.len() + bytes.len() > terms.bytes_max && !(terms.at_least_one_batch && self.batches.is_empty())
+        {
+            return Ok(false);
+        }
+        self.batches.extend_from_slice(&bytes);
+        self.record_count += count.cast_unsigned();
+        Ok(true)
+    }
+
+    /// `batch` with the reserved records only; `None` if it cannot be decoded here, or has none of them.
+    fn cut_down(&self, batch: &Batch) -> Option<Bytes> {
+        let decoded = DecodedBatch::new(batch, CUT_DECODED_BYTES_MAX).ok()?;
+        let is_reserved = |offset| self.reserved_within(offset..offset + 1).next().is_some();
+        let is_kept: Vec<_> =
+            decoded.records().map(|record| Some(is_reserved(record.ok()?.offset))).collect::<Option<_>>()?;
+        let cut = decoded.filtered(&is_kept, batch.header().delete_horizon()).ok()?;
+        (cut.header().record_count > 0).then(|| cut.bytes())
+    }
+
+    fn reserved_within(&self, offsets: Range<Offset>) -> impl Iterator<Item = Range<Offset>> + use<'_> {
+        let later = &self.reserved[self.reserved.partition_point(|reserved| reserved.end <= offsets.start)..];
+        let clipped =
+            later.iter().map(move |reserved| reserved.start.max(offsets.start)..reserved.end.min(offsets.end));
+        clipped.take_while(|part| !part.is_empty())
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        if !self.reserved.is_empty() {
+            let reserved = std::mem::take(&mut self.reserved);
+            self.with_queue(|queue, now| {
+                reserved.into_iter().for_each(|offsets| queue.revoke(self.ticket, offsets, now))
+            });
+            self.led.write().request();
+        }
+    }
+}
+
+/// Returns true if the batch is empty or aborted. `aborted` is empty for `read_uncommitted`.
+fn is_void(header: &Header, aborted: &[AbortedTxn]) -> bool {
+    let has_batch = |txn: &AbortedTxn| {
+        txn.producer_id == header.producer_id && (txn.first_offset..=txn.last_offset).contains(&header.base_offset)
+    };
+    let is_transactional_data = header.attributes.is_transactional() && !header.attributes.is_control();
+    header.record_count == 0 || (is_transactional_data && aborted.iter().any(has_batch))
+}
+
+/// Joins adjacent ranges with the same delivery count.
+fn joined(ranges: impl Iterator<Item = Acquired>) -> Vec<Acquired> {
+    let mut joined: Vec<Acquired> = Vec::new();
+    for next in ranges {
+        match joined.last_mut() {
+            Some(last) if (last.offsets.end, last.delivery_count) == (next.offsets.start, next.delivery_count) => {
+                last.offsets.end = next.offsets.end;
+            }
+            _ => joined.push(next),
+        }
+    }
+    joined
+}

@@ -1,0 +1,164 @@
+//! Share sessions: the partitions that a member fetches from this broker, and the order of its requests. A session ends with its
+//! connection, and the member's records are released then. Source: Kafka `SharePartitionManager`, `ShareSessionCache`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use ottla_coordinator::PartitionId;
+use ottla_metadata::Image;
+use ottla_net::ConnectionInfo;
+use ottla_protocol::ErrorCode;
+use parking_lot::Mutex;
+
+use super::Queues;
+use super::led::Write;
+use crate::error::Failure;
+
+/// The epoch of the request that opens a session.
+pub(crate) const INITIAL_EPOCH: i32 = 0;
+
+/// The epoch of the request that closes it.
+pub(crate) const FINAL_EPOCH: i32 = -1;
+
+/// The most partitions of a session that do not exist, or not yet in this broker's metadata.
+const UNKNOWN_PARTITIONS_MAX: usize = 1000;
+
+/// The group and the member.
+type Key = (Arc<str>, Arc<str>);
+
+/// The sessions of a broker.
+#[derive(Default)]
+pub(super) struct ShareSessions(Mutex<BTreeMap<Key, Arc<ShareSession>>>);
+
+/// The session of one member.
+pub(crate) struct ShareSession {
+    pub(super) group_id: Arc<str>,
+    pub(super) member_id: Arc<str>,
+    state: Mutex<State>,
+    has_ended: AtomicBool,
+}
+
+struct State {
+    /// The epoch of the next request.
+    epoch: i32,
+    partitions: BTreeSet<PartitionId>,
+}
+
+/// The sessions that a connection has opened, a fact of its `Session`. They are closed when that is dropped.
+struct OpenedSessions {
+    queues: Arc<Queues>,
+    sessions: Mutex<Vec<Arc<ShareSession>>>,
+}
+
+impl Queues {
+    /// Opens a member's session in place of any that it has, whose records it keeps. Errors: SHARE_SESSION_LIMIT_REACHED.
+    pub(crate) fn open_session(
+        self: &Arc<Self>,
+        (group_id, member_id): (&str, &str),
+        connection: &ConnectionInfo,
+        sessions_max: usize,
+    ) -> Result<Arc<ShareSession>, ErrorCode> {
+        let key: Key = (group_id.into(), member_id.into());
+        let mut all = self.sessions.0.lock();
+        if let Some(replaced) = all.remove(&key) {
+            replaced.has_ended.store(true, Ordering::SeqCst);
+        }
+        if all.len() >= sessions_max {
+            return Err(ErrorCode::ShareSessionLimitReached);
+        }
+        let (state, has_ended) = (Mutex::new(State { epoch: 1, partitions: BTreeSet::new() }), AtomicBool::new(false));
+        let session = Arc::new(ShareSession { group_id: key.0.clone(), member_id: key.1.clone(), state, has_ended });
+        all.insert(key, session.clone());
+        drop(all);
+        connection.session.begin(OpenedSessions { queues: self.clone(), sessions: Mutex::default() });
+        let mut opened = connection.session.get::<OpenedSessions>().expect("it is set by now").sessions.lock();
+        opened.retain(|session| !session.has_ended());
+        opened.push(session.clone());
+        Ok(session)
+    }
+
+    /// The session that a request with `epoch` continues or closes. Errors: SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH.
+    pub(crate) fn continue_session(
+        &self,
+        (group_id, member_id): (&str, &str),
+        epoch: i32,
+    ) -> Result<Arc<ShareSession>, ErrorCode> {
+        if epoch == INITIAL_EPOCH {
+            return Err(ErrorCode::InvalidShareSessionEpoch);
+        }
+        let session = self.sessions.0.lock().get(&(group_id.into(), member_id.into())).cloned();
+        let session = session.ok_or(ErrorCode::ShareSessionNotFound)?;
+        if epoch != FINAL_EPOCH {
+            let mut state = session.state.lock();
+            if state.epoch != epoch {
+                return Err(ErrorCode::InvalidShareSessionEpoch);
+            }
+            state.epoch = epoch.checked_add(1).unwrap_or(1);
+        }
+        Ok(session)
+    }
+
+    /// Closes `session` unless it has ended, and releases its member's records. Returns the writes of that, which have been requested.
+    pub(super) fn close_session(&self, session: &ShareSession) -> Vec<Write> {
+        let mut all = self.sessions.0.lock();
+        if session.has_ended.swap(true, Ordering::SeqCst) {
+            return Vec::new();
+        }
+        all.remove(&(session.group_id.clone(), session.member_id.clone()));
+        drop(all);
+        let release = |id| {
+            let led = self.led.lock().get(&id).cloned()?;
+            led.with_queue(&session.group_id, |queue, _| queue.release_all(&session.member_id))?;
+            Some(led.write())
+        };
+        session.partitions().into_iter().filter_map(release).inspect(Write::request).collect()
+    }
+}
+
+impl ShareSession {
+    /// Adds and removes partitions, and returns those that are new. Errors: INVALID_REQUEST if too many do not exist.
+    pub(crate) fn update(
+        &self,
+        image: &Image,
+        added: impl Iterator<Item = PartitionId>,
+        forgotten: impl Iterator<Item = PartitionId>,
+    ) -> Result<BTreeSet<PartitionId>, Failure> {
+        let partitions = &mut self.state.lock().partitions;
+        let new: BTreeSet<_> = added.filter(|id| !partitions.contains(id)).collect();
+        let is_unknown = |(topic_id, index): &&PartitionId| image.partition(*topic_id, *index).is_none();
+        if new.iter().any(|id| is_unknown(&id))
+            && new.iter().chain(&*partitions).filter(is_unknown).count() > UNKNOWN_PARTITIONS_MAX
+        {
+            let message = format!("A share session has at most {UNKNOWN_PARTITIONS_MAX} partitions that do not exist.");
+            return Err(Failure::new(ErrorCode::InvalidRequest, message));
+        }
+        partitions.extend(&new);
+        for id in forgotten {
+            partitions.remove(&id);
+        }
+        Ok(new)
+    }
+
+    /// The partitions. Each request begins with another one, so that none is starved.
+    pub(super) fn partitions(&self) -> Vec<PartitionId> {
+        let state = self.state.lock();
+        let mut partitions: Vec<_> = state.partitions.iter().copied().collect();
+        let first = (state.epoch.cast_unsigned() as usize - 1).checked_rem(partitions.len()).unwrap_or(0);
+        partitions.rotate_left(first);
+        partitions
+    }
+
+    /// Returns true if the session was closed or replaced.
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_ended.load(Ordering::SeqCst)
+    }
+}
+
+impl Drop for OpenedSessions {
+    fn drop(&mut self) {
+        for session in self.sessions.get_mut() {
+            self.queues.close_session(session);
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! The status of a queue, which joins its open records with the log and the due index, and the task that publishes it.
+//!
+//! The published statuses are those of `/metrics`. Their lowest start offset is also the limit of `retention.until.finished`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use ottla_base::{Delayed, DueKey, Lane, Offset, Timestamp};
+use ottla_net::{offload, timer};
+use ottla_protocol::queue::QueueStatus;
+use ottla_queue::Cursors;
+use ottla_replica::Partition;
+
+use super::led::{LedQueues, isolation_of};
+use super::{policy_of, settings_of, wait_max};
+use crate::Broker;
+use crate::error::Failure;
+
+const PUBLISH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The least pause after a refresh, as a multiple of its duration. It competes with fetches for the due index.
+const PAUSE_FACTOR: u32 = 200;
+
+/// The marks that are searched for the first record without one.
+const SEARCHED_MARKS_MAX: usize = 1024;
+
+/// One partition's part of the node's open records.
+struct OpenRecords<'a> {
+    of_node: &'a AtomicU64,
+    count: u64,
+}
+
+impl OpenRecords<'_> {
+    fn set(&mut self, count: u64) {
+        self.of_node.fetch_add(count.wrapping_sub(self.count), Ordering::Relaxed);
+        self.count = count;
+    }
+}
+
+impl Drop for OpenRecords<'_> {
+    fn drop(&mut self) {
+        self.set(0);
+    }
+}
+
+/// Publishes the statuses of the queues whenever they may have changed. Never returns.
+pub(super) async fn publish_statuses(broker: &Arc<Broker>, led: &Arc<LedQueues>) {
+    let (mut settled, mut open_records) = (None, OpenRecords { of_node: &broker.queues.open_records, count: 0 });
+    loop {
+        let (partition, rewinds) = (&led.partition, led.rewinds());
+        let offsets = [partition.log().log_start_offset(), partition.high_watermark(), broker.image().metadata_offset];
+        led.write().request();
+        let mut pause = PUBLISH_INTERVAL;
+        let inputs = Some((offsets, led.writes_begun()));
+        if inputs != settled {
+            let (of_broker, of_led) = (broker.clone(), led.clone());
+            let timed = move || (of_led.now(), refresh(&of_broker, &of_led), of_led.now());
+            let (before, statuses, after) = offload(&**broker.workers(), Lane::ColdRead, timed).await;
+            pause = (after.monotonic.since(before.monotonic) * PAUSE_FACTOR).clamp(pause, PUBLISH_INTERVAL * 10);
+            // Retention must not delete a record that a failover would bring back.
+            if let Ok(statuses) = statuses
+                && led.write().confirmed(timer::now() + wait_max(broker)).await.is_ok()
+            {
+                // Delayed records become due, and the index catches up, without any other change.
+                let is_idle = |(_, status): &(_, QueueStatus)| status.delayed == 0 && status.waiting == 0;
+                settled = inputs.filter(|_| statuses.iter().all(is_idle) || !partition.config().queue.obeys_headers);
+                open_records
+                    .set(statuses.iter().map(|(_, status)| status.active + status.retrying + status.dying).sum());
+                led.publish(statuses, rewinds);
+            }
+        }
+        timer::sleep(pause).await;
+    }
+}
+
+/// Drops the records of a group's queue that the log no longer has.
+pub(super) fn follow_log_start(led: &LedQueues, group_id: &str) {
+    let log_start_offset = led.partition.log().log_start_offset();
+    if let Some(records @ 1..) = led.with_queue(group_id, |queue, _| queue.on_log_start(log_start_offset)) {
+        tracing::warn!(
+            code = "queue-records-lost",
+            group = group_id,
+            partition = %led.partition.topic_partition(),
+            records,
+            %log_start_offset,
+            "retention or DeleteRecords removed records that a share group had not finished"
+        );
+    }
+}
+
+/// The status of a group's queue; `None` if it has none. Blocks.
+pub(super) fn status_of(led: &LedQueues, group_id: &str) -> Result<Option<QueueStatus>, Failure> {
+    follow_log_start(led, group_id);
+    let (partition, now) = (&*led.partition, led.now().wall);
+    let facts = led.with_queue(group_id, |queue, _| {
+        let (counts, cursors, end) =
+            (queue.counts(), queue.cursors(), partition.visible_end(isolation_of(queue.policy())));
+        let status = QueueStatus {
+            start_offset: queue.start_offset(),
+            leader_epoch: led.leader_epoch.0,
+            end_offset: partition.high_watermark(),
+            waiting: counts.ready + (end - cursors.offset).max(0).cast_unsigned(),
+            active: counts.locked,
+            retrying: counts.paused,
+            dying: counts.dying,
+            totals: queue.totals().clone(),
+            ..QueueStatus::default()
+        };
+        (status, cursors, queue.delayed_from(), queue.first_ready())
+    });
+    let Some((mut status, cursors, delayed_from, first_ready)) = facts else { return Ok(None) };
+    let (mut first_new, mut first_due) = (cursors.offset, None);
+    if let Some(floor) = delayed_from {
+        count_delayed(partition, &mut status, cursors, floor, now)?;
+        let ahead = partition.look_ahead(cursors.offset, SEARCHED_MARKS_MAX, cursors.time, 1)?;
+        first_new +=
+            (0..).zip(&ahead.marks).take_while(|(n, (offset, _))| *offset == cursors.offset + *n).count() as i64;
+        first_new = if first_new < ahead.marks_end { first_new } else { Offset::MAX };
+        first_due = ahead.due.first().filter(|key| key.at <= now && key.offset >= floor).map(|key| key.at);
+    }
+    if status.waiting > 0 {
+        let time_of = |offset| partition.log().locate(offset..status.end_offset).map(|it| it.map(|it| it.timestamp));
+        let times = [first_ready.map(time_of).transpose()?.flatten(), time_of(first_new)?, first_due];
+        status.oldest_waiting = times.into_iter().flatten().filter(|time| *time != Timestamp::NONE).min();
+    }
+    Ok(Some(status))
+}
+
+/// Gives all queues their current settings, and returns their statuses.
+fn refresh(broker: &Broker, led: &LedQueues) -> Result<Vec<(Arc<str>, QueueStatus)>, Failure> {
+    let groups = led.with_queues(|queues, _| queues.iter_mut().map(|(id, _)| id.clone()).collect::<Vec<_>>());
+    let mut statuses = Vec::new();
+    for group_id in groups.unwrap_or_default() {
+        let policy = policy_of(broker, &settings_of(broker, &group_id), &led.partition);
+        led.with_queue(&group_id, |queue, _| queue.set_policy(policy));
+        statuses.extend(status_of(led, &group_id)?.map(|status| (group_id, status)));
+    }
+    Ok(statuses)
+}
+
+/// Corrects `status`, which so far counts neither the records that the offset cursor has skipped nor those that it will skip.
+fn count_delayed(
+    partition: &Partition,
+    status: &mut QueueStatus,
+    cursors: Cursors,
+    floor: Offset,
+    now: Timestamp,
+) -> Result<(), Failure> {
+    let has_all_skipped = partition.high_watermark() >= cursors.offset;
+    let unpassed = partition.delayed_after(cursors.time, floor)?.filter(|_| has_all_skipped);
+    let unread = partition.delayed_after(cursors.time, cursors.offset)?;
+    let not_due = partition.delayed_after(cursors.time.max(DueKey::last_due_at(now)), floor)?;
+    let (Some(Delayed { count, first_offset }), Some(unread), Some(not_due)) = (unpassed, unread, not_due) else {
+        // The index is being rebuilt, or this leader is new. So any record from the floor on may be unfinished.
+        status.start_offset = status.start_offset.min(floor.max(partition.log().log_start_offset()));
+        return Ok(());
+    };
+    status.start_offset = status.start_offset.min(first_offset.unwrap_or(Offset::MAX));
+    status.waiting = (status.waiting + count).saturating_sub(unread.count + not_due.count);
+    status.delayed = not_due.count;
+    Ok(())
+}

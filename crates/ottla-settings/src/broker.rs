@@ -17,6 +17,7 @@ use crate::table::prefixed_names::rate_limited_listener;
 use crate::table::quorum::Quorum;
 use crate::table::quotas::Quotas;
 use crate::table::replication::Replication;
+use crate::table::share_groups::ShareGroups;
 use crate::table::storage::Storage;
 use crate::table::topics::Topics;
 use crate::table::transactions::Transactions;
@@ -39,6 +40,8 @@ pub struct BrokerSettings {
     pub groups: Groups,
     /// Consumer groups whose coordinator assigns partitions.
     pub consumer_groups: ConsumerGroups,
+    /// Share groups and their queues.
+    pub share_groups: ShareGroups,
     /// Transactions and their coordinators.
     pub transactions: Transactions,
     /// SCRAM users and delegation tokens.
@@ -72,6 +75,7 @@ impl BrokerSettings {
             replication: Replication::read(view)?,
             groups: Groups::read(view)?,
             consumer_groups: ConsumerGroups::read(view)?,
+            share_groups: ShareGroups::read(view)?,
             transactions: Transactions::read(view)?,
             credentials: Credentials::read(view)?,
             quorum: Quorum::read(view)?,

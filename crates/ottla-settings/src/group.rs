@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use crate::error::{Error, Origin};
 use crate::layers::{Layers, View, parse};
-use crate::pattern::Pattern;
 use crate::rules::Values;
+use crate::share_group;
 use crate::table::GROUP;
 use crate::table::consumer_groups::ConsumerGroups;
 use crate::value::Value;
 
 /// The fewest heartbeats in a session. Kafka's default bounds of both times allow no fewer, so this only helps a shortened session.
-const HEARTBEATS_PER_SESSION: u32 = 3;
+pub(crate) const HEARTBEATS_PER_SESSION: u32 = 3;
 
 /// The times that a consumer group may have of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,22 +65,8 @@ pub(crate) fn conflicts(layers: &Layers, configs: &BTreeMap<String, String>) -> 
             (format!("{protocol}.session.timeout.ms"), format!("{protocol}.heartbeat.interval.ms"));
         (number(&session)? <= number(&heartbeat)?).then(|| format!("{session} must be greater than {heartbeat}"))
     };
-    ["consumer", "share", "streams"].into_iter().filter_map(conflict).collect()
-}
-
-/// Checks a value of `share.auto.offset.reset`.
-pub(crate) fn is_offset_reset(value: &Value) -> Result<(), String> {
-    let text = value.to_string();
-    if ["earliest", "latest"].contains(&text.as_str()) || text.strip_prefix("by_duration:").is_some_and(is_duration) {
-        return Ok(());
-    }
-    Err("The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.".to_owned())
-}
-
-/// True for a duration of ISO 8601 in days and smaller units.
-fn is_duration(text: &str) -> bool {
-    let form = Pattern::new(r"(?i)P(\d+D)?(T(\d+H)?(\d+M)?(\d+([.,]\d{0,9})?S)?)?");
-    !text.ends_with(['P', 'p', 'T', 't']) && form.expect("a valid expression").matches(text)
+    let of_times = ["consumer", "share", "streams"].into_iter().filter_map(conflict);
+    of_times.chain(share_group::conflicts(layers, configs)).collect()
 }
 
 #[cfg(test)]

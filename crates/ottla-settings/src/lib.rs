@@ -14,7 +14,7 @@
 //! - `membership.rs`: the node's place in its cluster.
 //! - `layers.rs`: the layers of values. `broker.rs` and `topic.rs` resolve the settings of a node and of a topic from them.
 //! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
-//! - `group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics.
+//! - `group.rs`, `share_group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics.
 //! - `security_properties.rs`: the settings of one listener, or of a client.
 //! - `pattern.rs`: regular expressions in settings.
 //! - `value.rs` parses a value, and `typed/` gives it its Rust type.
@@ -49,6 +49,7 @@ mod quotes;
 mod reference;
 mod rules;
 mod security_properties;
+mod share_group;
 mod sources;
 mod spec;
 mod subscription;
@@ -83,6 +84,7 @@ pub use pattern::Pattern;
 pub use properties::{Property, SyntaxError, parse_properties};
 pub use reference::{ignored_reference, reference};
 pub use security_properties::Properties;
+pub use share_group::{OffsetReset, ShareGroupSettings};
 pub use spec::Kind;
 pub use subscription::Subscription;
 pub use table::authorization::Authorization;
@@ -96,6 +98,7 @@ pub use table::node::Node;
 pub use table::quorum::Quorum;
 pub use table::quotas::Quotas;
 pub use table::replication::Replication;
+pub use table::share_groups::ShareGroups;
 pub use table::storage::Storage;
 pub use table::topic::TopicSettings;
 pub use table::topics::Topics;

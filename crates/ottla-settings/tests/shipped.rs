@@ -200,18 +200,9 @@ fn the_environment_wins_over_the_file_in_the_image() {
 #[test]
 fn settings_without_effect_warn() {
     let server = load(&[SERVER, PROTOCOLS, COMMON].concat(), &[]);
-    let expected = [
-        "num.network.threads",
-        "num.io.threads",
-        "socket.send.buffer.bytes",
-        "socket.receive.buffer.bytes",
-        "share.coordinator.state.topic.replication.factor",
-        "share.coordinator.state.topic.min.isr",
-    ];
+    let expected = ["num.network.threads", "num.io.threads", "socket.send.buffer.bytes", "socket.receive.buffer.bytes"];
     assert_eq!(without_effect(&server), expected);
-    let one = load("", &[COMPOSE, ONE_NODE].concat());
-    let expected = ["share.coordinator.state.topic.min.isr", "share.coordinator.state.topic.replication.factor"];
-    assert_eq!(without_effect(&one), expected);
+    assert_eq!(without_effect(&load("", &[COMPOSE, ONE_NODE].concat())), [""; 0]);
 }
 
 #[test]

@@ -1,9 +1,12 @@
 //! The settings of a group. As in Kafka, none of them concerns groups of the classic protocol.
 
-use super::reasons::{NO_SHARE_GROUPS, NO_STREAMS_GROUPS};
+use super::reasons::NO_STREAMS_GROUPS;
 use super::settings;
-use crate::group::is_offset_reset;
+use crate::share_group::{are_topic_names, is_dead_letter_topic, is_offset_reset};
 use crate::spec::{Setting, same};
+
+/// The longest pause between two attempts: 30 days.
+const BACKOFF_MS_MAX: i64 = 2_592_000_000;
 
 settings! {
     names {
@@ -17,41 +20,57 @@ settings! {
         _ = Setting::int("consumer.assignment.interval.ms").at_least(0).of_group(&[same("group.consumer.assignment.interval.ms")]);
 
         /// Time without a heartbeat after which a member is removed from the share group.
-        _ = Setting::int("share.session.timeout.ms").at_least(1).of_group(&[same("group.share.session.timeout.ms")])
-            .without_effect(NO_SHARE_GROUPS);
+        _ = Setting::int("share.session.timeout.ms").at_least(1).of_group(&[same("group.share.session.timeout.ms")]);
 
         /// Time between the heartbeats of a member of the share group.
-        _ = Setting::int("share.heartbeat.interval.ms").at_least(1).of_group(&[same("group.share.heartbeat.interval.ms")])
-            .without_effect(NO_SHARE_GROUPS);
+        _ = Setting::int("share.heartbeat.interval.ms").at_least(1).of_group(&[same("group.share.heartbeat.interval.ms")]);
 
         /// Minimum time between two assignments of the share group.
-        _ = Setting::int("share.assignment.interval.ms").at_least(0).of_group(&[same("group.share.assignment.interval.ms")])
-            .without_effect(NO_SHARE_GROUPS);
+        _ = Setting::int("share.assignment.interval.ms").at_least(0).of_group(&[same("group.share.assignment.interval.ms")]);
 
         /// Time for which a record belongs to the member that has fetched it.
-        _ = Setting::int("share.record.lock.duration.ms").at_least(1000).of_group(&[same("group.share.record.lock.duration.ms")])
-            .without_effect(NO_SHARE_GROUPS);
+        _ = Setting::int("share.record.lock.duration.ms").at_least(1000).of_group(&[same("group.share.record.lock.duration.ms")]);
 
         /// Maximum number of delivery attempts for a record.
-        _ = Setting::int("share.delivery.count.limit").at_least(2).of_group(&[same("group.share.delivery.count.limit")])
-            .without_effect(NO_SHARE_GROUPS);
+        _ = Setting::int("share.delivery.count.limit").at_least(2).of_group(&[same("group.share.delivery.count.limit")]);
 
         /// Maximum records of a partition that members hold at a time.
-        _ = Setting::int("share.partition.max.record.locks").at_least(100).of_group(&[same("group.share.partition.max.record.locks")])
-            .without_effect(NO_SHARE_GROUPS);
+        _ = Setting::int("share.partition.max.record.locks").at_least(100).of_group(&[same("group.share.partition.max.record.locks")]);
 
         /// Place where the group begins to read: `earliest`, `latest`, or a time ago, as in `by_duration:PT1H`.
-        _ = Setting::string("share.auto.offset.reset").default("latest").fitting(is_offset_reset).of_group(&[])
-            .without_effect(NO_SHARE_GROUPS);
+        _ = Setting::string("share.auto.offset.reset").default("latest").fitting(is_offset_reset).of_group(&[]);
 
         /// Records that the group reads: all, or only those of committed transactions.
         _ = Setting::string("share.isolation.level").default("read_uncommitted")
-            .one_of(&["read_committed", "read_uncommitted"]).of_group(&[])
-            .without_effect(NO_SHARE_GROUPS);
+            .one_of(&["read_committed", "read_uncommitted"]).of_group(&[]);
 
         /// Lets a member keep a record for longer by asking for it.
-        _ = Setting::boolean("share.renew.acknowledge.enable").default("true").of_group(&[])
-            .without_effect(NO_SHARE_GROUPS);
+        _ = Setting::boolean("share.renew.acknowledge.enable").default("true").of_group(&[]);
+
+        /// Pause before a record is delivered again after its release or the end of its lock. It doubles with each attempt.
+        _ = Setting::long("share.retry.backoff.ms").default("0").between(0, BACKOFF_MS_MAX).of_group(&[]).ours();
+
+        /// Maximum pause before a record is delivered again.
+        _ = Setting::long("share.retry.backoff.max.ms").default("3600000").between(0, BACKOFF_MS_MAX).of_group(&[]).ours();
+
+        /// Maximum random fraction that is taken off a pause, so that records that failed together do not return together.
+        _ = Setting::double("share.retry.backoff.jitter").default("0.0").between_decimals(0.0, 1.0).of_group(&[]).ours();
+
+        /// Maximum number of records a second that the group gets from a topic, split evenly over its partitions; 0 means no limit.
+        _ = Setting::int("share.delivery.rate.max").default("0").at_least(0).of_group(&[]).ours();
+
+        /// Maximum number of records that a member gets with one fetch, whatever it asks for; 0 means no limit.
+        _ = Setting::int("share.fetch.max.records").default("0").at_least(0).of_group(&[]).ours();
+
+        /// Topics in the order in which a fetch takes records from them, highest priority first. Other topics come last.
+        _ = Setting::list("share.topic.priorities").default("").fitting(are_topic_names).of_group(&[]).ours();
+
+        /// Topic for records that were rejected or have used up their attempts. It needs `errors.deadletterqueue.group.enable=true`. If
+        /// this is empty, such records are only counted.
+        _ = Setting::string("errors.deadletterqueue.topic.name").default("").fitting(is_dead_letter_topic).of_group(&[]).ours();
+
+        /// Copies a record's key, value and headers to its dead letter. Otherwise the dead letter only says where the record is.
+        _ = Setting::boolean("errors.deadletterqueue.copy.record.enable").default("true").of_group(&[]).ours();
 
         /// Time without a heartbeat after which a member is removed from the streams group.
         _ = Setting::int("streams.session.timeout.ms").at_least(1).of_group(&[same("group.streams.session.timeout.ms")])

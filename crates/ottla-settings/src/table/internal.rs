@@ -1,6 +1,6 @@
 //! Settings that Kafka has for its own tests; DescribeConfigs does not list them.
 
-use super::reasons::{INTERNAL, NO_SHARE_GROUPS, NOT_REMOTE};
+use super::reasons::{INTERNAL, NO_JVM, NO_QUEUE_SNAPSHOTS, NOT_REMOTE};
 use super::settings;
 use crate::spec::Setting;
 
@@ -53,20 +53,20 @@ settings! {
 
         /// Time between two requests for a share group's state.
         _ = Setting::int("group.share.initialize.retry.interval.ms").default("30000").at_least(1).hidden()
-            .without_effect(NO_SHARE_GROUPS);
+            .without_effect("a partition's leader creates the state at the group's first fetch");
 
         /// The Java class that keeps the state of share groups.
         _ = Setting::string("group.share.persister.class.name")
             .default("org.apache.kafka.server.share.persister.DefaultStatePersister").hidden()
-            .without_effect(NO_SHARE_GROUPS);
+            .without_effect(NO_JVM);
 
         /// Interval at which the state of partitions that do not change is rewritten.
         _ = Setting::int("share.coordinator.cold.partition.snapshot.interval.ms").default("300000").at_least(1)
-            .hidden().without_effect(NO_SHARE_GROUPS);
+            .hidden().without_effect(NO_QUEUE_SNAPSHOTS);
 
         /// Interval at which records that are no longer needed are deleted from `__share_group_state`.
         _ = Setting::int("share.coordinator.state.topic.prune.interval.ms").default("300000").at_least(1).hidden()
-            .without_effect(NO_SHARE_GROUPS);
+            .without_effect(NO_QUEUE_SNAPSHOTS);
 
         /// Time that an unused copy of a remote index file is kept; -1 means no limit.
         _ = Setting::long("remote.log.index.file.cache.ttl.ms").default("900000").at_least(-1).hidden()

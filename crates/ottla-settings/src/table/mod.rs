@@ -33,7 +33,7 @@ pub(crate) mod replication;
 pub(crate) mod retired;
 mod sasl;
 mod security;
-mod share_groups;
+pub(crate) mod share_groups;
 pub(crate) mod storage;
 mod streams_groups;
 mod subscription;
@@ -112,7 +112,7 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "Metadata quorum", fields: quorum::FIELDS, names: quorum::NAMES },
     Subject { title: "Groups", fields: groups::FIELDS, names: groups::NAMES },
     Subject { title: "Consumer group protocol", fields: consumer_groups::FIELDS, names: consumer_groups::NAMES },
-    Subject { title: "Share groups", fields: &[], names: share_groups::NAMES },
+    Subject { title: "Share groups", fields: share_groups::FIELDS, names: share_groups::NAMES },
     Subject { title: "Streams groups", fields: &[], names: streams_groups::NAMES },
     Subject { title: "Transactions", fields: transactions::FIELDS, names: transactions::NAMES },
     Subject { title: "Authorization", fields: authorization::FIELDS, names: authorization::NAMES },

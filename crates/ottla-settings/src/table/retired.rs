@@ -3,8 +3,6 @@
 //!
 //! Sources: the settings of Kafka 0.8 to 3.9 that Kafka 4.3 lacks, and Kafka's upgrade notes.
 
-use super::reasons::NO_SHARE_GROUPS;
-
 /// The prefixes of retired names, each with the reason why these have no effect.
 const PREFIXES: &[(&str, &str)] = &[
     ("authorizer.zookeeper.", "Kafka 4.0 removed ZooKeeper, and the node keeps the cluster's metadata itself"),
@@ -26,8 +24,8 @@ const BROKER: &[(&str, &str)] = &[
     ("delegation.token.master.key", "removed in Kafka 4.0 for delegation.token.secret.key"),
     ("eligible.leader.replicas.enable", "removed in Kafka 4.0; eligible leader replicas are always enabled"),
     ("group.coordinator.new.enable", "removed in Kafka 4.0, as there is only one coordinator left"),
-    ("group.share.enable", NO_SHARE_GROUPS),
-    ("group.share.max.groups", NO_SHARE_GROUPS),
+    ("group.share.enable", "replaced in Kafka 4.1 by a feature level of the cluster"),
+    ("group.share.max.groups", "replaced in Kafka 4.1 by group.share.max.share.sessions"),
     ("host.name", "replaced in Kafka 3.0 by listeners, which has host and port"),
     ("inter.broker.protocol.version", "removed in Kafka 4.0; nodes agree on their versions themselves"),
     ("leader.imbalance.per.broker.percentage", "leadership returns to the preferred replicas at any imbalance"),

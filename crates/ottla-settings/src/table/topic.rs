@@ -94,6 +94,25 @@ settings! {
         /// Fraction of a log that must be uncompacted before compaction starts.
         min_cleanable_dirty_ratio: f64 = Setting::double("min.cleanable.dirty.ratio").between_decimals(0.0, 1.0)
             .of_topic(&[same("log.cleaner.min.cleanable.ratio")]);
+
+        /// Makes share groups obey the record headers `ottla-deliver-at`, `ottla-delay-ms`, `ottla-unique` and `ottla-only-group`, and
+        /// rejects records in which they are malformed.
+        queue_headers: bool = Setting::boolean("queue.headers").default("false").of_topic(&[]).ours();
+
+        /// Maximum time by which a record's due time may be ahead of the broker's clock, with `queue.headers=true`.
+        queue_delay_max: Duration = Setting::long("queue.delay.max.ms").default("2592000000").at_least(0).of_topic(&[]).ours();
+
+        /// Time after a record with the header `ottla-unique` in which share groups skip records of its partition with the same id. It is
+        /// measured by the records' timestamps, and each repeat restarts it.
+        queue_unique_window: Duration = Setting::long("queue.unique.window.ms").default("3600000").at_least(1).of_topic(&[]).ours();
+
+        /// Keeps records until all share groups that read the topic have finished them, whatever `retention.ms` and `retention.bytes` say.
+        /// A partition whose unfinished part has reached `retention.bytes` rejects new records.
+        retention_until_finished: bool = Setting::boolean("retention.until.finished").default("false").of_topic(&[]).ours();
+
+        /// Allows share groups to write their dead letters to the topic.
+        errors_deadletterqueue_group_enable: bool =
+            Setting::boolean("errors.deadletterqueue.group.enable").default("false").of_topic(&[]).ours();
     }
 
     names {

@@ -48,7 +48,7 @@ macro_rules! from_whole_number {
     )+};
 }
 
-from_whole_number!(i32, u32, i64, u64, usize);
+from_whole_number!(u16, i32, u32, i64, u64, usize);
 
 impl FromValue for f64 {
     fn from_value(value: &Value) -> Result<Self, String> {

@@ -82,11 +82,13 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "console.listener.name",
         "console.path.prefix",
         "console.read.only",
+        "errors.deadletterqueue.topic.name.prefix",
         "java.security.auth.login.config",
         "log.dir.min.free.bytes",
         "log.journal.bytes",
         "log.write.caching",
         "max.decompressed.message.bytes",
+        "queue.max.open.records",
         "sasl.oauthbearer.expected.scope",
         "sasl.scram.initial.users",
         "ssl.ca.location",
@@ -100,7 +102,15 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
     ];
     compare(&describe(&broker, BROKER, "1"), "broker", &ours);
     requests::make_topic(&mut broker.client().expect("the broker listens"), "t", 1, &[]);
-    compare(&describe(&broker, TOPIC, "t"), "topic", &["write.caching"]);
+    let ours = [
+        "errors.deadletterqueue.group.enable",
+        "queue.delay.max.ms",
+        "queue.headers",
+        "queue.unique.window.ms",
+        "retention.until.finished",
+        "write.caching",
+    ];
+    compare(&describe(&broker, TOPIC, "t"), "topic", &ours);
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use ottla_base::{Offset, ProducerId, Timestamp};
 use thiserror::Error;
 
-use crate::{Malformed, RecordFault, UnknownCompression};
+use crate::{Malformed, QueueHeaderFault, RecordFault, UnknownCompression};
 
 /// The reason for refusing a batch.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -127,6 +127,9 @@ pub enum RecordErrorCause {
         /// The latest allowed timestamp.
         latest: Timestamp,
     },
+    /// A header for queues is not acceptable, in a topic with `queue.headers=true`.
+    #[error(transparent)]
+    QueueHeader(QueueHeaderFault),
 }
 
 impl From<Malformed> for ValidationError {

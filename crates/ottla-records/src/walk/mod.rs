@@ -81,6 +81,8 @@ pub(crate) trait Cursor {
     fn varlong(&mut self) -> Result<i64, RecordFault>;
     /// Skips `count` bytes.
     fn skip(&mut self, count: usize) -> Result<(), RecordFault>;
+    /// Appends the next `count` bytes to `out`. If the records end before, `out` gets those that there are.
+    fn copy(&mut self, count: usize, out: &mut Vec<u8>) -> Result<(), RecordFault>;
 }
 
 /// The fields of a record that a walk returns.

@@ -86,4 +86,10 @@ impl Cursor for SliceCursor<'_> {
         self.position += count;
         Ok(())
     }
+
+    fn copy(&mut self, count: usize, out: &mut Vec<u8>) -> Result<(), RecordFault> {
+        let rest = &self.bytes[self.position..];
+        out.extend_from_slice(&rest[..count.min(rest.len())]);
+        self.skip(count)
+    }
 }

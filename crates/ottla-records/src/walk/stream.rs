@@ -35,21 +35,6 @@ impl<'a> StreamCursor<'a> {
         Ok(read > 0)
     }
 
-    /// Appends the next `count` bytes to `out`. If the records end before, `out` gets those that there are.
-    pub(crate) fn copy(&mut self, count: usize, out: &mut Vec<u8>) -> Result<(), RecordFault> {
-        let mut left = count;
-        while left > 0 {
-            if self.is_at_end()? {
-                return Err(RecordFault::Truncated);
-            }
-            let here = left.min(self.filled - self.position);
-            out.extend_from_slice(&self.buffer[self.position..self.position + here]);
-            self.position += here;
-            left -= here;
-        }
-        Ok(())
-    }
-
     /// Decodes a variable-length integer, after filling the buffer with as many bytes as it may take.
     #[inline]
     fn raw(&mut self, length_max: usize) -> Result<u64, RecordFault> {
@@ -108,5 +93,19 @@ impl Cursor for StreamCursor<'_> {
                 return Err(RecordFault::Truncated);
             }
         }
+    }
+
+    fn copy(&mut self, count: usize, out: &mut Vec<u8>) -> Result<(), RecordFault> {
+        let mut left = count;
+        while left > 0 {
+            if self.is_at_end()? {
+                return Err(RecordFault::Truncated);
+            }
+            let here = left.min(self.filled - self.position);
+            out.extend_from_slice(&self.buffer[self.position..self.position + here]);
+            self.position += here;
+            left -= here;
+        }
+        Ok(())
     }
 }

@@ -5,6 +5,7 @@
 //! - `recovery/`: opens a log after a crash. `clean/`: retention and compaction.
 //! - [`directory`]: one entry of `log.dirs`, with its lock, health and disk space. [`flush`]: makes its writes durable.
 //! - `journal/`: [`Journal`], with which one sync serves small appends to many logs.
+//! - `due/`: [`DueIndex`], the delayed records of a log that is read as a queue.
 //! - [`disk`]: the seam to the file system. [`inspect`]: reads a log's files for command-line tools.
 //!
 //! **Architecture invariant:** storage knows no leader, ISR, group or request; its callers check leadership and epochs first. It reads
@@ -14,6 +15,7 @@ mod clean;
 mod config;
 pub mod directory;
 pub mod disk;
+mod due;
 mod environment;
 mod error;
 pub mod flush;
@@ -39,6 +41,7 @@ pub use directory::space_guard::SpaceGuard;
 pub use directory::{
     Checkpoint, CheckpointError, LogDirectory, LogDirectoryOptions, OpenError, PartitionFolders, ReplaceError,
 };
+pub use due::{DueIndex, DueMerge};
 pub use environment::LogEnvironment;
 pub use error::{Error, Result};
 pub use flush::{FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams};
@@ -48,7 +51,7 @@ pub use formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties
 pub use formats::partition_metadata::read_topic_id;
 pub use index::txn::AbortedTxn;
 pub use journal::{Journal, Replayed, Tail};
-pub use log::{AppendInfo, Comparison, Condition, FutureLog, Log, LogOpenOptions, RecoveryPoint, Repair};
+pub use log::{AppendInfo, Comparison, Condition, FutureLog, Log, LogOpenOptions, LogOutline, RecoveryPoint, Repair};
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadRequest, RecordLocation, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};

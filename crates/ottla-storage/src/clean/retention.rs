@@ -161,9 +161,19 @@ impl Log {
     ///
     /// The caller renames and removes the files, without holding the partition's lock. Errors: `Disk`.
     pub fn delete_old_segments(&mut self, high_watermark: Offset, now: Timestamp) -> Result<Deletion> {
+        self.delete_old_segments_except(high_watermark, Offset::MAX, now)
+    }
+
+    /// Like [`Log::delete_old_segments`], but the records from `unexpired_from` on are not too old, whatever their timestamps say.
+    pub fn delete_old_segments_except(
+        &mut self,
+        high_watermark: Offset,
+        unexpired_from: Offset,
+        now: Timestamp,
+    ) -> Result<Deletion> {
         let mut deletable = (self.segments_below(self.log_start_offset(), high_watermark), Reason::BelowLogStart);
         if let Some(retention_ms) = self.config().retention_ms.filter(|_| self.config().delete_old_segments) {
-            let by_age = self.segments_too_old(high_watermark, now, retention_ms)?;
+            let by_age = self.segments_too_old(high_watermark.min(unexpired_from), now, retention_ms)?;
             if by_age == self.segment_count() {
                 self.roll(now)?;
             }

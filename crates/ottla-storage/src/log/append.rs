@@ -80,6 +80,11 @@ impl Log {
         })
     }
 
+    /// True if the batch with `header` repeats one of its producer's last five, so that [`Log::append`] would write nothing.
+    pub fn is_duplicate(&self, header: &Header) -> bool {
+        matches!(self.producers.check(header), Ok(Some(_)))
+    }
+
     /// Appends complete batches that already have their offsets and leader epochs: a follower's batches from its leader, or entries of a
     /// Raft log. An incomplete batch at the end is ignored. Producers' epochs and sequences are not checked, because the leader has done
     /// that. Nor is the size: a batch may have grown in a compaction, or be older than the topic's `segment.bytes`.

@@ -12,7 +12,7 @@
 //! - `append.rs`: appending and rolling. `durability.rs`: the files to sync, and the durable offset. `closing.rs`: a clean stop.
 //! - `truncate.rs`: removing records at the end. `clean/retention.rs`: deleting segments at the beginning. `recovery.rs`: opening a log.
 //! - `condition.rs`: lost records. `damage.rs`: damaged ones, which another replica has whole. `repair.rs`: overwriting those in place.
-//! - `compact.rs`: the log's part in compaction.
+//! - `compact.rs`: the log's part in compaction. `outline.rs`: the facts with which derived data is compared.
 //! - `future.rs`: the copy of a log that moves to another directory. `copy_epoch.rs`: the mark of a log that a follower still fills.
 //! - `start_checkpoint.rs`: a checkpointed log start that is above that of the log. `journaling.rs`: the log's part in the journal.
 
@@ -26,6 +26,7 @@ mod durability;
 pub(crate) mod epochs;
 mod future;
 mod journaling;
+mod outline;
 mod repair;
 mod start_checkpoint;
 #[cfg(test)]
@@ -63,6 +64,7 @@ pub use condition::Condition;
 pub(crate) use durability::DirtyFiles;
 pub use durability::RecoveryPoint;
 pub use future::FutureLog;
+pub use outline::LogOutline;
 pub use repair::{Comparison, Repair};
 
 /// Arguments of [`Log::open`].

@@ -13,6 +13,7 @@
 //! file unchanged and continues in a copy.
 
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
@@ -189,6 +190,26 @@ impl LogReader {
     /// The total size of the segments' `.log` files, in bytes.
     pub fn size_in_bytes(&self) -> u64 {
         self.shared.segments.load().iter().map(|segment| segment.published().size).sum()
+    }
+
+    /// The size of the batches from the one with `offset` on, in bytes. It may include earlier ones, back to an entry of the offset index.
+    /// Errors: `Disk`.
+    pub fn bytes_from(&self, offset: Offset) -> Result<u64> {
+        self.consistently(|segments| {
+            let offset = offset.max(self.log_start_offset());
+            if offset >= self.log_end_offset() {
+                return Ok(0);
+            }
+            let (first, later) = segments_from(segments, offset).split_first().expect("a log has a segment");
+            let size = first.published().size;
+            let position = first.search_position(&*self.environment().disk, offset.max(first.base_offset()), size)?;
+            Ok(size - position + later.iter().map(|segment| segment.published().size).sum::<u64>())
+        })
+    }
+
+    /// True if the log's files are in the folder `directory`.
+    pub(crate) fn is_in(&self, directory: &Path) -> bool {
+        self.shared.segments.load()[0].directory() == directory
     }
 
     /// The log's generation, a number that changes with each truncation and each [`crate::Log::invalidate_flushes`].

@@ -6,6 +6,7 @@ mod compacting;
 mod compaction_crashes;
 mod conditions;
 mod crashes;
+mod due_index;
 mod fixture;
 mod flipping;
 mod flushing;

@@ -1,0 +1,82 @@
+//! The reads of a due index. They leave out records below the log start, and those from the high watermark on: after a restart it may be
+//! below the end of the index for a while.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::ops::{Bound, Range};
+
+use ottla_base::{Delayed, DueKey, Lookahead, Offset};
+
+use super::DueIndex;
+use super::entry::{Marked, in_log_order};
+use super::section::Unreadable;
+use crate::error::Result;
+
+impl DueIndex {
+    /// The first `marks_max` marks from the offset `from` on, and the first `due_max` keys above `after`.
+    ///
+    /// Errors: `InvalidFile` and `Disk`. If a run is damaged, the index is no longer ready, and [`DueIndex::prepare`] drops the run.
+    pub fn look_ahead(
+        &mut self,
+        (from, marks_max): (Offset, usize),
+        (after, due_max): (DueKey, usize),
+        high_watermark: Offset,
+    ) -> Result<Lookahead> {
+        let offsets = self.visible(high_watermark);
+        let marks = self.marks(from.max(offsets.start)..offsets.end, marks_max.saturating_add(1));
+        let found = marks.and_then(|marks| Ok((marks, self.due_keys(after, &offsets, due_max)?)));
+        let (mut marks, due) = found.map_err(|unreadable| self.on_unreadable(unreadable))?;
+        let marks_end = marks.get(marks_max).map_or(offsets.end, |(offset, _)| *offset);
+        marks.truncate(marks_max);
+        Ok(Lookahead { marks, marks_end, due, index_end: offsets.end })
+    }
+
+    /// The delayed records from the offset `from` on whose keys are above `after`. Errors: as for [`DueIndex::look_ahead`].
+    pub fn delayed_after(&mut self, after: DueKey, from: Offset, high_watermark: Offset) -> Result<Delayed> {
+        let visible = self.visible(high_watermark);
+        let offsets = from.max(visible.start)..visible.end;
+        let in_tail = self.tail_keys(after, &offsets).map(|key| Ok((1, key.offset)));
+        let in_runs = self.runs.iter().map(|run| run.due.tally(after, &offsets));
+        let sum = in_runs.chain(in_tail).try_fold((0, Offset::MAX), |(count, lowest), tally| {
+            tally.map(|(more, offset)| (count + more, lowest.min(offset)))
+        });
+        let (count, lowest) = sum.map_err(|unreadable| self.on_unreadable(unreadable))?;
+        Ok(Delayed { count, first_offset: (count > 0).then_some(lowest) })
+    }
+
+    fn visible(&self, high_watermark: Offset) -> Range<Offset> {
+        self.log.log_start_offset()..self.end().min(high_watermark)
+    }
+
+    fn marks(&self, offsets: Range<Offset>, count_max: usize) -> Result<Vec<Marked>, Unreadable> {
+        let runs = &self.runs[self.runs.partition_point(|run| run.span.end <= offsets.start)..];
+        let in_runs = runs.iter().flat_map(|run| run.marks.after(in_log_order(offsets.start + -1), offsets.clone()));
+        let tail = &self.tail.marks[self.tail.marks.partition_point(|(offset, _)| *offset < offsets.start)..];
+        let in_tail = tail.iter().take_while(|(offset, _)| *offset < offsets.end).map(|marked| Ok(*marked));
+        in_runs.chain(in_tail).take(count_max).collect()
+    }
+
+    fn tail_keys(&self, after: DueKey, offsets: &Range<Offset>) -> impl Iterator<Item = DueKey> {
+        let keys = self.tail.due.range((Bound::Excluded(after), Bound::Unbounded));
+        keys.copied().filter(move |key| offsets.contains(&key.offset))
+    }
+
+    /// Merges the keys of the runs and of the tail.
+    fn due_keys(&self, after: DueKey, offsets: &Range<Offset>, count_max: usize) -> Result<Vec<DueKey>, Unreadable> {
+        let mut in_runs: Vec<_> = self.runs.iter().map(|run| run.due.after(after, offsets.clone())).collect();
+        let mut in_tail = self.tail_keys(after, offsets);
+        let mut next_of = |source: usize| {
+            let key = in_runs.get_mut(source).map_or_else(|| Ok(in_tail.next()), |keys| keys.next().transpose());
+            key.map(|key| key.map(|key| Reverse((key, source))))
+        };
+        let (mut keys, mut heads) = (Vec::new(), BinaryHeap::new());
+        for source in (0..=self.runs.len()).filter(|_| count_max > 0) {
+            heads.extend(next_of(source)?);
+        }
+        while let Some(Reverse((key, source))) = heads.pop().filter(|_| keys.len() < count_max) {
+            keys.push(key);
+            heads.extend(next_of(source)?);
+        }
+        Ok(keys)
+    }
+}

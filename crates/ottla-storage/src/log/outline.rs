@@ -1,0 +1,46 @@
+//! [`LogOutline`]: the facts about a log with which derived data is compared, taken at one moment.
+
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+use ottla_base::{LeaderEpoch, Offset};
+
+use super::Log;
+use super::epochs::LeaderEpochs;
+use crate::LogReader;
+
+/// The place, the offsets and the leader epochs of a log.
+#[derive(Debug)]
+pub struct LogOutline {
+    pub(crate) reader: LogReader,
+    pub(crate) directory: Arc<Path>,
+    pub(crate) generation: u64,
+    pub(crate) offsets: Range<Offset>,
+    /// The size in bytes, if the log is a compacted one.
+    pub(crate) compacted_size: Option<u64>,
+    epochs: LeaderEpochs,
+}
+
+impl Log {
+    /// The outline of the log as it is now. Does no I/O.
+    pub fn outline(&self) -> LogOutline {
+        let reader = self.reader();
+        LogOutline {
+            directory: self.directory.clone(),
+            generation: reader.generation(),
+            offsets: self.log_start_offset()..self.log_end_offset(),
+            compacted_size: self.config.compaction.map(|_| self.size_in_bytes()),
+            epochs: self.epochs.clone(),
+            reader,
+        }
+    }
+}
+
+impl LogOutline {
+    /// True if the offset before `end` is within the log, and in `leader_epoch`.
+    pub(crate) fn has_record_before(&self, end: Offset, leader_epoch: LeaderEpoch) -> bool {
+        let last = end + -1;
+        self.offsets.contains(&last) && self.epochs.epoch_at(last).unwrap_or(LeaderEpoch::NONE) == leader_epoch
+    }
+}

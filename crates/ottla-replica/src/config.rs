@@ -17,4 +17,21 @@ pub struct PartitionConfig {
     pub write_caching: bool,
     /// The partitions of the topic whose replication this node throttles.
     pub throttled: Throttled,
+    /// The settings for share groups that read the partition as a queue.
+    pub queue: QueueConfig,
+}
+
+/// The settings of a topic that concern queues. By default it has none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct QueueConfig {
+    /// `queue.headers`: true if queues obey the headers of [`ottla_base::queue_headers`].
+    pub obeys_headers: bool,
+    /// `queue.delay.max.ms`.
+    pub delay_max_ms: i64,
+    /// `queue.unique.window.ms`.
+    pub unique_window_ms: i64,
+    /// `retention.until.finished`.
+    pub retains_until_finished: bool,
+    /// `errors.deadletterqueue.group.enable`.
+    pub takes_dead_letters: bool,
 }

@@ -51,6 +51,18 @@ pub enum Error {
         /// The producer of the batch.
         producer_id: ProducerId,
     },
+    /// The topic has `retention.until.finished=true`, and the records that queues have not finished have reached `retention.bytes`.
+    /// Nothing was appended.
+    #[error(
+        "the queue is full: {unfinished_bytes} bytes of this partition are not finished, and retention.bytes is {retention_bytes}; \
+        retry when the workers have caught up"
+    )]
+    QueueFull {
+        /// The size of the log from the first unfinished record on.
+        unfinished_bytes: u64,
+        /// `retention.bytes`.
+        retention_bytes: u64,
+    },
     /// Records cannot be deleted by their offset, because `cleanup.policy` is `compact` alone.
     #[error("the topic's cleanup.policy does not allow deleting records")]
     OnlyCompacted,

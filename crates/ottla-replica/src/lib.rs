@@ -6,6 +6,7 @@
 //! - `unsynced.rs`: records that wait for a sync, which clients may already consider written.
 //! - `log_start.rs`: deleting the records before an offset, durably.
 //! - `maintenance.rs`: retention, checkpoints and other background work. `compact.rs`: compaction.
+//! - `queue/`: the due index, and retention that waits for queues.
 //! - `log_dir_binding.rs`: the log directory that a partition is in. `future_replica.rs`: its move to another one.
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
 //! - `leader/`: the decisions on high watermark and ISR, without I/O, and serving the fetches of followers.
@@ -29,6 +30,7 @@ mod log_start;
 mod lookup;
 mod maintenance;
 mod partition;
+mod queue;
 mod read;
 mod replicas;
 mod role;
@@ -40,7 +42,7 @@ mod transactions;
 mod unsynced;
 
 pub use assignment::{AckLevel, AssignedReplica, Assignment};
-pub use config::PartitionConfig;
+pub use config::{PartitionConfig, QueueConfig};
 pub use error::Error;
 pub use follower::{Divergence, FetchPosition, Fetched};
 pub use future_replica::{CopyStep, FutureReplica, Switch};

@@ -23,31 +23,33 @@ impl Partition {
 
     /// Removes segments from the log that have outlived their retention, and the state of producers that have been silent for too long.
     /// A follower removes only what its leader has removed: the leader may go by another clock, and nobody could tell the loss of a record
-    /// from its end.
+    /// from its end. Records that queues still need are left: see `queue/retention.rs`.
     ///
     /// The segments' files are renamed before this returns; the caller deletes them later. Errors: `Deleted`, `Log`.
     pub fn retain(&self, now: Timestamp) -> Result<Deletion, Error> {
-        let config = &self.config().log;
+        let (config, mut unexpired_from) = (&self.config().log, Offset::ZERO);
         if let Some(retention_ms) = config.retention_ms.filter(|_| config.delete_old_segments)
             && self.leader_epoch().is_ok()
         {
             self.log().check_time_indexes(retention_ms, now);
+            unexpired_from = self.unexpired_from(retention_ms, now);
         }
         self.lock().log.expire_producers(now);
-        self.delete_segments(|log, high_watermark| log.delete_old_segments(high_watermark, now), now)
+        self.delete_segments(|log, end| log.delete_old_segments_except(end, unexpired_from, now), now)
     }
 
     /// Like [`Partition::retain`], but removes nothing by age. For a node whose clock may be wrong.
     pub fn retain_by_size(&self, now: Timestamp) -> Result<Deletion, Error> {
-        self.delete_segments(|log, high_watermark| Ok(log.delete_beyond_retention_bytes(high_watermark)), now)
+        self.delete_segments(|log, end| Ok(log.delete_beyond_retention_bytes(end)), now)
     }
 
     /// Like [`Partition::retain`], but only for the segments below the log start. Whoever deletes some records expects to find the others,
     /// however old their timestamps are, until retention has its turn.
     pub fn trim_to_log_start(&self, now: Timestamp) -> Result<Deletion, Error> {
-        self.delete_segments(|log, high_watermark| Ok(log.delete_below_log_start(high_watermark)), now)
+        self.delete_segments(|log, end| Ok(log.delete_below_log_start(end)), now)
     }
 
+    /// `as_leader` gets the offset below which segments may be deleted.
     fn delete_segments(
         &self,
         as_leader: impl FnOnce(&mut Log, Offset) -> ottla_storage::Result<Deletion>,
@@ -56,8 +58,9 @@ impl Partition {
         let _folder = self.lock_folder()?;
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
+        let end = high_watermark.min(self.kept_from().max(state.log.log_start_offset()));
         let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.replica_role {
-            ReplicaRole::Lead(_) => as_leader(&mut state.log, high_watermark),
+            ReplicaRole::Lead(_) => as_leader(&mut state.log, end),
             ReplicaRole::Follow(_) | ReplicaRole::None => Ok(state.log.delete_below_log_start(high_watermark)),
         });
         self.publish_progress(state);

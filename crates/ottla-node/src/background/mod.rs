@@ -2,15 +2,18 @@
 //!
 //! - `housekeeping.rs`: [`Housekeeping`]: checkpoints, retention, and the check for overdue syncs.
 //! - `cleaner.rs`: [`LogCleaner`], which compacts logs.
+//! - `due_indexer.rs`: [`DueIndexer`], which indexes the delayed records of queues.
 //! - `mover.rs`: [`ReplicaMover`], which moves replicas between log directories.
 //! - `cluster_clock.rs`: [`ClockMonitor`], which compares the clock of retention and compaction with those of other brokers.
 
 mod cleaner;
 mod cluster_clock;
+mod due_indexer;
 mod housekeeping;
 mod mover;
 
 pub(crate) use cleaner::{CleanerMetrics, LogCleaner};
 pub(crate) use cluster_clock::{ClockMonitor, ClusterClock};
+pub(crate) use due_indexer::DueIndexer;
 pub(crate) use housekeeping::Housekeeping;
 pub(crate) use mover::ReplicaMover;

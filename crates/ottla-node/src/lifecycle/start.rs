@@ -15,7 +15,7 @@ use ottla_security::initial_users;
 use super::{Node, NodeContext};
 use crate::admin::{AdminEndpoint, NodeView, QuorumMonitor, Readiness, RoleChanges};
 use crate::audit::AuditLog;
-use crate::background::{ClockMonitor, Housekeeping, LogCleaner};
+use crate::background::{ClockMonitor, DueIndexer, Housekeeping, LogCleaner};
 use crate::broker::BrokerRole;
 use crate::listeners::Listeners;
 use crate::logs::{LogDirectories, Storage};
@@ -69,6 +69,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         credentials::start_token_expiry(&context, &quorum);
     }
     let cleaner = LogCleaner::start(&context, &storage, published);
+    DueIndexer::start(&context, &storage);
     ClockMonitor::start(&context, &replication, published);
 
     // Serve clients.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
 use ottla_records::{Compression, Origin, Rules, TimestampType};
-use ottla_replica::{PartitionConfig, PartitionSet, Throttled};
+use ottla_replica::{PartitionConfig, PartitionSet, QueueConfig, Throttled};
 use ottla_settings::{BrokerSettings, CompressionType, TopicSettings};
 use ottla_storage::{CompactionConfig, LogConfig};
 
@@ -17,6 +17,13 @@ pub(super) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -
         throttled: Throttled {
             as_leader: partitions_on(broker.node.node_id, &topic.leader_replication_throttled_replicas),
             as_follower: partitions_on(broker.node.node_id, &topic.follower_replication_throttled_replicas),
+        },
+        queue: QueueConfig {
+            obeys_headers: topic.queue_headers,
+            delay_max_ms: millis(topic.queue_delay_max),
+            unique_window_ms: millis(topic.queue_unique_window),
+            retains_until_finished: topic.retention_until_finished,
+            takes_dead_letters: topic.errors_deadletterqueue_group_enable,
         },
     }
 }

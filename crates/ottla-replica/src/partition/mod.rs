@@ -26,6 +26,7 @@ use crate::future_replica::Moving;
 use crate::leader::Leader;
 use crate::leader::follower_state::LogProgress;
 use crate::log_dir_binding::{Durability, LogDirBinding};
+use crate::queue::QueueSupport;
 use crate::traffic::{Traffic, TrafficCounters};
 use crate::transactions::{Admission, TransactionGuard};
 use crate::unsynced::Unsynced;
@@ -101,8 +102,9 @@ pub struct Partition {
     pub(crate) oldest_transaction_ms: AtomicI64,
     /// The log start in the checkpoint of the log directory.
     pub(crate) checkpointed_log_start: AtomicI64,
-    traffic: TrafficCounters,
+    pub(crate) traffic: TrafficCounters,
     pub(crate) unsynced: Unsynced,
+    pub(crate) queue: QueueSupport,
     /// True if damaged records were found in the log and reported to the operator.
     pub(crate) has_reported_damage: AtomicBool,
     pub(crate) repair_count: AtomicU32,
@@ -188,6 +190,7 @@ impl Partition {
             checkpointed_log_start: AtomicI64::new(log.log_start_offset().max(log.checkpointed_log_start_max()).0),
             traffic: TrafficCounters::default(),
             unsynced: Unsynced::default(),
+            queue: QueueSupport::default(),
             has_reported_damage: AtomicBool::new(false),
             repair_count: AtomicU32::new(0),
             lacked_room: AtomicBool::new(false),
@@ -303,8 +306,8 @@ impl Partition {
     /// `acks=all` is fulfilled.
     ///
     /// Errors, with nothing appended: `NotLeader`, `Deleted`, `DirectoryOffline`, `NotEnoughReplicas` (for
-    /// [`RequiredAcks::InSyncReplicas`]), `Invalid`, `NoTransaction` (for a transactional batch), `WouldBlock`, and the errors of
-    /// [`Log::append`].
+    /// [`RequiredAcks::InSyncReplicas`]), `Invalid`, `NoTransaction` (for a transactional batch), `WouldBlock`, `QueueFull`, and the
+    /// errors of [`Log::append`].
     pub fn append(self: &Arc<Self>, records: Bytes, options: &ProduceOptions) -> Result<AppendResult, Error> {
         self.append_guarded(records, options, None)
     }
@@ -330,6 +333,7 @@ impl Partition {
             None => return Err(Error::NoTransaction { producer_id: header.producer_id }),
         };
         self.leader_epoch()?;
+        self.check_for_queue(&validated.batch, &self.config.load(), now)?;
         self.check_room(validated.batch.size_in_bytes(), now)?;
         self.append_validated(&validated, acks, admission, may_block, now)
     }
@@ -558,4 +562,4 @@ impl fmt::Debug for Partition {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -14,19 +14,19 @@ use ottla_storage::{Access, DirectoryHealth, Flusher, FlusherSeams, LogConfig, L
 use super::*;
 use crate::{AssignedReplica, FetchPosition, FollowerFetch, FoundOffset, Isolation, OffsetLookup, ReadRequest};
 
-struct Fixture {
-    disk: Arc<SimDisk>,
-    workers: Arc<HandWorkers>,
-    partition: Arc<Partition>,
+pub(crate) struct Fixture {
+    pub(crate) disk: Arc<SimDisk>,
+    pub(crate) workers: Arc<HandWorkers>,
+    pub(crate) partition: Arc<Partition>,
 }
 
-const NOW: Timestamp = Timestamp(1_000);
+pub(crate) const NOW: Timestamp = Timestamp(1_000);
 
-fn fixture(ack_level: AckLevel) -> Fixture {
+pub(crate) fn fixture(ack_level: AckLevel) -> Fixture {
     fixture_on(SimDisk::new(SimOptions::default()), ack_level)
 }
 
-fn fixture_on(disk: Arc<SimDisk>, ack_level: AckLevel) -> Fixture {
+pub(crate) fn fixture_on(disk: Arc<SimDisk>, ack_level: AckLevel) -> Fixture {
     let workers = Arc::new(HandWorkers::default());
     let clock = Arc::new(HandClock::default());
     let health = DirectoryHealth::default();
@@ -58,12 +58,13 @@ fn fixture_on(disk: Arc<SimDisk>, ack_level: AckLevel) -> Fixture {
     Fixture { disk, workers, partition }
 }
 
-fn durable_acks() -> PartitionConfig {
+pub(crate) fn durable_acks() -> PartitionConfig {
     PartitionConfig {
         rules: Rules::default(),
         log: LogConfig::default(),
         write_caching: false,
         throttled: Default::default(),
+        queue: Default::default(),
     }
 }
 
@@ -100,7 +101,7 @@ fn replica(broker_id: i32) -> AssignedReplica {
     }
 }
 
-fn options(acks: RequiredAcks) -> ProduceOptions {
+pub(crate) fn options(acks: RequiredAcks) -> ProduceOptions {
     ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now: NOW }
 }
 
@@ -115,7 +116,7 @@ impl Fixture {
         self.partition.append(batch(base_sequence), &options(RequiredAcks::InSyncReplicas))
     }
 
-    fn lead(&self, epoch: i32, ack_level: AckLevel) {
+    pub(crate) fn lead(&self, epoch: i32, ack_level: AckLevel) {
         self.partition.apply_role(&leadership(epoch, ack_level), Instant::default());
     }
 

@@ -57,7 +57,13 @@ pub(super) struct Node {
 pub(super) fn config(write_caching: bool) -> PartitionConfig {
     let log =
         LogConfig { segment_bytes: 700, index_interval_bytes: 100, retention_ms: Some(5_000), ..LogConfig::default() };
-    PartitionConfig { rules: Rules::default(), log, write_caching, throttled: Default::default() }
+    PartitionConfig {
+        rules: Rules::default(),
+        log,
+        write_caching,
+        throttled: Default::default(),
+        queue: Default::default(),
+    }
 }
 
 impl Node {

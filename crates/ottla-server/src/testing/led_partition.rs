@@ -63,6 +63,7 @@ impl LedPartition {
             log: LogConfig::default(),
             write_caching: false,
             throttled: Default::default(),
+            queue: Default::default(),
         };
         let name = TopicPartition::new(TopicName::new(topic).expect("a valid name"), index);
         let partition = Partition::new(name, topic_id, log, config, Offset::ZERO, Durability::new(flusher, health));

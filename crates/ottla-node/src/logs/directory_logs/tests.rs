@@ -57,6 +57,7 @@ fn replica(logs: &DirectoryLogs, name: TopicPartition, log: Log) -> Arc<Partitio
         log: LogConfig::default(),
         write_caching: false,
         throttled: Default::default(),
+        queue: Default::default(),
     };
     Partition::new(name.clone(), NEW, log, config, Offset(0), logs.durability(&name))
 }

@@ -2,8 +2,8 @@
 
 use ottla_base::testing::HandWorkers;
 use ottla_base::{
-    BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, ProducerEpoch, ProducerId,
-    Timestamp, TopicId, TopicName, TopicPartition, Uuid,
+    BrokerEpoch, BrokerId, DueKey, Instant, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, ProducerEpoch,
+    ProducerId, Timestamp, TopicId, TopicName, TopicPartition, Uuid,
 };
 use ottla_records::{BatchBuilder, Compression, Rules, batches};
 use ottla_replica::{
@@ -53,8 +53,13 @@ impl Story {
         }
         let name = TopicPartition::new(TopicName::new("t").unwrap(), PartitionIndex(0));
         let log = LogConfig { segment_bytes: 260, ..LogConfig::default() };
-        let config =
-            PartitionConfig { rules: Rules::default(), log, write_caching: false, throttled: Default::default() };
+        let config = PartitionConfig {
+            rules: Rules::default(),
+            log,
+            write_caching: false,
+            throttled: Default::default(),
+            queue: Default::default(),
+        };
         let home = logs.place(&name, TOPIC, directories.data()[0].id()).unwrap();
         let (log, durability) = (home.claim(&name, TOPIC, &config.log).unwrap().log, home.durability(&name));
         let condition = log.condition();
@@ -188,6 +193,24 @@ fn no_crash_during_a_move_loses_records_or_brings_deleted_ones_back() {
     );
     assert_eq!(story.acknowledged(), Offset(18));
     verdict.assert_kept(200);
+}
+
+#[test]
+fn the_due_index_follows_a_replica_there_and_back() {
+    let story = Story::start(&SimDisk::new(SimOptions { has_allocate: false, ..SimOptions::default() }));
+    story.partition.reconfigure(PartitionConfig { log: LogConfig::default(), ..(*story.partition.config()).clone() });
+    let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW };
+    for (moves, directory) in [(1, 1), (2, 0)] {
+        let mut builder = BatchBuilder::new(Compression::None);
+        (0..9000).for_each(|_| builder.append_with_headers(NOW, None, None, &[("ottla-delay-ms", Some(b"1"))]));
+        story.partition.append(builder.build().bytes(), &options).unwrap();
+        let due_count = || story.partition.look_ahead(Offset(0), 0, DueKey::MIN, usize::MAX).unwrap().due.len();
+        story.acknowledged();
+        assert_eq!(due_count(), moves * 9000);
+        story.copy_to(directory);
+        story.finish();
+        assert_eq!(due_count(), moves * 9000);
+    }
 }
 
 #[test]

@@ -229,7 +229,13 @@ struct World {
 fn config() -> PartitionConfig {
     let log =
         LogConfig { segment_bytes: 700, index_interval_bytes: 100, retention_ms: Some(2_000), ..LogConfig::default() };
-    PartitionConfig { rules: Rules::default(), log, write_caching: false, throttled: Default::default() }
+    PartitionConfig {
+        rules: Rules::default(),
+        log,
+        write_caching: false,
+        throttled: Default::default(),
+        queue: Default::default(),
+    }
 }
 
 /// An empty partition on a disk of its own.

@@ -1,0 +1,65 @@
+//! Retention that waits for queues, and the checks of a batch for a queue.
+//!
+//! | rule | leaves |
+//! |---|---|
+//! | `retention.ms` with `queue.headers` | records until their due time is that old, and those that are not indexed yet |
+//! | `retention.ms` and `retention.bytes` with `retention.until.finished` | records from [`Partition::keep_from`] on |
+//!
+//! DeleteRecords and compaction wait for neither.
+
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
+use ottla_records::{Batch, check_queue_headers};
+
+use crate::{Error, Partition, PartitionConfig};
+
+impl Partition {
+    /// Notes the lowest offset that any queue has not finished, for `retention.until.finished`. It counts only in `leader_epoch`. Until the
+    /// first call in an epoch, nothing is deleted and the queue is never full. Never blocks.
+    pub fn keep_from(&self, leader_epoch: LeaderEpoch, offset: Offset) {
+        let mut unfinished_from = self.queue.unfinished_from.lock();
+        if unfinished_from.is_none_or(|(known, _)| known <= leader_epoch) {
+            *unfinished_from = Some((leader_epoch, offset));
+        }
+    }
+
+    /// The offset from which on retention deletes nothing, for any reason but the log start.
+    pub(crate) fn kept_from(&self) -> Offset {
+        match self.config().queue.retains_until_finished {
+            true => self.unfinished_from().unwrap_or(Offset::ZERO),
+            false => Offset::MAX,
+        }
+    }
+
+    /// The offset from which on no record is older than `retention_ms`, counted from its due time. Blocks.
+    pub(crate) fn unexpired_from(&self, retention_ms: u64, now: Timestamp) -> Offset {
+        if !self.config().queue.obeys_headers {
+            return Offset::MAX;
+        }
+        // An error is reported where it arises. Without the index, any record may be a job that waits.
+        self.first_due_after(Timestamp(now.0.saturating_sub_unsigned(retention_ms).saturating_sub(1)))
+            .unwrap_or(Offset::ZERO)
+    }
+
+    /// Checks a producer's validated batch. Errors: `Invalid` for its queue headers, `QueueFull`, `Log`.
+    pub(crate) fn check_for_queue(&self, batch: &Batch, config: &PartitionConfig, now: Timestamp) -> Result<(), Error> {
+        if config.queue.obeys_headers {
+            check_queue_headers(batch, config.queue.delay_max_ms, now)?;
+        }
+        let is_limited = config.queue.retains_until_finished && config.log.delete_old_segments;
+        let Some(retention_bytes) = config.log.retention_bytes.filter(|_| is_limited) else { return Ok(()) };
+        // A new leader's log is usually as large as the limit, and mostly finished.
+        let Some(from) = self.unfinished_from() else { return Ok(()) };
+        let unfinished_bytes = self.log().bytes_from(from).map_err(|error| self.on_read_error(from, error))?;
+        let is_full = unfinished_bytes > 0 && unfinished_bytes >= retention_bytes;
+        // A producer that retries must learn that its batch is stored.
+        if is_full && !self.with_log(|log| log.is_duplicate(batch.header())) {
+            return Err(Error::QueueFull { unfinished_bytes, retention_bytes });
+        }
+        Ok(())
+    }
+
+    fn unfinished_from(&self) -> Option<Offset> {
+        let (leader_epoch, offset) = (*self.queue.unfinished_from.lock())?;
+        self.leader_epoch().is_ok_and(|current| current == leader_epoch).then_some(offset)
+    }
+}

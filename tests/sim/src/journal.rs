@@ -100,6 +100,17 @@ pub struct Entry {
     pub event: Event,
 }
 
+/// A change of a node's wall clock.
+#[derive(Clone, Copy, Debug)]
+pub struct ClockSetting {
+    /// Time since the run began.
+    pub at: Duration,
+    /// The node's index.
+    pub node: usize,
+    /// The lead of its clock from then on, in milliseconds.
+    pub skew_ms: i64,
+}
+
 /// Everything that was recorded in one run.
 #[derive(Debug, Default)]
 pub struct RunLog {
@@ -107,6 +118,8 @@ pub struct RunLog {
     pub entries: Vec<Entry>,
     /// The times of power cuts.
     pub power_cuts: Vec<Duration>,
+    /// The changes of wall clocks, in order.
+    pub clock_settings: Vec<ClockSetting>,
     /// The violations that were found during the run.
     pub violations: Vec<String>,
     /// One line for each event.
@@ -181,6 +194,12 @@ impl Journal {
     pub fn power_cut(&self) {
         let at = self.elapsed();
         self.log.lock().power_cuts.push(at);
+    }
+
+    /// Records a change of a node's wall clock.
+    pub(crate) fn clock_set(&self, node: usize, skew_ms: i64) {
+        let at = self.elapsed();
+        self.log.lock().clock_settings.push(ClockSetting { at, node, skew_ms });
     }
 
     /// Records the state of a partition, as a node has told it.

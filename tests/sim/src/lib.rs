@@ -5,7 +5,7 @@
 //! - `options.rs`: settings, workload and faults, as the seed chooses them. `client/`: the clients. `nemesis/`: fault injection.
 //! - `group_options.rs`, `group_run.rs`, `group_finale.rs`, `group_ledger.rs`: the same for groups: their options and clients, the
 //!   behaviour that they must show after the last fault, and their history.
-//! - `transaction_options.rs`, `transaction_run.rs`: the same for transactions.
+//! - `transaction_options.rs`, `transaction_run.rs`: the same for transactions. `queue_options.rs`, `queue_run.rs`: for queues.
 //! - `power_cut.rs`: the options and the fault of worlds in which all nodes lose their power at once.
 //! - `journal.rs`: the recorded events. `invariants/`: the properties that must hold. `verdict.rs`: the history for the checker of
 //!   `tests/history`. `stored.rs`: reads the replicas from the disks after the end.
@@ -26,6 +26,8 @@ mod nemesis;
 mod node;
 mod options;
 mod power_cut;
+mod queue_options;
+mod queue_run;
 mod run;
 mod seeds;
 mod stored;
@@ -42,10 +44,11 @@ pub use climate::Climate;
 pub use clock::SimClock;
 pub use group_options::{GroupPlan, GroupsPlan, MemberPlan};
 pub use invariants::PartitionContents;
-pub use journal::{Entry, Event, Journal, PartitionId, PolledRecord, RunLog, SentRecord, trace_hash};
+pub use journal::{ClockSetting, Entry, Event, Journal, PartitionId, PolledRecord, RunLog, SentRecord, trace_hash};
 pub use nemesis::Fault;
 pub use node::{CONTROLLER_PORT, NodeEvent, NodeOptions, PORT, SimNode};
 pub use options::{Options, ProducerPlan, Promise, TopicPlan};
+pub use queue_options::{JobProducerPlan, QueuesPlan, ShareGroupPlan, WorkerPlan};
 pub use run::{Kind, Outcome, Workload, record_panics, run};
 pub use seeds::{Summary, first_difference, run_guarded, run_seeds};
 pub use stored::read_replica;

@@ -13,6 +13,7 @@ use ottla_storage::disk::sim::SimOptions as DiskOptions;
 use crate::group_options::GroupsPlan;
 use crate::nemesis::Fault;
 use crate::node::NodeOptions;
+use crate::queue_options::QueuesPlan;
 use crate::transaction_options::TransactionsPlan;
 
 /// The capacity of a disk without faults.
@@ -43,6 +44,8 @@ pub struct Options {
     pub groups: Option<GroupsPlan>,
     /// The transactions, in a world that has them.
     pub transactions: Option<TransactionsPlan>,
+    /// The queues, in a world that has them.
+    pub queues: Option<QueuesPlan>,
     /// The kinds of faults that may occur, without duplicates.
     pub faults: Vec<Fault>,
     /// The duration of the phase with faults.
@@ -112,6 +115,7 @@ impl Options {
             misbehaving_clients: 0,
             groups: None,
             transactions: None,
+            queues: None,
             faults: Vec::new(),
             fault_duration: Duration::ZERO,
             fault_pause_max: Duration::ZERO,
@@ -186,6 +190,7 @@ impl Options {
             misbehaving_clients: entropy.below(3) as usize,
             groups: None,
             transactions: None,
+            queues: None,
             faults,
             fault_duration: Duration::from_secs(60),
             fault_pause_max: Duration::from_millis(one_of(&[1000, 3000, 8000])),

@@ -5,7 +5,8 @@
 //! ► power cut ► drain ► stop ► compare disks
 //! ```
 //!
-//! In a world of transactions, `transaction_run.rs` has the steps between the clients and the stop.
+//! In a world of transactions, `transaction_run.rs` has the steps between the clients and the stop. In one of queues,
+//! `queue_run.rs` has them.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -28,6 +29,7 @@ use crate::journal::{PartitionId, trace_hash};
 use crate::nemesis::{Nemesis, has_fault};
 use crate::node::SimNode;
 use crate::options::{Options, Promise};
+use crate::queue_run::QueueRun;
 use crate::transaction_run::TransactionRun;
 use crate::world::{World, simulate};
 use crate::{power_cut, stored, verdict};
@@ -91,6 +93,8 @@ pub enum Kind {
     Groups,
     /// Transactions in both generations of the protocol, whose requests also arrive late and twice.
     Transactions,
+    /// Share groups that work off jobs, with delays, retries, dead letters and redrives.
+    Queues,
     /// All nodes lose their power under load, and return, often one of them late.
     PowerCut,
     /// All nodes lose their power under load, and one never returns.
@@ -116,6 +120,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             Kind::Moves => Operator::draw_options(&entropy, workload.nodes),
             Kind::Groups => Options::draw_with_groups(&entropy, workload.nodes),
             Kind::Transactions => Options::draw_with_transactions(&entropy, workload.nodes),
+            Kind::Queues => Options::draw_with_queues(&entropy, workload.nodes),
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
         Climate::draw(seed, &entropy).apply(&mut options);
@@ -125,7 +130,8 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
         let groups = world.options.groups.clone().map(|plan| GroupRun::new(&world, plan, monitor.clone()));
         let transactions =
             world.options.transactions.clone().map(|plan| TransactionRun::new(&world, plan, monitor.clone()));
-        let mut run = Run { kind: workload.kind, monitor, groups, transactions, drains: Vec::new() };
+        let queues = world.options.queues.clone().map(|plan| QueueRun::new(&world, plan, monitor.clone()));
+        let mut run = Run { kind: workload.kind, monitor, groups, transactions, queues, drains: Vec::new() };
         let report = run.execute(&mut world).await;
         let committed = run.groups.map_or(0, |groups| groups.ledger.counts().0);
         outcome(seed, &world, report, committed)
@@ -137,6 +143,7 @@ struct Run {
     monitor: Monitor,
     groups: Option<GroupRun>,
     transactions: Option<TransactionRun>,
+    queues: Option<QueueRun>,
     /// The start time and the contents of each drain.
     drains: Vec<(Duration, BTreeMap<PartitionId, PartitionContents>)>,
 }
@@ -154,7 +161,7 @@ impl Run {
         let mut nemesis = Nemesis::new(world, addresses);
         let until = world.elapsed() + world.options.fault_duration;
         match self.kind {
-            Kind::Records | Kind::Moves | Kind::Groups | Kind::Transactions => {
+            Kind::Records | Kind::Moves | Kind::Groups | Kind::Transactions | Kind::Queues => {
                 Box::pin(nemesis.inject_faults(world, until)).await
             }
             Kind::PowerCut | Kind::PowerCutWithLoss => {
@@ -177,8 +184,12 @@ impl Run {
             Box::pin(Finale::new(groups, world, &mut nemesis).run()).await;
             groups.judge(world);
         }
-        if let Some(transactions) = &self.transactions {
-            let (report, ends) = Box::pin(transactions.finish(world, &mut nemesis)).await;
+        let finished = match (&self.transactions, &self.queues) {
+            (Some(transactions), _) => Some(Box::pin(transactions.finish(world, &mut nemesis)).await),
+            (None, Some(queues)) => Some(Box::pin(queues.finish(world, &mut nemesis)).await),
+            (None, None) => None,
+        };
+        if let Some((report, ends)) = finished {
             let stopped = Box::pin(nemesis.stop_all(world)).await;
             judge_disks(world, &stopped, ends.into_iter().flatten());
             return Some(report);
@@ -209,6 +220,9 @@ impl Run {
         }
         if let Some(transactions) = &self.transactions {
             transactions.begin(world).await;
+        }
+        if let Some(queues) = &self.queues {
+            Box::pin(queues.begin(world)).await;
         }
     }
 
@@ -256,6 +270,9 @@ impl Run {
         }
         if let Some(transactions) = &self.transactions {
             clients.extend(transactions.start_clients(world, phase));
+        }
+        if let Some(queues) = &self.queues {
+            clients.extend(queues.start_clients(world, phase));
         }
         clients.into_iter().map(|(name, address, task)| (address, (name, task))).collect()
     }

@@ -11,6 +11,7 @@ pub(crate) mod messages;
 mod misbehaving;
 mod operator;
 mod producer;
+pub(crate) mod queue;
 mod reading;
 pub(crate) mod topics;
 pub(crate) mod transaction;

@@ -132,6 +132,7 @@ impl Nemesis {
             }
             let node = &mut world.nodes[index];
             node.clock().set_skew_ms(0);
+            world.journal.clock_set(index, 0);
             node.disk().set_capacity(world.options.disk.capacity);
             if let Some(workers) = node.workers() {
                 LANES.iter().for_each(|lane| workers.release(*lane));
@@ -335,6 +336,7 @@ impl Nemesis {
                 let skew_ms = self.entropy.below(2 * SKEW_MS_MAX) as i64 - SKEW_MS_MAX as i64;
                 journal.fault(format_args!("{node}: the clock is ahead by {skew_ms} ms"));
                 world.nodes[index].clock().set_skew_ms(skew_ms);
+                journal.clock_set(index, skew_ms);
             }
             Fault::Partition
             | Fault::PartitionOneWay

@@ -46,6 +46,8 @@ worlds! {
     cluster_groups: Groups on 3, found_bugs [277, 297], first 7;
     cluster_moves: Moves on 4, found_bugs [15, 46], first 4;
     cluster_transactions: Transactions on 3, found_bugs [1, 2, 50, 102, 340], first 20;
+    node_queues: Queues on 1, found_bugs [], first 6;
+    cluster_queues: Queues on 3, found_bugs [], first 14;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62], first 10;
 }
@@ -70,6 +72,10 @@ fn assert_no_violations(workload: Workload, seeds: Vec<u64>) {
     proof::report("faults", faults as u128);
     if workload.kind == Kind::Groups {
         proof::report("commits", committed as u128);
+    }
+    if workload.kind == Kind::Queues {
+        proof::report("jobs", acknowledged as u128);
+        proof::report("deliveries", polled as u128);
     }
     if workload.kind == Kind::Transactions {
         proof::report("committed transactions", committed as u128);

@@ -41,6 +41,6 @@ fn offset_key(group: u32, partition: i32) -> OffsetKey {
 }
 
 /// Draws a time of whole milliseconds, up to `max`.
-fn draw_span(entropy: &dyn Entropy, max: Duration) -> Duration {
+pub(super) fn draw_span(entropy: &dyn Entropy, max: Duration) -> Duration {
     Duration::from_millis(entropy.below(u64::try_from(max.as_millis()).expect("a short time") + 1))
 }

@@ -1,0 +1,128 @@
+//! [`LetterReader`]: reads the dead letters of all groups, and redrives some as soon as it sees them.
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+use std::time::Duration;
+
+use history::Outcome;
+use history::queues::{Group, Letter, Place, Redrive};
+use ottla_base::{Entropy, Offset};
+use ottla_protocol::queue::{QueueAction, QueueReply};
+use ottla_records::Record;
+
+use super::{Ledger, TOPIC, commands, group_id, job, place};
+use crate::client::consumer::list_offset;
+use crate::client::messages::{FetchTerms, Position};
+use crate::client::{ClientContext, messages};
+use crate::journal::PartitionId;
+use crate::queue_options::QueuesPlan;
+
+/// The limits of a Fetch. It waits, so that a redrive follows its letter closely.
+const TERMS: FetchTerms = FetchTerms { wait_ms: 400, bytes_min: 1, bytes_max: 1 << 16, is_read_committed: false };
+
+/// Time limit for a response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A reader of dead letters.
+pub(crate) struct LetterReader {
+    context: ClientContext,
+    ledger: Ledger,
+    /// The partitions of the dead-letter topics, each with its group and the next offset to read.
+    positions: BTreeMap<PartitionId, (Group, i64)>,
+}
+
+impl LetterReader {
+    pub(crate) fn new(context: ClientContext, ledger: Ledger, plan: &QueuesPlan) -> LetterReader {
+        let start = |partition: PartitionId| {
+            let group = plan.groups.iter().find(|group| group.dead_letters == Some(partition.topic))?;
+            Some((partition, (group.group, 0)))
+        };
+        let positions = context.partitions().into_iter().filter_map(start).collect();
+        LetterReader { context, ledger, positions }
+    }
+
+    /// Reads and redrives until the last fault.
+    pub(crate) async fn run(mut self) {
+        while !self.context.is_healed() {
+            for partition in Vec::from_iter(self.positions.keys().copied()) {
+                for place in self.read(partition).await {
+                    if self.context.entropy.one_in(4) && !self.context.is_healed() {
+                        self.redrive(place).await;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Reads all letters. Retries without a limit; the caller sets a deadline.
+    pub(crate) async fn read_all(mut self) {
+        for partition in Vec::from_iter(self.positions.keys().copied()) {
+            loop {
+                match list_offset(&mut self.context, partition, messages::LATEST).await {
+                    Some(end) if end <= self.positions[&partition].1 => break,
+                    Some(_) => drop(self.read(partition).await),
+                    None => self.context.cluster.back_off().await,
+                }
+            }
+        }
+    }
+
+    /// Fetches once, and returns the sources of the letters.
+    async fn read(&mut self, partition: PartitionId) -> Vec<Place> {
+        let (group, offset) = self.positions[&partition];
+        let from = (self.context.topic_of(partition), partition.partition, Position { offset, leader_epoch: -1 });
+        let request = messages::fetch(&[from], TERMS);
+        let response = self.context.call_leader(partition, messages::FETCH, &request, RESPONSE_TIMEOUT).await;
+        let data = response.unwrap_or_default().responses.into_iter().flat_map(|topic| topic.partitions).next();
+        let Some(data) = data.filter(|data| data.error_code == 0) else {
+            self.context.doubt_leader(partition);
+            self.context.cluster.back_off().await;
+            return Vec::new();
+        };
+        let journal = &self.context.journal;
+        let records = super::messages::records(data.records.unwrap_or_default()).unwrap_or_else(|what| {
+            journal.violation(format_args!("in the dead letters of {group}, {what}"));
+            Vec::new()
+        });
+        let mut places = Vec::new();
+        for record in records.iter().filter(|record| record.offset.0 >= offset) {
+            self.positions.insert(partition, (group, record.offset.0 + 1));
+            let Some(letter) = letter_of(record, group, self.ledger.now_ns()) else {
+                journal.violation(format_args!("a dead letter of {group} does not name its source: {record:?}"));
+                continue;
+            };
+            journal.trace(format_args!("a dead letter for {} has the count {}", letter.place, letter.count));
+            self.ledger.add_letter(partition, record.offset.0, letter);
+            places.push(letter.place);
+        }
+        places
+    }
+
+    async fn redrive(&mut self, place: Place) {
+        let span = self.ledger.begin();
+        let index = self.ledger.write(|history| {
+            history.redrives.push(Redrive { place, span, outcome: Outcome::Info });
+            history.redrives.len() - 1
+        });
+        let action = QueueAction::Reopen(vec![Offset(place.offset.0)]);
+        let outcome = match commands::run(&mut self.context, place.group, place.key.0.cast_signed(), action).await {
+            Some(QueueReply::Reopened { missing }) if missing.is_empty() => Outcome::Ok,
+            Some(QueueReply::Reopened { .. }) => Outcome::Fail,
+            _ => Outcome::Info,
+        };
+        self.context.journal.trace(format_args!("the redrive of {place} ends with {outcome:?}"));
+        let span = self.ledger.end(span);
+        self.ledger.write(|history| history.redrives[index] = Redrive { place, span, outcome });
+    }
+}
+
+/// The letter that `record` is; `None` if its headers do not name a job of `group`.
+fn letter_of(record: &Record, group: Group, read_ns: u64) -> Option<Letter> {
+    let is_ours = header::<String>(record, "topic")? == TOPIC && header::<String>(record, "group")? == group_id(group);
+    let place = place(group, header(record, "partition")?, header(record, "offset")?);
+    is_ours.then_some(Letter { place, value: job::value_of(record), count: header(record, "delivery.count")?, read_ns })
+}
+
+fn header<T: FromStr>(record: &Record, name: &str) -> Option<T> {
+    str::from_utf8(job::header(record, &format!("__dlq.errors.{name}"))?).ok()?.parse().ok()
+}

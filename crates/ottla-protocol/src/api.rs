@@ -15,7 +15,7 @@ use crate::charge::PRODUCE_OVERHEAD_MAX;
 use crate::header::decode_response_header;
 use crate::metered::Metered;
 use crate::splice::Splicer;
-use crate::{Encoded, Malformed, RequestHeader, Unencodable, intended_node, manual_codec};
+use crate::{Encoded, Malformed, RequestHeader, Unencodable, intended_node, manual_codec, share_codec};
 
 /// An API key that Kafka does not have, or that this crate cannot decode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -83,16 +83,18 @@ impl ApiKey {
             matches!(self, DescribeConfigs | ListConfigResources | DescribeClientQuotas | DescribeAcls | DeleteAcls);
         let is_of_transactions = matches!(self, DescribeProducers | DescribeTransactions | ListTransactions);
         let is_other = matches!(self, Metadata | CreateTopics | DescribeLogDirs | ConsumerGroupDescribe);
-        is_of_groups || is_of_settings || is_of_transactions || is_other
+        let is_of_shares = matches!(self, ShareGroupDescribe | DescribeShareGroupOffsets);
+        is_of_groups || is_of_shares || is_of_settings || is_of_transactions || is_other
     }
 
     /// The version in which the codec reads and writes the messages of `version`. It is an older one where the codec does not know a
-    /// version that has changed no field, or only those of `intended_node.rs` and `manual_codec.rs`.
+    /// version that has changed no field, or only those of `intended_node.rs`, `manual_codec.rs` and `share_codec.rs`.
     const fn layout(self, version: i16) -> i16 {
         match (self, version) {
             (ApiKey::ListOffsets, 11) => 10,
             (ApiKey::ApiVersions, 5) => 4,
-            (ApiKey::WriteTxnMarkers, 2) => 1,
+            (ApiKey::WriteTxnMarkers | ApiKey::ShareFetch | ApiKey::ShareAcknowledge, 2) => 1,
+            (ApiKey::DescribeShareGroupOffsets, 1) => 0,
             _ => version,
         }
     }
@@ -113,7 +115,7 @@ macro_rules! apis {
     ($(
         $(#[$doc:meta])*
         $api:ident = $key:literal, $request:ident $([$sent:ident])? $({$newer:ident})?
-            => $response:ident $([$answered:ident])? $(, $exception:ident)?;
+            => $response:ident $([$answered:ident])? $({$newer_response:ident})? $(, $exception:ident)?;
     )*) => {
         /// One of Kafka's APIs, by its key.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -203,13 +205,19 @@ macro_rules! apis {
                     if wire::$response::header_version(version) >= 1 {
                         out.put_u8(0);
                     }
+                    $(if $newer_response::has(ApiKey::$api, version) {
+                        return $newer_response::encode(ApiKey::$api, version, self, out);
+                    })?
                     encode_body(ApiKey::$api, version, self, out)
                 }
 
                 fn decode(version: i16, mut frame: Bytes) -> Result<(i32, Self), Malformed> {
                     let flexible = wire::$response::header_version(version) >= 1;
                     let correlation_id = decode_response_header(&mut frame, flexible).ok_or(Malformed::Header)?;
-                    Ok((correlation_id, decode_response(ApiKey::$api, version, frame)?))
+                    $(if $newer_response::has(ApiKey::$api, version) {
+                        return Ok((correlation_id, decode_response(ApiKey::$api, version, frame, $newer_response::take)?));
+                    })?
+                    Ok((correlation_id, decode_response(ApiKey::$api, version, frame, decode_message)?))
                 }
 
                 fn set_throttle_time_ms(&mut self, millis: i32) {
@@ -347,10 +355,24 @@ apis! {
     PushTelemetry = 72, PushTelemetryRequest => PushTelemetryResponse;
     /// Lists topics and their partitions, page by page (KIP-966).
     DescribeTopicPartitions = 75, DescribeTopicPartitionsRequest => DescribeTopicPartitionsResponse;
+    /// Keeps a member in its share group, and tells it its partitions (KIP-932).
+    ShareGroupHeartbeat = 76, ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse;
+    /// Returns the members of share groups (KIP-932).
+    ShareGroupDescribe = 77, ShareGroupDescribeRequest => ShareGroupDescribeResponse;
+    /// Acquires records for a member of a share group, and acknowledges earlier ones (KIP-932).
+    ShareFetch = 78, ShareFetchRequest {share_codec} => ShareFetchResponse [acquired_records];
+    /// Accepts, releases or rejects acquired records, or renews their locks (KIP-932, KIP-1222).
+    ShareAcknowledge = 79, ShareAcknowledgeRequest {share_codec} => ShareAcknowledgeResponse {share_codec};
     /// Adds a controller to the metadata quorum (KIP-853).
     AddRaftVoter = 80, AddRaftVoterRequest => AddRaftVoterResponse;
     /// Removes a controller from the metadata quorum (KIP-853).
     RemoveRaftVoter = 81, RemoveRaftVoterRequest => RemoveRaftVoterResponse;
+    /// Returns the start offsets and the lag of share groups (KIP-932, KIP-1226).
+    DescribeShareGroupOffsets = 90, DescribeShareGroupOffsetsRequest => DescribeShareGroupOffsetsResponse {share_codec};
+    /// Sets the start offsets of a share group that has no members (KIP-932).
+    AlterShareGroupOffsets = 91, AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse;
+    /// Deletes the progress in some topics of a share group that has no members (KIP-932).
+    DeleteShareGroupOffsets = 92, DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse;
 }
 
 /// The record data of a Produce request, in encoding order.
@@ -360,6 +382,11 @@ fn produced_records(request: &wire::ProduceRequest) -> impl Iterator<Item = &Byt
 
 /// The record data of a Fetch response, in encoding order.
 fn fetched_records(response: &wire::FetchResponse) -> impl Iterator<Item = &Bytes> {
+    response.responses.iter().flat_map(|topic| &topic.partitions).filter_map(|partition| partition.records.as_ref())
+}
+
+/// The record data of a ShareFetch response, in encoding order.
+fn acquired_records(response: &wire::ShareFetchResponse) -> impl Iterator<Item = &Bytes> {
     response.responses.iter().flat_map(|topic| &topic.partitions).filter_map(|partition| partition.records.as_ref())
 }
 
@@ -381,8 +408,13 @@ fn decode_request<M: Message + Decodable>(api: ApiKey, version: i16, mut body: B
     decoded
 }
 
-fn decode_response<M: Message + Decodable>(api: ApiKey, version: i16, mut body: Bytes) -> Result<M, Malformed> {
-    let message = decode_message(api, version, &mut body)?;
+fn decode_response<M>(
+    api: ApiKey,
+    version: i16,
+    mut body: Bytes,
+    take: impl FnOnce(ApiKey, i16, &mut Bytes) -> Result<M, Malformed>,
+) -> Result<M, Malformed> {
+    let message = take(api, version, &mut body)?;
     match body.remaining() {
         0 => Ok(message),
         bytes => Err(Malformed::Trailing { api, version, bytes }),

@@ -10,6 +10,10 @@ use crate::ApiKey;
 /// the messages that grow most.
 const DECODED_PER_BYTE: usize = 42;
 
+/// The same for ShareAcknowledge, whose smallest element has six bytes. Brokers send one another the state of queues in this request, which
+/// must not take more of the budget than it has to.
+const ACKNOWLEDGED_PER_BYTE: usize = 12;
+
 /// The most bytes of a Produce request that may be other than record data and strings, which limits it to some 32,000 partitions. The
 /// memory that these bytes decode to (10 MiB at the most) is not charged: it lives for one synchronous call, so each thread has it once.
 pub const PRODUCE_OVERHEAD_MAX: usize = 256 * 1024;
@@ -19,6 +23,7 @@ pub const PRODUCE_OVERHEAD_MAX: usize = 256 * 1024;
 pub fn memory_charge(api_key: i16, frame_size_in_bytes: usize) -> usize {
     match ApiKey::try_from(api_key) {
         Ok(api) if api.carries_records() => frame_size_in_bytes,
+        Ok(ApiKey::ShareAcknowledge) => frame_size_in_bytes.saturating_mul(ACKNOWLEDGED_PER_BYTE),
         _ => frame_size_in_bytes.saturating_mul(DECODED_PER_BYTE),
     }
 }

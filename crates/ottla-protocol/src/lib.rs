@@ -29,8 +29,11 @@ mod malformed;
 mod manual_codec;
 pub mod messages;
 mod metered;
+pub mod queue;
 pub mod report;
 mod resource_type;
+pub mod share;
+mod share_codec;
 mod splice;
 pub mod tags;
 

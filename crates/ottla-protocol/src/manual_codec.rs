@@ -173,7 +173,7 @@ fn take_struct<M: Fields>(body: &mut Bytes) -> Option<M> {
 }
 
 /// Takes an array that may be null. It cannot have more elements than bytes are left.
-fn take_array<T>(body: &mut Bytes, take: impl Fn(&mut Bytes) -> Option<T>) -> Option<Option<Vec<T>>> {
+pub(crate) fn take_array<T>(body: &mut Bytes, take: impl Fn(&mut Bytes) -> Option<T>) -> Option<Option<Vec<T>>> {
     let Some(count) = (unsigned_varint(body)? as usize).checked_sub(1) else { return Some(None) };
     let mut elements = (count <= body.len()).then(|| Vec::with_capacity(count))?;
     for _ in 0..count {
@@ -183,11 +183,11 @@ fn take_array<T>(body: &mut Bytes, take: impl Fn(&mut Bytes) -> Option<T>) -> Op
 }
 
 /// Takes a string that may be null.
-fn take_string(body: &mut Bytes) -> Option<Option<StrBytes>> {
+pub(crate) fn take_string(body: &mut Bytes) -> Option<Option<StrBytes>> {
     compact_string(body)?.map(StrBytes::from_utf8).transpose().ok()
 }
 
-fn take_uuid(body: &mut Bytes) -> Option<Uuid> {
+pub(crate) fn take_uuid(body: &mut Bytes) -> Option<Uuid> {
     body.try_get_u128().ok().map(Uuid::from_u128)
 }
 
@@ -197,12 +197,16 @@ fn put_struct<M: Fields>(out: &mut BytesMut, fields: &M) -> Option<()> {
     Some(())
 }
 
-fn put_array<T>(out: &mut BytesMut, array: Option<&[T]>, put: impl Fn(&mut BytesMut, &T) -> Option<()>) -> Option<()> {
+pub(crate) fn put_array<T>(
+    out: &mut BytesMut,
+    array: Option<&[T]>,
+    put: impl Fn(&mut BytesMut, &T) -> Option<()>,
+) -> Option<()> {
     put_unsigned_varint(out, array.map_or(0, |array| array.len() + 1));
     array.unwrap_or_default().iter().try_for_each(|element| put(out, element))
 }
 
-fn put_string(out: &mut BytesMut, string: Option<&StrBytes>) {
+pub(crate) fn put_string(out: &mut BytesMut, string: Option<&StrBytes>) {
     put_unsigned_varint(out, string.map_or(0, |string| string.len() + 1));
     out.put_slice(string.map(|text| text.as_bytes()).unwrap_or_default());
 }

@@ -39,6 +39,13 @@ registry! {
     /// The topic id, the leader epoch and the sender of a partition in a transaction request between brokers.
     TRANSACTION_STAMP = 10_000 in
         add_partitions_to_txn_request::AddPartitionsToTxnTopic, write_txn_markers_request::WritableTxnMarkerTopic;
+    /// The administration of queues, and its results: [`queue`](crate::queue).
+    QUEUE_COMMANDS = 10_000 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
+    /// A call between brokers about queues, and its answer.
+    QUEUE_CALLS = 10_001 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
+
+    /// The proof that a request about queues, or a Produce of dead letters, comes from a broker: [`prove`](crate::queue::prove).
+    QUEUE_PROOF = 10_002 in ShareAcknowledgeRequest, ProduceRequest;
 
     // These are never on the wire. In a decoded message they hold Kafka's fields of versions that are newer than the codec.
 
@@ -46,6 +53,14 @@ registry! {
     INTENDED_NODE = 10_000 in ApiVersionsRequest;
     /// The field of WriteTxnMarkers 2: [`transaction_version`](crate::transaction_version).
     TRANSACTION_VERSION = 10_000 in write_txn_markers_request::WritableTxnMarker;
+    /// A field of ShareFetch 2: [`AcquireMode`](crate::share::AcquireMode).
+    ACQUIRE_MODE = 10_101 in ShareFetchRequest;
+    /// A field of ShareFetch 2 and ShareAcknowledge 2: [`RenewAck`](crate::share::RenewAck).
+    IS_RENEW_ACK = 10_100 in ShareFetchRequest, ShareAcknowledgeRequest;
+    /// The field of the response to ShareAcknowledge 2: [`LockTimeout`](crate::share::LockTimeout).
+    LOCK_TIMEOUT = 10_100 in ShareAcknowledgeResponse;
+    /// The field of the response to DescribeShareGroupOffsets 1: [`Lag`](crate::share::Lag).
+    LAG = 10_100 in describe_share_group_offsets_response::DescribeShareGroupOffsetsResponsePartition;
 }
 
 #[cfg(test)]

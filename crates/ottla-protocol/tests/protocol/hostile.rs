@@ -171,6 +171,12 @@ fn dense(api: ApiKey, version: i16) -> Bytes {
             compact(&mut out);
             (&[1], &[0])
         }
+        (ApiKey::ShareAcknowledge, 2) => {
+            out.put_slice(&[0, 0, 0, 0, 0, 0, 0, 2]);
+            out.put_bytes(7, 16);
+            compact(&mut out);
+            (&[0, 0, 0, 0, 1, 0], &[0, 0])
+        }
         (ApiKey::Produce, 9) => {
             out.put_slice(&[0, 0, 1, 0, 0, 0, 0]);
             // The most topics that PRODUCE_OVERHEAD_MAX allows.
@@ -212,6 +218,7 @@ fn a_decoded_request_takes_no_more_memory_than_it_is_charged() {
     check(ApiKey::WriteTxnMarkers, 2, charged);
     check(ApiKey::DeleteGroups, 2, charged);
     check(ApiKey::DescribeTransactions, 0, charged);
+    check(ApiKey::ShareAcknowledge, 2, |size| memory_charge(ApiKey::ShareAcknowledge.code(), size));
     check(ApiKey::Produce, 9, |_| 10 << 20);
 }
 

@@ -4,6 +4,7 @@ mod counting;
 mod hostile;
 mod messages;
 mod samples;
+mod share;
 
 #[global_allocator]
 static ALLOCATOR: counting::Counting = counting::Counting;

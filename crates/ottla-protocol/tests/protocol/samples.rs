@@ -31,6 +31,7 @@ use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use ottla_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use ottla_protocol::messages::update_features_request::FeatureUpdateKey;
 use ottla_protocol::messages::*;
+use ottla_protocol::share::{AcquireMode, RenewAck};
 use ottla_protocol::{ApiKey, Request, RequestHeader, with_transaction_version};
 
 /// An encoded request.
@@ -121,6 +122,15 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::DescribeTopicPartitions => (encoded(version, describe_topic_partitions()), 1),
         ApiKey::AddRaftVoter => (encoded(version, add_raft_voter()), 1),
         ApiKey::RemoveRaftVoter => (encoded(version, RemoveRaftVoterRequest::default()), 0),
+        ApiKey::ShareGroupHeartbeat => (encoded(version, share_group_heartbeat()), 1),
+        ApiKey::ShareGroupDescribe => {
+            (encoded(version, ShareGroupDescribeRequest::default().with_group_ids(vec![group()])), 1)
+        }
+        ApiKey::ShareFetch => (encoded(version, share_fetch(version)), 6),
+        ApiKey::ShareAcknowledge => (encoded(version, share_acknowledge(version)), 4),
+        ApiKey::DescribeShareGroupOffsets => (encoded(version, describe_share_group_offsets()), 3),
+        ApiKey::AlterShareGroupOffsets => (encoded(version, alter_share_group_offsets()), 2),
+        ApiKey::DeleteShareGroupOffsets => (encoded(version, delete_share_group_offsets()), 1),
     };
     let mut body = frame.clone();
     RequestHeader::decode(&mut body).expect("the sample begins with one");
@@ -454,4 +464,54 @@ fn consumer_group_heartbeat() -> ConsumerGroupHeartbeatRequest {
 
 fn consumer_group_describe() -> ConsumerGroupDescribeRequest {
     ConsumerGroupDescribeRequest::default().with_group_ids(vec![group()])
+}
+
+fn share_group_heartbeat() -> ShareGroupHeartbeatRequest {
+    let request = ShareGroupHeartbeatRequest::default().with_group_id(group()).with_member_id(text("i"));
+    request.with_subscribed_topic_names(Some(vec![topic()]))
+}
+
+fn share_fetch(version: i16) -> ShareFetchRequest {
+    use share_fetch_request::{AcknowledgementBatch, FetchPartition, FetchTopic, ForgottenTopic};
+    let batch = AcknowledgementBatch::default().with_last_offset(9).with_acknowledge_types(vec![1]);
+    let partition = FetchPartition::default().with_acknowledgement_batches(vec![batch]);
+    ShareFetchRequest::default()
+        .with_group_id(Some(group()))
+        .with_member_id(Some(text("i")))
+        .with_acquire_mode(i8::from(version >= 2))
+        .with_is_renew_ack(version >= 2)
+        .with_topics(vec![FetchTopic::default().with_topic_id(topic_id()).with_partitions(vec![partition])])
+        .with_forgotten_topics_data(vec![ForgottenTopic::default().with_partitions(vec![4])])
+}
+
+fn share_acknowledge(version: i16) -> ShareAcknowledgeRequest {
+    use share_acknowledge_request::{AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch};
+    let batch = AcknowledgementBatch::default().with_last_offset(9).with_acknowledge_types(vec![1]);
+    let partition = AcknowledgePartition::default().with_acknowledgement_batches(vec![batch]);
+    ShareAcknowledgeRequest::default()
+        .with_group_id(Some(group()))
+        .with_member_id(Some(text("i")))
+        .with_is_renew_ack(version >= 2)
+        .with_topics(vec![AcknowledgeTopic::default().with_topic_id(topic_id()).with_partitions(vec![partition])])
+}
+
+fn describe_share_group_offsets() -> DescribeShareGroupOffsetsRequest {
+    use describe_share_group_offsets_request::*;
+    let topic = DescribeShareGroupOffsetsRequestTopic::default().with_topic_name(topic()).with_partitions(vec![1]);
+    let group = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(group()).with_topics(Some(vec![topic]));
+    DescribeShareGroupOffsetsRequest::default().with_groups(vec![group])
+}
+
+fn alter_share_group_offsets() -> AlterShareGroupOffsetsRequest {
+    let topic =
+        alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic::default().with_topic_name(topic());
+    let topic = topic.with_partitions(vec![Default::default()]);
+    AlterShareGroupOffsetsRequest::default().with_group_id(group()).with_topics(vec![topic])
+}
+
+fn delete_share_group_offsets() -> DeleteShareGroupOffsetsRequest {
+    let topic = delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic::default();
+    DeleteShareGroupOffsetsRequest::default()
+        .with_group_id(group())
+        .with_topics(vec![topic.with_topic_name(self::topic())])
 }

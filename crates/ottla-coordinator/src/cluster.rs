@@ -1,4 +1,4 @@
-//! [`Cluster`]: the metadata and the settings on which the assignment of a consumer group depends.
+//! [`Cluster`]: the metadata and the settings on which the assignment of a consumer group or a share group depends.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -7,8 +7,8 @@ use std::sync::Arc;
 use ottla_base::{Offset, PartitionIndex, TopicId};
 use ottla_protocol::consumer::NamedPartitions;
 
-use crate::ConsumerConfig;
 use crate::partitions::{PartitionId, Partitions, by_topic};
+use crate::{ConsumerConfig, ShareConfig};
 
 /// The cluster, as this node knows it. Its methods are called under a shard's lock, and do not wait.
 pub trait Cluster: Debug + Send + Sync {
@@ -17,6 +17,9 @@ pub trait Cluster: Debug + Send + Sync {
 
     /// The settings that are in effect for a consumer group.
     fn consumer_config(&self, group_id: &str) -> ConsumerConfig;
+
+    /// The settings that are in effect for a share group.
+    fn share_config(&self, group_id: &str) -> ShareConfig;
 }
 
 /// The topics at one offset of the metadata.

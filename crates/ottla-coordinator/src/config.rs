@@ -24,7 +24,7 @@ pub struct Config {
     pub offsets_retention: Duration,
     /// Interval between two searches for expired offsets: `offsets.retention.check.interval.ms`.
     pub offsets_retention_check_interval: Duration,
-    /// The topics, and the settings of consumer groups.
+    /// The topics, and the settings of consumer and share groups.
     pub cluster: Arc<dyn Cluster>,
 }
 
@@ -45,4 +45,19 @@ pub struct ConsumerConfig {
     pub may_upgrade: bool,
     /// True if a consumer group with only classic members becomes a classic group: `migration.policy`.
     pub may_downgrade: bool,
+}
+
+/// The settings of one share group that concern its coordinator. Their names begin with `group.share.`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShareConfig {
+    /// The time that a member may be silent before it is removed: `session.timeout.ms`.
+    pub session_timeout: Duration,
+    /// The time between the heartbeats of a member: `heartbeat.interval.ms`.
+    pub heartbeat_interval: Duration,
+    /// The shortest time between two target assignments, unless a member names its topics: `assignment.interval.ms`.
+    pub assignment_interval: Duration,
+    /// The most members: `max.size`.
+    pub members_max: usize,
+    /// True if the group has `share.topic.priorities`, for which each member needs a partition of every topic.
+    pub has_priorities: bool,
 }

@@ -14,7 +14,7 @@ pub enum Error {
     /// a group in the state `Dead`.
     #[error("there is no such group")]
     GroupNotFound,
-    /// `GROUP_ID_NOT_FOUND`: the request is for a classic group and this is a consumer group, or the other way round.
+    /// `GROUP_ID_NOT_FOUND`: the request is for one type of group, and this is a group of another: classic, consumer or share.
     #[error("the group is of another type")]
     OtherGroupType,
     /// `GROUP_ID_NOT_FOUND`: a member of the newer protocol cannot join a classic group.
@@ -108,6 +108,10 @@ pub enum Error {
     /// again.
     #[error("the memory limit for pending transactional offsets is reached")]
     PendingOffsetsFull,
+    /// `COORDINATOR_NOT_AVAILABLE`: a share group's offsets are not set in a topic in which its queues are being deleted. The client tries
+    /// again.
+    #[error("the group's earlier offsets are still being deleted")]
+    DeletingQueues,
     /// `INVALID_REQUEST`: Kafka's record schemas have no room for the field, which is 32,767 bytes.
     #[error("{field} is longer than 32767 bytes")]
     FieldTooLong {

@@ -5,6 +5,8 @@
 //! - `group/classic/`: members and rebalances. `group/offsets/`: committed offsets and their retention.
 //! - `transaction/`: [`TransactionShard`], the same for transactional ids.
 //! - `group/consumer/`: groups whose coordinator assigns the partitions (KIP-848), with an [`Assignor`] of `assignor/`.
+//! - `queue_state/`: [`QueueStateShard`], which stores the state of queues for the leaders of their partitions.
+//! - `group/share/`: share groups (KIP-932): their members, and the topics in which they have queues.
 //! - `record/`: the records, in Kafka's schemas.
 //!
 //! ```text
@@ -21,8 +23,8 @@ mod config;
 mod error;
 mod group;
 mod java;
-mod now;
 mod partitions;
+mod queue_state;
 mod record;
 mod runtime;
 #[cfg(test)]
@@ -33,7 +35,7 @@ mod transaction;
 
 pub use assignor::Assignor;
 pub use cluster::{Cluster, Topics};
-pub use config::{Config, ConsumerConfig};
+pub use config::{Config, ConsumerConfig, ShareConfig};
 pub use error::{AppendError, Error};
 pub use group::classic::{
     DescribedGroup, DescribedMember, GroupState, Heartbeat, JoinGroup, JoinedGroup, JoinedMember, LeaveGroup,
@@ -46,12 +48,15 @@ pub use group::offsets::{Advance, CommitOffsets, DeleteOffsets, DeletedPartition
 pub use group::shard::{
     Completion, GroupProgress, GroupShard, ItemResults, Outcome, ParkedReply, PartitionProgress, Ticket,
 };
-pub use now::Now;
+pub use group::share::{DescribedShareGroup, DescribedShareMember, QueueChange, QueueWork, ShareHeartbeat};
+pub use ottla_base::Now;
 pub use partitions::{PartitionId, Partitions, by_topic};
+pub use queue_state::{LeasedState, QueueStateError, QueueStateShard, StateWrite};
 pub use record::consumer::{
     ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, Held, Progress, ResolvedExpression,
     TargetEpoch,
 };
+pub use record::share::{KnownTopic, QueueTopics, ShareAssignment, ShareMember, ShareRecord};
 pub use record::{CommittedOffset, DecodeError, Encoded, GroupMetadata, MemberMetadata, Record};
 pub use runtime::{LoadError, LoadReport, PartitionWriter, Producer, ReadError, SkippedRecord, partition_for};
 pub use transaction::{

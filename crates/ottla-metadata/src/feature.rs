@@ -33,8 +33,11 @@ pub const TRANSACTION_FEATURE: &str = "transaction.version";
 /// The feature of groups. Level 1 has those whose coordinator assigns the partitions (KIP-848), whose records older nodes cannot load.
 pub const GROUP_FEATURE: &str = "group.version";
 
+/// The feature of share groups (KIP-932), whose records older nodes cannot load. Level 2 adds dead letters (KIP-1191).
+pub const SHARE_FEATURE: &str = "share.version";
+
 /// Kafka's features that this version has, each with its highest level. A new cluster begins at these levels.
-const KAFKA_FEATURES: &[(&str, i16)] = &[(GROUP_FEATURE, 1), (TRANSACTION_FEATURE, 2)];
+const KAFKA_FEATURES: &[(&str, i16)] = &[(GROUP_FEATURE, 1), (SHARE_FEATURE, 2), (TRANSACTION_FEATURE, 2)];
 
 impl LevelRange {
     /// Returns true if the range has `level`.

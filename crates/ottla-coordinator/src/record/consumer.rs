@@ -166,13 +166,13 @@ impl ConsumerRecord {
     }
 }
 
-fn encode<T>(value: &Option<T>, put: impl FnOnce(&mut Vec<u8>, &T)) -> Option<Vec<u8>> {
+pub(super) fn encode<T>(value: &Option<T>, put: impl FnOnce(&mut Vec<u8>, &T)) -> Option<Vec<u8>> {
     let (value, mut out) = (value.as_ref()?, 0_i16.to_be_bytes().to_vec());
     put(&mut out, value);
     Some(out)
 }
 
-fn decode<T>(
+pub(super) fn decode<T>(
     value: Option<&[u8]>,
     read: fn(&mut Reader<'_>) -> Result<T, DecodeError>,
 ) -> Result<Option<T>, DecodeError> {
@@ -192,12 +192,12 @@ fn group_epoch(reader: &mut Reader<'_>) -> Result<GroupEpoch, DecodeError> {
     Ok(GroupEpoch { epoch: reader.i32()?, topics_hash: end(reader)?.map_or(Ok(0), |mut it| it.i64())? })
 }
 
-fn put_target_epoch(out: &mut Vec<u8>, value: &TargetEpoch) {
+pub(super) fn put_target_epoch(out: &mut Vec<u8>, value: &TargetEpoch) {
     out.put_i32(value.epoch);
     put_end(out, Some(value.timestamp.0.to_be_bytes().to_vec()));
 }
 
-fn target_epoch(reader: &mut Reader<'_>) -> Result<TargetEpoch, DecodeError> {
+pub(super) fn target_epoch(reader: &mut Reader<'_>) -> Result<TargetEpoch, DecodeError> {
     Ok(TargetEpoch { epoch: reader.i32()?, timestamp: Timestamp(end(reader)?.map_or(Ok(0), |mut it| it.i64())?) })
 }
 
@@ -256,7 +256,7 @@ fn classic(reader: &mut Reader<'_>) -> Result<Option<ClassicMember>, DecodeError
     Ok(Some(ClassicMember { session_timeout_ms, protocols: protocols.into() }))
 }
 
-fn put_target(out: &mut Vec<u8>, partitions: &Partitions) {
+pub(super) fn put_target(out: &mut Vec<u8>, partitions: &Partitions) {
     put_array(out, &by_topic(partitions), |out, (topic_id, indexes)| {
         out.put_slice(&topic_id.0.0);
         put_array(out, indexes, |out, index| out.put_i32(*index));
@@ -265,7 +265,7 @@ fn put_target(out: &mut Vec<u8>, partitions: &Partitions) {
     put_end(out, None);
 }
 
-fn target(reader: &mut Reader<'_>) -> Result<Partitions, DecodeError> {
+pub(super) fn target(reader: &mut Reader<'_>) -> Result<Partitions, DecodeError> {
     let partitions = held(reader, 0)?.into_keys().collect();
     end(reader).map(|_| partitions)
 }
@@ -327,19 +327,19 @@ fn resolved(reader: &mut Reader<'_>) -> Result<ResolvedExpression, DecodeError> 
     end(reader).map(|_| ResolvedExpression { topics, metadata_offset, timestamp })
 }
 
-fn put_nullable(out: &mut Vec<u8>, text: Option<&str>) {
+pub(super) fn put_nullable(out: &mut Vec<u8>, text: Option<&str>) {
     match text {
         Some(text) => put_compact_string(out, text),
         None => out.push(0),
     }
 }
 
-fn put_array<T>(out: &mut Vec<u8>, items: &[T], put: impl Fn(&mut Vec<u8>, &T)) {
+pub(super) fn put_array<T>(out: &mut Vec<u8>, items: &[T], put: impl Fn(&mut Vec<u8>, &T)) {
     put_unsigned_varint(out, items.len() + 1);
     items.iter().for_each(|item| put(out, item));
 }
 
-fn array<T>(
+pub(super) fn array<T>(
     reader: &mut Reader<'_>,
     read: fn(&mut Reader<'_>) -> Result<T, DecodeError>,
 ) -> Result<Vec<T>, DecodeError> {
@@ -347,7 +347,7 @@ fn array<T>(
 }
 
 /// Ends a struct with its tagged fields. No struct of these schemas has another tag than 0.
-fn put_end(out: &mut Vec<u8>, field: Option<Vec<u8>>) {
+pub(super) fn put_end(out: &mut Vec<u8>, field: Option<Vec<u8>>) {
     out.push(u8::from(field.is_some()));
     if let Some(field) = field {
         out.push(0);
@@ -357,7 +357,7 @@ fn put_end(out: &mut Vec<u8>, field: Option<Vec<u8>>) {
 }
 
 /// Reads the end of a struct, and returns its field with tag 0.
-fn end<'a>(reader: &mut Reader<'a>) -> Result<Option<Reader<'a>>, DecodeError> {
+pub(super) fn end<'a>(reader: &mut Reader<'a>) -> Result<Option<Reader<'a>>, DecodeError> {
     let mut field = None;
     reader.tagged_fields(|tag, bytes| {
         if tag == 0 {

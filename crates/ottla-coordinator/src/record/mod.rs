@@ -7,6 +7,7 @@
 //! | 0, 1 | OffsetCommit | 0–4 | 4; 1 where the offset has an expiry of its own |
 //! | 2 | GroupMetadata | 0–4 | 3 |
 //! | 3, 5–8, 16 | those of consumer groups: `consumer.rs` | 0 | 0 |
+//! | 10–15 | those of share groups: `share.rs` | 0 | 0 |
 //!
 //! The written versions are those of Kafka 4.3 (`GroupCoordinatorRecordHelpers`), so that its tools can read them. A record without a value
 //! is a tombstone. A record that cannot be decoded is refused with a [`DecodeError`].
@@ -15,6 +16,7 @@ mod codec;
 pub(crate) mod consumer;
 mod group_metadata;
 mod offset_commit;
+pub(crate) mod share;
 mod transaction_log;
 
 use std::sync::Arc;
@@ -30,6 +32,7 @@ pub(crate) use consumer::{
 };
 pub use group_metadata::{GroupMetadata, MemberMetadata};
 pub use offset_commit::CommittedOffset;
+pub(crate) use share::{KnownTopic, QueueTopics, ShareAssignment, ShareMember, ShareRecord};
 pub(crate) use transaction_log::TransactionRecord;
 
 const LEGACY_OFFSET_COMMIT: i16 = 0;
@@ -64,6 +67,13 @@ pub enum Record {
         /// The part.
         record: ConsumerRecord,
     },
+    /// A part of a share group.
+    Share {
+        /// The group.
+        group_id: Arc<str>,
+        /// The part.
+        record: ShareRecord,
+    },
 }
 
 /// The key and the value of a record, as bytes.
@@ -97,6 +107,11 @@ impl Record {
         records.into_iter().map(|record| Record::Consumer { group_id: group_id.clone(), record }).collect()
     }
 
+    /// The records of a share group.
+    pub(crate) fn of_shares(group_id: &Arc<str>, records: Vec<ShareRecord>) -> Vec<Record> {
+        records.into_iter().map(|record| Record::Share { group_id: group_id.clone(), record }).collect()
+    }
+
     /// Encodes the record, in the versions that the module's table names.
     pub fn encode(&self) -> Encoded {
         match self {
@@ -109,6 +124,7 @@ impl Record {
                 value: value.as_ref().map(group_metadata::encode),
             },
             Record::Consumer { group_id, record } => record.encode(group_id),
+            Record::Share { group_id, record } => record.encode(group_id),
         }
     }
 
@@ -129,6 +145,10 @@ impl Record {
             schema if consumer::SCHEMAS.contains(&schema) => {
                 let group_id = reader.string()?;
                 Ok(Record::Consumer { group_id, record: ConsumerRecord::decode(schema, &mut reader, value)? })
+            }
+            schema if share::SCHEMAS.contains(&schema) => {
+                let group_id = reader.string()?;
+                Ok(Record::Share { group_id, record: ShareRecord::decode(schema, &mut reader, value)? })
             }
             version => Err(DecodeError::UnknownKeyVersion { version }),
         }
@@ -157,12 +177,14 @@ mod tests {
                 .prop_map(|(group_id, value)| Record::GroupMetadata { group_id: group_id.into(), value }),
             (".{0,20}", consumer::tests::records())
                 .prop_map(|(group_id, record)| Record::Consumer { group_id: group_id.into(), record }),
+            (".{0,20}", share::tests::records())
+                .prop_map(|(group_id, record)| Record::Share { group_id: group_id.into(), record }),
         ]
     }
 
     #[test]
     fn decode_refuses_unknown_key_versions() {
-        for version in [-1, 4, 10, 17, i16::MAX] {
+        for version in [-1, 4, 9, 17, i16::MAX] {
             let key = [&version.to_be_bytes()[..], b"anything"].concat();
             assert_eq!(Record::decode(Some(&key), None), Err(DecodeError::UnknownKeyVersion { version }));
         }
@@ -182,7 +204,7 @@ mod tests {
 
         #[test]
         fn arbitrary_bytes_are_refused_or_round_trip(
-            version in 0_i16..9,
+            version in 0_i16..17,
             key in prop::collection::vec(any::<u8>(), 0..40),
             value in prop::option::of(prop::collection::vec(any::<u8>(), 0..200)),
         ) {

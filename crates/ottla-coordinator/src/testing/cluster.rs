@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla_base::{Offset, TopicId, Uuid};
 
 use super::SESSION;
-use crate::{Assignor, Cluster, ConsumerConfig, PartitionId, Topics};
+use crate::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
 
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -15,6 +15,7 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct TestCluster {
     topics: Mutex<TestTopics>,
     config: Mutex<ConsumerConfig>,
+    share_config: Mutex<ShareConfig>,
 }
 
 /// Partition `n` of every topic is in the rack `r{n % 2}`. An expression is a prefix followed by `.*`.
@@ -35,7 +36,14 @@ impl Default for TestCluster {
             may_upgrade: true,
             may_downgrade: true,
         };
-        TestCluster { topics: Mutex::default(), config: Mutex::new(config) }
+        let share_config = ShareConfig {
+            session_timeout: SESSION,
+            heartbeat_interval: HEARTBEAT_INTERVAL,
+            assignment_interval: Duration::ZERO,
+            members_max: 100,
+            has_priorities: false,
+        };
+        TestCluster { topics: Mutex::default(), config: Mutex::new(config), share_config: Mutex::new(share_config) }
     }
 }
 
@@ -59,6 +67,12 @@ impl TestCluster {
     pub(crate) fn configure(&self, change: impl FnOnce(&mut ConsumerConfig)) {
         change(&mut self.config.lock().unwrap());
     }
+
+    /// Changes the settings of share groups, which are part of the metadata.
+    pub(crate) fn configure_shares(&self, change: impl FnOnce(&mut ShareConfig)) {
+        change(&mut self.share_config.lock().unwrap());
+        self.topics.lock().unwrap().changes += 1;
+    }
 }
 
 impl Cluster for TestCluster {
@@ -68,6 +82,10 @@ impl Cluster for TestCluster {
 
     fn consumer_config(&self, _: &str) -> ConsumerConfig {
         self.config.lock().unwrap().clone()
+    }
+
+    fn share_config(&self, _: &str) -> ShareConfig {
+        self.share_config.lock().unwrap().clone()
     }
 }
 

@@ -8,5 +8,6 @@ mod loading;
 mod members;
 mod offsets;
 mod retention;
+mod shares;
 mod static_members;
 mod transactional_offsets;

@@ -22,7 +22,7 @@ pub enum GroupState {
     Reconciling,
     /// Every member has its assignment.
     Stable,
-    /// There is no such group. Only DescribeGroups below version 6 reports it; see [`crate::Error::GroupNotFound`].
+    /// A share group is deleted, but not all its queues yet. DescribeGroups below version 6 also reports this if there is no such group.
     Dead,
 }
 
@@ -52,7 +52,7 @@ impl fmt::Display for GroupState {
 pub struct ListedGroup {
     /// The group id.
     pub group_id: Arc<str>,
-    /// Kafka's name of the group's type: `classic` or `consumer`.
+    /// Kafka's name of the group's type: `classic`, `consumer` or `share`.
     pub group_type: &'static str,
     /// The protocol type; empty for a group that only commits offsets.
     pub protocol_type: Arc<str>,

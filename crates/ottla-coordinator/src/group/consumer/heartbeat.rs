@@ -49,7 +49,7 @@ pub struct ConsumerHeartbeat {
     pub owned: Option<Partitions>,
 }
 
-/// The response to a [`ConsumerHeartbeat`].
+/// The response to a [`ConsumerHeartbeat`], or to a [`ShareHeartbeat`](crate::ShareHeartbeat).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerReply {
     /// The member's id.

@@ -92,7 +92,7 @@ impl ConsumerGroup {
 }
 
 /// The names in ascending order, each once.
-pub(super) fn distinct(names: impl IntoIterator<Item = Arc<str>>) -> Arc<[Arc<str>]> {
+pub(crate) fn distinct(names: impl IntoIterator<Item = Arc<str>>) -> Arc<[Arc<str>]> {
     names.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
 }
 

@@ -34,7 +34,9 @@ use ottla_base::{Instant, Offset, Timestamp};
 pub use describe::{DescribedConsumer, DescribedConsumerGroup, DescribedPartitions};
 pub use heartbeat::{ConsumerHeartbeat, ConsumerReply};
 pub(crate) use heartbeat::{JOIN_EPOCH, LEAVE_EPOCH, PAUSE_EPOCH};
+pub(crate) use members::distinct;
 pub(crate) use migration::upgrade;
+pub(crate) use target::Hash;
 
 use super::classic::{Charge, millis};
 use crate::partitions::Partitions;

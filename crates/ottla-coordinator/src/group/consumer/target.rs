@@ -200,11 +200,11 @@ fn racks(
 
 /// A hash in the manner of FNV-1a, which is the same on every node and in every version. It is 0 for nothing.
 #[derive(Default)]
-struct Hash(i64);
+pub(crate) struct Hash(pub(crate) i64);
 
 impl Hash {
     /// Adds a field. No text has the byte that ends it.
-    fn add(&mut self, field: &[u8]) {
+    pub(crate) fn add(&mut self, field: &[u8]) {
         for byte in field.iter().chain(&[0xff]) {
             self.0 = (self.0 ^ i64::from(*byte)).wrapping_mul(0x100_0000_01b3);
         }

@@ -31,7 +31,7 @@ enum Retention {
 }
 
 impl Group {
-    /// The tombstones of the expired offsets, and of the group itself if it is empty and has no offsets left.
+    /// The tombstones of the expired offsets, and of the group itself if it is empty and has no offsets left. A share group stays.
     pub(crate) fn expire(&self, group_id: &Arc<str>, retention: Duration, now: Timestamp) -> Vec<Record> {
         let counts_from = self.retention();
         let is_subscribed = self.subscriptions();
@@ -40,7 +40,7 @@ impl Group {
             .offsets
             .iter()
             .partition(|(partition, offset)| !is_in_use(partition) && counts_from.is_over(offset, retention, now));
-        let is_over = kept.is_empty() && !self.offsets.has_pending() && self.is_empty();
+        let is_over = kept.is_empty() && !self.offsets.has_pending() && self.is_empty() && self.share.is_none();
         let own = if is_over { self.own_tombstones(group_id) } else { Vec::new() };
         expired.iter().map(|(partition, _)| Record::offset_tombstone(group_id, partition)).chain(own).collect()
     }

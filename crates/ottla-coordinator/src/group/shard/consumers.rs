@@ -20,7 +20,7 @@ impl<W: PartitionWriter> GroupShard<W> {
     ///
     /// A member that joins creates the group, or makes a consumer group of a classic one. Errors: `InvalidHeartbeat`, `FieldTooLong`,
     /// `UnsupportedAssignor`, `CannotUpgrade`, `GroupFull`, `MemberMemoryFull`, `UnreleasedInstance`, `UnknownMember`, `FencedInstance`,
-    /// `FencedMemberEpoch`, `Append`; for a member that leaves also `GroupNotFound`, `OtherGroupType`.
+    /// `FencedMemberEpoch`, `Append`; `OtherGroupType` for a share group; for a member that leaves also `GroupNotFound`, `OtherGroupType`.
     pub fn consumer_heartbeat(
         &mut self,
         request: &ConsumerHeartbeat,
@@ -34,6 +34,7 @@ impl<W: PartitionWriter> GroupShard<W> {
         };
         let mut steps = Steps::new(self, &request.group_id, now);
         let result = request.check(&steps.config).and_then(|()| {
+            steps.shard.check_not_shared(&request.group_id)?;
             match (steps.shard.consumer_group(&request.group_id), request.member_epoch) {
                 (Ok(_), _) => {}
                 (Err(_), JOIN_EPOCH) => completed = upgrade(&mut steps)?,

@@ -10,6 +10,7 @@ use super::transactions::OpenTransactions;
 use crate::group::Group;
 use crate::group::classic::{ClassicGroup, Context};
 use crate::group::consumer::ConsumerGroup;
+use crate::group::share::ShareGroup;
 use crate::record::{DecodeError, Encoded, Record};
 use crate::runtime::{Producer, StateMachine};
 
@@ -31,6 +32,10 @@ impl Groups {
 
     pub(super) fn consumer_mut(&mut self, group_id: &str) -> Option<&mut ConsumerGroup> {
         self.by_id.get_mut(group_id)?.consumer.as_deref_mut()
+    }
+
+    pub(super) fn share_mut(&mut self, group_id: &str) -> Option<&mut ShareGroup> {
+        self.by_id.get_mut(group_id)?.share.as_deref_mut()
     }
 
     pub(super) fn get_key_value(&self, group_id: &str) -> Option<(&Arc<str>, &Group)> {
@@ -60,7 +65,8 @@ impl Groups {
     }
 
     fn remove_if_unrecorded(&mut self, group_id: &str) {
-        if self.get(group_id).is_some_and(|it| !it.is_recorded && it.consumer.is_none() && it.offsets.is_empty()) {
+        let has_members_recorded = |it: &Group| it.is_recorded || it.consumer.is_some() || it.share.is_some();
+        if self.get(group_id).is_some_and(|it| !has_members_recorded(it) && it.offsets.is_empty()) {
             self.by_id.remove(group_id);
         }
     }
@@ -73,6 +79,10 @@ impl Groups {
             if let Some(consumer) = &mut group.consumer {
                 consumer.on_loaded(&context.config.cluster.consumer_config(group_id), context.now.monotonic);
                 consumer.recharge(&context.config.member_memory);
+            }
+            if let Some(share) = &mut group.share {
+                share.on_loaded(&context.config.cluster.share_config(group_id), context.now.monotonic);
+                share.recharge(group_id, &context.config.member_memory);
             }
         }
     }
@@ -133,6 +143,13 @@ impl StateMachine for Groups {
                 let group = self.by_id.entry(group_id.clone()).or_default();
                 group.consumer.get_or_insert_default().apply(record, record_offset);
                 if group.consumer.take_if(|consumer| consumer.is_deleted()).is_some() {
+                    self.remove_if_unrecorded(&group_id);
+                }
+            }
+            Record::Share { group_id, record } => {
+                let group = self.by_id.entry(group_id.clone()).or_default();
+                group.share.get_or_insert_default().apply(record, record_offset);
+                if group.share.take_if(|share| share.is_gone()).is_some() {
                     self.remove_if_unrecorded(&group_id);
                 }
             }

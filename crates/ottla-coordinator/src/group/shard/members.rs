@@ -26,6 +26,7 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     fn try_join(&mut self, request: &JoinGroup, ticket: Ticket, now: Now) -> Result<Completions, Error> {
         request.check(self.config())?;
+        self.check_not_shared(&request.group_id).map_err(|_| Error::InconsistentProtocol)?;
         if self.has_consumers(&request.group_id) {
             let joined = self.join_consumers(request, self.new_member_id(request), now);
             return Ok(vec![(ticket, ParkedReply::Join(joined))]);
@@ -127,7 +128,7 @@ impl<W: PartitionWriter> GroupShard<W> {
     /// DescribeGroups. Errors: `GroupNotFound`, `OtherGroupType`.
     pub fn describe_group(&self, group_id: &str) -> Outcome<Result<DescribedGroup, Error>> {
         let described = match self.groups.get(group_id) {
-            Some(group) if group.consumer.is_none() => Ok(group.classic.describe()),
+            Some(group) if group.consumer.is_none() && group.share.is_none() => Ok(group.classic.describe()),
             Some(_) => Err(Error::OtherGroupType),
             None => Err(Error::GroupNotFound),
         };
@@ -141,7 +142,7 @@ impl<W: PartitionWriter> GroupShard<W> {
     }
 
     /// DeleteGroups. Deletes the group and all its offsets. Errors: `GroupNotFound`, `NonEmptyGroup`, `Append`, after which some offsets
-    /// may be deleted and the group still exists.
+    /// may be deleted and the group still exists. A share group is gone once it has no [`GroupShard::deleting_queue_topics`].
     pub fn delete_group(&mut self, group_id: &str, now: Now) -> Outcome<Result<(), Error>> {
         let result = self.try_delete(group_id, now);
         self.outcome(result, Vec::new())
@@ -151,6 +152,9 @@ impl<W: PartitionWriter> GroupShard<W> {
         let (group_id, group) = self.groups.get_key_value(group_id).ok_or(Error::GroupNotFound)?;
         if !group.is_empty() {
             return Err(Error::NonEmptyGroup);
+        }
+        if group.share.is_some() {
+            return self.delete_share_group(&group_id.clone(), now);
         }
         let tombstones = group.tombstones(group_id);
         Ok(self.append_in_parts(tombstones, now)?)

@@ -2,6 +2,7 @@
 //!
 //! - `members.rs`, `offsets.rs`: one method for each request. `outcome.rs`: their results.
 //! - `consumers.rs`: the requests for consumer groups, which consist of the steps in `steps.rs`.
+//! - `shares.rs`, `share_queues.rs`: the requests for share groups, and their work for the leaders of their queues.
 //! - `groups.rs`: the state machine, with the effect of each record. `transactions.rs`: its index of pending offsets.
 
 mod consumers;
@@ -12,6 +13,8 @@ mod outcome;
 mod progress;
 #[cfg(test)]
 mod replay;
+mod share_queues;
+mod shares;
 mod steps;
 mod transactions;
 
@@ -24,6 +27,7 @@ pub use offsets::ItemResults;
 pub(crate) use outcome::Completions;
 pub use outcome::{Completion, Outcome, ParkedReply, Ticket};
 pub use progress::{GroupProgress, PartitionProgress};
+use share_queues::GroupsWithWork;
 
 use crate::group::classic::{ClassicGroup, Context, Effects};
 use crate::record::Record;
@@ -41,6 +45,7 @@ pub struct GroupShard<W> {
     entropy: Arc<dyn Entropy>,
     groups: Groups,
     deadlines: Deadlines,
+    queue_work: GroupsWithWork,
     next_expiry: Instant,
     next_ticket: u64,
 }
@@ -62,12 +67,18 @@ impl<W: PartitionWriter> GroupShard<W> {
         let (journal, report) = Journal::load(writer, leader_epoch, &mut groups)?;
         let now = now();
         groups.on_loaded(Context { config: &config, now });
-        let mut deadlines = Deadlines::default();
+        let (mut deadlines, mut queue_work) = (Deadlines::default(), GroupsWithWork::default());
         for (group_id, group) in groups.iter() {
             deadlines.set(group_id, group.next_deadline());
+            if group.share.as_ref().is_some_and(|share| share.deleting_topics().next().is_some()) {
+                queue_work.request(group_id);
+            }
         }
         let next_expiry = now.monotonic + config.offsets_retention_check_interval;
-        Ok((GroupShard { journal, config, entropy, groups, deadlines, next_expiry, next_ticket: 0 }, report))
+        Ok((
+            GroupShard { journal, config, entropy, groups, deadlines, queue_work, next_expiry, next_ticket: 0 },
+            report,
+        ))
     }
 
     /// The number of groups.
@@ -105,6 +116,12 @@ impl<W: PartitionWriter> GroupShard<W> {
         while let Some(group_id) = self.deadlines.pop_due(now.monotonic) {
             if self.has_consumers(&group_id) {
                 if self.expire_consumers(&group_id, now).is_err() {
+                    self.deadlines.set(&group_id, Some(now.monotonic + RETRY_DELAY));
+                }
+                continue;
+            }
+            if self.share_group(&group_id).is_ok() {
+                if self.expire_share_members(&group_id, now).is_err() {
                     self.deadlines.set(&group_id, Some(now.monotonic + RETRY_DELAY));
                 }
                 continue;

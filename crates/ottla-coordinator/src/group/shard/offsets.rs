@@ -18,13 +18,14 @@ impl<W: PartitionWriter> GroupShard<W> {
     ///
     /// A commit without a generation is accepted while the group has no members, and creates the group if it does not exist. A member's
     /// commit renews its session. Errors, after which nothing is committed: `GroupNotFound`, `UnknownMember`, `FencedInstance`,
-    /// `IllegalGeneration`, `StaleMemberEpoch`, `RebalanceInProgress`, `FieldTooLong`, `Append`.
+    /// `IllegalGeneration`, `StaleMemberEpoch`, `RebalanceInProgress`, `FieldTooLong`, `OtherGroupType`, `Append`.
     pub fn commit_offsets(&mut self, request: &CommitOffsets, now: Now) -> Outcome<ItemResults> {
         let result = self.try_commit(request, now);
         self.outcome(result, Vec::new())
     }
 
     fn try_commit(&mut self, request: &CommitOffsets, now: Now) -> ItemResults {
+        self.check_not_shared(&request.group_id)?;
         self.admit_commit(request, false, now)?;
         let decision = request.decide(self.config(), now.wall)?;
         self.append(decision.records, now)?;
@@ -48,6 +49,7 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     fn try_commit_in_transaction(&mut self, request: &CommitOffsets, producer: Producer, now: Now) -> ItemResults {
         check_group_id(&request.group_id)?;
+        self.check_not_shared(&request.group_id)?;
         if request.generation_id >= 0 || !request.member_id.is_empty() || request.group_instance_id.is_some() {
             self.admit_commit(request, true, now)?;
         }
@@ -106,7 +108,7 @@ impl<W: PartitionWriter> GroupShard<W> {
     }
 
     /// OffsetDelete. Returns one result for each partition: `SubscribedToTopic` if the group reads its topic. Errors, after which nothing
-    /// is deleted: `EmptyGroupId`, `GroupNotFound`, `NonEmptyGroup`, `Append`.
+    /// is deleted: `EmptyGroupId`, `GroupNotFound`, `OtherGroupType`, `NonEmptyGroup`, `Append`.
     pub fn delete_offsets(&mut self, request: &DeleteOffsets, now: Now) -> Outcome<ItemResults> {
         let result = self.try_delete_offsets(request, now);
         self.outcome(result, Vec::new())
@@ -114,6 +116,7 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     fn try_delete_offsets(&mut self, request: &DeleteOffsets, now: Now) -> ItemResults {
         check_group_id(&request.group_id)?;
+        self.check_not_shared(&request.group_id)?;
         let (group_id, group) = self.groups.get_key_value(&request.group_id).ok_or(Error::GroupNotFound)?;
         let decision = group.delete_offsets(group_id, &request.partitions)?;
         self.append(decision.records, now)?;

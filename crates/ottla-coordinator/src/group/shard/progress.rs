@@ -55,7 +55,7 @@ fn progress_of((group_id, group): (&Arc<str>, &Group)) -> GroupProgress {
     GroupProgress {
         group_id: group_id.clone(),
         state: group.list(group_id).state,
-        members: group.consumer.as_ref().map_or(group.classic.member_count(), |consumer| consumer.member_count()),
+        members: group.member_count(),
         offsets: offsets.collect(),
     }
 }

@@ -56,6 +56,11 @@ fn assert_same(group_id: &Arc<str>, live: &Group, replayed: &Group, wall: Timest
         assert!(!live.is_recorded && live.classic.is_empty(), "{group_id} is of one type");
         consumer.assert_same(replayed);
     }
+    assert_eq!(live.share.is_some(), replayed.share.is_some(), "{group_id}");
+    if let (Some(share), Some(replayed)) = (&live.share, &replayed.share) {
+        assert!(!live.is_recorded && live.consumer.is_none() && live.offsets.is_empty(), "{group_id} is of one type");
+        share.assert_same(replayed);
+    }
     let expired_after =
         |group: &Group, after_ms: i64| group.expire(group_id, RETENTION, Timestamp(wall.0.saturating_add(after_ms)));
     let retention_ms = RETENTION.as_millis() as i64;

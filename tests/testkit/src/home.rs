@@ -76,7 +76,10 @@ fn collect(root: &Path, below: &Path, extensions: &[&str], files: &mut Vec<Sourc
         let entry = entry?;
         let path = below.join(entry.file_name());
         if entry.file_type()?.is_dir() {
-            collect(root, &path, extensions, files)?;
+            // Whoever tries an example leaves packages beside its sources.
+            if !["node_modules", "venv", ".mypy_cache"].iter().any(|name| path.ends_with(name)) {
+                collect(root, &path, extensions, files)?;
+            }
         } else if path.extension().is_some_and(|found| extensions.iter().any(|extension| found == *extension)) {
             files.push((path.clone(), fs::read_to_string(root.join(path))?));
         }

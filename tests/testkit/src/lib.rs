@@ -10,6 +10,7 @@
 //! - [`KafkaApplication`]: MirrorMaker, Connect, or a program on Kafka Streams.
 //! - [`KubernetesTools`]: Helm, kubectl and an API server.
 //! - [`ClientProgram`]: the programs under `tests/clients`, on client libraries in their own languages. [`Browser`]: the one on Chromium.
+//! - [`Example`]: the workers under `examples`. [`ShareSession`]: a share consumer that costs next to nothing.
 //! - [`ClientSuite`]: the tests that client libraries ship in their packages.
 //! - [`slow_disk`], [`DelayingProxy`]: slow syncs and long round trips.
 //! - [`Tmpfs`]: a small file system that can be filled. [`ProcessUsage`], [`CpuTime`]: the kernel's figures of a process.
@@ -40,6 +41,7 @@ pub mod page_cache;
 mod process_usage;
 pub mod proof;
 pub mod requests;
+mod share_session;
 mod tls_client;
 mod tmpfs;
 pub mod wait;
@@ -47,7 +49,7 @@ pub mod wait;
 pub use broker::{Broker, Launcher, free_port};
 pub use build::binary;
 pub use client::{Client, Reply};
-pub use client_program::{Browser, ClientProgram};
+pub use client_program::{Browser, ClientProgram, Example, bullmq_program};
 pub use client_suite::{ClientSuite, Outcomes};
 pub use cluster::{Cluster, ClusterPlan, PartitionState};
 pub use cpu_time::CpuTime;
@@ -60,5 +62,6 @@ pub use kcat::Kcat;
 pub use kubernetes_tools::KubernetesTools;
 pub use ottla_cli::{CommandOutput, OttlaCli, RunningCommand};
 pub use process_usage::ProcessUsage;
+pub use share_session::ShareSession;
 pub use tls_client::TlsClient;
 pub use tmpfs::Tmpfs;

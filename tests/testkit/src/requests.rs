@@ -1,5 +1,6 @@
 //! The requests that tests send most often, in versions that old and new brokers serve.
 
+use anyhow::Context as _;
 use bytes::Bytes;
 use ottla_base::{Offset, Timestamp};
 use ottla_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -9,7 +10,7 @@ use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::{
     BrokerId, CreateTopicsRequest, DeleteTopicsRequest, FetchRequest, ListOffsetsRequest, MetadataRequest,
-    ProduceRequest, StrBytes, TopicName,
+    ProduceRequest, StrBytes, TopicName, Uuid,
 };
 use ottla_protocol::{Request, RequestHeader, Unencodable};
 use ottla_records::{BatchBuilder, Compression};
@@ -141,4 +142,13 @@ pub fn wait_for_leaders(client: &mut Client, topic: &str, partitions: i32) {
         let led = topic.partitions.iter().filter(|partition| partition.error_code == 0).count();
         (topic.error_code == 0 && led == usize::try_from(partitions).expect("not negative")).then_some(())
     });
+}
+
+/// The id of `topic`. Errors: the broker does not know it.
+pub fn topic_id(client: &mut Client, topic: &str) -> anyhow::Result<Uuid> {
+    const WITH_TOPIC_IDS: i16 = 12;
+    let topics = vec![MetadataRequestTopic::default().with_name(Some(topic_name(topic)))];
+    let request = MetadataRequest::default().with_topics(Some(topics)).with_allow_auto_topic_creation(false);
+    let known = client.call(WITH_TOPIC_IDS, &request)?.topics.into_iter().find(|topic| topic.error_code == 0);
+    Ok(known.with_context(|| format!("there is no topic {topic}"))?.topic_id)
 }

@@ -1,7 +1,7 @@
 //! Installation of client programs below the target directory, with the package manager of each language. A program is installed once, and
 //! again when its sources change.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
@@ -10,7 +10,7 @@ use super::sources;
 use crate::home::{Home, PYTHON, run, text_files};
 
 /// The folder that holds the programs' homes.
-const KIND: &str = "clients";
+pub(super) const KIND: &str = "clients";
 
 /// The command that runs an installed program.
 #[derive(Debug, Clone)]
@@ -18,6 +18,14 @@ pub(super) struct Program {
     pub(super) command: PathBuf,
     pub(super) arguments: Vec<String>,
     pub(super) variables: Vec<(&'static str, String)>,
+}
+
+impl Program {
+    pub(super) fn command(self) -> Command {
+        let mut command = Command::new(self.command);
+        command.args(self.arguments).envs(self.variables);
+        command
+    }
 }
 
 /// A Python program with the packages that the file `requirements` in its folder lists.
@@ -45,15 +53,21 @@ fn python_program(interpreter: PathBuf, folder: &str) -> Program {
     }
 }
 
-/// A JavaScript program. It runs from a copy, because Node looks for packages next to the program.
+/// A JavaScript program.
 pub(super) fn node(folder: &str) -> Result<Program> {
-    let home = Home::new(KIND, folder);
-    let files = text_files(&sources().join(folder), &["js", "json"])?;
+    npm_project(&Home::new(KIND, folder), &sources().join(folder), "program.js")
+}
+
+/// The file `main` of a JavaScript package, which has passed its script `check` if it has one. It runs from a copy, because Node looks for
+/// packages next to the program.
+pub(super) fn npm_project(home: &Home, source: &Path, main: &str) -> Result<Program> {
+    let files = text_files(source, &["js", "json"])?;
     home.install(&files, || {
         home.copy(&files)?;
-        run(Command::new("npm").args(["ci", "--no-audit", "--no-fund"]).current_dir(&home.path))
+        run(Command::new("npm").args(["ci", "--no-audit", "--no-fund"]).current_dir(&home.path))?;
+        run(Command::new("npm").args(["run", "check", "--if-present"]).current_dir(&home.path))
     })?;
-    let program = home.path.join("program.js").display().to_string();
+    let program = home.path.join(main).display().to_string();
     Ok(Program { command: "node".into(), arguments: vec![program], variables: Vec::new() })
 }
 
@@ -70,10 +84,14 @@ pub(super) fn go(program: &str) -> Result<Program> {
     Ok(Program { command: home.path.join("bin").join(program), arguments: Vec::new(), variables: Vec::new() })
 }
 
-/// A Java program. It is built from a copy, because Maven writes next to the sources.
+/// A Java program.
 pub(super) fn java(folder: &str) -> Result<Program> {
-    let home = Home::new(KIND, folder);
-    let files = text_files(&sources().join(folder), &["java", "xml"])?;
+    maven_project(&Home::new(KIND, folder), &sources().join(folder), "Program")
+}
+
+/// The class `main` of a Maven project. It is built from a copy, because Maven writes next to the sources.
+pub(super) fn maven_project(home: &Home, source: &Path, main: &str) -> Result<Program> {
+    let files = text_files(source, &["java", "xml"])?;
     let (classes, libs) = (home.path.join("target/classes"), home.path.join("libs"));
     home.install(&files, || {
         home.copy(&files)?;
@@ -86,7 +104,7 @@ pub(super) fn java(folder: &str) -> Result<Program> {
     // a file named after its process id, and complains on standard output if the file exists, which happens where containers share a /tmp.
     let options = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx128m", "-XX:-UsePerfData"];
     let quiet = "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn";
-    let arguments = options.into_iter().chain([quiet, "-cp", &class_path, "Program"]).map(str::to_owned).collect();
+    let arguments = options.into_iter().chain([quiet, "-cp", &class_path, main]).map(str::to_owned).collect();
     Ok(Program { command: "java".into(), arguments, variables: Vec::new() })
 }
 

@@ -1,6 +1,7 @@
 //! [`ClientProgram`]: the programs under `tests/clients`, each on a client library in its own language, and a similar one in Rust.
 
 mod browser;
+mod example;
 mod install;
 
 use std::io::Write as _;
@@ -10,6 +11,7 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context as _, Result, ensure};
 
 pub use browser::Browser;
+pub use example::Example;
 use install::{Program, beside_the_tests, debian_python, go, java, node, python};
 
 /// Time limit for a program. The slowest one reads the records of all other clients on a machine that is busy with other tests.
@@ -101,10 +103,8 @@ impl ClientProgram {
 
     /// Starts the program with `arguments` and a pipe as standard input.
     pub fn spawn(self, arguments: &[&str], stdout: impl Into<Stdio>, stderr: impl Into<Stdio>) -> Result<Child> {
-        let program = self.program()?;
-        let mut command = Command::new(&program.command);
-        command.args(&program.arguments).args(arguments).envs(program.variables);
-        command.stdin(Stdio::piped()).stdout(stdout).stderr(stderr);
+        let mut command = self.program()?.command();
+        command.args(arguments).stdin(Stdio::piped()).stdout(stdout).stderr(stderr);
         command.spawn().with_context(|| format!("run the program of {}", self.name()))
     }
 
@@ -134,6 +134,11 @@ impl ClientProgram {
         };
         installed.with_context(|| format!("install the client program of {}", self.name()))
     }
+}
+
+/// The command that runs the benchmark's program on BullMQ, after installing it if necessary.
+pub fn bullmq_program() -> Result<Command> {
+    Ok(node("bullmq").context("install the program on BullMQ")?.command())
 }
 
 /// The folder with the programs' sources.

@@ -1,0 +1,59 @@
+//! [`Example`]: the programs under `examples`.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Context as _, Result};
+
+use super::install::{KIND, Program, maven_project, npm_project};
+use crate::build::workspace_dir;
+use crate::home::{Home, run, text_files};
+
+/// The worker that sends welcome e-mails, in one language.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Example {
+    /// On confluent-kafka.
+    Python,
+    /// On Apache Kafka's own client.
+    Java,
+    /// On the HTTP API.
+    Node,
+}
+
+impl Example {
+    /// Its folder.
+    pub fn sources(self) -> PathBuf {
+        workspace_dir().join("examples").join(self.name())
+    }
+
+    /// The command that runs it. It is installed first, if necessary, which also checks its types.
+    pub fn command(self) -> Result<Command> {
+        let (home, source) = (Home::new(KIND, &format!("example-{}", self.name())), self.sources());
+        let program = match self {
+            Self::Python => python(&home, self),
+            Self::Java => maven_project(&home, &source, "Worker"),
+            Self::Node => npm_project(&home, &source, "worker.js"),
+        };
+        Ok(program.with_context(|| format!("install examples/{}", self.name()))?.command())
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Python => "python",
+            Self::Java => "java",
+            Self::Node => "node",
+        }
+    }
+}
+
+fn python(home: &Home, example: Example) -> Result<Program> {
+    let files = text_files(&example.sources(), &["py", "txt"])?;
+    let worker = home.path.join("worker.py");
+    home.install(&files, || {
+        home.copy(&files)?;
+        home.python_packages(&home.path.join("requirements-dev.txt"))?;
+        run(Command::new(home.path.join("venv/bin/mypy")).arg("--strict").arg(&worker).current_dir(&home.path))
+    })?;
+    let arguments = vec![worker.display().to_string()];
+    Ok(Program { command: home.path.join("venv/bin/python"), arguments, variables: Vec::new() })
+}

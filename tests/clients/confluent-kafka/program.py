@@ -131,6 +131,45 @@ def read_as_member(bootstrap, group_id, topic, name, protocol, leaving):
     print_event("left", [])
 
 
+def share(bootstrap, group_id, topic, authority=None, user=None, password=None):
+    # Version 1.7 has neither.
+    from confluent_kafka import AcknowledgeType, ShareConsumer
+
+    config = {"bootstrap.servers": bootstrap, "group.id": group_id, "share.acknowledgement.mode": "explicit"}
+    if authority:
+        config |= {"security.protocol": "SASL_SSL", "ssl.ca.location": authority, "sasl.mechanism": "SCRAM-SHA-256"}
+        config |= {"sasl.username": user, "sasl.password": password}
+
+    def print_event(event, **rows):
+        print_line(event=event, micros=time.time_ns() // 1000, **rows)
+
+    ended = input_end()
+    with ShareConsumer(config) as consumer:
+        consumer.subscribe([topic])
+        while not ended.is_set():
+            messages = list(consumer.poll(0.1))
+            for message in messages:
+                raise_on_failure(message.error(), message)
+            if not messages:
+                continue
+            print_event("received", records=[(it.partition(), it.offset(), it.delivery_count(), it.value().decode()) for it in messages])
+            verbs = [perform_step(message) for message in messages]
+            print_event("acknowledging", records=[(it.partition(), it.offset(), verb) for it, verb in zip(messages, verbs)])
+            for message, verb in zip(messages, verbs):
+                consumer.acknowledge(message, AcknowledgeType[verb.upper()])
+            print_event("acknowledged", results=[(where.partition, str(error or "")) for where, error in consumer.commit_sync().items()])
+
+
+def perform_step(message):
+    """Performs the step of this delivery, and returns the type of its acknowledgement."""
+    words = message.value().decode().split()
+    step = words[min(message.delivery_count(), len(words) - 1)]
+    if step == "slow":
+        time.sleep(0.1)
+        return "accept"
+    return step
+
+
 def committed(bootstrap, group_id, topic, partitions):
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group_id})
     requested = [TopicPartition(topic, partition) for partition in range(int(partitions))]
@@ -221,4 +260,4 @@ def log_in(topic):
 
 
 if __name__ == "__main__":
-    {"produce": produce, "consume": consume, "group": group, "members": members, "committed": committed, "transform": transform, "login": log_in}[sys.argv[1]](*sys.argv[2:])
+    {"produce": produce, "consume": consume, "group": group, "members": members, "committed": committed, "transform": transform, "login": log_in, "share": share}[sys.argv[1]](*sys.argv[2:])

@@ -33,24 +33,32 @@ func logIn(topic string, _ []string) error {
 	return nil
 }
 
-func (l login) write(topic string) error {
+func (l login) options() ([]kgo.Opt, error) {
 	mechanisms := map[string]sasl.Mechanism{
 		"PLAIN":         plain.Auth{User: l.User, Pass: l.Password}.AsMechanism(),
 		"SCRAM-SHA-256": scram.Auth{User: l.User, Pass: l.Password}.AsSha256Mechanism(),
 		"SCRAM-SHA-512": scram.Auth{User: l.User, Pass: l.Password}.AsSha512Mechanism(),
 		"OAUTHBEARER":   oauth.Auth{Token: l.Token}.AsMechanism(),
 	}
-	options := []kgo.Opt{kgo.SeedBrokers(l.Bootstrap), kgo.SASL(mechanisms[l.Mechanism])}
+	options := []kgo.Opt{kgo.SASL(mechanisms[l.Mechanism])}
 	if l.Authority != "" {
 		pem, err := os.ReadFile(l.Authority)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(pem)
 		options = append(options, kgo.DialTLSConfig(&tls.Config{RootCAs: roots}))
 	}
-	client, err := kgo.NewClient(options...)
+	return options, nil
+}
+
+func (l login) write(topic string) error {
+	options, err := l.options()
+	if err != nil {
+		return err
+	}
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(l.Bootstrap))...)
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func hasPickedKilledBroker(err error) bool {
 func main() {
 	command, bootstrap, rest := os.Args[1], os.Args[2], os.Args[3:]
 	commands := map[string]func(string, []string) error{
-		"produce": produce, "consume": consume, "group": group, "committed": committed, "login": logIn,
+		"produce": produce, "consume": consume, "group": group, "committed": committed, "login": logIn, "share": share,
 	}
 	if err := commands[command](bootstrap, rest); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -12,7 +12,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use testkit::{Broker, Launcher, OttlaCli};
+use testkit::{Broker, Launcher, OttlaCli, ShareSession, wait};
 
 /// Unpacks the folder of format `version`. It is deleted with the returned value.
 fn unpack(version: u32) -> TempDir {
@@ -78,4 +78,20 @@ fn a_folder_of_format_1_opens_whole() {
     check_topics(&broker);
     check_records(&broker);
     assert_eq!(committed_offset(&broker), 200);
+}
+
+#[test]
+fn a_single_node_with_old_data_serves_share_groups_without_an_upgrade_of_features() -> anyhow::Result<()> {
+    let folder = unpack(1);
+    let broker = Launcher::default().data_dir(&folder.path().join("data")).start()?;
+    let mut worker = ShareSession::connect(broker.address(), "orders", 0)?;
+    // The group begins at the end of the partition, when its queue is created.
+    let jobs = wait::until("a new record is delivered", || {
+        OttlaCli::new(broker.bootstrap())
+            .run(&["produce", "orders", "--partition", "0"], b"job")
+            .expect("it is written");
+        Some(worker.fetch(1).expect("share groups are on")).filter(|jobs| !jobs.is_empty())
+    });
+    assert_eq!(jobs[0].value.as_deref(), Some(&b"job"[..]));
+    worker.accept()
 }

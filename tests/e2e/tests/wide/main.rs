@@ -39,6 +39,7 @@ mod neighbours;
 mod network;
 mod offsets_size;
 mod planted;
+mod queues;
 mod readme;
 mod recorded;
 mod scale;

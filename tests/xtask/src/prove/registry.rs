@@ -137,6 +137,15 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 50,
     },
     Proof {
+        name: "world-queues",
+        shows: "On three simulated nodes with faults and workers that stall and die, every job is accepted or has a dead letter. None is \
+                delivered early, to two workers at once or after its confirmed end, and delivery counts only rise. A case is one seed.",
+        method: Method::World { name: "cluster_queues" },
+        counted: "cases",
+        goal: 500,
+        round: 50,
+    },
+    Proof {
         name: "power-cut",
         shows: "After a simultaneous power failure, three simulated nodes have lost no acknowledged record and elect a leader for every \
                 partition, even if one node never returns. With `write.caching=true`, they have leaders and identical replicas once all \
@@ -295,6 +304,32 @@ pub(crate) const PROOFS: &[Proof] = &[
                 coordinators and leaders are killed. No last stable offset stalls for longer than the transaction timeout plus a \
                 coordinator failover.",
         method: Method::RealBinary { module: "exactly_once::pipeline" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "queue-faults",
+        shows: "Java, librdkafka and franz-go share consumers work on a million jobs on three nodes, while leaders, coordinators and \
+                workers are killed. Each job ends accepted or as a dead letter, and none comes early, to two holders, or after its end.",
+        method: Method::RealBinary { module: "queues::faults" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "queue-delayed",
+        shows: "Ten million delayed jobs take at most 100 MB of anonymous memory, and are served within 5 s of a restart after `kill -9`. \
+                At 1,000 due jobs a second, scattered over LZ4 batches of 100, none is early and p99 is at most 100 ms late.",
+        method: Method::RealBinary { module: "queues::delayed" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "queue-held",
+        shows: "While one job is held, other workers finish the next million.",
+        method: Method::RealBinary { module: "queues::held" },
         counted: "cases",
         goal: 1,
         round: 1,

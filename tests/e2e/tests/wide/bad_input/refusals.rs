@@ -25,8 +25,8 @@ fn the_log_names_clients_that_are_turned_away() {
     for _ in 0..10 {
         send_alone(address, &forging_header(ApiKey::Produce, 0));
     }
-    const SHARE_GROUP_HEARTBEAT: i16 = 76;
-    send_alone(address, &header(SHARE_GROUP_HEARTBEAT, 1, false));
+    const READ_SHARE_GROUP_STATE: i16 = 84;
+    send_alone(address, &header(READ_SHARE_GROUP_STATE, 1, false));
     for bytes in [&[0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3][..], b"GET / HTTP/1.1\r\n\r\n"] {
         let mut client = broker.client().expect("the broker listens");
         client.send_bytes(bytes).expect("a few bytes are taken");
@@ -44,7 +44,7 @@ fn the_log_names_clients_that_are_turned_away() {
     };
     let old = line("rejected client: Produce version 0 is too old");
     assert!(old.ends_with(r#"client_id="old\nERROR forged""#), "{old}");
-    assert!(line("ShareGroupHeartbeat (version 1) is not supported").ends_with(r#"client_id="c""#));
+    assert!(line("the API with key 84 (version 1) is not supported").ends_with(r#"client_id="c""#));
     line("TLS handshake on a listener without TLS");
     line("HTTP request on a Kafka listener");
     line("20 connections are open from its address");

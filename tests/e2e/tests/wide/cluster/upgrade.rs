@@ -1,9 +1,12 @@
-//! A cluster of the last release is upgraded node by node, under idempotent producers, groups and transactions.
+//! A cluster of the last release is upgraded node by node, under idempotent producers, groups and transactions. Then it gets queues.
 
 use e2e::{TOPIC, under_load};
-use testkit::{ClusterPlan, build, proof};
+use testkit::{Cluster, ClusterPlan, ShareSession, build, proof, requests, wait};
 
 use super::transactions::run;
+use crate::queues::support::ottla;
+
+const JOBS: &str = "jobs";
 
 #[test]
 #[ignore = "builds the last release: cargo xtask prove upgrade"]
@@ -11,6 +14,8 @@ fn a_rolling_upgrade_fails_no_delivery() {
     let released = build::released_binary().expect("the last release compiles");
     for case in proof::cases(1) {
         let mut cluster = ClusterPlan::combined(3).binary(&released).start().expect("the cluster starts");
+        requests::make_replicated_topic(&mut cluster.node(1).client().expect("it listens"), JOBS, 1, 3, &[]);
+        ottla(&cluster.bootstrap(), &format!("produce {JOBS}"), "old job\n").expect("the last release takes a record");
         under_load(&mut cluster, "upgrade", |cluster, load| {
             run(cluster, case, |cluster, transactions| {
                 // From case to case another node is the first, so that each version has the active controller in a mixed quorum.
@@ -26,8 +31,29 @@ fn a_rolling_upgrade_fails_no_delivery() {
                 }
                 transactions.wait_for_commits();
             });
+            queues_wait_for_the_upgrade_of_features(cluster);
             load.wait_for_work(200, 5);
             assert_eq!(load.failed(), 0, "records whose delivery failed");
         });
     }
+}
+
+fn queues_wait_for_the_upgrade_of_features(cluster: &mut Cluster) {
+    let bootstrap = cluster.bootstrap();
+    let mut connect = || {
+        let leader = cluster.leader(JOBS, 0);
+        ShareSession::connect(cluster.node(leader).address(), JOBS, 0)
+    };
+    let error = connect().expect("the leader listens").fetch(1).expect_err("older nodes may still join");
+    assert!(format!("{error:#}").contains("UNSUPPORTED_VERSION"), "{error:#}");
+
+    ottla(&bootstrap, "cluster upgrade", "").expect("all nodes have the new version");
+    let from_the_start = format!("config alter --group {JOBS} --set share.auto.offset.reset=earliest");
+    ottla(&bootstrap, &from_the_start, "").expect("groups have settings");
+    let (mut worker, jobs) = wait::until("the leader serves queues", || {
+        let mut worker = connect().ok()?;
+        worker.take(1).ok().map(|jobs| (worker, jobs))
+    });
+    assert_eq!(jobs[0].value.as_deref(), Some(&b"old job"[..]));
+    worker.accept().expect("the job is held");
 }

@@ -22,7 +22,7 @@ record Login(
         }
     }
 
-    private Map<String, Object> config() {
+    Map<String, Object> config() {
         Map<String, Object> config = new HashMap<>();
         config.put("bootstrap.servers", bootstrap);
         config.put("security.protocol", authority == null ? "SASL_PLAINTEXT" : "SASL_SSL");

@@ -39,6 +39,7 @@ public final class Program {
             }
             case "load" -> new Load(bootstrap, rest).run();
             case "members" -> new Members(bootstrap, rest).run();
+            case "share" -> new Share(bootstrap, rest).run();
             case "transact" -> new Transact(bootstrap, rest).run();
             case "transform" -> new Transform(bootstrap, rest).run();
             default -> throw new IllegalArgumentException(arguments[0]);

@@ -1,0 +1,10 @@
+//! Share groups and queues: real clients and Kafka's tools, the examples, faults, and the promises on delayed and held jobs.
+
+mod clients;
+mod delayed;
+mod examples;
+mod faults;
+mod held;
+mod kafkas_tools;
+pub(crate) mod support;
+mod worker;

@@ -5,6 +5,8 @@
 //! `hot_path` is for work on the cost of a single request. For each `case` it prepares the `workload` and `topics`, starts a `broker` or
 //! the `floor`, and drives it with `replay` for a `window`. It reads CPU time and the state of the `machine`, and passes the measurements
 //! to `report`. `micro` measures single functions in this process.
+//!
+//! `queues` compares the cost of a job with that on Kafka's share groups and on BullMQ.
 
 mod batches;
 mod broker;
@@ -18,6 +20,7 @@ mod micro;
 mod prebuilt;
 mod process;
 mod profile;
+mod queues;
 mod replay;
 mod report;
 mod suite;
@@ -46,6 +49,8 @@ enum Command {
     HotPath(hot_path::Options),
     /// Measure what single steps of the hot path cost inside a process
     Micro(micro::Options),
+    /// Measure queues on Ottla, on Apache Kafka and on BullMQ with Redis
+    Queues(queues::Options),
     /// Be the floor: receive, CRC, write, answer
     Floor(floor::Options),
 }
@@ -57,6 +62,7 @@ fn main() -> anyhow::Result<()> {
         Some(Command::Render(options)) => suite::render(&options),
         Some(Command::HotPath(options)) => hot_path::run(&options),
         Some(Command::Micro(options)) => micro::run(&options),
+        Some(Command::Queues(options)) => queues::run(&options),
         Some(Command::Floor(options)) => floor::run(&options),
     }
 }

@@ -71,7 +71,7 @@ impl Metric {
 }
 
 /// Formats `value` with three significant digits but at most three decimals, and with separators between thousands.
-pub(super) fn number(value: f64) -> String {
+pub(crate) fn number(value: f64) -> String {
     let value = significant(value, 3);
     if value >= 1000.0 {
         return format!("{},{:03}", number((value / 1000.0).floor()), value as u64 % 1000);

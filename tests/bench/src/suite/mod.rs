@@ -27,6 +27,8 @@ use std::path::PathBuf;
 use anyhow::{Result, ensure};
 
 use self::cases::Case;
+pub(crate) use self::metric::number;
+pub(crate) use self::page::write_part;
 use self::results::Results;
 use self::runner::Runner;
 use crate::report::Subject;

@@ -66,6 +66,12 @@ pub(super) fn write(results: &Results) -> Result<()> {
     Ok(())
 }
 
+/// Replaces the part of the page between the markers for `name`.
+pub(crate) fn write_part(name: &str, text: String) -> Result<()> {
+    std::fs::write(workspace_dir().join(PAGE), with_parts(PAGE, &[(name, text)])?)
+        .with_context(|| format!("write {PAGE}"))
+}
+
 /// The content of each file by its path in the workspace; `None` for a plot without data.
 fn files(results: &Results) -> Result<BTreeMap<String, Option<String>>> {
     let mut files = BTreeMap::new();

@@ -1,0 +1,63 @@
+// The load of tests/bench/src/queues on BullMQ.
+//
+//   throughput PORT QUEUE WORKERS AT_A_TIME SECONDS   prints 0 when it is connected. After a line of input it adds jobs and prints their
+//                                                     number; after another it finishes all of them and prints that number again.
+//   latency PORT QUEUE SAMPLES                        prints, for each job, the microseconds from `add` until an idle worker has it
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { setTimeout as pause } from "node:timers/promises";
+
+import { Queue, Worker } from "bullmq";
+
+const [command, port, name, ...rest] = process.argv.slice(2);
+const connection = { host: "127.0.0.1", port: Number(port) };
+// As JSON it has 100 bytes.
+const data = "x".repeat(98);
+
+async function throughput(workerCount, atATime, seconds) {
+  const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+  const each = (make) => Array.from({ length: workerCount }, make);
+  const queues = each(() => new Queue(name, { connection }));
+  const workers = each(() => new Worker(name, async () => {}, { connection, concurrency: atATime, autorun: false }));
+  await Promise.all([...queues, ...workers].map((it) => it.waitUntilReady()));
+  console.log(0);
+
+  await input.next();
+  const end = performance.now() + seconds * 1000;
+  const jobs = Array.from({ length: atATime }, () => ({ name: "job", data }));
+  let added = 0;
+  const add = async (queue) => {
+    while (performance.now() < end) {
+      await (atATime === 1 ? queue.add("job", data) : queue.addBulk(jobs));
+      added += atATime;
+    }
+  };
+  await Promise.all(queues.map(add));
+  console.log(added);
+
+  await input.next();
+  let finished = 0;
+  await new Promise((resolve, reject) => {
+    for (const worker of workers) {
+      worker.on("completed", () => ++finished === added && resolve()).on("error", reject);
+      worker.run().catch(reject);
+    }
+  });
+  console.log(finished);
+}
+
+async function latency(samples) {
+  const queue = new Queue(name, { connection });
+  const worker = new Worker(name, async () => performance.now(), { connection });
+  await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
+  for (let sample = 0; sample < samples; sample++) {
+    await pause(10);
+    const began = performance.now();
+    const [[, received]] = await Promise.all([once(worker, "completed"), queue.add("job", data)]);
+    console.log(Math.round((received - began) * 1000));
+  }
+}
+
+await { throughput, latency }[command](...rest.map(Number));
+// The connections would keep the process alive.
+process.stdout.write("", () => process.exit(0));

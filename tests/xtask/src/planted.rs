@@ -24,6 +24,7 @@ enum Judge {
 const RECORDS: Judge = Judge::World { name: "node_records" };
 const GROUPS: Judge = Judge::World { name: "node_groups" };
 const TRANSACTIONS: Judge = Judge::World { name: "cluster_transactions" };
+const QUEUES: Judge = Judge::World { name: "node_queues" };
 const JOURNAL: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::crashes" };
 const REPLICATION: Judge = Judge::Unit { package: "ottla-replica", module: "tests" };
 
@@ -38,6 +39,10 @@ const PLANTED: &[(&str, Judge)] = &[
     ("late-end-in-next-epoch", TRANSACTIONS),
     ("no-timeout-after-load", TRANSACTIONS),
     ("markers-before-decision", TRANSACTIONS),
+    ("queue-ack-before-write", QUEUES),
+    ("queue-delivery-before-write", QUEUES),
+    ("queue-holds-forgotten-at-load", QUEUES),
+    ("queue-delayed-skipped-after-load", Judge::World { name: "cluster_queues" }),
     ("follower-counts-before-sync", Judge::World { name: "power_cut_with_loss" }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),

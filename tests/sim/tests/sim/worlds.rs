@@ -46,7 +46,7 @@ worlds! {
     cluster_groups: Groups on 3, found_bugs [277, 297], first 7;
     cluster_moves: Moves on 4, found_bugs [15, 46], first 4;
     cluster_transactions: Transactions on 3, found_bugs [1, 2, 50, 102, 340], first 20;
-    node_queues: Queues on 1, found_bugs [], first 6;
+    node_queues: Queues on 1, found_bugs [23], first 5;
     cluster_queues: Queues on 3, found_bugs [], first 14;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62], first 10;

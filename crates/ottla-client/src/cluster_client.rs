@@ -180,8 +180,7 @@ impl ClusterClient {
 
     /// The broker with this id; `None` if it is not in the last metadata.
     pub async fn broker(&self, broker_id: BrokerId) -> Result<Option<BrokerClient>, ClusterError> {
-        let endpoint = self.routes.lock().brokers.get(&broker_id).cloned();
-        match endpoint {
+        match self.endpoint(broker_id) {
             Some(endpoint) => Ok(Some(self.connection(&endpoint).await?)),
             None => Ok(None),
         }
@@ -218,6 +217,16 @@ impl ClusterClient {
         let options = &self.options;
         let client = options.client.clone();
         BrokerClient::connect(&*self.transport, endpoint, client, options.request_max, &self.scope).await
+    }
+
+    /// The address of the broker with this id; `None` if it is not in the last metadata.
+    pub(crate) fn endpoint(&self, broker_id: BrokerId) -> Option<Endpoint> {
+        self.routes.lock().brokers.get(&broker_id).cloned()
+    }
+
+    /// Draws an id from the entropy of the client's scope.
+    pub(crate) fn random_id(&self) -> ottla_base::Uuid {
+        ottla_base::Uuid::random(&**self.scope.entropy())
     }
 
     fn connected(&self) -> Option<BrokerClient> {

@@ -42,10 +42,10 @@ pub enum Error {
         /// The coordinator's error.
         source: Rejection,
     },
-    /// A producer's timeout expired before it could send a batch.
+    /// A producer's timeout expired before it could send a batch, or a share consumer's during a heartbeat.
     #[error("timed out waiting for {awaited}")]
     TimedOut {
-        /// The thing that the producer was waiting for.
+        /// The thing that the client was waiting for.
         awaited: &'static str,
     },
     /// A response lacks a topic or partition that the request named.

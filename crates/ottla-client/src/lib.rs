@@ -4,11 +4,12 @@
 //! - `cluster_client.rs`: [`ClusterClient`], which routes a request to the right broker. `topics.rs` finds partitions and their leaders,
 //!   `coordinator.rs` finds coordinators.
 //! - `producer/`: [`Producer`], which batches, retries and deduplicates.
-//! - `consumer/`: [`Fetcher`], which reads chosen partitions, and [`GroupConsumer`], which reads as a member of a group.
+//! - `consumer/`: [`Fetcher`], which reads chosen partitions, [`GroupConsumer`], which reads as a member of a group, and
+//!   [`ShareConsumer`], which takes and acknowledges single records in a share group.
 //! - [`offsets`] looks up offsets in partitions, [`group_offsets`] fetches and commits those of groups.
 //! - `error.rs` and `rejection.rs`: [`Error`], and [`Rejection`] for a broker's error code. `retry.rs`: [`Retry`], backoff with a deadline.
 //!
-//! Producers and consumers borrow a [`ClusterClient`] and spawn no task of their own. Their futures are `Send`.
+//! Producers and consumers use a [`ClusterClient`] and spawn no task of their own. Their futures are `Send`.
 //!
 //! **Architecture invariant:** the client speaks only Kafka's public protocol, so it works with any Kafka cluster. It is handed a
 //! [`Transport`](ottla_net::transport::Transport), and knows nothing of TLS or SASL. It returns typed results and errors, and never prints.
@@ -29,7 +30,8 @@ mod topics;
 pub use broker_client::{BrokerClient, BrokerError};
 pub use cluster_client::{ClusterClient, ClusterClientOptions, ClusterError, Topics};
 pub use consumer::{
-    AbortedTransactions, ConsumerEvent, ConsumerOptions, Fetcher, GroupConsumer, Isolation, StartOffset,
+    AbortedTransactions, AcknowledgeType, Acknowledgement, AcquiredRecord, ConsumerEvent, ConsumerOptions, Fetcher,
+    GroupConsumer, Isolation, ShareConsumer, StartOffset,
 };
 pub use coordinator::CoordinatorError;
 pub use error::{Error, Result};

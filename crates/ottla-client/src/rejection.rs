@@ -96,6 +96,8 @@ fn description(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::GroupSubscribedToTopic => "a member of the group subscribes to the topic: stop it first",
         ErrorCode::GroupMaxSizeReached => "the group has reached group.max.size",
         ErrorCode::InconsistentGroupProtocol => "the group's members do not support the range assignor",
+        ErrorCode::InvalidRecordState => "the consumer does not hold the record: its lock may have ended",
+        ErrorCode::ShareSessionLimitReached => "the broker has reached group.share.max.share.sessions",
         ErrorCode::ConcurrentTransactions => "the previous transaction of this id has not completed",
         ErrorCode::UnstableOffsetCommit => "the offset is pending in an open transaction",
         ErrorCode::TopicAuthorizationFailed => "the ACLs of the topic do not allow this",

@@ -28,7 +28,7 @@ const FETCH_BYTES_MAX: i32 = 50 << 20;
 const PARTITION_BYTES_MAX: i32 = 1 << 20;
 
 /// Largest size of a decompressed batch, in bytes.
-const DECODED_BYTES_MAX: usize = 1 << 30;
+pub(super) const DECODED_BYTES_MAX: usize = 1 << 30;
 
 /// A consumer of chosen partitions of one topic. It commits no offsets.
 #[derive(Debug)]

@@ -1,12 +1,15 @@
-//! Consumers of one topic: [`Fetcher`] reads partitions that the caller chooses, [`GroupConsumer`] those that a group assigns to it.
+//! Consumers: [`Fetcher`] reads partitions that the caller chooses, [`GroupConsumer`] those that a group assigns to it, and
+//! [`ShareConsumer`] takes single records.
 
 mod fetcher;
 mod group;
 mod isolation;
+mod share;
 
 pub use self::fetcher::Fetcher;
 pub use self::group::GroupConsumer;
 pub use self::isolation::{AbortedTransactions, Isolation};
+pub use self::share::{AcknowledgeType, Acknowledgement, AcquiredRecord, ShareConsumer};
 use crate::offsets::{self, Offsets, Position};
 use crate::{ClusterClient, Result};
 

@@ -1,0 +1,153 @@
+//! [`Session`]: the share session of a consumer with one leader, on a connection of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use ottla_protocol::messages::share_acknowledge_request::{
+    AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch,
+};
+use ottla_protocol::messages::share_fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
+use ottla_protocol::messages::{
+    ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse, Uuid,
+};
+use ottla_protocol::share::{AcquireMode, RECORD_LIMIT, RenewAck};
+
+use super::{AcknowledgeType, Identity, PartitionId};
+use crate::{BrokerClient, Rejection, Result};
+
+/// The first version with an exact limit on records, and with renewal.
+const VERSIONS: RangeInclusive<i16> = 2..=2;
+
+/// The epochs that open and close a session.
+const OPEN: i32 = 0;
+const CLOSE: i32 = -1;
+
+/// The acknowledgements of each partition: ascending ranges of offsets, each with Kafka's code of its type.
+pub(super) type Ranges = BTreeMap<PartitionId, Vec<(RangeInclusive<i64>, i8)>>;
+
+/// A share session. After an error of any method it must be dropped, which closes its connection.
+#[derive(Debug)]
+pub(super) struct Session {
+    connection: BrokerClient,
+    identity: Identity,
+    fetch_bytes_max: i32,
+    /// The epoch of the next request.
+    epoch: i32,
+    /// The partitions that the leader fetches from.
+    partitions: BTreeSet<PartitionId>,
+}
+
+impl Session {
+    /// A session that its first request opens.
+    pub(super) fn new(connection: BrokerClient, identity: Identity, fetch_bytes_max: usize) -> Session {
+        let fetch_bytes_max = i32::try_from(fetch_bytes_max).unwrap_or(i32::MAX);
+        Session { connection, identity, fetch_bytes_max, epoch: OPEN, partitions: BTreeSet::new() }
+    }
+
+    /// Returns false if the connection is known to be closed, and the session with it.
+    pub(super) fn is_connected(&self) -> bool {
+        !self.connection.is_closed()
+    }
+
+    /// Acquires records of `partitions`. The response may take `timeout` longer than `wait`. Errors of partitions are in the response.
+    pub(super) async fn fetch(
+        &mut self,
+        partitions: BTreeSet<PartitionId>,
+        records_max: usize,
+        wait: Duration,
+        timeout: Duration,
+    ) -> Result<ShareFetchResponse> {
+        let request = self.fetch_request(partitions, records_max, wait);
+        let response = self.connection.call_within(wait + timeout, VERSIONS, &request).await?;
+        Rejection::check(response.error_code, response.error_message.as_ref())?;
+        Ok(response)
+    }
+
+    /// Sends acknowledgements. Errors of partitions are in the response.
+    pub(super) async fn acknowledge(&mut self, ranges: &Ranges) -> Result<ShareAcknowledgeResponse> {
+        // Only a fetch opens a session, and one without partitions acquires nothing.
+        if self.epoch == OPEN {
+            let request = self.fetch_request(BTreeSet::new(), 1, Duration::ZERO);
+            let response = self.connection.call(VERSIONS, &request).await?;
+            Rejection::check(response.error_code, response.error_message.as_ref())?;
+        }
+        let epoch = self.next_epoch();
+        let response = self.connection.call(VERSIONS, &self.acknowledge_request(epoch, ranges)).await?;
+        Rejection::check(response.error_code, response.error_message.as_ref())?;
+        Ok(response)
+    }
+
+    /// Has the leader release the consumer's records. If that fails, the end of the connection does the same.
+    pub(super) async fn close(self) {
+        let _ = self.connection.call(VERSIONS, &self.acknowledge_request(CLOSE, &Ranges::new())).await;
+    }
+
+    fn fetch_request(
+        &mut self,
+        partitions: BTreeSet<PartitionId>,
+        records_max: usize,
+        wait: Duration,
+    ) -> ShareFetchRequest {
+        let added = by_topic(partitions.difference(&self.partitions)).into_iter().map(|(topic_id, indexes)| {
+            let partitions = indexes.into_iter().map(|index| FetchPartition::default().with_partition_index(index));
+            FetchTopic::default().with_topic_id(topic_id).with_partitions(partitions.collect())
+        });
+        let forgotten = by_topic(self.partitions.difference(&partitions))
+            .into_iter()
+            .map(|(topic_id, indexes)| ForgottenTopic::default().with_topic_id(topic_id).with_partitions(indexes));
+        let (added, forgotten) = (added.collect(), forgotten.collect());
+        let records_max = i32::try_from(records_max).unwrap_or(i32::MAX);
+        self.partitions = partitions;
+        ShareFetchRequest::default()
+            .with_group_id(Some(self.identity.group_id.clone()))
+            .with_member_id(Some(self.identity.member_id.clone()))
+            .with_share_session_epoch(self.next_epoch())
+            .with_max_wait_ms(i32::try_from(wait.as_micros().div_ceil(1000)).unwrap_or(i32::MAX))
+            .with_min_bytes(1)
+            .with_max_bytes(self.fetch_bytes_max)
+            .with_max_records(records_max)
+            .with_batch_size(records_max)
+            .with_acquire_mode(RECORD_LIMIT)
+            .with_topics(added)
+            .with_forgotten_topics_data(forgotten)
+    }
+
+    fn acknowledge_request(&self, epoch: i32, ranges: &Ranges) -> ShareAcknowledgeRequest {
+        let batch = |(offsets, code): &(RangeInclusive<i64>, i8)| {
+            AcknowledgementBatch::default()
+                .with_first_offset(*offsets.start())
+                .with_last_offset(*offsets.end())
+                .with_acknowledge_types(vec![*code])
+        };
+        let topic = |(topic_id, indexes): (Uuid, Vec<i32>)| {
+            let partition = |index| {
+                let batches = ranges[&(topic_id, index)].iter().map(batch).collect();
+                AcknowledgePartition::default().with_partition_index(index).with_acknowledgement_batches(batches)
+            };
+            AcknowledgeTopic::default()
+                .with_topic_id(topic_id)
+                .with_partitions(indexes.into_iter().map(partition).collect())
+        };
+        ShareAcknowledgeRequest::default()
+            .with_group_id(Some(self.identity.group_id.clone()))
+            .with_member_id(Some(self.identity.member_id.clone()))
+            .with_share_session_epoch(epoch)
+            .with_is_renew_ack(ranges.values().flatten().any(|(_, code)| *code == AcknowledgeType::Renew.code()))
+            .with_topics(by_topic(ranges.keys()).into_iter().map(topic).collect())
+    }
+
+    /// Source of the wrap to 1: Kafka `ShareRequestMetadata.nextEpoch`.
+    fn next_epoch(&mut self) -> i32 {
+        let next = self.epoch.checked_add(1).unwrap_or(1);
+        std::mem::replace(&mut self.epoch, next)
+    }
+}
+
+fn by_topic<'a>(partitions: impl Iterator<Item = &'a PartitionId>) -> BTreeMap<Uuid, Vec<i32>> {
+    let mut topics: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
+    for (topic_id, index) in partitions {
+        topics.entry(*topic_id).or_default().push(*index);
+    }
+    topics
+}

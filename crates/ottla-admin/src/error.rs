@@ -7,7 +7,7 @@ use ottla_protocol::messages::MetadataResponse;
 use ottla_protocol::{ApiKey, ErrorCode};
 
 use crate::users::ScramMechanism;
-use crate::{Rejection, TopicPartition, log_dirs, reassignments};
+use crate::{Rejection, TopicPartition, log_dirs, queues, reassignments};
 
 /// The result of an operation.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -66,6 +66,9 @@ pub enum Error {
     /// Replicas cannot move to another log directory.
     #[error(transparent)]
     Relocation(#[from] log_dirs::Error),
+    /// An operation on a queue cannot be carried out.
+    #[error(transparent)]
+    Queue(#[from] queues::Error),
     /// An ACL has a resource type, pattern type, operation or permission from a newer version.
     #[error("the cluster has a type of ACL that this version does not support")]
     UnknownAclType,

@@ -26,6 +26,7 @@ pub mod features;
 pub mod groups;
 pub mod log_dirs;
 pub mod offsets;
+pub mod queues;
 pub mod quorum;
 pub mod quotas;
 pub mod reassignments;

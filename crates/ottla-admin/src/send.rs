@@ -9,8 +9,10 @@ use crate::configs::ResourceType;
 use crate::elections::ElectionType;
 use crate::groups::ResetTarget;
 use crate::offsets::OffsetSpec;
+use crate::queues::{LetterId, NewQueue, QueueName};
 use crate::quotas::QuotaEntity;
 use crate::reassignments::Goal;
+use crate::records::ReadLimits;
 use crate::topics::NewTopic;
 use crate::{Admin, TopicPartition};
 
@@ -89,5 +91,21 @@ const _: fn(&Admin) = |admin| {
         admin.delete_quotas(&QuotaEntity::default(), &[]).await?;
         admin.set_password("", &[]).await?;
         admin.delete_users(&[]).await.map(drop)
+    });
+};
+
+const _: fn(&Admin, &QueueName, &ReadLimits) = |admin, name, limits| {
+    assert_send(async {
+        admin.create_queue(&NewQueue::new(name.clone())).await?;
+        admin.job_producer("").await?.add(Vec::new(), Timestamp(0)).await?;
+        admin.list_queues().await?;
+        admin.open_jobs(name, 1).await?;
+        admin.retry_job(name, 0, 0).await?;
+        admin.purge_queue(name).await?;
+        admin.dead_jobs(name, None, 1, 1, limits).await?;
+        admin.redrive_one(name, LetterId { partition: 0, offset: 0 }, limits, Timestamp(0)).await?;
+        admin.redrive_all(name, limits, Timestamp(0)).await?;
+        admin.purge_dead_jobs(name).await?;
+        admin.delete_share_offsets("", &[]).await.map(drop)
     });
 };

@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::{GroupType, Member};
 use crate::offsets::OffsetSpec;
 use crate::partition::by_topic;
+use crate::queues::ShareOffset;
 use crate::reports::{Delay, LagPoint};
 use crate::{Admin, ByPartition, Result, TopicPartition};
 
@@ -44,21 +45,21 @@ pub struct PartitionLag {
     /// The partition.
     #[serde(flatten)]
     pub name: TopicPartition,
-    /// `None` if the group has committed no offset.
+    /// `None` if the group has committed no offset. In a share group it is the start offset, before which all records are finished.
     pub committed_offset: Option<i64>,
     /// The high watermark; `None` if the leader is unavailable.
     pub end_offset: Option<i64>,
-    /// The distance between the two offsets, if both are known.
+    /// The distance between the two offsets, if both are known. In a share group it is the number of unfinished records that are due.
     pub lag: Option<i64>,
     /// The lag in time.
     #[serde(flatten)]
     pub delay: Delay,
-    /// The member to which the partition is assigned.
+    /// The member to which the partition is assigned; `None` in a share group.
     pub member_id: Option<String>,
 }
 
 impl Admin {
-    /// Describes a group. A share or streams group has [`GroupType::Other`] and no members. Errors:
+    /// Describes a group. A streams group has [`GroupType::Other`] and no members. Errors:
     /// [`Error::UnknownGroup`](crate::Error::UnknownGroup).
     pub async fn describe_group(&self, group: &str) -> Result<GroupDescription> {
         let mut membership = self.group_membership(group).await?;
@@ -66,7 +67,10 @@ impl Admin {
             membership.state = self.group(group).await?.state;
             membership.group_type = GroupType::Other;
         }
-        let mut partitions = self.group_lag(group, &membership.members).await?;
+        let mut partitions = match membership.group_type {
+            GroupType::Share => self.share_group_lag(group).await?,
+            _ => self.group_lag(group, &membership.members).await?,
+        };
         let report = self.group_report(group).await.unwrap_or_default();
         let measured = report.topics.iter().flat_map(|topic| {
             topic.partitions.iter().map(|(partition, lag)| (TopicPartition::new(&topic.topic, *partition), *lag))
@@ -105,6 +109,23 @@ impl Admin {
             PartitionLag { name, committed_offset, end_offset, lag, delay: Delay::default(), member_id }
         };
         Ok(names.into_iter().map(partition).collect())
+    }
+
+    async fn share_group_lag(&self, group: &str) -> Result<Vec<PartitionLag>> {
+        let offsets = self.share_offsets(group).await?;
+        let ends = self.available_offsets(&by_topic(offsets.iter().map(|it| &it.name)), OffsetSpec::Latest).await?;
+        let partition = |ShareOffset { name, start_offset, lag, .. }| {
+            let end_offset = ends.get(&name).copied();
+            PartitionLag {
+                name,
+                committed_offset: start_offset,
+                end_offset,
+                lag,
+                delay: Delay::default(),
+                member_id: None,
+            }
+        };
+        Ok(offsets.into_iter().map(partition).collect())
     }
 }
 

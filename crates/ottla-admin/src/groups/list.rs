@@ -20,7 +20,7 @@ pub struct GroupListing {
     pub state: String,
     /// `consumer`, or the type of other members, such as `connect`.
     pub protocol_type: String,
-    /// The rebalance protocol in lower case: `classic`, `consumer` (KIP-848), or another one that the broker knows.
+    /// The rebalance protocol in lower case: `classic`, `consumer` (KIP-848), `share`, or another one that the broker knows.
     pub group_type: String,
 }
 
@@ -48,6 +48,11 @@ impl Admin {
 }
 
 impl GroupListing {
+    /// Returns true for a share group (KIP-932).
+    pub fn is_share_group(&self) -> bool {
+        self.group_type == "share"
+    }
+
     fn read(group: &ListedGroup) -> GroupListing {
         GroupListing {
             group: group.group_id.to_string(),

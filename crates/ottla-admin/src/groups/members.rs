@@ -5,7 +5,10 @@ use std::ops::RangeInclusive;
 use ottla_client::{BrokerClient, group_id};
 use ottla_protocol::consumer::Assignment;
 use ottla_protocol::messages::describe_groups_response::DescribedGroupMember;
-use ottla_protocol::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, consumer_group_describe_response};
+use ottla_protocol::messages::{
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, ShareGroupDescribeRequest, consumer_group_describe_response,
+    share_group_describe_response,
+};
 use ottla_protocol::{ApiKey, ErrorCode};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -16,6 +19,8 @@ use crate::{Admin, Error, Partitions, Rejection, Result, TopicPartition};
 const CLASSIC_VERSIONS: RangeInclusive<i16> = 0..=5;
 
 const CONSUMER_VERSIONS: RangeInclusive<i16> = 0..=1;
+
+const SHARE_VERSIONS: RangeInclusive<i16> = 1..=1;
 
 /// The state that DescribeGroups reports for a group that does not exist or is not classic.
 const DEAD: &str = "Dead";
@@ -43,7 +48,9 @@ pub enum GroupType {
     Classic,
     /// The coordinator assigns the partitions (KIP-848).
     Consumer,
-    /// A share or streams group.
+    /// The members take single records of the partitions that they share (KIP-932).
+    Share,
+    /// A streams group.
     Other,
 }
 
@@ -78,8 +85,12 @@ impl Admin {
         }
         match describe_consumer_group(&coordinator, group).await {
             Ok(Some(membership)) => Ok(membership),
-            // The group may have been downgraded to classic between the two requests.
-            Ok(None) => describe_classic_group(&coordinator, group).await,
+            Ok(None) => match describe_share_group(&coordinator, group).await {
+                Ok(Some(membership)) => Ok(membership),
+                Err(error) if !error.is_unsupported() => Err(error),
+                // The group may have been downgraded to classic between the requests.
+                _ => describe_classic_group(&coordinator, group).await,
+            },
             Err(error) if error.is_unsupported() => Ok(classic),
             Err(error) => Err(error),
         }
@@ -87,7 +98,7 @@ impl Admin {
 }
 
 impl Membership {
-    /// Returns true if the group does not exist, or is a share or streams group.
+    /// Returns true if the group does not exist, or is a streams group.
     pub(super) fn is_dead(&self) -> bool {
         self.state == DEAD
     }
@@ -125,6 +136,24 @@ async fn describe_consumer_group(coordinator: &BrokerClient, group: &str) -> Res
     }))
 }
 
+/// Returns `None` if the coordinator has no share group with this id.
+async fn describe_share_group(coordinator: &BrokerClient, group: &str) -> Result<Option<Membership>> {
+    let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
+    let response = coordinator.call(SHARE_VERSIONS, &request).await?;
+    let described = response.groups.first().ok_or(Error::InvalidResponse(ApiKey::ShareGroupDescribe))?;
+    if described.error_code == ErrorCode::GroupIdNotFound.code() {
+        return Ok(None);
+    }
+    Rejection::check(described.error_code, described.error_message.as_ref())?;
+    Ok(Some(Membership {
+        state: described.group_state.to_string(),
+        group_type: GroupType::Share,
+        protocol_type: "share".to_owned(),
+        protocol: described.assignor_name.to_string(),
+        members: described.members.iter().map(Member::read_share).collect(),
+    }))
+}
+
 impl Member {
     /// Returns true if the partition is assigned to this member.
     pub(super) fn owns(&self, name: &TopicPartition) -> bool {
@@ -151,6 +180,21 @@ impl Member {
         Member {
             member_id: member.member_id.to_string(),
             group_instance_id: member.instance_id.as_ref().map(|id| id.to_string()),
+            client_id: member.client_id.to_string(),
+            host: host(&member.client_host),
+            partitions: member.assignment.topic_partitions.iter().map(topic).collect(),
+        }
+    }
+
+    fn read_share(member: &share_group_describe_response::Member) -> Member {
+        let topic = |topic: &share_group_describe_response::TopicPartitions| {
+            let mut partitions = topic.partitions.clone();
+            partitions.sort_unstable();
+            (topic.topic_name.to_string(), partitions)
+        };
+        Member {
+            member_id: member.member_id.to_string(),
+            group_instance_id: None,
             client_id: member.client_id.to_string(),
             host: host(&member.client_host),
             partitions: member.assignment.topic_partitions.iter().map(topic).collect(),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::Selection;
+use super::{GroupType, Selection};
 use crate::offsets::OffsetSpec;
 use crate::partition::by_topic;
 use crate::{Admin, ByPartition, Error, Result, TopicPartition};
@@ -48,13 +48,20 @@ pub struct OffsetChange {
 impl Admin {
     /// Plans to reset `group` in the selected partitions, or in all with a committed offset if `selections` is empty. Errors:
     /// [`Error::UnknownTopic`], [`Error::UnknownPartition`], [`Error::NoCommittedOffset`].
+    ///
+    /// In a share group, the start offsets stand for the committed ones.
     pub async fn plan_offset_reset(
         &self,
         group: &str,
         selections: &[Selection],
         target: ResetTarget,
     ) -> Result<ResetPlan> {
-        let committed = self.committed_offsets(group).await?;
+        let committed: ByPartition<i64> = if self.is_share_group(group).await? {
+            let offsets = self.share_offsets(group).await?.into_iter();
+            offsets.map(|it| Ok((it.name, it.start_offset.ok_or_else(Error::no_leader)?))).collect::<Result<_>>()?
+        } else {
+            self.committed_offsets(group).await?
+        };
         let selected = if selections.is_empty() {
             by_topic(committed.keys())
         } else {
@@ -93,9 +100,22 @@ impl Admin {
         if plan.changes.is_empty() {
             return Ok(());
         }
-        let offsets: ByPartition<i64> =
-            plan.changes.iter().map(|change| (change.name.clone(), change.new_offset)).collect();
-        self.commit_offsets(&plan.group, &offsets).await
+        match self.is_share_group(&plan.group).await? {
+            true => self.alter_share_offsets(&plan.group, &plan.offsets()).await,
+            false => self.commit_offsets(&plan.group, &plan.offsets()).await,
+        }
+    }
+
+    /// Returns true if `group` exists and is a share group.
+    pub async fn is_share_group(&self, group: &str) -> Result<bool> {
+        Ok(self.group_membership(group).await?.group_type == GroupType::Share)
+    }
+}
+
+impl ResetPlan {
+    /// The new offset of each partition.
+    pub fn offsets(&self) -> ByPartition<i64> {
+        self.changes.iter().map(|change| (change.name.clone(), change.new_offset)).collect()
     }
 }
 

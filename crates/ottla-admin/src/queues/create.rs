@@ -1,0 +1,259 @@
+//! Sets a queue up: its topic, its dead-letter topic, the settings of its group, and the group's start.
+
+use std::time::Duration;
+
+use ottla_client::Retry;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::queue::{QueueAction, QueueReply};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::settings::{ATTEMPTS, BACKOFF, BACKOFF_MAX, DEAD_LETTER_TOPIC, LOCK, RATE};
+use super::{QueueName, QueueSettings};
+use crate::configs::{Config, Operation, Resource, Source};
+use crate::offsets::OffsetSpec;
+use crate::topics::{NewTopic, Topic};
+use crate::{Admin, ByPartition, Error, Rejection, Result, TopicPartition, queues};
+
+/// The backoff of a new queue. The default of a share group is none.
+const BACKOFF_DEFAULT: Duration = Duration::from_secs(2);
+
+/// The broker's setting for the beginning of the names of dead-letter topics, and its default.
+const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
+const PREFIX_DEFAULT: &str = "dlq.";
+
+/// The time within which every broker knows a new topic.
+const METADATA_WAIT: Duration = Duration::from_secs(5);
+
+/// A queue to create. A setting that is `None` keeps the value that the group has, or else gets a default that suits jobs.
+#[derive(Debug, Clone)]
+pub struct NewQueue {
+    /// The topic and the group.
+    pub name: QueueName,
+    /// The partition count of a new topic. The default is 1, because any number of workers share a partition.
+    pub partitions: Option<i32>,
+    /// The replication factor of new topics; `None` for the broker's default.
+    pub replication_factor: Option<i16>,
+    /// The most deliveries of a job.
+    pub attempts: Option<u16>,
+    /// The pause before the second attempt.
+    pub backoff: Option<Duration>,
+    /// The longest pause.
+    pub backoff_max: Option<Duration>,
+    /// The time for which a job belongs to its worker.
+    pub lock: Option<Duration>,
+    /// The most deliveries a second; 0 for no limit.
+    pub rate_max: Option<u32>,
+    /// The topic for jobs that are given up. The default is `dlq.GROUP`.
+    pub dead_letter_topic: Option<String>,
+}
+
+/// A queue after [`Admin::create_queue`].
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct CreatedQueue {
+    /// The topic and the group.
+    #[serde(flatten)]
+    pub name: QueueName,
+    /// False if the group had already begun in the topic.
+    pub created: bool,
+    /// The topic's partition count.
+    pub partitions: usize,
+    /// The topic's replication factor.
+    pub replication_factor: usize,
+    /// The group's settings.
+    pub settings: QueueSettings,
+}
+
+impl NewQueue {
+    /// A queue with all defaults.
+    pub fn new(name: QueueName) -> NewQueue {
+        NewQueue {
+            name,
+            partitions: None,
+            replication_factor: None,
+            attempts: None,
+            backoff: None,
+            backoff_max: None,
+            lock: None,
+            rate_max: None,
+            dead_letter_topic: None,
+        }
+    }
+
+    /// The configs to set on a group that has `configs`.
+    fn group_configs(&self, configs: &[Config], dead_letter_topic: &str) -> Vec<(String, Operation)> {
+        let is_unset = |name| !configs.iter().any(|config| config.name == name && config.source == Source::Group);
+        let millis = |span: Duration| span.as_millis().to_string();
+        let default_backoff = is_unset(BACKOFF).then(|| BACKOFF_DEFAULT.min(self.backoff_max.unwrap_or(Duration::MAX)));
+        let values = [
+            ("share.auto.offset.reset", is_unset("share.auto.offset.reset").then(|| "earliest".to_owned())),
+            (ATTEMPTS, self.attempts.map(|attempts| attempts.to_string())),
+            (BACKOFF, self.backoff.or(default_backoff).map(millis)),
+            (BACKOFF_MAX, self.backoff_max.map(millis)),
+            (LOCK, self.lock.map(millis)),
+            (RATE, self.rate_max.map(|rate| rate.to_string())),
+            (DEAD_LETTER_TOPIC, Some(dead_letter_topic.to_owned())),
+        ];
+        values.into_iter().filter_map(|(name, value)| Some((name.to_owned(), Operation::Set(value?)))).collect()
+    }
+}
+
+impl Admin {
+    /// Creates what is missing of a queue, and applies the settings that `queue` names. It may be repeated, also after a failure. An
+    /// existing topic keeps its partitions, and its records become jobs. Invalid settings change nothing.
+    ///
+    /// Errors: [`queues::Error::NotShareGroup`], and the rejection of a name or a value.
+    pub async fn create_queue(&self, queue: &NewQueue) -> Result<CreatedQueue> {
+        let NewQueue { name, partitions, replication_factor, .. } = queue;
+        let listings = self.list_groups().await?;
+        let listing = listings.iter().find(|listing| listing.group == name.group);
+        if listing.is_some_and(|listing| !listing.is_share_group()) {
+            return Err(queues::Error::NotShareGroup(name.group.clone()).into());
+        }
+        // A cluster without share groups rejects this, before anything is changed.
+        self.share_offsets(&name.group).await?;
+
+        let new_topic = |name: &str, partitions, configs: &[(&str, &str)]| NewTopic {
+            name: name.to_owned(),
+            partitions: Some(partitions),
+            replication_factor: *replication_factor,
+            assignment: Vec::new(),
+            configs: configs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
+        };
+        let group = Resource::Group(name.group.clone());
+        let configs = self.describe_configs(&group).await?;
+        let dead_letter_topic = (queue.dead_letter_topic.clone().or(QueueSettings::read(&configs).dead_letter_topic))
+            .unwrap_or_else(|| format!("{PREFIX_DEFAULT}{}", name.group));
+        let jobs = [("queue.headers", "true"), ("retention.until.finished", "true")];
+        let jobs = new_topic(&name.topic, partitions.unwrap_or(1), &jobs);
+        let letters = [("errors.deadletterqueue.group.enable", "true"), ("retention.ms", "-1")];
+        let letters = new_topic(&dead_letter_topic, 1, &letters);
+        let operations = queue.group_configs(&configs, &dead_letter_topic);
+
+        self.validate_if_new(&jobs).await?;
+        self.validate_group_configs(&group, &operations).await?;
+        self.ensure_topic(&letters, 1).await.map_err(|error| error.about(format!("topic {dead_letter_topic}")))?;
+        self.ensure_topic(&jobs, jobs.configs.len()).await?;
+        // The values are valid, but the broker that checks them may not know the dead-letter topic yet.
+        let mut retry = Retry::within(METADATA_WAIT);
+        while let Err(error) = self.alter_configs(&group, &operations, false).await {
+            if error.code() != Some(ErrorCode::InvalidConfig) || !retry.pause().await {
+                return Err(error);
+            }
+        }
+
+        let topic = self.created_topic(&name.topic).await?;
+        let begun = self.begin_queue(name, &topic).await?;
+        Ok(CreatedQueue {
+            name: name.clone(),
+            created: begun == topic.partitions.len(),
+            partitions: topic.partitions.len(),
+            replication_factor: topic.replication_factor(),
+            settings: self.queue_settings(&name.group).await?,
+        })
+    }
+
+    /// Checks the configs before the dead-letter topic exists. A broker rejects its name then in any case, so only a wrong prefix counts.
+    async fn validate_group_configs(&self, group: &Resource, operations: &[(String, Operation)]) -> Result<()> {
+        let others: Vec<_> = operations.iter().filter(|(name, _)| name != DEAD_LETTER_TOPIC).cloned().collect();
+        self.alter_configs(group, &others, true).await?;
+        let names_prefix =
+            |error: &Error| error.rejection().and_then(Rejection::message).is_some_and(|it| it.contains(PREFIX));
+        self.alter_configs(group, operations, true).await.err().filter(names_prefix).map_or(Ok(()), Err)
+    }
+
+    /// Errors: the topic is new, and cannot be created.
+    async fn validate_if_new(&self, topic: &NewTopic) -> Result<()> {
+        match self.validate_topic(topic).await {
+            Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Creates `topic`. If it exists, it gets only the first `required` of the configs, and keeps its own values of the others.
+    async fn ensure_topic(&self, topic: &NewTopic, required: usize) -> Result<()> {
+        match self.create_topic(topic).await {
+            Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {}
+            created => return created.map(drop),
+        }
+        let resource = Resource::Topic(topic.name.clone());
+        let configs = self.describe_configs(&resource).await?;
+        let own = |name: &str| configs.iter().find(|config| config.name == name && config.source == Source::Topic);
+        let mut operations = Vec::new();
+        for (index, (name, value)) in topic.configs.iter().enumerate() {
+            if own(name).is_none_or(|own| index < required && own.value.as_ref() != Some(value)) {
+                operations.push((name.clone(), Operation::Set(value.clone())));
+            }
+        }
+        if operations.is_empty() { Ok(()) } else { self.alter_configs(&resource, &operations, false).await }
+    }
+
+    /// The metadata of a topic that exists, although the broker that responds may not know it yet.
+    async fn created_topic(&self, name: &str) -> Result<Topic> {
+        self.retrying(|| async {
+            self.topic(name).await.map_err(|error| match error {
+                Error::UnknownTopic(_) => Error::no_leader(),
+                other => other,
+            })
+        })
+        .await
+    }
+
+    /// Sets the group's start in the partitions in which it has none, so that their jobs are counted and kept before the first worker
+    /// comes. Returns the number of these partitions.
+    async fn begin_queue(&self, name: &QueueName, topic: &Topic) -> Result<usize> {
+        // Only the leaders know the queues that workers without a membership have begun, and a start would reset those.
+        let actions = topic.partition_numbers().into_iter().map(|partition| (partition, QueueAction::Describe));
+        let replies = self.run_commands(&name.group, topic, actions.collect()).await?.into_iter();
+        let partitions: Vec<i32> =
+            replies.filter(|(_, reply)| *reply == QueueReply::NoQueue).map(|(index, _)| index).collect();
+        if partitions.is_empty() {
+            return Ok(0);
+        }
+        let starts = self.list_offsets(&name.topic, &partitions, OffsetSpec::Earliest).await?.into_iter();
+        let starts: ByPartition<i64> =
+            starts.map(|(index, start)| (TopicPartition::new(&name.topic, index), start)).collect();
+        match self.alter_share_offsets(&name.group, &starts).await {
+            // The members of a group begin in each partition by themselves.
+            Ok(()) | Err(Error::ActiveGroup(_)) => Ok(partitions.len()),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn set_configs(queue: &NewQueue, own: &[&str]) -> Vec<String> {
+        let config = |name: &&str| Config {
+            name: (*name).to_owned(),
+            value: Some("7".to_owned()),
+            source: Source::Group,
+            read_only: false,
+            sensitive: false,
+            synonyms: Vec::new(),
+        };
+        let shown = |(name, operation)| match operation {
+            Operation::Set(value) => format!("{name}={value}"),
+            other => panic!("{other:?}"),
+        };
+        queue.group_configs(&Vec::from_iter(own.iter().map(config)), "dlq.g").into_iter().map(shown).collect()
+    }
+
+    #[test]
+    fn defaults_do_not_replace_the_settings_of_a_group() {
+        let queue = NewQueue::new(QueueName::new("jobs", None));
+        let target = "errors.deadletterqueue.topic.name=dlq.g";
+        assert_eq!(
+            set_configs(&queue, &[]),
+            ["share.auto.offset.reset=earliest", "share.retry.backoff.ms=2000", target]
+        );
+        let own = ["share.auto.offset.reset", BACKOFF, ATTEMPTS];
+        assert_eq!(set_configs(&queue, &own), [target]);
+        assert_eq!(
+            set_configs(&NewQueue { attempts: Some(3), ..queue }, &own),
+            ["share.delivery.count.limit=3", target]
+        );
+    }
+}

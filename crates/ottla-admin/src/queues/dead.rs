@@ -1,0 +1,186 @@
+//! The dead jobs of a group: the letters in its dead-letter topic that were neither redriven nor purged.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Range;
+use std::str::FromStr;
+
+use futures_util::future::try_join3;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::QueueName;
+use super::place::Place;
+use crate::offsets::OffsetSpec;
+use crate::records::{Cursor, Isolation, Query, ReadLimits, Record};
+use crate::{Admin, Error, Result};
+
+/// The beginning of the names of the headers that the broker adds to a letter (KIP-1191).
+pub(super) const HEADER_PREFIX: &str = "__dlq.errors.";
+
+/// The place of a letter in its dead-letter topic. As a text it is `PARTITION:OFFSET`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct LetterId {
+    /// The partition of the dead-letter topic.
+    pub partition: i32,
+    /// The letter's offset.
+    pub offset: i64,
+}
+
+/// A job that was given up. Its facts are null if the letter is too large to be read as far as them, or was not written by a broker.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct DeadJob {
+    /// The place of its letter.
+    pub letter: LetterId,
+    /// The time at which it was given up, in milliseconds since 1970.
+    pub timestamp: i64,
+    /// The job's topic.
+    pub topic: Option<String>,
+    /// The job's partition.
+    pub partition: Option<i32>,
+    /// The job's offset.
+    pub offset: Option<i64>,
+    /// The number of its deliveries.
+    pub attempts: Option<u16>,
+    /// The broker's reason to give it up.
+    pub reason: Option<String>,
+    /// The letter, with the job's key, value and headers.
+    #[serde(skip)]
+    pub record: Record,
+}
+
+/// Some dead jobs, and the way on.
+#[derive(Debug)]
+pub struct DeadPage {
+    /// The dead-letter topic.
+    pub topic: String,
+    /// The jobs, newest first.
+    pub jobs: Vec<DeadJob>,
+    /// The older letters.
+    pub cursor: Cursor,
+}
+
+/// A partition of a dead-letter topic.
+#[derive(Debug)]
+pub(super) struct Letters {
+    /// The offsets in the log.
+    pub(super) log: Range<i64>,
+    pub(super) place: Place,
+}
+
+impl Admin {
+    /// Lists up to `limit` dead jobs of the queue's group, from all its topics. Without a `cursor` the list begins with the newest. A page
+    /// may be short although more are left. Errors: [`NoDeadLetterTopic`](super::Error::NoDeadLetterTopic).
+    pub async fn dead_jobs(
+        &self,
+        name: &QueueName,
+        cursor: Option<Cursor>,
+        limit: usize,
+        record_bytes_max: usize,
+        limits: &ReadLimits,
+    ) -> Result<DeadPage> {
+        let topic = self.dead_letter_topic(&name.group).await?;
+        if let Some(cursor) = &cursor {
+            self.topic(&topic).await?.select(&cursor.partitions())?;
+        }
+        let letters = self.letters(&name.group, &topic).await?;
+        let rest =
+            || letters.iter().map(|(partition, letters)| (*partition, letters.place.rest(&letters.log))).collect();
+        let query =
+            Query { filter: None, limit: limit.max(1), record_bytes_max, isolation: Isolation::ReadUncommitted };
+        let page =
+            self.reader(&topic, limits).newest(cursor.unwrap_or_else(rest), &query).await.map_err(about(&topic))?;
+        let is_dead = |record: &Record| {
+            letters.get(&record.partition).is_some_and(|letters| !letters.place.contains(record.offset))
+                && fact::<String>(record, "group").is_none_or(|group| group == name.group)
+        };
+        let jobs = page.records.into_iter().filter(is_dead).map(DeadJob::new).collect();
+        Ok(DeadPage { topic, jobs, cursor: page.cursor })
+    }
+
+    /// Gives up the dead jobs of the queue's group for good, and returns their number. The letters stay in their topic.
+    pub async fn purge_dead_jobs(&self, name: &QueueName) -> Result<u64> {
+        let topic = self.dead_letter_topic(&name.group).await?;
+        let mut purged = 0;
+        for (partition, Letters { log, mut place }) in self.letters(&name.group, &topic).await? {
+            let count = place.count_left(&log);
+            if count > 0 {
+                place.advance(log.end);
+                self.commit_place(&name.group, &topic, partition, &place).await?;
+                purged += count;
+            }
+        }
+        Ok(purged)
+    }
+
+    /// Counts offsets, so the letters of other groups in the same `topic` are among them.
+    pub(super) async fn count_dead_jobs(&self, group: &str, topic: &str) -> Result<u64> {
+        Ok(self.letters(group, topic).await?.values().map(|letters| letters.place.count_left(&letters.log)).sum())
+    }
+
+    /// The partitions of the dead-letter `topic` of `group`. Errors: one of them is offline.
+    pub(super) async fn letters(&self, group: &str, topic: &str) -> Result<BTreeMap<i32, Letters>> {
+        let metadata = self.topic(topic).await.map_err(about(topic))?;
+        if metadata.partitions.iter().any(|partition| partition.leader.is_none()) {
+            return Err(about(topic)(Error::no_leader()));
+        }
+        let partitions = metadata.partition_numbers();
+        let offsets = |spec| self.list_offsets(topic, &partitions, spec);
+        let (starts, ends, mut places) = try_join3(
+            offsets(OffsetSpec::Earliest),
+            offsets(OffsetSpec::Latest),
+            self.places(group, topic, &partitions),
+        )
+        .await?;
+        let letters = |(partition, end): (i32, i64)| {
+            let log = starts.get(&partition).map_or(end, |start| end.min(*start))..end;
+            (partition, Letters { log, place: places.remove(&partition).unwrap_or_default() })
+        };
+        Ok(ends.into_iter().map(letters).collect())
+    }
+}
+
+impl DeadJob {
+    fn new(record: Record) -> DeadJob {
+        DeadJob {
+            letter: LetterId { partition: record.partition, offset: record.offset },
+            timestamp: record.timestamp,
+            topic: fact(&record, "topic"),
+            partition: fact(&record, "partition"),
+            offset: fact(&record, "offset"),
+            attempts: fact(&record, "delivery.count"),
+            reason: fact(&record, "message").or_else(|| record.fault.clone()),
+            record,
+        }
+    }
+}
+
+/// Names the dead-letter `topic` in a rejection, which a user would otherwise take to be about the queue's own.
+pub(super) fn about(topic: &str) -> impl Fn(Error) -> Error {
+    move |error| error.about(format_args!("topic {topic}"))
+}
+
+/// The value of the broker's header `name`. The job's own headers come first, and may have the same names.
+pub(super) fn fact<T: FromStr>(letter: &Record, name: &str) -> Option<T> {
+    let is_named = |key: &[u8]| key.strip_prefix(HEADER_PREFIX.as_bytes()) == Some(name.as_bytes());
+    let value = letter.headers.iter().rfind(|(key, _)| is_named(&key.bytes))?.1.as_ref()?;
+    str::from_utf8(&value.bytes).ok().filter(|_| !value.is_truncated())?.parse().ok()
+}
+
+impl fmt::Display for LetterId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.partition, self.offset)
+    }
+}
+
+impl FromStr for LetterId {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<LetterId, &'static str> {
+        let parse = |(partition, offset): (&str, &str)| {
+            Some(LetterId { partition: partition.parse().ok()?, offset: offset.parse().ok()? })
+        };
+        let id = text.split_once(':').and_then(parse).filter(|id| id.partition >= 0 && id.offset >= 0);
+        id.ok_or("write the letter's PARTITION:OFFSET, as in 0:17")
+    }
+}

@@ -1,0 +1,218 @@
+//! Sends dead jobs back to their queue. A job is back before its letter counts as redriven, so a failure in between repeats it at worst.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use ottla_base::{Offset, Timestamp, Uuid, queue_headers};
+use ottla_client::{Producer, ProducerOptions, ProducerRecord};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::queue::{QueueAction, QueueReply};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::dead::{HEADER_PREFIX, Letters, about, fact};
+use super::{LetterId, QueueName};
+use crate::records::{Cursor, Isolation, Query, ReadLimits, Record};
+use crate::topics::Topic;
+use crate::{Admin, Error, Result, queues};
+
+/// The most letters that are redriven in one step, and the bytes that are read of each at first.
+const STEP_LETTERS: usize = 500;
+const STEP_RECORD_BYTES: usize = 64 << 10;
+
+/// The numbers of the jobs that a redrive has handled.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Redriven {
+    /// Jobs that wait again at their original offsets, with all their attempts.
+    pub reopened: u64,
+    /// Jobs whose records were gone, and were added again from their letters.
+    pub copied: u64,
+    /// Jobs whose records were gone, and whose letters have no copy.
+    pub gone: u64,
+}
+
+/// A letter, with the place of its job.
+struct Letter {
+    topic: String,
+    topic_id: Option<Uuid>,
+    partition: i32,
+    offset: i64,
+    record: Record,
+}
+
+impl Admin {
+    /// Redrives the jobs that are dead now in the queue's group, each to the topic that it came from. Only this group gets them again.
+    /// Copies get the timestamp `now`. After an error, another call goes on where this one has stopped.
+    pub async fn redrive_all(&self, name: &QueueName, limits: &ReadLimits, now: Timestamp) -> Result<Redriven> {
+        let (group, topic) = (&name.group, self.dead_letter_topic(&name.group).await?);
+        let (reader, mut redriven) = (self.reader(&topic, limits), Redriven::default());
+        let query = Query {
+            filter: None,
+            limit: STEP_LETTERS,
+            record_bytes_max: STEP_RECORD_BYTES,
+            isolation: Isolation::ReadUncommitted,
+        };
+        for (partition, Letters { log, mut place }) in self.letters(group, &topic).await? {
+            let mut cursor = Cursor::from_iter([(partition, place.rest(&log))]);
+            while !cursor.is_finished() {
+                let mut page = reader.oldest(cursor, &query).await.map_err(about(&topic))?;
+                // A large letter is read whole, and ends its step, so that only one is in memory.
+                if let Some(large) =
+                    page.records.iter().position(|record| record.is_truncated || record.fault.is_some())
+                {
+                    let offset = page.records[large].offset;
+                    page.records.truncate(large);
+                    page.records.push(reader.whole_record(partition, offset).await?);
+                    page.cursor = Cursor::from_iter([(partition, offset + 1..log.end)]);
+                }
+                let next = page.records.last().map(|last| last.offset + 1);
+                let records = page.records.into_iter().filter(|record| !place.contains(record.offset));
+                let letters = records.filter_map(|record| Letter::of_group(record, group)).collect();
+                self.redrive(group, letters, now, &mut redriven).await?;
+                if let Some(next) = next {
+                    place.advance(next);
+                    self.commit_place(group, &topic, partition, &place).await?;
+                }
+                cursor = page.cursor;
+            }
+        }
+        Ok(redriven)
+    }
+
+    /// Like [`Admin::redrive_all`], for one job. Errors: [`queues::Error::UnknownDeadJob`], [`queues::Error::TooManySingleRedrives`].
+    pub async fn redrive_one(
+        &self,
+        name: &QueueName,
+        id: LetterId,
+        limits: &ReadLimits,
+        now: Timestamp,
+    ) -> Result<Redriven> {
+        let (group, topic) = (&name.group, self.dead_letter_topic(&name.group).await?);
+        let unknown = || Error::from(queues::Error::UnknownDeadJob { group: group.clone(), letter: id });
+        let letters = self.letters(group, &topic).await?.remove(&id.partition);
+        let is_dead = |letters: &Letters| letters.log.contains(&id.offset) && !letters.place.contains(id.offset);
+        let Letters { log, mut place } = letters.filter(is_dead).ok_or_else(unknown)?;
+        place.advance(log.start);
+        place.insert(id.offset)?;
+        let record = self.reader(&topic, limits).whole_record(id.partition, id.offset).await.map_err(about(&topic))?;
+        let mut redriven = Redriven::default();
+        self.redrive(group, vec![Letter::of_group(record, group).ok_or_else(unknown)?], now, &mut redriven).await?;
+        self.commit_place(group, &topic, id.partition, &place).await?;
+        Ok(redriven)
+    }
+
+    async fn redrive(&self, group: &str, letters: Vec<Letter>, now: Timestamp, redriven: &mut Redriven) -> Result<()> {
+        let mut by_topic: BTreeMap<String, Vec<Letter>> = BTreeMap::new();
+        let mut seen = BTreeSet::new();
+        // A leader that crashes may write a letter twice.
+        for letter in letters {
+            if seen.insert((letter.topic.clone(), letter.topic_id, letter.partition, letter.offset)) {
+                by_topic.entry(letter.topic.clone()).or_default().push(letter);
+            }
+        }
+        for (topic, letters) in by_topic {
+            let (topic, count) = (self.topic(&topic).await?, letters.len() as u64);
+            let missing = self.reopen(group, &topic, letters).await?;
+            let copies: Vec<ProducerRecord> =
+                missing.iter().filter_map(|letter| letter.copy(group, &topic, now)).collect();
+            redriven.reopened += count - missing.len() as u64;
+            redriven.gone += (missing.len() - copies.len()) as u64;
+            if !copies.is_empty() {
+                let mut report =
+                    Producer::new(&self.cluster, &topic.name, ProducerOptions::default()).await?.send(copies).await;
+                if let Some(failure) = report.failures.pop() {
+                    return Err(Error::from(failure.error).about(format!("topic {}", topic.name)));
+                }
+                redriven.copied += report.written;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reopens the jobs of `letters` in `topic`, and returns those that it no longer has.
+    async fn reopen(&self, group: &str, topic: &Topic, mut letters: Vec<Letter>) -> Result<Vec<Letter>> {
+        // The offsets of a topic that was created again belong to other records.
+        let is_there = |letter: &Letter| letter.topic_id == Some(topic.id) && topic.partition(letter.partition).is_ok();
+        let mut offsets: BTreeMap<i32, Vec<Offset>> = BTreeMap::new();
+        for letter in letters.iter().filter(|letter| is_there(letter)) {
+            offsets.entry(letter.partition).or_default().push(Offset(letter.offset));
+        }
+        let actions =
+            offsets.into_iter().map(|(partition, offsets)| (partition, QueueAction::Reopen(offsets))).collect();
+        let replies = self.run_commands(group, topic, actions).await.map_err(|error| match error.code() {
+            Some(ErrorCode::PolicyViolation) => queues::Error::TooManyOpenJobs(topic.name.clone()).into(),
+            _ => error,
+        })?;
+        letters.retain(|letter| match replies.get(&letter.partition) {
+            Some(QueueReply::Reopened { missing }) if is_there(letter) => missing.contains(&Offset(letter.offset)),
+            _ => true,
+        });
+        Ok(letters)
+    }
+}
+
+impl Letter {
+    /// `None` if `record` is another group's letter, or none at all.
+    fn of_group(record: Record, group: &str) -> Option<Letter> {
+        fact::<String>(&record, "group").filter(|own| own == group)?;
+        Some(Letter {
+            topic: fact(&record, "topic")?,
+            topic_id: fact(&record, "topic.id"),
+            partition: fact(&record, "partition")?,
+            offset: fact(&record, "offset")?,
+            record,
+        })
+    }
+
+    /// The job as a new record that only `group` gets; `None` if the letter has nothing of it.
+    fn copy(&self, group: &str, topic: &Topic, now: Timestamp) -> Option<ProducerRecord> {
+        let letter = self.record.to_producer_record(now);
+        let mut headers: Vec<_> =
+            letter.headers.iter().filter(|(name, _)| !name.starts_with(HEADER_PREFIX)).cloned().collect();
+        if letter.key.is_none() && letter.value.is_none() && headers.is_empty() {
+            return None;
+        }
+        headers.push((queue_headers::ONLY_GROUP.to_owned(), Some(Bytes::copy_from_slice(group.as_bytes()))));
+        let partition = topic.partition(self.partition).ok().map(|_| self.partition);
+        Some(ProducerRecord { partition, headers: headers.into(), ..letter })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::records::Part;
+
+    fn record(value: Option<&'static str>, group: &'static str) -> Record {
+        let part = |text: &'static str| Part::from(Bytes::from(text));
+        let headers = [
+            ("__dlq.errors.offset", "1"),
+            ("__dlq.errors.topic", "jobs"),
+            ("__dlq.errors.partition", "2"),
+            ("__dlq.errors.offset", "17"),
+            ("__dlq.errors.group", group),
+        ];
+        let mut record = Record::default();
+        (record.value, record.headers) =
+            (value.map(part), headers.map(|(key, value)| (part(key), Some(part(value)))).into());
+        record
+    }
+
+    #[test]
+    fn a_letter_belongs_to_one_group_and_the_brokers_headers_count() {
+        let letter = Letter::of_group(record(None, "mail"), "mail").unwrap();
+        assert_eq!((letter.topic.as_str(), letter.partition, letter.offset), ("jobs", 2, 17));
+        assert!(Letter::of_group(record(None, "audit"), "mail").is_none());
+        assert!(Letter::of_group(Record::default(), "mail").is_none());
+    }
+
+    #[test]
+    fn a_copy_is_only_for_its_group_and_needs_something_of_the_job() {
+        let topic = Topic { name: "jobs".to_owned(), id: Uuid::ZERO, is_internal: false, partitions: Vec::new() };
+        let copy = |value| Letter::of_group(record(value, "mail"), "mail").unwrap().copy("mail", &topic, Timestamp(5));
+        let job = copy(Some("hello")).unwrap();
+        assert_eq!((job.value, job.partition), (Some("hello".into()), None));
+        assert_eq!(*job.headers, [("ottla-only-group".to_owned(), Some("mail".into()))]);
+        assert_eq!(copy(None), None);
+    }
+}

@@ -22,8 +22,9 @@ for applet in $("$busybox" --list); do
 done
 
 # Kafka's tools, as the images of Apache and of others name them.
-for tool in acls broker-api-versions cluster configs console-consumer console-producer consumer-groups features get-offsets \
-    delete-records leader-election log-dirs metadata-quorum reassign-partitions server-start storage topics transactions; do
+for tool in acls broker-api-versions cluster configs console-consumer console-producer console-share-consumer consumer-groups \
+    features get-offsets delete-records leader-election log-dirs metadata-quorum reassign-partitions server-start share-groups storage \
+    topics transactions; do
     ln -s /usr/bin/ottla "$root/opt/kafka/bin/kafka-$tool.sh"
     ln -s /usr/bin/ottla "$root/opt/kafka/bin/kafka-$tool"
 done

@@ -27,6 +27,7 @@ final class Tools {
         Map.entry("kafka-configs", "kafka.admin.ConfigCommand"),
         Map.entry("kafka-console-consumer", PACKAGE + "consumer.ConsoleConsumer"),
         Map.entry("kafka-console-producer", PACKAGE + "ConsoleProducer"),
+        Map.entry("kafka-console-share-consumer", PACKAGE + "consumer.ConsoleShareConsumer"),
         Map.entry("kafka-consumer-groups", PACKAGE + "consumer.group.ConsumerGroupCommand"),
         Map.entry("kafka-delete-records", PACKAGE + "DeleteRecordsCommand"),
         Map.entry("kafka-features", PACKAGE + "FeatureCommand"),
@@ -36,6 +37,7 @@ final class Tools {
         Map.entry("kafka-log-dirs", PACKAGE + "LogDirsCommand"),
         Map.entry("kafka-metadata-quorum", PACKAGE + "MetadataQuorumCommand"),
         Map.entry("kafka-reassign-partitions", PACKAGE + "reassign.ReassignPartitionsCommand"),
+        Map.entry("kafka-share-groups", PACKAGE + "consumer.group.ShareGroupCommand"),
         Map.entry("kafka-storage", "kafka.tools.StorageTool"),
         Map.entry("kafka-topics", PACKAGE + "TopicCommand"),
         Map.entry("kafka-transactions", PACKAGE + "TransactionsCommand"));

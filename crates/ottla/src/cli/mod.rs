@@ -20,6 +20,7 @@ mod log_dump;
 mod moves;
 mod partition;
 mod produce;
+mod queue;
 mod quorum;
 mod quota;
 mod secure;
@@ -63,8 +64,10 @@ enum Subcommands {
     Produce(produce::Produce),
     /// Consume records and print them
     Consume(consume::Consume),
-    /// List, describe, reset and delete consumer groups
+    /// List, describe, reset and delete consumer groups and share groups
     Group(group::Group),
+    /// Create job queues, add jobs, and run a command for each
+    Queue(queue::Queue),
     /// List, describe and abort transactions, and find hanging ones
     Transaction(transaction::Transaction),
     /// Reassign partitions, and elect their leaders
@@ -102,6 +105,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Some(Subcommands::Produce(produce)) => produce::run(&produce),
         Some(Subcommands::Consume(consume)) => consume::run(&consume),
         Some(Subcommands::Group(group)) => group::run(group),
+        Some(Subcommands::Queue(queue)) => queue::run(queue),
         Some(Subcommands::Transaction(transaction)) => transaction::run(transaction),
         Some(Subcommands::Partition(partition)) => partition::run(partition),
         Some(Subcommands::Cluster(cluster)) => cluster::run(cluster),
@@ -152,6 +156,8 @@ mod tests {
             "ottla consume t --from -5m",
             "ottla consume t --max-messages -1",
             "ottla group reset-offsets g --to -5",
+            "ottla queue create q --attempts -1",
+            "ottla queue add q --delay -5s",
             "ottla partition elect-leader t --partition -1",
             "ottla partition reassign t --partition -1 --to 1",
             "ottla transaction abort --topic t --partition 0 --start-offset -1",

@@ -4,6 +4,7 @@
 mod admin;
 mod cluster;
 mod node;
+mod queues;
 mod released;
 mod security;
 mod transactions;

@@ -8,6 +8,7 @@ use crate::cli::terminal::output::Output;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "An empty group is deleted automatically once its offsets have expired (offsets.retention.minutes).
+A share group never is. Deleting one forgets its unfinished jobs, and retention no longer waits for them.
 
 Example:
     ottla group delete email-service"

@@ -13,6 +13,7 @@ use crate::cli::terminal::table::{Table, or_dash};
     after_help = "COMMITTED is the next offset that the group reads, END the high watermark, and LAG their difference.
 BEHIND is the age of the oldest unread record, and LATENCY the time from a record's timestamp to the commit that covered it.
 The lag of a partition without a committed offset is unknown.
+In a share group, all records before START are finished, and LAG counts the unfinished ones that are due.
 
 Example:
     ottla group describe email-service billing-service"
@@ -34,7 +35,7 @@ pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
         let groups = admin.for_each(&describe.groups, async |group| admin.describe_group(group).await).await;
         for other in groups.iter().flatten().filter(|group| group.group_type == GroupType::Other) {
             note(format_args!(
-                "group {} is not a classic or consumer group, so its members are not shown",
+                "group {} is not a classic, consumer or share group, so its members are not shown",
                 other.group
             ));
         }
@@ -43,8 +44,9 @@ pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
 }
 
 fn render(group: &GroupDescription) -> String {
+    let kind = if group.group_type == GroupType::Share { "share group" } else { "group" };
     let mut text =
-        format!("group {}: {}, {}", group.group, group.state, counted(group.members.len(), "member", "members"));
+        format!("{kind} {}: {}, {}", group.group, group.state, counted(group.members.len(), "member", "members"));
     if !group.protocol.is_empty() {
         text += &format!(", assignor {}", group.protocol);
     }
@@ -53,7 +55,9 @@ fn render(group: &GroupDescription) -> String {
         text += &format!("warning: {warning}\n");
     }
     if !group.partitions.is_empty() {
-        text += &format!("\n{}", offsets_table(group));
+        let table =
+            if group.group_type == GroupType::Share { share_offsets_table(group) } else { offsets_table(group) };
+        text += &format!("\n{table}");
     }
     if !group.members.is_empty() {
         text += &format!("\n{}", members_table(&group.members));
@@ -77,6 +81,15 @@ fn offsets_table(group: &GroupDescription) -> Table {
             or_dash(partition.delay.lag_seconds.map(compact_span)),
             or_dash(partition.delay.processing_latency_seconds.map(compact_span)),
         ]);
+    }
+    table
+}
+
+fn share_offsets_table(group: &GroupDescription) -> Table {
+    let mut table = Table::new(["topic", "partition", "start", "end", "lag"]);
+    for partition in &group.partitions {
+        let [start, end, lag] = [partition.committed_offset, partition.end_offset, partition.lag].map(or_dash);
+        table.row([partition.name.topic.clone(), partition.name.partition.to_string(), start, end, lag]);
     }
     table
 }

@@ -17,7 +17,7 @@ use crate::cli::connect::client_settings::ClientSettings;
 use crate::cli::consume::{self, Consume};
 
 /// Time to wait for a topic that does not exist, without `--timeout-ms`: somebody may create it at any time.
-const TOPIC_MAX: Duration = Duration::from_secs(365 * 86_400);
+pub(super) const TOPIC_MAX: Duration = Duration::from_secs(365 * 86_400);
 
 /// Read data from a topic and print it.
 #[derive(Debug, Parser)]
@@ -100,11 +100,7 @@ struct Translated {
 
 pub(super) fn run(tool: &ConsoleConsumer) -> anyhow::Result<()> {
     let Some(topic) = &tool.topic else { bail!("--include is not supported yet: use --topic") };
-    let is_default = |class: &String| class.ends_with("DefaultMessageFormatter");
-    ensure!(
-        tool.formatter.as_ref().is_none_or(is_default),
-        "--formatter is not supported, except for the DefaultMessageFormatter"
-    );
+    check_formatter(tool.formatter.as_deref())?;
     let client = ClientSettings::of_client(tool.server.command_config.as_deref(), &tool.command_property)?;
     let properties = ClientSettings::read(tool.formatter_config.as_deref(), &tool.properties())?;
     let idle_max = tool.timeout_ms.map(Duration::from_millis);
@@ -158,9 +154,16 @@ impl ConsoleConsumer {
     }
 }
 
+/// Errors: `--formatter` names a class other than the default.
+pub(super) fn check_formatter(class: Option<&str>) -> anyhow::Result<()> {
+    let is_default = class.is_none_or(|class| class.ends_with("DefaultMessageFormatter"));
+    ensure!(is_default, "--formatter is not supported, except for the DefaultMessageFormatter");
+    Ok(())
+}
+
 /// Waits until the topic exists. As with Kafka's consumer, the broker may create it because it is asked for. Returns false if it does not
 /// exist after `max`.
-async fn wait_for_topic(session: &Session, topic: &str, max: Duration) -> anyhow::Result<bool> {
+pub(super) async fn wait_for_topic(session: &Session, topic: &str, max: Duration) -> anyhow::Result<bool> {
     match session.client().await_topic(topic, max).await {
         Ok(_) => Ok(true),
         Err(ottla_client::Error::Topic { source, .. }) if source.is_retriable() => Ok(false),
@@ -169,7 +172,7 @@ async fn wait_for_topic(session: &Session, topic: &str, max: Duration) -> anyhow
 }
 
 /// The name that Kafka's tool prints before timestamps of the topic. It is the default's if the consumer may not describe the configs.
-async fn timestamp_type(session: &Session, topic: &str) -> anyhow::Result<String> {
+pub(super) async fn timestamp_type(session: &Session, topic: &str) -> anyhow::Result<String> {
     let configs = match session.describe_configs(&Resource::Topic(topic.to_owned())).await {
         Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => Vec::new(),
         configs => configs?,

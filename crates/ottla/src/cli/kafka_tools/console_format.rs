@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use bytes::Bytes;
+use ottla_client::AcquiredRecord;
 use ottla_net::timer::{self, Instant};
 use ottla_records::Record;
 
@@ -28,6 +29,7 @@ struct Columns {
     timestamp: Option<String>,
     partition: bool,
     offset: bool,
+    delivery: bool,
     headers: bool,
     key: Option<Type>,
     value: Option<Type>,
@@ -60,6 +62,7 @@ impl Console {
             timestamp: properties.is_on("print.timestamp")?.then(|| timestamp_type.to_owned()),
             partition: properties.is_on("print.partition")?,
             offset: properties.is_on("print.offset")?,
+            delivery: properties.is_on("print.delivery")?,
             headers: properties.is_on("print.headers")?,
             key: Type::of(properties, "key.deserializer", properties.is_on("print.key")?)?,
             value: Type::of(properties, "value.deserializer", properties.get("print.value") != Some("false"))?,
@@ -73,7 +76,17 @@ impl Console {
 
     /// Appends a record to `out`.
     pub(in crate::cli) fn print(&self, out: &mut Vec<u8>, partition: i32, record: &Record) {
-        self.columns.write(out, partition, record);
+        self.columns.write(out, partition, record, None);
+        self.count();
+    }
+
+    /// Appends a record of a share group to `out`.
+    pub(super) fn print_acquired(&self, out: &mut Vec<u8>, acquired: &AcquiredRecord) {
+        self.columns.write(out, acquired.partition, &acquired.record, Some(acquired.delivery_count));
+        self.count();
+    }
+
+    fn count(&self) {
         self.shown.set(self.shown.get() + 1);
         self.shown_at.set(timer::now());
     }
@@ -95,11 +108,12 @@ impl Console {
 }
 
 impl Columns {
-    fn write(&self, out: &mut Vec<u8>, partition: i32, record: &Record) {
+    fn write(&self, out: &mut Vec<u8>, partition: i32, record: &Record, delivery_count: Option<u16>) {
         let texts = [
             self.timestamp.as_ref().map(|kind| format!("{kind}:{}", record.timestamp.0)),
             self.partition.then(|| format!("Partition:{partition}")),
             self.offset.then(|| format!("Offset:{}", record.offset.0)),
+            delivery_count.filter(|_| self.delivery).map(|count| format!("Delivery:{count}")),
         ];
         let mut columns: Vec<Vec<u8>> = texts.into_iter().flatten().map(String::into_bytes).collect();
         columns.extend(self.headers.then(|| self.headers(record)));

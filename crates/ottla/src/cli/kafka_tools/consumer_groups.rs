@@ -102,7 +102,7 @@ pub(super) fn run(tool: &ConsumerGroups) -> anyhow::Result<()> {
             }
             Ok(output)
         }
-        Action { delete: true, .. } => tool.delete(admin).await,
+        Action { delete: true, .. } => delete_groups(admin, "consumer", tool.groups(admin).await?, Vec::new()).await,
         _ => tool.delete_offsets(admin).await,
     });
     match done {
@@ -117,7 +117,7 @@ pub(super) fn run(tool: &ConsumerGroups) -> anyhow::Result<()> {
 
 impl ConsumerGroups {
     async fn list(&self, admin: &Admin) -> anyhow::Result<String> {
-        let mut groups = admin.list_groups().await?;
+        let mut groups = consumer_groups(admin).await?;
         let (has_type, has_state) = (self.group_type.is_some(), self.state.is_some());
         if !has_type && !has_state {
             return Ok(groups.iter().map(|group| format!("{}\n", group.group)).collect());
@@ -137,11 +137,11 @@ impl ConsumerGroups {
         if !self.all_groups {
             return Ok(self.group.clone());
         }
-        Ok(admin.list_groups().await?.into_iter().map(|listing| listing.group).collect())
+        Ok(consumer_groups(admin).await?.into_iter().map(|listing| listing.group).collect())
     }
 
     async fn describe(&self, admin: &Admin) -> anyhow::Result<String> {
-        let existing = admin.list_groups().await?;
+        let existing = consumer_groups(admin).await?;
         let mut output = String::new();
         for group in self.groups(admin).await? {
             if !existing.iter().any(|existing| existing.group == group) {
@@ -162,28 +162,6 @@ impl ConsumerGroups {
         Ok(output)
     }
 
-    async fn delete(&self, admin: &Admin) -> anyhow::Result<String> {
-        let (mut deleted, mut failed) = (Vec::new(), String::new());
-        for group in self.groups(admin).await? {
-            match admin.delete_group(&group).await? {
-                None => deleted.push(format!("'{group}'")),
-                Some(rejection) => {
-                    let exception = ApiException::of(&rejection);
-                    failed += &format!("* Group '{group}' could not be deleted due to: {exception}\n");
-                }
-            }
-        }
-        let deleted = deleted.join(", ");
-        Ok(match (failed.is_empty(), deleted.is_empty()) {
-            (true, _) => format!("Deletion of requested consumer groups ({deleted}) was successful.\n"),
-            (false, true) => format!("\nError: Deletion of some consumer groups failed:\n{failed}"),
-            (false, false) => format!(
-                "\nError: Deletion of some consumer groups failed:\n{failed}\n\
-                 These consumer groups were deleted successfully: {deleted}\n"
-            ),
-        })
-    }
-
     async fn delete_offsets(&self, admin: &Admin) -> anyhow::Result<String> {
         ensure!(!self.topic.is_empty(), "--delete-offsets needs --topic");
         let group = self.group.first().context("--delete-offsets needs --group")?;
@@ -197,8 +175,42 @@ impl ConsumerGroups {
     }
 }
 
+/// All groups but share groups, which have a tool of their own.
+async fn consumer_groups(admin: &Admin) -> anyhow::Result<Vec<GroupListing>> {
+    Ok(admin.list_groups().await?.into_iter().filter(|listing| !listing.is_share_group()).collect())
+}
+
+/// Deletes `groups`, and returns the output for this `kind` of group. `failures` are other groups, each with the reason that it stays.
+pub(super) async fn delete_groups(
+    admin: &Admin,
+    kind: &str,
+    groups: Vec<String>,
+    mut failures: Vec<(String, String)>,
+) -> anyhow::Result<String> {
+    let mut deleted = Vec::new();
+    for group in groups {
+        match admin.delete_group(&group).await? {
+            None => deleted.push(format!("'{group}'")),
+            Some(rejection) => failures.push((group, ApiException::of(&rejection).to_string())),
+        }
+    }
+    let deleted = deleted.join(", ");
+    let failed: String = failures
+        .iter()
+        .map(|(group, reason)| format!("* Group '{group}' could not be deleted due to: {reason}\n"))
+        .collect();
+    Ok(match (failed.is_empty(), deleted.is_empty()) {
+        (true, _) => format!("Deletion of requested {kind} groups ({deleted}) was successful.\n"),
+        (false, true) => format!("\nError: Deletion of some {kind} groups failed:\n{failed}"),
+        (false, false) => format!(
+            "\nError: Deletion of some {kind} groups failed:\n{failed}\n\
+             These {kind} groups were deleted successfully: {deleted}\n"
+        ),
+    })
+}
+
 /// Returns true if `value` is among those of an option, or if the option has none.
-fn is_chosen(option: &Option<Vec<String>>, value: &str) -> bool {
+pub(super) fn is_chosen(option: &Option<Vec<String>>, value: &str) -> bool {
     let mut chosen = option.iter().flatten();
     chosen.clone().all(String::is_empty) || chosen.any(|chosen| chosen.eq_ignore_ascii_case(value))
 }
@@ -257,6 +269,6 @@ fn state_table(group: &str, membership: &Membership, coordinator: &Coordinator) 
 }
 
 /// The member's host as Java writes an address without a name.
-fn host(member: &Member) -> String {
+pub(super) fn host(member: &Member) -> String {
     format!("/{}", member.host)
 }

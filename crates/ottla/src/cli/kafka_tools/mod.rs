@@ -12,6 +12,7 @@ mod configs;
 mod console_consumer;
 mod console_format;
 mod console_producer;
+mod console_share_consumer;
 mod consumer_groups;
 mod delete_records;
 mod exception;
@@ -27,6 +28,7 @@ mod replica_assignment;
 mod reset_offsets;
 mod server;
 mod server_start;
+mod share_groups;
 mod storage;
 mod topics;
 mod transactions;
@@ -59,6 +61,7 @@ const TOOLS: &[(&str, Run)] = &[
     ("kafka-configs", |line| configs::run(&parse(line), line)),
     ("kafka-console-consumer", |line| console_consumer::run(&parse(line))),
     ("kafka-console-producer", |line| console_producer::run(&parse(line))),
+    ("kafka-console-share-consumer", |line| console_share_consumer::run(&parse(line))),
     ("kafka-consumer-groups", |line| consumer_groups::run(&parse(line))),
     ("kafka-delete-records", |line| delete_records::run(&parse(line))),
     ("kafka-features", |line| features::run(&parse(line))),
@@ -68,6 +71,7 @@ const TOOLS: &[(&str, Run)] = &[
     ("kafka-metadata-quorum", |line| metadata_quorum::run(&parse(line))),
     ("kafka-reassign-partitions", |line| reassign_partitions::run(&parse(line))),
     ("kafka-server-start", server_start::run),
+    ("kafka-share-groups", |line| share_groups::run(&parse(line))),
     ("kafka-storage", |line| storage::run(&parse(line))),
     ("kafka-topics", |line| topics::run(&parse(line))),
     ("kafka-transactions", |line| transactions::run(&parse(line))),
@@ -76,7 +80,6 @@ const TOOLS: &[(&str, Run)] = &[
 /// Kafka's other tools, which report that they are not supported yet. Any other name is the user's own for the binary.
 const UNSUPPORTED: &[&str] = &[
     "kafka-client-metrics",
-    "kafka-console-share-consumer",
     "kafka-consumer-perf-test",
     "kafka-delegation-tokens",
     "kafka-dump-log",
@@ -89,7 +92,6 @@ const UNSUPPORTED: &[&str] = &[
     "kafka-run-class",
     "kafka-server-stop",
     "kafka-share-consumer-perf-test",
-    "kafka-share-groups",
     "kafka-streams-application-reset",
     "kafka-streams-groups",
     "kafka-verifiable-consumer",
@@ -198,6 +200,7 @@ mod tests {
             configs::Configs::command(),
             console_consumer::ConsoleConsumer::command(),
             console_producer::ConsoleProducer::command(),
+            console_share_consumer::ConsoleShareConsumer::command(),
             consumer_groups::ConsumerGroups::command(),
             delete_records::DeleteRecords::command(),
             features::Features::command(),
@@ -207,6 +210,7 @@ mod tests {
             metadata_quorum::MetadataQuorum::command(),
             reassign_partitions::ReassignPartitions::command(),
             server_start::ServerStart::command(),
+            share_groups::ShareGroups::command(),
             storage::Storage::command(),
             topics::Topics::command(),
             transactions::Transactions::command(),

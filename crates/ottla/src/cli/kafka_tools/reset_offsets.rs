@@ -134,7 +134,7 @@ impl Target {
 }
 
 /// Reads a time as Kafka's tool does, but in UTC where it names no zone.
-fn datetime(text: &str, now: Timestamp) -> anyhow::Result<Timestamp> {
+pub(super) fn datetime(text: &str, now: Timestamp) -> anyhow::Result<Timestamp> {
     let time = text.split_once('T').map_or("", |(_, time)| time);
     let has_zone = time.contains(['Z', '+', '-']);
     Ok(time::parse(&format!("{text}{}", if has_zone { "" } else { "Z" }), now)?)

@@ -11,6 +11,7 @@ const KAFKA_OPTIONS: &str = include_str!("kafka_options.txt");
 /// Replacements for options that are not supported.
 const ADVICE: &[(&str, &str)] = &[
     ("--bootstrap-controller", "use --bootstrap-server with a broker's address"),
+    ("--consumer-config", "use --command-config"),
     ("--add-scram", "set sasl.scram.initial.users to its value"),
     ("-S", "set sasl.scram.initial.users to its value"),
 ];

@@ -28,11 +28,11 @@ const LINE_MAX: usize = 100 << 20;
 
 /// One line.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Line {
+pub(in crate::cli) struct Line {
     /// Counted from 1.
     pub(super) number: u64,
     /// Its bytes, without the newline.
-    pub(super) text: Bytes,
+    pub(in crate::cli) text: Bytes,
 }
 
 /// Some bytes of a source, or the error that has ended it.
@@ -40,7 +40,7 @@ type Chunk = std::io::Result<Vec<u8>>;
 
 /// The lines of a source.
 #[derive(Debug)]
-pub(super) struct Lines {
+pub(in crate::cli) struct Lines {
     chunks: mpsc::Receiver<Chunk>,
     /// Chunks that were taken out of `chunks` before they were needed.
     held: VecDeque<Chunk>,
@@ -54,7 +54,7 @@ pub(super) struct Lines {
 
 impl Lines {
     /// Starts to read `source` on `workers`.
-    pub(super) fn read(mut source: impl Read + Send + 'static, workers: &dyn Workers) -> Lines {
+    pub(in crate::cli) fn read(mut source: impl Read + Send + 'static, workers: &dyn Workers) -> Lines {
         let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
         let job = move || -> Completion {
             loop {
@@ -82,7 +82,7 @@ impl Lines {
     /// Waits for a line, and returns it with all further lines that have been read already; `None` at the end.
     ///
     /// Errors: the source cannot be read, or a line is too long. All lines before that have been returned.
-    pub(super) async fn next(&mut self) -> anyhow::Result<Option<Vec<Line>>> {
+    pub(in crate::cli) async fn next(&mut self) -> anyhow::Result<Option<Vec<Line>>> {
         loop {
             let Some(chunk) = self.chunk().await else { return Ok(self.last()) };
             self.take(chunk)?;

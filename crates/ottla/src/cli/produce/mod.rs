@@ -1,6 +1,6 @@
 //! `ottla produce`: a record for each line of standard input.
 
-mod lines;
+pub(super) mod lines;
 mod newlines;
 mod report;
 

@@ -1,0 +1,158 @@
+//! `ottla queue add`.
+
+use std::ffi::OsString;
+use std::io::{self, Read as _};
+use std::os::unix::ffi::OsStrExt as _;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use bytes::Bytes;
+use ottla_admin::queues::{AddedJob, JobProducer, NewJob, QueueName};
+use ottla_admin::text::{counted, size, time};
+use ottla_base::{Clock as _, SystemClock, ThreadWorkers, Timestamp};
+use serde::Serialize;
+
+use super::advise;
+use crate::cli::args::{duration, name_value};
+use crate::cli::connect::Connect;
+use crate::cli::produce::lines::Lines;
+use crate::cli::terminal::output::Output;
+
+/// The largest job of `--whole-input`: a record must fit into a request, of `socket.request.max.bytes`.
+const INPUT_BYTES_MAX: u64 = 100 << 20;
+
+/// The arguments of `ottla queue add`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Without JOB, each line of standard input that is not empty is a job. Jobs are on disk when the command succeeds.
+
+Examples:
+    ottla queue add mail '{\"to\": \"ann@example.com\"}'
+    ottla queue add mail --delay 15m --unique reminder-ann '{\"to\": \"ann@example.com\"}'
+    ls *.png | ottla queue add thumbnails --header size=small
+    ottla queue add reports --at 2030-01-31T10:00:00Z --whole-input < report.json"
+)]
+pub(super) struct Add {
+    /// The queue
+    #[arg(value_name = "NAME")]
+    topic: String,
+
+    /// The data of a job; may be repeated
+    #[arg(value_name = "JOB")]
+    jobs: Vec<OsString>,
+
+    /// Add all of standard input as one job
+    #[arg(long, conflicts_with = "jobs")]
+    whole_input: bool,
+
+    /// Deliver after this time, as in 90s, 15m, 2h or 7d
+    #[arg(short, long, value_name = "SPAN", allow_hyphen_values = true, value_parser = duration::parse)]
+    delay: Option<Duration>,
+
+    /// Deliver at this time, as in 2030-01-31T10:00:00Z or @1893456000000
+    #[arg(long, value_name = "TIME", conflicts_with = "delay", value_parser = due_time)]
+    at: Option<Timestamp>,
+
+    /// Skip the job if the queue has had this id within the last hour (queue.unique.window.ms)
+    #[arg(short, long, value_name = "ID", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    unique: Option<String>,
+
+    /// The key, which chooses the partition [default: the unique id, or none]
+    #[arg(short, long)]
+    key: Option<String>,
+
+    /// A header for every job; may be repeated
+    #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = name_value::parse)]
+    header: Vec<(String, String)>,
+
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The output of `ottla queue add`.
+#[derive(Debug, Serialize)]
+struct Added<'a> {
+    topic: &'a str,
+    added: usize,
+    /// Left out for the lines of standard input, which may be without end.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    jobs: Vec<AddedJob>,
+}
+
+pub(super) fn run(add: &Add) -> anyhow::Result<()> {
+    ensure!(
+        add.unique.is_none() || add.jobs.len() == 1 || add.whole_input,
+        "--unique names a single job: give it as one argument, or use --whole-input"
+    );
+    let mut values: Vec<Bytes> = add.jobs.iter().map(|job| Bytes::copy_from_slice(job.as_bytes())).collect();
+    if add.whole_input {
+        values.push(whole_input()?);
+    }
+    add.connect.run(async |admin| {
+        let mut producer = admin.job_producer(&add.topic).await.map_err(|error| add.advise(error))?;
+        let mut added = Added { topic: &add.topic, added: 0, jobs: Vec::new() };
+        if values.is_empty() {
+            let outcome = add.add_lines(&mut producer, &mut added.added).await;
+            outcome.map_err(|error| match added.added {
+                0 => error,
+                count => error.context(format!("added {}, then stopped", counted(count, "job", "jobs"))),
+            })?;
+        } else {
+            added.jobs = add.add(&mut producer, values).await?;
+            added.added = added.jobs.len();
+        }
+        let text = match added.jobs[..] {
+            [AddedJob { partition, offset: Some(offset) }] => format!("added job {}:{partition}:{offset}\n", add.topic),
+            _ => format!("added {} to {}\n", counted(added.added, "job", "jobs"), add.topic),
+        };
+        add.output.show(&added, &text)
+    })
+}
+
+impl Add {
+    async fn add_lines(&self, producer: &mut JobProducer<'_>, added: &mut usize) -> anyhow::Result<()> {
+        let workers = ThreadWorkers::new(1);
+        let mut lines = Lines::read(io::stdin(), &workers);
+        while let Some(available) = lines.next().await? {
+            let values = available.into_iter().map(|line| line.text).filter(|text| !text.is_empty());
+            *added += self.add(producer, values.collect()).await?.len();
+        }
+        Ok(())
+    }
+
+    async fn add(&self, producer: &mut JobProducer<'_>, values: Vec<Bytes>) -> anyhow::Result<Vec<AddedJob>> {
+        let job = NewJob {
+            key: self.key.clone().map(Bytes::from),
+            value: None,
+            headers: self.header.iter().map(|(name, value)| (name.clone(), Some(value.clone().into()))).collect(),
+            delay: self.delay,
+            due: self.at,
+            unique_id: self.unique.clone(),
+        };
+        let jobs = values.into_iter().map(|value| NewJob { value: Some(value), ..job.clone() }).collect();
+        producer.add(jobs, SystemClock::new().wall()).await.map_err(|error| self.advise(error))
+    }
+
+    fn advise(&self, error: ottla_admin::Error) -> anyhow::Error {
+        advise(error, &QueueName::new(&self.topic, None))
+    }
+}
+
+fn whole_input() -> anyhow::Result<Bytes> {
+    let mut input = Vec::new();
+    io::stdin().take(INPUT_BYTES_MAX + 1).read_to_end(&mut input).context("read standard input")?;
+    ensure!(input.len() as u64 <= INPUT_BYTES_MAX, "standard input has more than {}", size(INPUT_BYTES_MAX));
+    Ok(input.into())
+}
+
+/// Other commands read a span as a time ago, which is no use here.
+fn due_time(text: &str) -> Result<Timestamp, &'static str> {
+    if duration::parse(text).is_ok() {
+        return Err("this is a span: use --delay");
+    }
+    time::parse(text, Timestamp(0))
+        .map_err(|_| "write a time as in 2030-01-31T10:00:00Z, or @ and the milliseconds since 1970")
+}

@@ -1,0 +1,105 @@
+//! `ottla queue create`.
+
+use std::time::Duration;
+
+use ottla_admin::Error;
+use ottla_admin::queues::{self, NewQueue};
+use ottla_admin::text::counted;
+
+use super::describe::settings_text;
+use super::{Named, advise, title};
+use crate::cli::args::duration;
+use crate::cli::connect::Connect;
+use crate::cli::terminal::output::{Output, note};
+
+/// The arguments of `ottla queue create`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Creates the topic NAME, the dead-letter topic and the share group, as far as they are missing. It is safe to repeat: the
+settings that you name are changed, and the others stay. The records that an existing topic has become jobs.
+
+Examples:
+    ottla queue create mail --attempts 3 --backoff 2s
+    ottla queue create signups --group welcome-mail --rate 100"
+)]
+pub(super) struct Create {
+    #[command(flatten)]
+    queue: Named,
+
+    /// Deliveries of a job before it is dead; brokers allow 2 to 10 by default [default: 5]
+    #[arg(short, long, value_name = "NUMBER", allow_negative_numbers = true)]
+    attempts: Option<u16>,
+
+    /// Pause before the second attempt, which doubles with each further one [default: 2s]
+    #[arg(long, value_name = "SPAN", allow_hyphen_values = true, value_parser = duration::parse)]
+    backoff: Option<Duration>,
+
+    /// The longest pause [default: 1h]
+    #[arg(long, value_name = "SPAN", allow_hyphen_values = true, value_parser = duration::parse)]
+    backoff_max: Option<Duration>,
+
+    /// Time after which a silent worker loses its job; brokers allow 15s to 60s by default [default: 30s]
+    #[arg(long, value_name = "SPAN", allow_hyphen_values = true, value_parser = duration::parse)]
+    lock: Option<Duration>,
+
+    /// The most deliveries a second, to all workers together; 0 for no limit [default: 0]
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
+    rate: Option<u32>,
+
+    /// The topic for dead jobs [default: dlq.GROUP]
+    #[arg(long, value_name = "TOPIC")]
+    dead_letter_topic: Option<String>,
+
+    /// Number of partitions of a new topic; any number of workers can share one [default: 1]
+    #[arg(short, long, allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(1..))]
+    partitions: Option<i32>,
+
+    /// Replicas per partition of new topics [default: as for `ottla topic create`]
+    #[arg(short, long, allow_negative_numbers = true, value_parser = clap::value_parser!(i16).range(1..))]
+    replication_factor: Option<i16>,
+
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+}
+
+pub(super) fn run(create: &Create) -> anyhow::Result<()> {
+    let queue = NewQueue {
+        name: create.queue.name(),
+        partitions: create.partitions,
+        replication_factor: create.replication_factor,
+        attempts: create.attempts,
+        backoff: create.backoff,
+        backoff_max: create.backoff_max,
+        lock: create.lock,
+        rate_max: create.rate,
+        dead_letter_topic: create.dead_letter_topic.clone(),
+    };
+    create.connect.run(async |admin| {
+        let created = admin.create_queue(&queue).await.map_err(|error| advise(error, &queue.name))?;
+        let (topic, partitions, factor) = (&queue.name.topic, created.partitions, created.replication_factor);
+        if create.partitions.is_some_and(|wanted| usize::try_from(wanted) != Ok(partitions)) {
+            note(format_args!(
+                "topic {topic} keeps its {}: see `ottla topic alter`",
+                counted(partitions, "partition", "partitions")
+            ));
+        }
+        if create.replication_factor.is_some_and(|wanted| usize::try_from(wanted) != Ok(factor)) {
+            note(format_args!(
+                "topic {topic} keeps its replication factor of {factor}: see `ottla partition reassign`"
+            ));
+        }
+        if let Err(Error::Queue(queues::Error::UnknownQueue(_))) = admin.describe_queue(&queue.name).await {
+            note("the group has workers, so this queue is listed, and retention waits for it, only once one of them reads the topic");
+        }
+        let name = title(&queue.name);
+        let heading = if created.created { format!("created {name}") } else { format!("{name} exists") };
+        let settings = settings_text(&created.settings);
+        create.output.show(
+            &created,
+            &format_args!("{heading}: partitions {partitions}, replication factor {factor}\n{settings}\n"),
+        )
+    })
+}

@@ -1,0 +1,128 @@
+//! `ottla queue`: creates job queues, adds jobs, works them off, and looks after those that have failed.
+
+mod add;
+mod create;
+mod describe;
+mod jobs;
+mod list;
+mod purge;
+mod redrive;
+mod work;
+
+use std::sync::Arc;
+
+use anyhow::anyhow;
+use ottla_admin::queues::{self, QueueName};
+use ottla_admin::records::ReadLimits;
+use ottla_admin::text::span;
+use ottla_admin::{Error, Rejection};
+use ottla_base::{ThreadWorkers, Timestamp};
+use ottla_protocol::ErrorCode;
+
+/// The largest dead letter that is read, which is the largest response that the client reads.
+const LETTER_BYTES_MAX: usize = 127 << 20;
+
+/// The arguments of `ottla queue`.
+#[derive(Debug, clap::Args)]
+pub(super) struct Queue {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// Create a queue, or change its settings
+    Create(create::Create),
+    /// Add jobs
+    Add(add::Add),
+    /// Run a command for each job
+    Work(work::Work),
+    /// List queues, with the numbers of their jobs
+    List(list::List),
+    /// Show the settings, counts and workers of a queue, or its open or dead jobs
+    Describe(describe::Describe),
+    /// Send dead jobs back to their queue, or retry failed ones now
+    Redrive(redrive::Redrive),
+    /// Drop the unfinished or the dead jobs of a queue
+    Purge(purge::Purge),
+}
+
+/// The arguments that name a queue.
+#[derive(Debug, clap::Args)]
+struct Named {
+    /// The queue, which is also the name of its topic
+    #[arg(value_name = "NAME")]
+    topic: String,
+
+    /// The share group that reads the topic [default: NAME]
+    #[arg(short, long)]
+    group: Option<String>,
+}
+
+pub(super) fn run(queue: Queue) -> anyhow::Result<()> {
+    match queue.action {
+        Action::Create(create) => create::run(&create),
+        Action::Add(add) => add::run(&add),
+        Action::Work(work) => work::run(&work),
+        Action::List(list) => list::run(&list),
+        Action::Describe(describe) => describe::run(&describe),
+        Action::Redrive(redrive) => redrive::run(&redrive),
+        Action::Purge(purge) => purge::run(&purge),
+    }
+}
+
+impl Named {
+    fn name(&self) -> QueueName {
+        QueueName::new(&self.topic, self.group.as_deref())
+    }
+}
+
+/// The arguments that name the queue, for advice and for results.
+fn arguments(name: &QueueName) -> String {
+    if name.group == name.topic { name.topic.clone() } else { format!("{} --group {}", name.topic, name.group) }
+}
+
+/// The queue's name in a sentence.
+fn title(name: &QueueName) -> String {
+    match name.group == name.topic {
+        true => format!("queue {}", name.topic),
+        false => format!("queue {} of group {}", name.topic, name.group),
+    }
+}
+
+/// Adds the advice that is particular to the commands on the queue `name`.
+fn advise(error: Error, name: &QueueName) -> anyhow::Error {
+    let create = format!("`ottla queue create {}`", arguments(name));
+    match &error {
+        Error::UnknownTopic(topic) if *topic == name.topic => {
+            anyhow!("{} does not exist: create it with {create}", title(name))
+        }
+        Error::UnknownTopic(_) => anyhow!("{error}: if it is the dead-letter topic, {create} creates it"),
+        Error::Queue(queues::Error::UnknownQueue(_) | queues::Error::HeadersIgnored(_)) => {
+            anyhow!("{error}: {create} makes it a queue")
+        }
+        Error::Queue(queues::Error::NoDeadLetterTopic(_)) => anyhow!("{error}: {create} gives it one"),
+        Error::Queue(queues::Error::NotShareGroup(_)) => anyhow!("{error}: name another with --group"),
+        Error::Queue(queues::Error::UnknownDeadJob { .. }) => {
+            anyhow!("{error}; see `ottla queue describe {} --dead`", arguments(name))
+        }
+        _ if error.rejection().and_then(Rejection::code) == Some(ErrorCode::UnsupportedVersion) => {
+            anyhow!("this cluster has not switched share groups on: run `ottla cluster upgrade`")
+        }
+        _ => error.into(),
+    }
+}
+
+fn read_limits() -> ReadLimits {
+    ReadLimits::new(Arc::new(ThreadWorkers::new(1)), LETTER_BYTES_MAX)
+}
+
+/// A number of milliseconds with its unit.
+fn millis(millis: u64) -> String {
+    span(millis as f64 / 1000.0)
+}
+
+/// The time from `earlier` to `later` as one word, so that scripts can split a row at spaces.
+fn between(earlier: Timestamp, later: Timestamp) -> String {
+    millis(later.0.saturating_sub(earlier.0).max(0).unsigned_abs()).replace(' ', "")
+}

@@ -1,0 +1,152 @@
+//! `ottla queue work`: runs a command for each job.
+//!
+//! `worker.rs` takes jobs, renews their locks and acknowledges them. `runner.rs` runs the command for one job, and `environment.rs` has its
+//! variables.
+
+mod environment;
+mod runner;
+mod worker;
+
+use std::ffi::OsString;
+use std::num::{NonZeroU16, NonZeroU64};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{anyhow, ensure};
+use ottla_admin::queues::{self, QueueName};
+use ottla_admin::topics::NewTopic;
+use ottla_admin::{Admin, Error};
+use ottla_client::ShareConsumer;
+use ottla_net::timer;
+use ottla_protocol::ErrorCode;
+use tokio::sync::watch;
+
+use self::runner::Runner;
+use self::worker::Worker;
+use super::advise;
+use crate::cli::connect::Connect;
+use crate::cli::terminal::output::{Output, note};
+use crate::cli::terminal::stop_signal::StopSignal;
+
+/// The time in which further signals count as the first. `timeout` and some supervisors signal both a process and its group.
+const SAME_SIGNAL: Duration = Duration::from_millis(500);
+
+/// The arguments of `ottla queue work`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "COMMAND gets the job's data on standard input, and its exit code decides:
+    0        the job is done
+    65       the job can never succeed, and is dead at once
+    others   the job is retried after its backoff, and is dead after its last attempt
+
+It also gets OTTLA_JOB_ID (TOPIC:PARTITION:OFFSET), OTTLA_JOB_TOPIC, OTTLA_JOB_PARTITION, OTTLA_JOB_OFFSET, OTTLA_JOB_ATTEMPT (from 1),
+OTTLA_JOB_TIMESTAMP, OTTLA_JOB_KEY, and OTTLA_JOB_HEADER_NAME for each header.
+
+A job's lock is renewed for as long as its command runs. Ctrl-C or SIGTERM lets the running commands finish; a second signal kills them.
+With --json, each finished job is a line on standard output, and the commands' output goes to standard error.
+
+Examples:
+    ottla queue work mail --concurrency 10 -- ./send-mail.py
+    ottla queue work thumbnails --exit -- sh -c 'f=$(cat); convert \"$f\" -resize 200 \"small/$f\"'
+    ottla queue work sums --results sums.results -- timeout 60 sha256sum")]
+pub(super) struct Work {
+    /// The queue; several need --group
+    #[arg(required = true, value_name = "NAME")]
+    topics: Vec<String>,
+
+    /// The share group that reads the topics [default: NAME]
+    #[arg(short, long)]
+    group: Option<String>,
+
+    /// Number of jobs that run at a time
+    #[arg(short, long, value_name = "NUMBER", default_value = "1", allow_negative_numbers = true)]
+    concurrency: NonZeroU16,
+
+    /// Write the standard output of each job that succeeds to this topic, with the job's id as the key; it is created if necessary
+    #[arg(long, value_name = "TOPIC")]
+    results: Option<String>,
+
+    /// Exit once no job is waiting, active or retrying; delayed jobs are not waited for
+    #[arg(short, long)]
+    exit: bool,
+
+    /// Exit after running the command this many times
+    #[arg(short = 'n', long, value_name = "NUMBER", allow_negative_numbers = true)]
+    max_jobs: Option<NonZeroU64>,
+
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+
+    /// The program and its arguments; no shell reads them
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
+}
+
+pub(super) fn run(work: &Work) -> anyhow::Result<()> {
+    ensure!(
+        work.topics.len() == 1 || work.group.is_some(),
+        "several queues need one --group, or the command needs `--` before it"
+    );
+    ensure!(
+        work.results.as_ref().is_none_or(|topic| !work.topics.contains(topic)),
+        "each result would be a new job: name another topic"
+    );
+    runner::check_program(&work.command[0])?;
+    let queues: Vec<QueueName> = work.topics.iter().map(|topic| QueueName::new(topic, work.group.as_deref())).collect();
+    work.connect.run(async |session| {
+        for queue in &queues {
+            check_queue(session, queue).await.map_err(|error| advise(error, queue))?;
+        }
+        if let Some(topic) = &work.results {
+            create_results_topic(session, topic).await.map_err(|error| anyhow!("topic {topic}: {error:#}"))?;
+        }
+        let topics: Vec<&str> = work.topics.iter().map(String::as_str).collect();
+        let consumer = ShareConsumer::join(session.client().clone(), &queues[0].group, &topics).await?;
+        let runner = Runner {
+            command: work.command.clone(),
+            results: work.results.clone().map(|topic| (session.client().clone(), topic)),
+            prints_to_stderr: work.output.json,
+        };
+        let (signals, (stop, is_stopping)) = (StopSignal::listen()?, watch::channel(false));
+        note(format_args!("waiting for jobs of {}, {} at a time", topics.join(", "), work.concurrency));
+        let mut worker = Worker::new(work, session, &queues, consumer, Arc::new(runner), is_stopping);
+        tokio::select! {
+            biased;
+            () = second_signal(signals, stop) => {}
+            () = worker.run() => {}
+        }
+        worker.close().await
+    })
+}
+
+/// A group that was never set up would begin after the jobs that wait, and drop those that fail. Most likely its name is misspelt.
+async fn check_queue(admin: &Admin, queue: &QueueName) -> ottla_admin::Result<()> {
+    match admin.describe_queue(queue).await {
+        Err(Error::Queue(queues::Error::UnknownQueue(_))) if admin.is_share_group(&queue.group).await? => Ok(()),
+        described => described.map(drop),
+    }
+}
+
+async fn create_results_topic(admin: &Admin, topic: &str) -> ottla_admin::Result<()> {
+    match admin.topic(topic).await {
+        Err(Error::UnknownTopic(_)) => {}
+        exists => return exists.map(drop),
+    }
+    let configs = vec![("cleanup.policy".to_owned(), "compact,delete".to_owned())];
+    match admin.create_topic(&NewTopic { name: topic.to_owned(), configs, ..NewTopic::default() }).await {
+        Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Sets `stop` at the first signal, and returns at the second.
+async fn second_signal(mut signals: StopSignal, stop: watch::Sender<bool>) {
+    signals.received().await;
+    stop.send_replace(true);
+    let first = timer::now();
+    while timer::now() - first < SAME_SIGNAL {
+        signals.received().await;
+    }
+}

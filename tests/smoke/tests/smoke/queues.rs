@@ -1,0 +1,126 @@
+//! The `ottla queue` commands, against one node.
+
+use std::io::{BufRead as _, BufReader};
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use testkit::{Broker, CommandOutput, OttlaCli, wait};
+
+/// Prints its job, and fails or rejects those that ask for it.
+const COMMAND: &str = r#"job=$(cat); echo "$job $OTTLA_JOB_ID $OTTLA_JOB_ATTEMPT $OTTLA_JOB_HEADER_FROM"
+case $job in fail) exit 1;; reject) exit 65;; esac"#;
+
+struct Queue {
+    broker: Broker,
+}
+
+impl Queue {
+    fn create() -> Result<Queue> {
+        let queue = Queue { broker: Broker::start_default()? };
+        assert_eq!(queue.json("queue create mail --attempts 2 --backoff 10ms")?["created"], true);
+        Ok(queue)
+    }
+
+    fn cli(&self) -> OttlaCli {
+        OttlaCli::new(self.broker.bootstrap())
+    }
+
+    fn run(&self, line: &str, input: &str) -> Result<String> {
+        self.cli().run(&Vec::from_iter(line.split(' ')), input.as_bytes())
+    }
+
+    fn json(&self, line: &str) -> Result<Value> {
+        Ok(serde_json::from_str(&self.run(&format!("{line} --json"), "")?)?)
+    }
+
+    /// The options have to come before the command.
+    fn work_arguments(&self, options: &str, command: &str) -> Vec<String> {
+        let line = format!("queue work mail --bootstrap-server {} {options} -- sh -c", self.broker.bootstrap());
+        line.split(' ').chain([command]).map(str::to_owned).collect()
+    }
+
+    fn work(&self, options: &str, command: &str) -> Result<Vec<String>> {
+        let output = OttlaCli::offline().run(&self.work_arguments(options, command), b"")?;
+        let mut lines: Vec<String> = output.lines().map(|line| line.trim_end().to_owned()).collect();
+        lines.sort();
+        Ok(lines)
+    }
+
+    /// Waits until the numbers of waiting, active, delayed and dead jobs are `expected`.
+    fn await_counts(&self, expected: [u64; 4]) {
+        wait::until(&format!("the counts {expected:?}"), || {
+            let queue = self.json("queue list").expect("the node responds")[0].take();
+            (["waiting", "active", "delayed", "dead"].map(|name| queue[name].as_u64()) == expected.map(Some))
+                .then_some(())
+        });
+    }
+}
+
+#[test]
+fn jobs_are_worked_off_retried_given_up_and_redriven() -> Result<()> {
+    let queue = Queue::create()?;
+    let again = queue.json("queue create mail")?;
+    assert_eq!((&again["created"], &again["settings"]["attempts"]), (&json!(false), &json!(2)));
+    assert_eq!(queue.run("queue add mail --header from=shell", "good\nfail\n\nreject\n")?, "added 3 jobs to mail\n");
+    assert_eq!(queue.run("queue add mail later --delay 1d", "")?, "added job mail:0:3\n");
+    queue.await_counts([3, 0, 1, 0]);
+    queue.run("queue add mail once --unique ann", "")?;
+    queue.run("queue add mail twice --unique ann", "")?;
+
+    assert_eq!(
+        queue.work("--exit --concurrency 3", COMMAND)?,
+        [
+            "fail mail:0:1 1 shell",
+            "fail mail:0:1 2 shell",
+            "good mail:0:0 1 shell",
+            "once mail:0:4 1",
+            "reject mail:0:2 1 shell"
+        ]
+    );
+    queue.await_counts([0, 0, 1, 2]);
+
+    let dead = queue.json("queue describe mail --dead")?;
+    let failed = dead.as_array().unwrap().iter().find(|job| job["record"]["value"] == "fail").unwrap();
+    assert_eq!((&failed["offset"], &failed["attempts"]), (&json!(1), &json!(2)));
+    let one = format!("queue redrive mail --letter 0:{}", failed["letter"]["offset"]);
+    assert_eq!(queue.run(&one, "")?, "sent 1 dead job back to queue mail\n");
+    assert!(queue.run(&one, "").unwrap_err().to_string().contains("it may have been redriven"));
+    assert_eq!(queue.work("--exit", "cat; echo \" $OTTLA_JOB_ATTEMPT\"")?, ["fail 1"]);
+
+    assert!(queue.run("queue purge mail", "").unwrap_err().to_string().contains("add --yes"));
+    assert_eq!(queue.json("queue purge mail --yes")?, json!({"purged": 1}));
+    // The last dead job has to come back from its letter.
+    queue.run("topic delete-records mail --before end --yes", "")?;
+    assert_eq!(queue.json("queue redrive mail")?, json!({"reopened": 0, "copied": 1, "gone": 0}));
+    assert!(queue.work("--exit --results done", "tr a-z A-Z")?.is_empty());
+    let result: Value = serde_json::from_str(&queue.run("consume done --exit --format json", "")?)?;
+    assert_eq!((&result["key"], &result["value"]), (&json!("mail:0:6"), &json!("REJECT")));
+    queue.await_counts([0, 0, 0, 0]);
+
+    assert_eq!(queue.json("group describe mail")?[0]["group_type"], "share");
+    queue.run("group delete mail", "")?;
+    assert_eq!(queue.json("queue list")?, json!([]));
+    Ok(())
+}
+
+#[test]
+fn an_interrupted_worker_finishes_its_job_and_takes_no_other() -> Result<()> {
+    let (queue, folder) = (Queue::create()?, tempfile::tempdir()?);
+    queue.run("queue add mail first second", "")?;
+    let gate = folder.path().join("gate").display().to_string();
+    let command = format!("mkfifo {gate}; echo started >&2; cat - {gate}");
+    let mut worker = OttlaCli::offline().spawn(&queue.work_arguments("--concurrency 1", &command))?;
+    let mut notes = BufReader::new(worker.stderr()).lines().map_while(Result::ok);
+    assert!(notes.any(|line| line == "started"));
+
+    worker.interrupt()?;
+    assert!(notes.any(|line| line.contains("stopping after 1 running job")));
+    queue.await_counts([1, 1, 0, 0]);
+    assert!(std::process::Command::new("sh").args(["-c", &format!("echo ' job' > {gate}")]).status()?.success());
+
+    let CommandOutput { code, stdout, .. } = worker.end()?;
+    assert_eq!((code, stdout.as_str()), (Some(0), "first job\n"));
+    assert_eq!(notes.last().as_deref(), Some("ottla: stopped: 1 accepted, 0 released, 0 rejected"));
+    queue.await_counts([1, 0, 0, 0]);
+    Ok(())
+}

@@ -91,7 +91,7 @@ impl From<ottla_replica::Error> for Failure {
             Error::WouldBlock => ErrorCode::UnknownServerError.into(),
             Error::NoTransaction { .. } => Failure::new(ErrorCode::InvalidTxnState, error),
             Error::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange.into(),
-            Error::OnlyCompacted => Failure::new(ErrorCode::PolicyViolation, error),
+            Error::OnlyCompacted | Error::QueueFull { .. } => Failure::new(ErrorCode::PolicyViolation, error),
             Error::OffsetNotAvailable { .. } => ErrorCode::OffsetNotAvailable.into(),
             Error::DirectoryOffline(_) => ErrorCode::KafkaStorageError.into(),
             Error::Invalid(invalid) => invalid.into(),
@@ -148,7 +148,9 @@ impl From<ottla_coordinator::Error> for Failure {
             Error::InconsistentProtocol => ErrorCode::InconsistentGroupProtocol,
             Error::InvalidSessionTimeout { .. } => ErrorCode::InvalidSessionTimeout,
             Error::GroupFull => ErrorCode::GroupMaxSizeReached,
-            Error::MemberMemoryFull | Error::PendingOffsetsFull => ErrorCode::CoordinatorNotAvailable,
+            Error::MemberMemoryFull | Error::PendingOffsetsFull | Error::DeletingQueues => {
+                ErrorCode::CoordinatorNotAvailable
+            }
             Error::RebalanceInProgress | Error::Superseded => ErrorCode::RebalanceInProgress,
             Error::SubscribedToTopic { .. } => ErrorCode::GroupSubscribedToTopic,
             Error::OffsetMetadataTooLarge => ErrorCode::OffsetMetadataTooLarge,
@@ -179,6 +181,28 @@ impl From<ottla_coordinator::TransactionError> for Failure {
             // Producers would give up at KAFKA_STORAGE_ERROR.
             Error::MemoryFull | Error::Append(AppendError::DiskFull) => ErrorCode::CoordinatorNotAvailable,
             Error::Append(cause) => return ottla_coordinator::Error::Append(cause).into(),
+        };
+        Failure::new(code, error)
+    }
+}
+
+impl From<ottla_coordinator::QueueStateError> for Failure {
+    fn from(error: ottla_coordinator::QueueStateError) -> Failure {
+        use ottla_coordinator::QueueStateError as Error;
+        match error {
+            Error::Fenced => ErrorCode::FencedLeaderEpoch.into(),
+            Error::Incomplete => ErrorCode::CoordinatorLoadInProgress.into(),
+            Error::Append(cause) => ottla_coordinator::Error::Append(cause).into(),
+        }
+    }
+}
+
+impl From<ottla_queue::AckError> for Failure {
+    fn from(error: ottla_queue::AckError) -> Failure {
+        use ottla_queue::AckError as Error;
+        let code = match error {
+            Error::NotHeld(_) | Error::RenewDisabled => ErrorCode::InvalidRecordState,
+            Error::NeverAcquired => ErrorCode::InvalidRequest,
         };
         Failure::new(code, error)
     }

@@ -10,6 +10,7 @@
 //!   - `configs/`: [`BrokerConfig`], and the altering of configs and of the levels of [`Loggers`].
 //!   - `fetch/`: fetch sessions and the long poll of Fetch.
 //!   - `coordinators/`: [`Coordinators`], which hosts the coordinators of this node. `groups/`, `transactions/`: their two kinds.
+//!   - `queues/`: [`Queues`], the progress of share groups in the partitions that this broker leads.
 //!   - `quotas/`: [`Quotas`], which throttle clients. `telemetry/`: [`Telemetry`], the metrics that clients push.
 //!   - `metrics/`: [`RequestMetrics`], the durations and errors of requests. `reports/`: [`Reports`], lag, rates and their history.
 //! - `forwarding.rs`: [`Forwarder`], which reaches all brokers with the rights of an HTTP client.
@@ -33,6 +34,7 @@ mod groups;
 mod log_dirs;
 mod metrics;
 mod partitions;
+mod queues;
 mod quotas;
 mod reports;
 mod telemetry;
@@ -54,6 +56,7 @@ pub use controller_channel::ControllerChannel;
 pub use coordinators::{CoordinatorSeams, Coordinators};
 pub use dispatch::Dispatcher;
 pub use forwarding::Forwarder;
+pub use groups::tend_queues;
 pub use log_dirs::LogDirs;
 pub use log_dirs::move_queue::MoveQueue;
 pub use log_dirs::unserved::Unserved;
@@ -61,6 +64,7 @@ pub use metrics::RequestMetrics;
 pub use metrics::request_errors::RequestErrors;
 pub use metrics::request_times::RequestTimes;
 pub use partitions::Partitions;
+pub use queues::{Queues, load_job_queues};
 pub use quotas::{QuotaMetrics, Quotas};
 pub use reports::{Lags, Reports, keep_history, lags_within};
 pub use telemetry::{Report, Series, Telemetry};

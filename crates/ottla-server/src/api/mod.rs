@@ -3,7 +3,8 @@
 //! - `table.rs`: the table of served APIs. To add an API, write its handler in a file of its own and name it there.
 //! - `handler.rs`: [`handler::Handler`], which each API implements, and how a request is decoded, handled and answered.
 //! - `access/`: the rights that an API needs.
-//! - `records/`, `topics/`, `groups/`, `transactions/`, `cluster/`, `configs/`, `security/`, `telemetry/`: the handlers.
+//! - `records/`, `topics/`, `groups/`, `share_groups/`, `queues/`, `transactions/`, `cluster/`, `configs/`, `security/`,
+//!   `telemetry/`: the handlers.
 //! - `common/`: the parts that handlers of several subjects share.
 
 mod access;
@@ -12,8 +13,10 @@ pub(crate) mod common;
 pub(crate) mod configs;
 pub(crate) mod groups;
 pub(crate) mod handler;
+pub(crate) mod queues;
 pub(crate) mod records;
 pub(crate) mod security;
+pub(crate) mod share_groups;
 pub(crate) mod table;
 pub(crate) mod telemetry;
 #[cfg(test)]

@@ -24,10 +24,15 @@ use super::groups::{
     join_group, leave_group, list_groups, offset_commit, offset_delete, offset_fetch, sync_group,
 };
 use super::handler::{Call, Handler, serve};
+use super::queues::{share_acknowledge, share_fetch};
 use super::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
 use super::security::{
     alter_user_scram_credentials, create_acls, create_delegation_token, delete_acls, describe_acls,
     describe_delegation_token, describe_user_scram_credentials, expire_delegation_token, renew_delegation_token, sasl,
+};
+use super::share_groups::{
+    alter_share_group_offsets, delete_share_group_offsets, describe_share_group_offsets, share_group_describe,
+    share_group_heartbeat,
 };
 use super::telemetry::{get_telemetry_subscriptions, push_telemetry};
 use super::topics::{
@@ -104,8 +109,15 @@ pub(crate) static TABLE: &[Api] = &[
     Api::new::<push_telemetry::PushTelemetry>(0..=0),
     Api::new::<list_config_resources::ListConfigResources>(0..=1),
     Api::new::<describe_topic_partitions::DescribeTopicPartitions>(0..=0),
+    Api::new::<share_group_heartbeat::ShareGroupHeartbeat>(1..=1),
+    Api::new::<share_group_describe::ShareGroupDescribe>(1..=1),
+    Api::new::<share_fetch::ShareFetch>(1..=2),
+    Api::new::<share_acknowledge::ShareAcknowledge>(1..=2),
     Api::new::<add_raft_voter::AddRaftVoter>(0..=0),
     Api::new::<remove_raft_voter::RemoveRaftVoter>(0..=0),
+    Api::new::<describe_share_group_offsets::DescribeShareGroupOffsets>(0..=1),
+    Api::new::<alter_share_group_offsets::AlterShareGroupOffsets>(0..=0),
+    Api::new::<delete_share_group_offsets::DeleteShareGroupOffsets>(0..=0),
 ];
 
 /// One row of [`TABLE`].

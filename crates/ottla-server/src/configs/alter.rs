@@ -18,7 +18,7 @@ use ottla_settings::{Alteration, Operation, Owner};
 
 use super::loggers::alter_loggers;
 use super::request::{Mode, Operations, ResourceRequest, Target};
-use super::{authorize, invalid, tls};
+use super::{authorize, dead_letters, invalid, tls};
 use crate::Broker;
 use crate::audit::settle;
 use crate::error::Failure;
@@ -152,6 +152,7 @@ impl Plan {
             return Err(Error::UpgradeRequired { level, required: 3 }.into());
         }
         check_way_back(&image, &alteration)?;
+        dead_letters::check(&image, &alteration)?;
         if owner == Owner::Broker {
             tls::check(broker, &Vec::from_iter(operations.into_keys()), &based_on, &alteration).await?;
         }

@@ -5,6 +5,7 @@
 
 mod alter;
 mod broker_config;
+mod dead_letters;
 mod loggers;
 mod request;
 #[cfg(test)]

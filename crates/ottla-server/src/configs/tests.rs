@@ -209,3 +209,26 @@ fn groups_and_subscriptions_are_listed_while_they_have_settings() {
         assert_eq!(listed(0).await, "");
     });
 }
+
+#[test]
+fn a_dead_letter_topic_must_exist_and_take_dead_letters() {
+    run(async {
+        let broker = start(&[]).await;
+        broker.upgrade().await;
+        let refusal = async |topic: &str| {
+            let request = request(GROUP, SET, &format!("errors.deadletterqueue.topic.name={topic}"));
+            let response = broker.call(1, request).await.responses.remove(0);
+            assert_eq!(response.error_code, InvalidConfig.code(), "{topic}");
+            response.error_message.unwrap().to_string()
+        };
+        assert!(refusal("__consumer_offsets").await.contains("must not begin with __"));
+        assert!(refusal("t").await.contains("must begin with"));
+        assert!(refusal("dlq.t").await.contains("the topic 'dlq.t' does not exist"));
+        broker.create_topic("dlq.t", 1, &[BrokerId(1)]).await;
+        broker.apply_metadata();
+        assert!(refusal("dlq.t").await.contains("set its errors.deadletterqueue.group.enable=true"));
+        alter(&broker, (ResourceType::Topic, "dlq.t"), SET, "errors.deadletterqueue.group.enable=true").await;
+        alter(&broker, GROUP, SET, "errors.deadletterqueue.topic.name=dlq.t").await;
+        alter(&broker, GROUP, SET, "errors.deadletterqueue.topic.name=").await;
+    });
+}

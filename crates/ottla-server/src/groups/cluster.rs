@@ -1,10 +1,10 @@
-//! [`NodeCluster`]: the metadata and the settings of this node, as the coordinators of consumer groups read them.
+//! [`NodeCluster`]: the metadata and the settings of this node, as the coordinators of consumer and share groups read them.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use ottla_base::{Offset, TopicId};
-use ottla_coordinator::{Assignor, Cluster, ConsumerConfig, PartitionId, Topics};
+use ottla_coordinator::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
 use ottla_metadata::Image;
 use ottla_settings::{LiveSettings, Pattern};
 
@@ -53,6 +53,19 @@ impl Cluster for NodeCluster {
             assignors: if assignors.is_empty() { vec![Assignor::Uniform] } else { assignors },
             may_upgrade: policy_is("upgrade"),
             may_downgrade: policy_is("downgrade"),
+        }
+    }
+
+    fn share_config(&self, group_id: &str) -> ShareConfig {
+        let (published, settings) = self.sources();
+        let (image, broker) = (published.get(), settings.get());
+        let own = broker.share_groups.of_group(image.group_configs.get(group_id).map(Arc::as_ref));
+        ShareConfig {
+            session_timeout: own.session_timeout,
+            heartbeat_interval: own.heartbeat_interval,
+            assignment_interval: own.assignment_interval,
+            members_max: broker.share_groups.group_share_max_size,
+            has_priorities: !own.topic_priorities.is_empty(),
         }
     }
 }

@@ -16,6 +16,7 @@ use ottla_settings::{BrokerSettings, LiveSettings};
 use tokio::sync::oneshot;
 
 use super::cluster::NodeCluster;
+use super::queue_work::QueueTasks;
 use crate::coordinators::{self, Coordinator, Hosted, Leadership, Query, ReplicaWriter, Unacknowledged};
 use crate::topics::internal::CONSUMER_OFFSETS;
 use crate::{Broker, Coordinators, PublishedImage};
@@ -40,6 +41,7 @@ pub(crate) struct GroupSettings {
     cluster: Arc<NodeCluster>,
     entropy: Arc<dyn Entropy>,
     read_bytes_max: usize,
+    pub(super) queue_tasks: Arc<QueueTasks>,
 }
 
 impl GroupSettings {
@@ -56,7 +58,8 @@ impl GroupSettings {
             offsets_retention_check_interval: groups.offsets_retention_check_interval,
             cluster: cluster.clone(),
         };
-        GroupSettings { config, cluster, entropy, read_bytes_max: groups.offsets_load_buffer_size }
+        let read_bytes_max = groups.offsets_load_buffer_size;
+        GroupSettings { config, cluster, entropy, read_bytes_max, queue_tasks: Arc::default() }
     }
 }
 
@@ -64,6 +67,7 @@ impl GroupSettings {
 pub(crate) struct GroupCoordinator {
     pub(super) shard: GroupShard<ReplicaWriter>,
     parked: Parked,
+    queue_tasks: Arc<QueueTasks>,
 }
 
 impl Coordinator for GroupCoordinator {
@@ -78,8 +82,11 @@ impl Coordinator for GroupCoordinator {
     ) -> Result<(GroupCoordinator, LoadReport), LoadError> {
         let writer = ReplicaWriter::new(leadership.partition.clone(), clock.clone(), settings.read_bytes_max);
         let (config, entropy) = (settings.config.clone(), settings.entropy.clone());
-        let (shard, report) = GroupShard::load(writer, leadership.leader_epoch, config, entropy, || Now::of(&**clock))?;
-        Ok((GroupCoordinator { shard, parked: Parked::new() }, report))
+        let (mut shard, report) =
+            GroupShard::load(writer, leadership.leader_epoch, config, entropy, || Now::of(&**clock))?;
+        let queue_tasks = settings.queue_tasks.clone();
+        queue_tasks.add(shard.take_groups_with_work(), leadership);
+        Ok((GroupCoordinator { shard, parked: Parked::new(), queue_tasks }, report))
     }
 
     fn next_deadline(&self) -> Instant {
@@ -125,6 +132,7 @@ impl HostedShard {
         self.operate(|coordinator, now| {
             let Outcome { response, completions, wait_for } = operation(&mut coordinator.shard, now);
             complete(&mut coordinator.parked, completions, wait_for);
+            coordinator.queue_tasks.add(coordinator.shard.take_groups_with_work(), self.leadership());
             Unacknowledged::new(response, wait_for)
         })
     }

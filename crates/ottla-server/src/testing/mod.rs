@@ -138,6 +138,7 @@ impl TestBroker {
         scope.spawn(broker.quotas.follow_metadata());
         let broker = Arc::new(broker);
         scope.spawn(crate::end_transactions(broker.clone()));
+        scope.spawn(crate::tend_queues(broker.clone()));
         TestBroker {
             dispatcher: Dispatcher::new(broker.clone()),
             broker,

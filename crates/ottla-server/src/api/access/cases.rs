@@ -1,17 +1,21 @@
 //! A request of each API, with the rights that it needs. `tests/table.rs` runs them, and generates `docs/reference/permissions.md`.
 
+use std::any::Any;
+
 use futures_util::future::LocalBoxFuture;
+use ottla_base::PartitionIndex;
 use ottla_metadata::AclOperation::*;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::offset_fetch_request::{OffsetFetchRequestTopic, OffsetFetchRequestTopics};
 use ottla_protocol::messages::*;
-use ottla_protocol::{ApiKey, ErrorCode, Request, ResourceType};
+use ottla_protocol::queue::{self, QueueAction, QueueCommand};
+use ottla_protocol::{ApiKey, ErrorCode, Request, ResourceType, Response};
 use ottla_security::acl::Resource;
 
 use super::testing::{
-    GROUP, OWNER, Right, TOKEN, TOPIC, TRANSACTION, World, batch, group, message, topic, transactional_batch,
+    GROUP, MEMBER, OWNER, Right, TOKEN, TOPIC, TRANSACTION, World, batch, group, message, topic, transactional_batch,
 };
-use crate::wire::{text, topic_name};
+use crate::wire::{named_topic_id, text, topic_name};
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;
 const NEW_TOPIC: Resource<'_> = Resource::topic("new");
@@ -44,7 +48,7 @@ impl Case {
     fn new<R: Request>(needs: &[Right], request: impl Fn(i16, Uuid) -> R + 'static) -> Case {
         let send: Box<SendFn> = Box::new(move |world, user, version| {
             let response = world.call(user, version, request(version, world.topic_id));
-            Box::pin(async { format!("{:?}", response.await) })
+            Box::pin(async { text_of(&response.await) })
         });
         Case {
             api: R::KEY,
@@ -69,6 +73,19 @@ impl Case {
         Case { last_version, ..self }
     }
 
+    /// The request is sent in a new share session of [`MEMBER`].
+    fn in_share_session(self) -> Case {
+        let request = self.send;
+        let send: Box<SendFn> = Box::new(move |world, user, version| {
+            let response = request(world, user, version);
+            Box::pin(async move {
+                let _connection = world.open_share_session().await;
+                response.await
+            })
+        });
+        Case { send, ..self }
+    }
+
     fn refused_for(self, resource: Resource<'_>) -> Case {
         Case { refusal: Some(Denial::Error(resource.error_code())), ..self }
     }
@@ -82,6 +99,12 @@ impl Case {
     }
 }
 
+/// A response as text, with the errors of the queue commands that it answers.
+fn text_of<R: Response>(response: &R) -> String {
+    let results = (response as &dyn Any).downcast_ref().and_then(queue::results_of).into_iter().flatten();
+    results.filter_map(Result::err).fold(format!("{response:?}"), |text, code| format!("{text} error_code: {code},"))
+}
+
 /// A [`Case`] from its rights and its request, which may depend on the version and the topic's id.
 macro_rules! case {
     ($needs:expr, |$version:pat_param, $id:pat_param| $($message:tt)+) => { Case::new(&$needs, move |$version, $id| message!($($message)+)) };
@@ -90,11 +113,19 @@ macro_rules! case {
 
 /// All cases, by the keys of their APIs.
 pub(super) fn cases() -> Vec<Case> {
-    let mut cases: Vec<_> =
-        [of_records(), of_topics(), of_groups(), of_transactions(), of_settings(), of_cluster(), of_security()]
-            .into_iter()
-            .flatten()
-            .collect();
+    let mut cases: Vec<_> = [
+        of_records(),
+        of_topics(),
+        of_groups(),
+        of_share_groups(),
+        of_transactions(),
+        of_settings(),
+        of_cluster(),
+        of_security(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
     cases.sort_by_key(|case| case.api);
     cases
 }
@@ -194,6 +225,37 @@ fn of_groups() -> Vec<Case> {
         case!([(Describe, GROUP)], ListGroupsRequest {}).hiding(GROUP),
         case!([(Describe, CLUSTER)], ListGroupsRequest {}).hiding(GROUP),
         case!([(Delete, GROUP)], DeleteGroupsRequest { groups_names = vec![group()] }),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_share_groups() -> Vec<Case> {
+    use describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestTopic as DescribedTopic;
+    let commands = |action: QueueAction| move |_, id: Uuid| {
+        let (group_id, topic_id) = (GROUP.name.to_owned(), named_topic_id(id).unwrap());
+        queue::request_of(&[QueueCommand { group_id, topic_id, partition: PartitionIndex(0), action: action.clone() }])
+    };
+    vec![
+        case!([(Read, GROUP), (Describe, TOPIC)], ShareGroupHeartbeatRequest {
+            group_id = group(); subscribed_topic_names = Some(vec![topic()])
+        }),
+        case!([(Describe, GROUP)], ShareGroupDescribeRequest { group_ids = vec![group()] }),
+        case!([(Read, GROUP), (Read, TOPIC)], |_, id| ShareFetchRequest {
+            group_id = Some(group()); member_id = Some(text(MEMBER)); max_records = 1; topics [topic_id = id; partitions []]
+        }),
+        case!([(Read, GROUP), (Read, TOPIC)], |_, id| ShareAcknowledgeRequest {
+            group_id = Some(group()); member_id = Some(text(MEMBER)); share_session_epoch = 1;
+            topics [topic_id = id; partitions [acknowledgement_batches [acknowledge_types = vec![1]]]]
+        }).in_share_session(),
+        Case::new(&[(Describe, GROUP), (Describe, TOPIC)], commands(QueueAction::Describe)).of("that describes a queue"),
+        Case::new(&[(Read, GROUP), (Read, TOPIC)], commands(QueueAction::Purge)).of("that retries or purges a queue's jobs"),
+        case!([(Describe, GROUP), (Describe, TOPIC)], DescribeShareGroupOffsetsRequest { groups [
+            group_id = group(); topics = Some(vec![message!(DescribedTopic { topic_name = topic(); partitions [] })])
+        ] }),
+        case!([(Read, GROUP), (Read, TOPIC)], AlterShareGroupOffsetsRequest {
+            group_id = group(); topics [topic_name = topic(); partitions []]
+        }),
+        case!([(Delete, GROUP), (Read, TOPIC)], DeleteShareGroupOffsetsRequest { group_id = group(); topics [topic_name = topic()] }),
     ]
 }
 

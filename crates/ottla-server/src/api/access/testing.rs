@@ -7,8 +7,10 @@ use ottla_base::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Principal, Produ
 use ottla_metadata::{
     Acl, AclOperation, AclPermission, CreateAcls, CreateDelegationToken, DelegationToken, PatternType,
 };
-use ottla_net::{Authenticated, Reply, timer};
-use ottla_protocol::messages::{GroupId, InitProducerIdRequest, OffsetCommitRequest, TopicName, Uuid};
+use ottla_net::{Authenticated, ConnectionInfo, Reply, timer};
+use ottla_protocol::messages::{
+    GroupId, InitProducerIdRequest, OffsetCommitRequest, ShareFetchRequest, TopicName, Uuid,
+};
 use ottla_protocol::{Request, Response};
 use ottla_records::BatchBuilder;
 use ottla_security::acl::Resource;
@@ -23,6 +25,7 @@ pub(super) const GROUP: Resource<'_> = Resource::group("billing");
 pub(super) const TRANSACTION: Resource<'_> = Resource::transactional_id("payments");
 pub(super) const TOKEN: Resource<'_> = Resource::token("nightly-job");
 pub(super) const OWNER: Resource<'_> = Resource::user("User:owner");
+pub(super) const MEMBER: &str = "worker";
 pub(super) const SUPER_USER: &str = "root";
 pub(super) const ANONYMOUS: &str = "ANONYMOUS";
 const TOKEN_SECRET: &str = "only for this test";
@@ -75,6 +78,18 @@ pub(super) fn transactional_batch() -> Option<Bytes> {
     let mut batch = BatchBuilder::default().producer(ProducerId(1), ProducerEpoch(0), 0).transactional();
     batch.append(Timestamp(1), None, Some(b"a record"));
     Some(batch.build().bytes())
+}
+
+fn connection_of(user: &str) -> ConnectionInfo {
+    let connection = connection_to("127.0.0.1:9092");
+    if user != ANONYMOUS {
+        connection.session.begin(Authenticated {
+            principal: Principal::user(user),
+            mechanism: "PLAIN",
+            by_token: false,
+        });
+    }
+    connection
 }
 
 fn token() -> DelegationToken {
@@ -146,14 +161,7 @@ impl World {
 
     /// Sends a request as `user`, and syncs the logs until its response is there.
     pub(super) async fn call<R: Request>(&self, user: &str, version: i16, request: R) -> R::Response {
-        let connection = connection_to("127.0.0.1:9092");
-        if user != ANONYMOUS {
-            connection.session.begin(Authenticated {
-                principal: Principal::user(user),
-                mechanism: "PLAIN",
-                by_token: false,
-            });
-        }
+        let connection = connection_of(user);
         let mut reply = Box::pin(self.broker.send(&connection, version, request));
         loop {
             match timer::timeout(Duration::from_millis(100), &mut reply).await {
@@ -162,6 +170,14 @@ impl World {
                 Err(_) => self.settle().await,
             }
         }
+    }
+
+    /// Opens a share session of [`MEMBER`] without partitions. It lasts as long as the returned connection.
+    pub(super) async fn open_share_session(&self) -> ConnectionInfo {
+        let connection = connection_of(SUPER_USER);
+        let open = message!(ShareFetchRequest { group_id = Some(group()); member_id = Some(wire::text(MEMBER)) });
+        assert!(matches!(self.broker.send(&connection, 1, open).await, Reply::Send(_)));
+        connection
     }
 
     /// Lets all tasks run, on paused time, and syncs the logs.

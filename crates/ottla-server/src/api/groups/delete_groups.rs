@@ -1,9 +1,12 @@
 //! DeleteGroups (key 42): deletes groups that have no members, with their offsets (KIP-229).
 //!
-//! Versions 0 to 2; 2 is flexible.
+//! Versions 0 to 2; 2 is flexible. For a share group, the response waits until the leaders have deleted its queues.
 
 use std::sync::Arc;
 
+use futures_util::{StreamExt, stream};
+use ottla_base::TopicId;
+use ottla_coordinator::Error;
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_groups_response::DeletableGroupResult;
@@ -12,9 +15,13 @@ use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond_to_all};
+use crate::coordinators::Query;
 use crate::error::Failure;
+use crate::groups::queues_deleted;
 use crate::{Broker, wire};
+
+/// The most groups of a request that are waited for at a time. A wait takes far more memory than the group's id is charged for.
+const GROUPS_AT_ONCE: usize = 1000;
 
 pub(crate) struct DeleteGroups;
 
@@ -28,19 +35,25 @@ impl Handler for DeleteGroups {
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteGroupsRequest) -> Outcome<DeleteGroupsResponse> {
     let group_ids = wire::distinct(request.groups_names.iter().map(|group_id| group_id.to_string()));
     let query = |group_id: &String| match call.rights.check(AclOperation::Delete, Resource::group(group_id)) {
-        Ok(()) => Query::on_group(broker, group_id, |shard, now| shard.delete_group(group_id, now)),
+        Ok(()) => Query::on_group(broker, group_id, |shard, now| {
+            let outcome = shard.delete_group(group_id, now);
+            outcome.map(|deleted| deleted.map(|()| shard.deleting_queue_topics(group_id).response))
+        }),
         Err(code) => Query::refused(code),
     };
-    let queries = group_ids.iter().map(query).collect();
-    respond_to_all(queries, move |replies| {
-        let results = group_ids.into_iter().zip(replies).map(|(group_id, reply)| {
-            let code = match reply {
-                Ok(Ok(())) => ErrorCode::None,
-                Ok(Err(error)) => Failure::from(error).code,
-                Err(code) => code,
-            };
-            DeletableGroupResult::default().with_group_id(GroupId(wire::text(group_id))).with_error_code(code.code())
-        });
-        DeleteGroupsResponse::default().with_results(results.collect())
+    let (queries, broker) = (Vec::from_iter(group_ids.iter().map(query)), broker.clone());
+    Outcome::begun(async move {
+        let results = group_ids.into_iter().zip(queries).map(|(group_id, query)| result(&broker, group_id, query));
+        DeleteGroupsResponse::default().with_results(stream::iter(results).buffered(GROUPS_AT_ONCE).collect().await)
     })
+}
+
+/// `query` has deleted the group, and returns the topics in which it still has queues.
+async fn result(broker: &Broker, group_id: String, query: Query<Result<Vec<TopicId>, Error>>) -> DeletableGroupResult {
+    let code = match query.acknowledged().await {
+        Ok(Ok(topic_ids)) => queues_deleted(broker, &group_id, &topic_ids).await.err().unwrap_or(ErrorCode::None),
+        Ok(Err(error)) => Failure::from(error).code,
+        Err(code) => code,
+    };
+    DeletableGroupResult::default().with_group_id(GroupId(wire::text(group_id))).with_error_code(code.code())
 }

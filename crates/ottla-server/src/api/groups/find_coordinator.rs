@@ -4,8 +4,9 @@
 //! response waits until the topic exists and, if this node is the coordinator, until the key's shard is loaded. So a first consumer or
 //! producer is not delayed by its retry backoff.
 //!
-//! The keys of share groups, which are all that version 6 adds, are refused. kafka-python sends it unasked if its `api_version` is 3.9 or
-//! later and it takes the broker for as new.
+//! The members of a share group look up its id like that of any group. Version 6 adds only the keys of Kafka's share coordinators, which
+//! its brokers use among themselves, and which are refused. kafka-python sends that version unasked if its `api_version` is 3.9 or later
+//! and it takes the broker for as new.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -66,7 +67,9 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FindCoordinatorRequest)
             return look_up(broker, &call, keys, |key| Resource::transactional_id(key), |all| &all.transactions);
         }
         (TRANSACTION, Err(failure)) => failure,
-        (SHARE, _) => Failure::new(ErrorCode::InvalidRequest, "share groups are not supported"),
+        (SHARE, _) => {
+            Failure::new(ErrorCode::InvalidRequest, "there are no share coordinators: look up the group's id")
+        }
         (other, _) => Failure::new(ErrorCode::InvalidRequest, format!("unknown coordinator key type {other}")),
     };
     Outcome::Done(response(version, keys.into_iter().map(|key| (key, Err(failure.clone()))).collect()))

@@ -117,7 +117,8 @@ fn refusal(case: &Case, lacking: Right) -> Denial {
 /// The different errors anywhere in a response.
 fn error_codes(response: &str) -> Vec<ErrorCode> {
     let code = |rest: &str| ErrorCode::from_code(rest.split_once([',', ' '])?.0.parse().ok()?);
-    let response = response.replace("partition_error_code", "error_code");
+    let response =
+        response.replace("partition_error_code", "error_code").replace("acknowledge_error_code", "error_code");
     let codes = response.split(" error_code: ").skip(1).map(|rest| code(rest).unwrap());
     wire::distinct(codes.filter(|code| *code != ErrorCode::None))
 }

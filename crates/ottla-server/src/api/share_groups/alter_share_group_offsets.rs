@@ -1,0 +1,131 @@
+//! AlterShareGroupOffsets (key 91): makes a share group without members begin anew at other offsets, and creates it if need be (KIP-932).
+//!
+//! Version 0. The coordinator records the topics, and then has the leaders replace the queues. At offset -1 the group has no queue, and
+//! begins where `share.auto.offset.reset` says. Of repeated topics and partitions the first counts.
+
+use std::sync::Arc;
+
+use ottla_base::{Offset, PartitionIndex};
+use ottla_coordinator::GroupState;
+use ottla_metadata::{AclOperation, Image};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic as RequestedTopic;
+use ottla_protocol::messages::alter_share_group_offsets_response::{
+    AlterShareGroupOffsetsResponsePartition as Partition, AlterShareGroupOffsetsResponseTopic as Topic,
+};
+use ottla_protocol::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
+use ottla_protocol::queue::{QueueAction, QueueCommand};
+use ottla_security::acl::{Resource, Rights};
+
+use super::refusals::result_of;
+use crate::api::access::Access;
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::coordinators::Query;
+use crate::error::Failure;
+use crate::groups::{CHANGE_WAIT_MAX, command_leaders};
+use crate::queues::check_group;
+use crate::{Broker, wire};
+
+pub(crate) struct AlterShareGroupOffsets;
+
+impl Handler for AlterShareGroupOffsets {
+    type Request = AlterShareGroupOffsetsRequest;
+
+    const ACCESS: Access<AlterShareGroupOffsetsRequest> =
+        Access::Group(AclOperation::Read, |request| &request.group_id, |_, failure, _| refusal(failure));
+    const HANDLE: HandleFn<AlterShareGroupOffsetsRequest> = handle;
+}
+
+/// A request that is checked, and not carried out yet.
+#[derive(Default)]
+struct Plan {
+    /// The topics of the response. Each partition without an error has a command, in the same order.
+    topics: Vec<Topic>,
+    commands: Vec<QueueCommand>,
+    /// The names of the topics that have commands.
+    names: Vec<String>,
+}
+
+fn handle(
+    broker: &Arc<Broker>,
+    call: Call<'_>,
+    request: AlterShareGroupOffsetsRequest,
+) -> Outcome<AlterShareGroupOffsetsResponse> {
+    if let Err(failure) = check_group(&broker.image(), &request.group_id) {
+        return Outcome::Done(refusal(failure));
+    }
+    let (group_id, image, mut plan) = (request.group_id.to_string(), broker.image(), Plan::default());
+    for topic in wire::distinct_by(&request.topics, |topic| topic.topic_name.clone()) {
+        plan.add(&group_id, topic, &image, &call.rights);
+    }
+    if plan.commands.is_empty() {
+        return Outcome::Done(AlterShareGroupOffsetsResponse::default().with_responses(plan.topics));
+    }
+    let query = Query::on_group(broker, &group_id, |shard, now| shard.admit_queue_reset(&group_id, &plan.names, now));
+    let (broker, memory) = (broker.clone(), call.memory);
+    Outcome::later(async move {
+        let _memory = memory;
+        match result_of(&group_id, query.acknowledged().await) {
+            Ok(()) => plan.carry_out(&broker, &group_id).await,
+            Err(failure) => refusal(failure),
+        }
+    })
+}
+
+impl Plan {
+    fn add(&mut self, group_id: &str, requested: &RequestedTopic, image: &Image, rights: &Rights) {
+        let name = requested.topic_name.as_str();
+        let allowed = rights.check(AclOperation::Read, Resource::topic(name)).map_err(Failure::unauthorized);
+        let found = allowed.and_then(|()| image.topics.by_name(name).ok_or_else(Failure::unknown_topic));
+        let topic_id = found.as_ref().map(|topic| wire::topic_id(topic.topic_id)).unwrap_or_default();
+        let mut topic = Topic::default().with_topic_name(wire::topic_name(name)).with_topic_id(topic_id);
+        let command_count = self.commands.len();
+        for requested in wire::distinct_by(&requested.partitions, |partition| partition.partition_index) {
+            let partition = PartitionIndex(requested.partition_index);
+            let command = found.clone().and_then(|topic| {
+                topic.partition(partition).ok_or_else(Failure::unknown_topic)?;
+                let (group_id, action) = (group_id.to_owned(), action(requested.start_offset)?);
+                Ok(QueueCommand { group_id, topic_id: topic.topic_id, partition, action })
+            });
+            let result = Partition::default().with_partition_index(partition.0);
+            topic.partitions.push(match command.map(|command| self.commands.push(command)) {
+                Ok(()) => result,
+                Err(failure) => {
+                    result.with_error_code(failure.code.code()).with_error_message(failure.message.map(wire::text))
+                }
+            });
+        }
+        self.names.extend((self.commands.len() > command_count).then(|| name.to_owned()));
+        self.topics.push(topic);
+    }
+
+    async fn carry_out(mut self, broker: &Arc<Broker>, group_id: &str) -> AlterShareGroupOffsetsResponse {
+        let results = command_leaders(broker, self.commands, CHANGE_WAIT_MAX, || is_empty(broker, group_id)).await;
+        let commanded = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|it| it.error_code == 0);
+        for (partition, result) in commanded.zip(results) {
+            partition.error_code = result.err().unwrap_or_default();
+        }
+        AlterShareGroupOffsetsResponse::default().with_responses(self.topics)
+    }
+}
+
+fn action(start_offset: i64) -> Result<QueueAction, Failure> {
+    match start_offset {
+        0.. => Ok(QueueAction::Reset(Offset(start_offset))),
+        -1 => Ok(QueueAction::Delete),
+        _ => Err(Failure::new(ErrorCode::InvalidRequest, "the start offset is below -1")),
+    }
+}
+
+/// Returns true if this node still coordinates the group, and that has neither got a member nor been deleted.
+fn is_empty(broker: &Broker, group_id: &str) -> bool {
+    let shard = broker.coordinators.groups.of_key(&broker.cluster, group_id);
+    let described = shard.and_then(|shard| shard.execute(|shard, _| shard.describe_share_group(group_id)));
+    described.is_ok_and(|described| described.into_inner().is_ok_and(|group| group.state == GroupState::Empty))
+}
+
+fn refusal(failure: Failure) -> AlterShareGroupOffsetsResponse {
+    AlterShareGroupOffsetsResponse::default()
+        .with_error_code(failure.code.code())
+        .with_error_message(failure.message.map(wire::text))
+}

@@ -1,0 +1,87 @@
+//! DeleteShareGroupOffsets (key 92): deletes the queues in some topics of a share group that has no members (KIP-932).
+//!
+//! Version 0. The coordinator records the deletion, and the response waits until the leaders have carried it out.
+
+use std::sync::Arc;
+
+use ottla_base::TopicId;
+use ottla_metadata::AclOperation;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as Topic;
+use ottla_protocol::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
+use ottla_security::acl::Resource;
+
+use super::refusals::result_of;
+use crate::api::access::Access;
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::coordinators::Query;
+use crate::error::Failure;
+use crate::groups::queues_deleted;
+use crate::queues::check_group;
+use crate::{Broker, wire};
+
+pub(crate) struct DeleteShareGroupOffsets;
+
+impl Handler for DeleteShareGroupOffsets {
+    type Request = DeleteShareGroupOffsetsRequest;
+
+    const ACCESS: Access<DeleteShareGroupOffsetsRequest> =
+        Access::Group(AclOperation::Delete, |request| &request.group_id, |_, failure, _| refusal(failure));
+    const HANDLE: HandleFn<DeleteShareGroupOffsetsRequest> = handle;
+}
+
+/// The name of a topic in the request, and its id.
+type Named = (String, Result<TopicId, Failure>);
+
+fn handle(
+    broker: &Arc<Broker>,
+    call: Call<'_>,
+    request: DeleteShareGroupOffsetsRequest,
+) -> Outcome<DeleteShareGroupOffsetsResponse> {
+    if let Err(failure) = check_group(&broker.image(), &request.group_id) {
+        return Outcome::Done(refusal(failure));
+    }
+    let (group_id, image) = (request.group_id.to_string(), broker.image());
+    let find = |name: String| -> Named {
+        let allowed = call.rights.check(AclOperation::Read, Resource::topic(&name)).map_err(Failure::unauthorized);
+        let found = allowed.and_then(|()| image.topics.by_name(&name).ok_or_else(Failure::unknown_topic));
+        (name, found.map(|topic| topic.topic_id))
+    };
+    let names = wire::distinct(request.topics.iter().map(|topic| topic.topic_name.to_string()));
+    let named = Vec::from_iter(names.into_iter().map(find));
+    let topic_ids = Vec::from_iter(named.iter().filter_map(|(_, found)| found.as_ref().ok().copied()));
+    if topic_ids.is_empty() {
+        return Outcome::Done(response(named, &[]));
+    }
+    let query = Query::on_group(broker, &group_id, |shard, now| shard.delete_queues(&group_id, &topic_ids, now));
+    let (broker, memory) = (broker.clone(), call.memory);
+    Outcome::later(async move {
+        let _memory = memory;
+        let deleted = async {
+            let topic_ids = result_of(&group_id, query.acknowledged().await)?;
+            queues_deleted(&broker, &group_id, &topic_ids).await?;
+            Ok(topic_ids)
+        };
+        deleted.await.map_or_else(refusal, |topic_ids| response(named, &topic_ids))
+    })
+}
+
+fn response(named: Vec<Named>, deleted: &[TopicId]) -> DeleteShareGroupOffsetsResponse {
+    let topics = named.into_iter().map(|(name, found)| {
+        let topic = Topic::default().with_topic_name(wire::topic_name(name));
+        let failure = match found {
+            Ok(topic_id) if deleted.contains(&topic_id) => return topic.with_topic_id(wire::topic_id(topic_id)),
+            // The message is Kafka's.
+            Ok(_) => Failure::new(ErrorCode::UnknownTopicOrPartition, "There is no offset information to delete."),
+            Err(failure) => failure,
+        };
+        topic.with_error_code(failure.code.code()).with_error_message(failure.message.map(wire::text))
+    });
+    DeleteShareGroupOffsetsResponse::default().with_responses(topics.collect())
+}
+
+fn refusal(failure: Failure) -> DeleteShareGroupOffsetsResponse {
+    DeleteShareGroupOffsetsResponse::default()
+        .with_error_code(failure.code.code())
+        .with_error_message(failure.message.map(wire::text))
+}

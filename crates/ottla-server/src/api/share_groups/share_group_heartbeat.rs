@@ -1,0 +1,79 @@
+//! ShareGroupHeartbeat (key 76): a member of a share group joins, stays, leaves, and learns which partitions to fetch from (KIP-932).
+//!
+//! Version 1. Version 0 was a preview in Kafka 4.0.
+
+use std::sync::Arc;
+
+use ottla_coordinator::{ConsumerReply, Partitions, ShareHeartbeat, by_topic};
+use ottla_metadata::AclOperation;
+use ottla_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
+use ottla_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
+use ottla_security::acl::Resource;
+
+use crate::api::access::Access;
+use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::coordinators::{Query, respond};
+use crate::error::Failure;
+use crate::queues::check_group;
+use crate::{Broker, wire};
+
+pub(crate) struct ShareGroupHeartbeat;
+
+impl Handler for ShareGroupHeartbeat {
+    type Request = ShareGroupHeartbeatRequest;
+
+    const ACCESS: Access<ShareGroupHeartbeatRequest> =
+        Access::Group(AclOperation::Read, |request| &request.group_id, |_, failure, _| refusal(failure.code.into()));
+    const HANDLE: HandleFn<ShareGroupHeartbeatRequest> = handle;
+
+    fn error_codes(response: &mut ShareGroupHeartbeatResponse) -> impl Iterator<Item = &mut i16> {
+        [&mut response.error_code].into_iter()
+    }
+}
+
+fn handle(
+    broker: &Arc<Broker>,
+    call: Call<'_>,
+    request: ShareGroupHeartbeatRequest,
+) -> Outcome<ShareGroupHeartbeatResponse> {
+    if let Err(failure) =
+        check_group(&broker.image(), &request.group_id).and_then(|()| check_subscription(&call, &request))
+    {
+        return Outcome::Done(refusal(failure));
+    }
+    let beat = ShareHeartbeat {
+        group_id: request.group_id.to_string(),
+        member_id: request.member_id.to_string(),
+        member_epoch: request.member_epoch,
+        rack_id: request.rack_id.map(|rack_id| rack_id.to_string()),
+        client_id: call.client_id.as_deref().unwrap_or_default().to_owned(),
+        client_host: wire::client_host(call.connection.peer_address),
+        topics: request.subscribed_topic_names.map(|names| names.iter().map(|name| name.to_string()).collect()),
+    };
+    let query = Query::on_group(broker, &beat.group_id, |shard, now| shard.share_heartbeat(&beat, now));
+    respond(query, |reply| reply.map_or_else(refusal, response))
+}
+
+fn check_subscription(call: &Call<'_>, request: &ShareGroupHeartbeatRequest) -> Result<(), Failure> {
+    for topic in request.subscribed_topic_names.iter().flatten() {
+        call.rights.check(AclOperation::Describe, Resource::topic(topic))?;
+    }
+    Ok(())
+}
+
+fn response(reply: ConsumerReply) -> ShareGroupHeartbeatResponse {
+    let topic = |(id, indexes)| TopicPartitions::default().with_topic_id(wire::topic_id(id)).with_partitions(indexes);
+    let assignment =
+        |it: Partitions| Assignment::default().with_topic_partitions(by_topic(&it).into_iter().map(topic).collect());
+    ShareGroupHeartbeatResponse::default()
+        .with_member_id(Some(wire::text(reply.member_id)))
+        .with_member_epoch(reply.member_epoch)
+        .with_heartbeat_interval_ms(i32::try_from(reply.heartbeat_interval.as_millis()).unwrap_or(i32::MAX))
+        .with_assignment(reply.assignment.map(assignment))
+}
+
+fn refusal(failure: Failure) -> ShareGroupHeartbeatResponse {
+    ShareGroupHeartbeatResponse::default()
+        .with_error_code(failure.code.code())
+        .with_error_message(failure.message.map(wire::text))
+}

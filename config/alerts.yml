@@ -139,6 +139,39 @@ groups:
           summary: "{{ $value }} partitions on {{ $labels.instance }} have a hanging transaction: run `ottla transaction find-hanging`."
           description: It blocks read_committed consumers until you end it with `ottla transaction abort`.
 
+  # A queue's series move to another node with the partition's leader.
+  - name: ottla-queues
+    rules:
+      - alert: OttlaQueueLagging
+        expr: max by (job, namespace, group, topic) (ottla_queue_oldest_waiting_seconds) > 900
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A job of {{ $labels.topic }} has waited {{ $value | humanizeDuration }} for {{ $labels.group }}: check or add workers."
+          description: "`ottla queue describe` shows the workers and the rate limit. If the group is no longer used, delete it."
+
+      - alert: OttlaQueueJobsFailed
+        expr: sum by (job, namespace, group, topic) (increase(ottla_queue_failed_jobs_total{fate!="lost"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has dead jobs of {{ $labels.topic }}: look at the workers' logs."
+          description: They were rejected, or used up their attempts. Once the cause is removed, `ottla queue redrive` retries dead letters.
+
+      - alert: OttlaQueueDeadLettersStuck
+        expr: sum by (job, namespace, group, topic) (ottla_queue_jobs{state="dying"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} cannot write dead letters of {{ $labels.topic }}: check its dead-letter topic."
+          description: The jobs are kept until that topic exists, has errors.deadletterqueue.group.enable=true, and accepts writes.
+
+      - alert: OttlaQueueLostJobs
+        expr: sum by (job, namespace, group, topic) (increase(ottla_queue_failed_jobs_total{fate="lost"}[15m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Group {{ $labels.group }} has lost unfinished jobs of {{ $labels.topic }}: check the topic's retention."
+          description: Retention or DeleteRecords removed them. Set retention.until.finished=true, and no retention.bytes.
+
   - name: ottla-security
     rules:
       - alert: OttlaCertificateExpiring

@@ -98,6 +98,26 @@ tests:
                 The unread records take 80% of retention.ms or retention.bytes. Raise it with `ottla topic alter`, and then let the
                 consumers catch up.
 
+  - name: queues
+    interval: 1m
+    input_series:
+      # The leader moves in minute 15, which does not restart the wait.
+      - {series: 'ottla_queue_oldest_waiting_seconds{instance="a", group="slow", topic="mail"}', values: 900x9 960x4 stale}
+      - {series: 'ottla_queue_oldest_waiting_seconds{instance="b", group="slow", topic="mail"}', values: _x15 960x15}
+      - {series: 'ottla_queue_jobs{instance="a", group="slow", topic="mail", state="dying"}', values: 0x9 1x20}
+      - {series: 'ottla_queue_jobs{instance="a", group="fast", topic="mail", state="waiting"}', values: 5x30}
+      - {series: 'ottla_queue_failed_jobs_total{instance="a", group="failing", topic="mail", fate="dead_lettered"}', values: 3x9 4x20}
+      - {series: 'ottla_queue_failed_jobs_total{instance="a", group="slow", topic="mail", fate="lost"}', values: 0x9 7x20}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="OttlaQueueLagging", group="slow"}', value: 1}
+          - {labels: '{alertname="OttlaQueueJobsFailed", group="failing"}', value: 1}
+          - {labels: '{alertname="OttlaQueueDeadLettersStuck", group="slow"}', value: 1}
+          - {labels: '{alertname="OttlaQueueLostJobs", group="slow"}', value: 1}
+
   - name: security
     interval: 1m
     input_series:

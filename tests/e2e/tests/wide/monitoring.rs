@@ -159,9 +159,11 @@ fn a_node_exports_what_the_queries_use_and_passes_the_lint() {
     cli.run(&["produce", "orders"], b"one\n").expect("the record is produced");
     let reset = ["group", "reset-offsets", "billing", "--topic", "orders", "--to", "beginning", "--execute"];
     cli.run(&reset, b"").expect("the offset is committed");
-    let metrics = wait::until("the group's lag is exported", || {
+    cli.run(&["queue", "create", "mail"], b"").expect("the queue is created");
+    let metrics = wait::until("the group's lag and the queue are exported", || {
         let page = Page::get(broker.admin_address(), "/metrics").expect("the node responds");
-        Some(page.body).filter(|body| body.contains("\nottla_group_lag_seconds{"))
+        Some(page.body)
+            .filter(|body| body.contains("\nottla_group_lag_seconds{") && body.contains("\nottla_queue_jobs{"))
     });
     promtool(&["check", "metrics"], &metrics);
 

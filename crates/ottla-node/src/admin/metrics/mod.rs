@@ -11,6 +11,7 @@ mod groups;
 mod network;
 mod partitions;
 mod process;
+mod queues;
 mod quotas;
 mod replication;
 mod sasl;
@@ -47,6 +48,7 @@ pub(super) async fn render(node: &NodeView) -> String {
     compaction::write(&mut text, &node.cleaner);
     replication::write(&mut text, node);
     groups::write(&mut text, node, &lags.groups);
+    queues::write(&mut text, node.server.queues.statuses(), node.context.environment.clock.wall());
     transactions::write(&mut text, node.server.transaction_metrics());
     quotas::write(&mut text, node);
     audit::write(&mut text, node);

@@ -9,6 +9,7 @@ use hyper::header::AsHeaderName;
 use hyper::http::request::Parts;
 use ottla_admin::Admin;
 use ottla_admin::records::TopicReader;
+use ottla_base::Principal;
 use serde::de::DeserializeOwned;
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -35,6 +36,10 @@ pub(crate) struct Call {
 impl Call {
     pub(crate) fn session(&self) -> &Arc<Session> {
         &self.user.as_ref().expect("a public route does not reach the cluster").1
+    }
+
+    pub(crate) fn principal(&self) -> &Principal {
+        &self.user.as_ref().expect("a public route has no user").0.principal
     }
 
     /// The client for requests that change nothing.
@@ -102,6 +107,14 @@ impl Call {
         let mut reader = serde_json::Deserializer::from_str(text);
         let value = serde_path_to_error::deserialize(&mut reader).map_err(|error| invalid("body", error))?;
         reader.end().map(|()| value).map_err(|error| invalid("body", error))
+    }
+
+    /// Errors: the body has any field, such as a parameter in the wrong place.
+    pub(crate) fn check_no_body(&self) -> Result<()> {
+        #[derive(serde::Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct NoBody {}
+        self.json::<NoBody>().map(drop)
     }
 }
 

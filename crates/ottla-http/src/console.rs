@@ -16,6 +16,7 @@ use tokio::sync::Semaphore;
 use crate::actions::Rebalancer;
 use crate::gate::Budgets;
 use crate::sessions::Sessions;
+use crate::workers::Consumers;
 use crate::{connection, routes};
 
 /// The most bytes that are read of a batch, and searched of a record.
@@ -27,6 +28,7 @@ pub struct Console {
     pub(crate) seams: Seams,
     pub(crate) router: Router,
     pub(crate) sessions: Sessions,
+    pub(crate) consumers: Consumers,
     pub(crate) budgets: Budgets,
     pub(crate) read_limits: ReadLimits,
     pub(crate) rebalancer: Rebalancer,
@@ -92,6 +94,7 @@ impl Console {
         Arc::new(Console {
             router: routes::router(&options.path_prefix),
             sessions: Sessions::default(),
+            consumers: Consumers::new(options.connections_max),
             budgets: Budgets::new(),
             read_limits: ReadLimits::new(seams.workers.clone(), BATCH_BYTES_MAX),
             rebalancer: Rebalancer::default(),

@@ -3,6 +3,7 @@
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER};
+use ottla_admin::queues;
 use ottla_admin::text::with_causes;
 use ottla_protocol::ErrorCode;
 use ottla_security::sasl::LoginError;
@@ -76,6 +77,11 @@ impl From<ottla_admin::Error> for Error {
                 StatusCode::NOT_FOUND
             }
             Cause::NothingToSkip { .. } | Cause::Reassignment(_) => StatusCode::CONFLICT,
+            Cause::Queue(queues::Error::UnknownQueue(_)) => {
+                return Error::new(StatusCode::NOT_FOUND, format_args!("{error}: `ottla queue create` makes it one"));
+            }
+            Cause::Queue(queues::Error::UnknownDeadJob { .. }) => StatusCode::NOT_FOUND,
+            Cause::Queue(_) => StatusCode::CONFLICT,
             Cause::RecordTooLarge { .. } => {
                 return Error::new(
                     StatusCode::UNPROCESSABLE_ENTITY,

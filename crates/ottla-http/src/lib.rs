@@ -7,6 +7,7 @@
 //!
 //! - `console.rs`: [`Console`], with its [`Options`] and [`Seams`]. `sessions.rs`: the Kafka clients that act for each user.
 //! - `call.rs`: a request that has passed the gate. `error.rs`: failures, and their status codes. `stream.rs`: bodies without an end.
+//! - `workers/`: takes and acknowledges the jobs of queues. It has the only state that a client depends on.
 //! - `html/`: the layout, and hostile text as markup. `assets.rs`: the style sheet and the script. `json.rs`: JSON as text.
 //!
 //! **Architecture invariant:** this crate decides on no right. It reaches the cluster only through a transport that carries the user's
@@ -29,6 +30,7 @@ mod records;
 mod routes;
 mod sessions;
 mod stream;
+mod workers;
 
 pub use console::{Cluster, Console, Login, Options, Seams};
 pub use routes::{Access, Route, routes};

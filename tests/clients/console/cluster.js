@@ -51,7 +51,8 @@ export async function killNode(tab, pid) {
 }
 
 export async function showsOutage(tab, fixture) {
-  for (const topic of ["orders", "hostile", "payments", "live", "__consumer_offsets", "__transaction_state"]) {
+  const internal = ["__consumer_offsets", "__transaction_state", "__queue_state"];
+  for (const topic of ["orders", "hostile", "payments", "live", "mail", "dlq.mail", ...internal]) {
     await eventually(async () => {
       const { partitions } = await fixture.api(`/topics/${topic}`);
       assert(partitions.every(({ leader, in_sync_replicas }) => [1, 2].includes(leader) && !in_sync_replicas.includes(3)));

@@ -81,6 +81,8 @@ export class Fixture {
     await transactional.connect();
     await (await transactional.transaction()).send({ topic: "payments", messages: [{ value: "undecided" }] });
     await this.ottla(["consume", "hostile", "--group", hostile("group"), "--exit"]);
+    const queue = ["--group", hostile("workers"), "--dead-letter-topic", "dlq.mail", "--backoff", "1h"];
+    await this.ottla(["queue", "create", "mail", ...queue, "--replication-factor", replicas]);
   }
 
   /** Runs `use` while the hostile group has a member. */

@@ -10,6 +10,7 @@ export async function emptyStates(tab) {
   const states = {
     Topics: ["No topics yet", "ottla produce"],
     Groups: ["No groups yet", "ottla consume"],
+    Queues: ["No queues yet", "ottla queue create"],
     Transactions: ["No transactions yet", "transactional.id"],
     Clients: ["No client is connected"],
     Security: ["No users yet", "ottla user add"],

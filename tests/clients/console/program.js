@@ -8,6 +8,7 @@ import { dialogs, withKeyboard } from "./dialogs.js";
 import { Fixture } from "./fixture.js";
 import { login } from "./login.js";
 import { emptyStates, lists, pages, refreshes } from "./pages.js";
+import { queues } from "./queues.js";
 import { hostileRecords, records, stopAndContinue } from "./records.js";
 import { withTab } from "./tab.js";
 
@@ -25,6 +26,7 @@ const scenarios = {
     await stopAndContinue(tab);
     await hostileRecords(tab);
     await dialogs(tab, fixture, 1);
+    await queues(tab, fixture);
     await withKeyboard(tab, fixture);
     await rebalanceNothing(tab);
   },
@@ -37,6 +39,7 @@ const scenarios = {
     await pages(tab, fixture);
     await records(tab, fixture);
     await dialogs(tab, fixture, 2);
+    await queues(tab, fixture);
   },
 
   login,

@@ -2,7 +2,7 @@
 
 use hyper::StatusCode;
 use ottla_admin::TopicPartition;
-use ottla_admin::groups::{OffsetChange, ResetTarget, Selection, SkipPlan, SkippedRecord};
+use ottla_admin::groups::{GroupType, OffsetChange, ResetTarget, Selection, SkipPlan, SkippedRecord};
 use ottla_admin::offsets::OffsetSpec;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -90,7 +90,12 @@ impl SkipRecord {
 
 /// Fails a preview as the change would fail.
 async fn check_empty(call: &Call, group: &str) -> Result<()> {
-    match call.changes().group_membership(group).await?.members.is_empty() {
+    let membership = call.changes().group_membership(group).await?;
+    if membership.group_type == GroupType::Share {
+        let message = format_args!("group {group} is a share group, which has queues instead of committed offsets");
+        return Err(Error::new(StatusCode::CONFLICT, message));
+    }
+    match membership.members.is_empty() {
         true => Ok(()),
         false => Err(ottla_admin::Error::ActiveGroup(group.to_owned()).into()),
     }

@@ -1,6 +1,7 @@
 //! The changes that the console and the API share. Each can run as a preview, which has the same result and changes nothing.
 
 mod groups;
+mod queues;
 mod rebalance;
 mod records;
 mod topics;
@@ -9,6 +10,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 pub(crate) use self::groups::{OffsetReset, ResetOffsets, SkipRecord};
+pub(crate) use self::queues::{JobChoice, Redrive, Retry};
 pub(crate) use self::rebalance::{Rebalance, RebalancePlan, RebalanceStatus, Rebalancer};
 pub(crate) use self::records::{Resend, Resent};
 pub(crate) use self::topics::{AlterTopic, AlteredTopic, CreateTopic, CreatedTopic, DeletedTopic, delete_topic};

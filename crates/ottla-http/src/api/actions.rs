@@ -18,7 +18,7 @@ pub(crate) async fn alter_topic(call: Call) -> Result<AlteredTopic> {
 }
 
 pub(crate) async fn delete_topic(call: Call) -> Result<DeletedTopic> {
-    call.json::<NoBody>()?;
+    call.check_no_body()?;
     actions::delete_topic(&call, call.param("topic"), None, is_dry_run(&call)?).await
 }
 
@@ -37,11 +37,6 @@ pub(crate) async fn skip_record(call: Call) -> Result<SkippedRecord> {
 pub(crate) async fn rebalance(call: Call) -> Result<RebalancePlan> {
     call.json::<Rebalance>()?.run(&call, is_dry_run(&call)?).await
 }
-
-/// Rejects any field, such as a `dry_run` in the wrong place.
-#[derive(serde::Deserialize)]
-#[serde(deny_unknown_fields)]
-struct NoBody {}
 
 /// A request for a dry run that is misspelt, or has no value, must not make the change.
 fn is_dry_run(call: &Call) -> Result<bool> {

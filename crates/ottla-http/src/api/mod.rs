@@ -2,5 +2,6 @@
 
 pub(crate) mod actions;
 pub(crate) mod openapi;
+pub(crate) mod queues;
 pub(crate) mod records;
 pub(crate) mod views;

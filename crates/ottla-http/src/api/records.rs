@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::call::Call;
 use crate::error::Result;
 use crate::records::json::RecordJson;
-use crate::records::query::{Parameters, RECORD_BYTES_MAX, Step};
+use crate::records::query::{self, Parameters, RECORD_BYTES_MAX, Step};
 
 /// The next records of a topic.
 #[derive(Serialize, JsonSchema)]
@@ -35,7 +35,7 @@ pub(crate) struct SearchStep {
 
 pub(crate) async fn poll(call: Call) -> Result<Records> {
     let parameters: Parameters = call.query()?;
-    let (wait, query) = (parameters.wait()?, parameters.query(&call, RECORD_BYTES_MAX).await?);
+    let (wait, query) = (query::wait(parameters.wait)?, parameters.query(&call, RECORD_BYTES_MAX).await?);
     let cursor = parameters.open_cursor(&call, OffsetSpec::Earliest).await?;
     let page = call.reader().tail(cursor, query).await?.next(wait).await?;
     call.check_session()?;

@@ -10,10 +10,11 @@ use crate::gate::User;
 use crate::{Console, assets};
 
 /// The parts of the console, each with its path.
-const SECTIONS: [(&str, &str); 6] = [
+const SECTIONS: [(&str, &str); 7] = [
     ("Overview", "/"),
     ("Topics", "/topics"),
     ("Groups", "/groups"),
+    ("Queues", "/queues"),
     ("Transactions", "/transactions"),
     ("Clients", "/clients"),
     ("Security", "/users"),

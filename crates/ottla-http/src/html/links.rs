@@ -1,5 +1,6 @@
 //! [`Links`]: the URLs of pages, with the console's prefix.
 
+use ottla_admin::queues::QueueName;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// The characters that are encoded in a path segment or a query value.
@@ -33,6 +34,14 @@ impl Links<'_> {
         format!("{}/group{rest}?id={}", self.0, encode(group))
     }
 
+    /// The page `rest` of a queue, with further `parameters`. The query names the group, unless that has the topic's name.
+    pub(crate) fn queue(self, name: &QueueName, rest: &str, parameters: &[(&str, String)]) -> String {
+        let group = (name.group != name.topic).then_some(("group", Some(name.group.as_str())));
+        let parameters = parameters.iter().map(|(name, value)| (*name, Some(value.as_str())));
+        let query = with_query("", &Vec::from_iter(group.into_iter().chain(parameters)));
+        format!("{}/queues/{}{rest}{}", self.0, encode(&name.topic), query.trim_end_matches('?'))
+    }
+
     pub(crate) fn transaction(self, id: &str) -> String {
         format!("{}/transaction?id={}", self.0, encode(id))
     }
@@ -62,5 +71,7 @@ mod tests {
             "?q=a%20%26&sort=lag"
         );
         assert_eq!(Links("/ops").group("a/../b?", "/skip"), "/ops/group/skip?id=a%2F..%2Fb%3F");
+        let queue = |group| Links("").queue(&QueueName::new("mail", group), "/dead", &[]);
+        assert_eq!([queue(None), queue(Some("a?"))], ["/queues/mail/dead", "/queues/mail/dead?group=a%3F"]);
     }
 }

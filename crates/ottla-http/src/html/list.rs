@@ -60,6 +60,10 @@ impl<'a, T> Listed<'a, T> {
         Ok(Listed { call, columns, choices, items })
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.items.is_empty()
+    }
+
     /// The form that filters the list. `noun` is the plural of its items.
     pub(crate) fn filter(&self, noun: &str) -> Markup {
         html! {

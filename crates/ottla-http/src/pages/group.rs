@@ -1,8 +1,11 @@
 //! The page of one group: its lag with the curves, its offsets and its members.
 
+use std::collections::BTreeSet;
+
 use axum::response::Response;
 use maud::{Markup, html};
-use ottla_admin::groups::{GroupDescription, Member, PartitionLag};
+use ottla_admin::groups::{GroupDescription, GroupType, Member, PartitionLag};
+use ottla_admin::queues::QueueName;
 use ottla_admin::reports::LagPoint;
 use ottla_admin::text::{list, span};
 
@@ -98,6 +101,9 @@ const COLUMNS: [Column<Row>; 8] = [
 
 pub(crate) async fn page(call: Call) -> Result<Response> {
     let mut group = call.views().describe_group(&super::id(&call)?).await?;
+    if group.group_type == GroupType::Share {
+        return Ok(share_group(&call, &group));
+    }
     let rows = Vec::from_iter(std::mem::take(&mut group.partitions).into_iter().map(|partition| {
         let client_id = partition.owner(&group.members).map(|member| member.client_id.clone());
         (partition, group.group.clone(), client_id)
@@ -129,6 +135,29 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
     })))
 }
 
+/// A share group has no committed offsets to reset or skip. Its progress is on the pages of its queues.
+fn share_group(call: &Call, group: &GroupDescription) -> Response {
+    let topics = BTreeSet::from_iter(group.partitions.iter().map(|partition| &partition.name.topic));
+    let queue = |topic: &str| call.links().queue(&QueueName::new(topic, Some(&group.group)), "", &[]);
+    call.layout("Groups", &group.group).under("Groups", call.links().to("/groups")).render(live(html! {
+        dl.tiles {
+            (tile("Type", "Share group"))
+            (tile("State", super::groups::state(&group.state)))
+            (tile("Members", count(group.members.len())))
+            (tile("Unfinished jobs that are due", or_dash(group.lag.map(count))))
+        }
+        section {
+            h2 { "Queues" }
+            @if topics.is_empty() { p.faint { "The group has not begun in any topic." } }
+            @else { (table("Queues", html! { th { "Topic" } }, html! { @for topic in topics { tr { td.name { a href=(queue(topic)) { (text::name(topic)) } } } } })) }
+        }
+        section {
+            h2 { "Members" }
+            @if group.members.is_empty() { p.faint { "No consumer is running." } } @else { (members(&group.members)) }
+        }
+    }))
+}
+
 fn charts(call: &Call, group: &GroupDescription) -> Markup {
     let now = call.console.now();
     let chart = |title, value: fn(&LagPoint) -> f64, current: Option<f64>, format| {
@@ -149,7 +178,7 @@ fn charts(call: &Call, group: &GroupDescription) -> Markup {
     }
 }
 
-fn members(members: &[Member]) -> Markup {
+pub(super) fn members(members: &[Member]) -> Markup {
     let rows = html! {
         @for member in members {
             tr {

@@ -1,7 +1,9 @@
 //! [`RecordJson`]: a record as JSON, with the fields of `ottla consume --format json`.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use bytes::Bytes;
 use ottla_admin::records::{Part, Record};
+use ottla_client::AcquiredRecord;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -60,6 +62,23 @@ impl From<Record> for RecordJson {
                 .is_truncated
                 .then(|| Truncation { key_bytes: len(&record.key), value_bytes: len(&record.value) }),
             error: record.fault,
+        }
+    }
+}
+
+impl From<AcquiredRecord> for RecordJson {
+    fn from(AcquiredRecord { partition, record, .. }: AcquiredRecord) -> RecordJson {
+        let fields = |key: Option<Bytes>, value: Option<Bytes>| {
+            KeyAndValue::new(key.map(Part::from).as_ref(), value.map(Part::from).as_ref())
+        };
+        RecordJson {
+            partition,
+            offset: record.offset.0,
+            timestamp: record.timestamp.0,
+            fields: fields(record.key, record.value),
+            headers: record.headers.into_iter().map(|header| fields(Some(header.key), header.value)).collect(),
+            truncated: None,
+            error: None,
         }
     }
 }

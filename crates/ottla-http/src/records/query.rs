@@ -76,17 +76,9 @@ impl Parameters {
         self.from.as_deref() == Some(NEWEST)
     }
 
-    pub(crate) fn wait(&self) -> Result<Duration> {
-        let seconds = Some(self.wait.unwrap_or(0.0)).filter(|seconds| (0.0..=WAIT_SECONDS_MAX).contains(seconds));
-        seconds
-            .map(Duration::from_secs_f64)
-            .ok_or_else(|| Error::invalid(format_args!("wait must be 0 to {WAIT_SECONDS_MAX} seconds")))
-    }
-
     /// The query for records of which `record_bytes_max` are kept.
     pub(crate) async fn query(&self, call: &Call, record_bytes_max: usize) -> Result<Query> {
-        let limit = Some(self.limit.unwrap_or(LIMIT_DEFAULT)).filter(|limit| (1..=LIMIT_MAX).contains(limit));
-        let limit = limit.ok_or_else(|| Error::invalid(format_args!("limit must be 1 to {LIMIT_MAX}")))?;
+        let limit = limit(self.limit)?;
         let filter = match self.q.clone() {
             Some(text) => Some(
                 call.console.read_limits.compile(self.kind.unwrap_or_default(), text).await.map_err(Error::invalid)?,
@@ -137,6 +129,20 @@ impl Parameters {
     fn start(&self, call: &Call, default: OffsetSpec) -> Result<OffsetSpec> {
         self.from.as_deref().map_or(Ok(default), |from| position(call, "from", from))
     }
+}
+
+/// Checks the parameter `wait`.
+pub(crate) fn wait(seconds: Option<f64>) -> Result<Duration> {
+    let seconds = Some(seconds.unwrap_or(0.0)).filter(|seconds| (0.0..=WAIT_SECONDS_MAX).contains(seconds));
+    seconds
+        .map(Duration::from_secs_f64)
+        .ok_or_else(|| Error::invalid(format_args!("wait must be 0 to {WAIT_SECONDS_MAX} seconds")))
+}
+
+/// Checks the parameter `limit`.
+pub(crate) fn limit(limit: Option<usize>) -> Result<usize> {
+    let limit = Some(limit.unwrap_or(LIMIT_DEFAULT)).filter(|limit| (1..=LIMIT_MAX).contains(limit));
+    limit.ok_or_else(|| Error::invalid(format_args!("limit must be 1 to {LIMIT_MAX}")))
 }
 
 /// Parses the parameter `name` as a position in a partition.

@@ -12,12 +12,12 @@ use hyper::{Method, StatusCode};
 
 pub use self::route::{Access, Route};
 pub(crate) use self::route::{Content, JSON, Load, SchemaFn};
-use crate::actions::{AlterTopic, CreateTopic, DryRun, Rebalance, Resend, ResetOffsets, SkipRecord};
+use crate::actions::{AlterTopic, CreateTopic, DryRun, JobChoice, Rebalance, Resend, ResetOffsets, SkipRecord};
 use crate::error::Error;
 use crate::produce::{plain, v2};
 use crate::records::{download, events, query};
 use crate::stream::EVENTS;
-use crate::{api, assets, gate, pages};
+use crate::{api, assets, gate, pages, workers};
 
 const GET: Method = Method::GET;
 const POST: Method = Method::POST;
@@ -37,12 +37,16 @@ const DELETE: &[&str] = &["DELETE on topic"];
 const RESEND: &[&str] = &["READ on topic", "WRITE on topic"];
 const RESET: &[&str] = &["READ on group", "READ on topic"];
 const SKIP: &[&str] = &["READ on group", "READ on topic", "WRITE on topic", "CREATE on topic"];
+const DESCRIBE_QUEUE: &[&str] = &["DESCRIBE on group", "DESCRIBE on topic"];
+const WORK: &[&str] = &["READ on group", "READ on topic"];
+const READ_DEAD: &[&str] = &["DESCRIBE on group", "DESCRIBE_CONFIGS on group", "READ on topic"];
+const REDRIVE: &[&str] = &["READ on group", "DESCRIBE_CONFIGS on group", "READ on topic"];
 const REBALANCE: &[&str] =
     &["ALTER on cluster", "ALTER_CONFIGS on cluster", "DESCRIBE on topic", "ALTER_CONFIGS on topic"];
 
 /// All routes.
 pub fn routes() -> Vec<Route> {
-    [views(), records(), actions(), console(), dialogs()].into_iter().flatten().collect()
+    [views(), records(), queues(), actions(), console(), dialogs()].into_iter().flatten().collect()
 }
 
 pub(crate) fn router(prefix: &str) -> Router {
@@ -104,6 +108,33 @@ fn records() -> Vec<Route> {
 }
 
 #[rustfmt::skip]
+fn queues() -> Vec<Route> {
+    use api::queues::*;
+    vec![
+        Route::json(GET, "/api/v1/queues", queues).about("Queues with the numbers of their jobs.", NOTHING),
+        Route::json(GET, "/api/v1/queues/{topic}", queue).query::<OfGroup>()
+            .about("A queue with its attempts, processing latency, partitions, members and settings.", DESCRIBE_QUEUE),
+        Route::json(GET, "/api/v1/queues/{topic}/open", open).query::<OfGroup>()
+            .about("Up to 1,000 jobs that were delivered and are not finished.", DESCRIBE_QUEUE),
+        Route::json(GET, "/api/v1/queues/{topic}/dead", dead).query::<DeadChoice>()
+            .about("Dead jobs with their letters. Pass the returned cursor to read on, until it is null.", READ_DEAD),
+        Route::json(POST, "/api/v1/queues/{topic}/take", workers::take).with_own_limits().query::<workers::Take>()
+            .about("Take jobs, and wait for one if there is none.", WORK),
+        Route::json(POST, "/api/v1/receipts/{receipt}/accept", workers::accept).with_own_limits().about("Finish a job.", WORK),
+        Route::json(POST, "/api/v1/receipts/{receipt}/release", workers::release).with_own_limits()
+            .about("Give a job back, for another attempt after its backoff.", WORK),
+        Route::json(POST, "/api/v1/receipts/{receipt}/reject", workers::reject).with_own_limits()
+            .about("Fail a job, without another attempt.", WORK),
+        Route::json(POST, "/api/v1/receipts/{receipt}/renew", workers::renew).with_own_limits()
+            .about("Restart the lock on a job.", WORK),
+        Route::json(POST, "/api/v1/queues/{topic}/retry", retry).query::<Change>().takes::<JobChoice>(JSON)
+            .about("End the backoff of one job or of all. A single job that is finished runs again.", WORK),
+        Route::json(POST, "/api/v1/queues/{topic}/redrive", redrive).query::<Change>().takes::<JobChoice>(JSON)
+            .about("Send one dead job or all back to the queue.", REDRIVE),
+    ]
+}
+
+#[rustfmt::skip]
 fn actions() -> Vec<Route> {
     use api::actions::*;
     let actions = [
@@ -140,6 +171,10 @@ fn console() -> Vec<Route> {
         Route::page(GET, "/topics/{topic}/partitions/{partition}/records/{offset}", record::page).about("One record.", READ),
         Route::page(GET, "/groups", groups::list).about("Groups.", NOTHING),
         Route::page(GET, "/group", group::page).about("The group `?id=`.", DESCRIBE_GROUP),
+        Route::page(GET, "/queues", queues::list).about("Queues.", NOTHING),
+        Route::page(GET, "/queues/{topic}", queue::page).about("A queue, by default that of the group with its name.", DESCRIBE_QUEUE),
+        Route::page(GET, "/queues/{topic}/open", jobs::open).about("A queue's open jobs.", DESCRIBE_QUEUE),
+        Route::page(GET, "/queues/{topic}/dead", jobs::dead).about("A queue's dead jobs.", READ_DEAD),
         Route::page(GET, "/transactions", transactions::list).about("Transactional ids.", NOTHING),
         Route::page(GET, "/transaction", transactions::page).about("The transactional id `?id=`.", DESCRIBE_TRANSACTION),
         Route::page(GET, "/clients", clients::list).about("Connected clients.", DESCRIBE_CLUSTER),
@@ -163,13 +198,17 @@ fn dialogs() -> Vec<Route> {
             .about("Send a record again.", RESEND),
         Route::page(method.clone(), "/group/reset", groups::reset).about("Reset the offsets of the group `?id=`.", RESET),
         Route::page(method.clone(), "/group/skip", groups::skip).about("Skip a record of the group `?id=`.", SKIP),
+        Route::page(method.clone(), "/queues/{topic}/retry", queues::retry).about("End the backoff of one job or of all.", WORK),
+        Route::page(method.clone(), "/queues/{topic}/redrive", queues::redrive).about("Retry one dead job or all.", REDRIVE),
         Route::page(method, "/rebalance", rebalance::dialog).about("Rebalance the cluster.", REBALANCE),
     ];
     let forms = dialogs(GET).map(|route| {
-        // These two forms show the topic as it is.
+        // These forms show the topic or the queue as it is.
         let needs = match route.path {
             "/topics/{topic}/alter" => DESCRIBE_CONFIGS,
             "/topics/{topic}/delete" => DESCRIBE_TOPIC,
+            "/queues/{topic}/retry" => DESCRIBE_QUEUE,
+            "/queues/{topic}/redrive" => READ_DEAD,
             _ => NOTHING,
         };
         route.of_change().about("The form for the POST of this path.", needs)

@@ -6,6 +6,7 @@
 //! ```
 
 pub(crate) mod groups;
+pub(crate) mod queues;
 pub(crate) mod rebalance;
 pub(crate) mod records;
 pub(crate) mod topics;

@@ -39,6 +39,7 @@ fn on_one_node(browser: &Browser) -> Result<String> {
 fn on_three_nodes_with_one_killed(browser: &Browser) -> Result<String> {
     let plan = ClusterPlan::combined(3).with_admin_pages().setting("console.access", "open");
     let plan = plan.setting("offsets.topic.num.partitions", 3).setting("transaction.state.log.num.partitions", 3);
+    let plan = plan.setting("share.coordinator.state.topic.num.partitions", 3);
     let mut cluster = plan.setting("group.initial.rebalance.delay.ms", 0).start()?;
     let (url, victim) = (format!("http://{}", cluster.node(1).admin_address()), cluster.node(3).pid().to_string());
     browser.run(&["three-nodes", &url, &cluster.node(1).bootstrap(), &victim])

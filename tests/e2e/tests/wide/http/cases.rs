@@ -1,4 +1,4 @@
-//! A request for each route, and the topics and the group that the requests are about.
+//! A request for each route, and the topics, the group and the queue that the requests are about.
 
 use anyhow::Result;
 use ottla_http::Route;
@@ -12,6 +12,18 @@ const FORM: &str = "application/x-www-form-urlencoded";
 /// The transactional id of the requests.
 pub(super) const TRANSACTION: &str = "app-transaction";
 
+/// The settings of a node that has the queue of the requests. Its dead-letter topic begins like the other names, for the sake of the ACLs,
+/// and no lock ends during a test.
+pub(super) const QUEUE_SETTINGS: [&str; 4] = [
+    "errors.deadletterqueue.topic.name.prefix=",
+    "group.share.max.record.lock.duration.ms=3600000",
+    "group.share.record.lock.duration.ms=3600000",
+    "share.coordinator.state.topic.num.partitions=1",
+];
+
+/// The receipt in a request until [`Case::set_up`] has taken a job.
+const NO_RECEIPT: &str = "0-0-0-0";
+
 /// The routes whose request has a query or a body, or is about another topic: the route, the suffix of `{topic}`, the query, the body.
 /// Each change has an effect after all that come before it in the table of routes.
 #[rustfmt::skip]
@@ -20,6 +32,12 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("POST /topics/{topic}", "", "", r#"{"records":[{"value":0,"partition":0},{"value":1,"partition":1},{"value":2,"partition":2}]}"#),
     ("POST /topics/{topic}/partitions/{partition}", "", "", r#"{"records":[{"value":3}]}"#),
     ("GET /api/v1/topics/{topic}/search", "", "?q=record", ""),
+    ("GET /api/v1/queues/{topic}", "-jobs", "", ""),
+    ("GET /api/v1/queues/{topic}/open", "-jobs", "", ""),
+    ("GET /api/v1/queues/{topic}/dead", "-jobs", "", ""),
+    ("POST /api/v1/queues/{topic}/take", "-jobs", "?wait=10", ""),
+    ("POST /api/v1/queues/{topic}/retry", "-jobs", "", "{}"),
+    ("POST /api/v1/queues/{topic}/redrive", "-jobs", "", "{}"),
     ("POST /api/v1/topics", "", "", r#"{"topic":"{topic}-new-1","replication_factor":1}"#),
     ("PATCH /api/v1/topics/{topic}", "", "", r#"{"partitions":4,"configs":{"retention.ms":"100000000"}}"#),
     ("DELETE /api/v1/topics/{topic}", "-old-1", "", ""),
@@ -29,6 +47,11 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("POST /api/v1/rebalance", "", "", r#"{"throttle":100000000,"min_replication_factor":2}"#),
     ("POST /login", "", "", "user={user}&password={password}"),
     ("GET /group", "", "?id={group}", ""),
+    ("GET /queues/{topic}", "-jobs", "", ""),
+    ("GET /queues/{topic}/open", "-jobs", "", ""),
+    ("GET /queues/{topic}/dead", "-jobs", "", ""),
+    ("GET /queues/{topic}/retry", "-jobs", "", ""),
+    ("GET /queues/{topic}/redrive", "-jobs", "", ""),
     ("GET /transaction", "", "?id={id}", ""),
     ("GET /group/reset", "", "?id={group}", ""),
     ("GET /group/skip", "", "?id={group}", ""),
@@ -39,6 +62,8 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("POST /topics/{topic}/partitions/{partition}/records/{offset}/resend", "", "", "step=confirm"),
     ("POST /group/reset", "", "?id={group}", "step=confirm&to=0&topic={topic}&partition=0"),
     ("POST /group/skip", "", "?id={group}", "step=confirm&topic={topic}&partition=0&copy_topic={topic}-copies"),
+    ("POST /queues/{topic}/retry", "-jobs", "", "step=confirm"),
+    ("POST /queues/{topic}/redrive", "-jobs", "", "step=confirm"),
     ("POST /rebalance", "", "", "step=confirm&throttle_mib=100&min_replication_factor=3"),
 ];
 
@@ -64,6 +89,11 @@ const PLAIN: &[&str] = &[
     "GET /api/v1/topics/{topic}/download",
     "GET /api/v1/topics/{topic}/partitions/{partition}/records/{offset}",
     "GET /api/v1/topics/{topic}/partitions/{partition}/records/{offset}/value",
+    "GET /api/v1/queues",
+    "POST /api/v1/receipts/{receipt}/accept",
+    "POST /api/v1/receipts/{receipt}/release",
+    "POST /api/v1/receipts/{receipt}/reject",
+    "POST /api/v1/receipts/{receipt}/renew",
     "GET /assets/{file}",
     "GET /login",
     "POST /logout",
@@ -75,6 +105,7 @@ const PLAIN: &[&str] = &[
     "GET /topics/{topic}/tail",
     "GET /topics/{topic}/partitions/{partition}/records/{offset}",
     "GET /groups",
+    "GET /queues",
     "GET /transactions",
     "GET /clients",
     "GET /users",
@@ -111,6 +142,7 @@ pub(super) fn all(subject: &str) -> Vec<Case> {
             ("{id}", TRANSACTION),
             ("{partition}", "0"),
             ("{offset}", "0"),
+            ("{receipt}", NO_RECEIPT),
             ("{file}", "console.css"),
             ("{user}", "nobody"),
             ("{password}", super::secured::PASSWORD),
@@ -122,6 +154,25 @@ pub(super) fn all(subject: &str) -> Vec<Case> {
 }
 
 impl Case {
+    /// Has `worker` take the job that the request is about, if it is about one, and leave it in the state that the request needs.
+    pub(super) fn set_up(&mut self, worker: &HttpClient, subject: &str) -> Result<()> {
+        let queue = format!("/api/v1/queues/{subject}-jobs");
+        let take = || worker.call("POST", &format!("{queue}/take?wait=10"), "")?.json();
+        let receipt = || take().map(|jobs| text(&jobs["jobs"][0]["receipt"]).to_owned());
+        let end = |verb| worker.call("POST", &format!("/api/v1/receipts/{}/{verb}", receipt()?), "")?.json();
+        match self.route.path.rsplit('/').next().filter(|_| self.is_change()) {
+            _ if self.target.contains(NO_RECEIPT) => self.target = self.target.replace(NO_RECEIPT, &receipt()?),
+            Some("retry") => drop(end("release")?),
+            Some("redrive") => {
+                end("reject")?;
+                let is_dead = |queue: &Value| queue["dying"] == 0 && queue["dead"] != 0;
+                wait::until("the job is dead", || worker.get(&queue).ok()?.json().ok().filter(is_dead));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
     /// Sends the request. Of a stream of events, only the head is read.
     pub(super) fn send(&self, client: &HttpClient) -> Result<Page> {
         let media_type = match self.route.path {
@@ -146,9 +197,9 @@ impl Case {
     }
 }
 
-/// Creates the topics and the group of `subject`, and waits until each of `nodes` shows them. The main topic has three partitions with one
-/// replica and a record each, so that any node of three has to ask the others.
-pub(super) fn prepare(nodes: &[HttpClient], subject: &str) -> Result<()> {
+/// Creates the topics, the group and the queue of `subject`, and waits until each of `nodes` shows them. The main topic has three
+/// partitions with one replica and a record each, so that any node of three has to ask the others. `ottla` runs a command line.
+pub(super) fn prepare(nodes: &[HttpClient], subject: &str, ottla: impl Fn(&str) -> Result<String>) -> Result<()> {
     for (suffix, partitions) in [("-old-1", 1), ("-old-2", 1), ("", 3)] {
         let topic = json!({ "topic": format!("{subject}{suffix}"), "partitions": partitions, "replication_factor": 1 });
         nodes[0].call("POST", "/api/v1/topics", topic.to_string())?.json()?;
@@ -163,6 +214,10 @@ pub(super) fn prepare(nodes: &[HttpClient], subject: &str) -> Result<()> {
     let reset = json!({ "to": "beginning", "topic": subject }).to_string();
     nodes[0].call("POST", &format!("/api/v1/groups/{subject}/reset"), reset)?.json()?;
     on_all(&format!("/api/v1/groups/{subject}"));
+    ottla(&format!("queue create {subject}-jobs --backoff 1h --dead-letter-topic {subject}-dead"))?;
+    on_all(&format!("/api/v1/queues/{subject}-jobs/dead"));
+    let jobs = json!({ "records": vec![json!({ "value": "job" }); 30] }).to_string();
+    nodes[0].header("Content-Type", V2_JSON).call("POST", &format!("/topics/{subject}-jobs"), jobs)?.json()?;
     Ok(())
 }
 
@@ -175,5 +230,7 @@ pub(super) fn state(client: &HttpClient, api: &str, subject: &str) -> Result<Val
     let offsets = elements(&group["partitions"]).iter().map(|it| &it["committed_offset"]);
     let configs = get(&format!("/topics/{subject}/configs"))?;
     let retention = elements(&configs["items"]).iter().find(|it| it["name"] == "retention.ms").map(|it| &it["value"]);
-    Ok(json!([Vec::from_iter(topics), Vec::from_iter(offsets), retention]))
+    let queue = get(&format!("/queues/{subject}-jobs"))?;
+    let jobs = ["waiting", "active", "retrying", "dead"].map(|state| &queue[state]);
+    Ok(json!([Vec::from_iter(topics), Vec::from_iter(offsets), retention, jobs]))
 }

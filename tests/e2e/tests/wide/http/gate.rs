@@ -6,7 +6,7 @@ use ottla_records::Compression;
 use testkit::{HttpClient, HttpConnection, Launcher, requests, wait};
 
 use super::cases;
-use super::support::{Events, V2_JSON, assert_fails, client_of, open_node};
+use super::support::{Events, V2_JSON, assert_fails, client_of, open_node, ottla};
 
 const SUBJECT: &str = "orders";
 const RECORDS: &str = "/api/v1/topics/orders/records";
@@ -27,11 +27,12 @@ fn a_node_that_exposes_its_metrics_has_no_console_by_default() -> Result<()> {
 #[test]
 fn foreign_origins_and_a_read_only_console_change_nothing() -> Result<()> {
     let data = tempfile::tempdir()?;
-    let launcher = open_node()?.data_dir(data.path()).setting("console.hosts", "proxy.example");
+    let launcher =
+        open_node()?.data_dir(data.path()).setting("console.hosts", "proxy.example").settings(cases::QUEUE_SETTINGS);
     let mut node = launcher.clone().start()?;
     let client = client_of(&node);
     wait::until("the console is up", || client.get("/api/v1/topics").ok()?.json().ok());
-    cases::prepare(std::slice::from_ref(&client), SUBJECT)?;
+    cases::prepare(std::slice::from_ref(&client), SUBJECT, |command| ottla(&node.bootstrap(), command))?;
     let before = cases::state(&client, "/api/v1", SUBJECT)?;
     foreign_origins_are_rejected(&client)?;
     assert_eq!(cases::state(&client, "/api/v1", SUBJECT)?, before);

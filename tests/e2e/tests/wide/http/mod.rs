@@ -4,6 +4,7 @@
 //!   the responses with `openapi.rs`. `sessions.rs` logs in.
 //! - On one open node: `gate.rs` has origins, limits and switches, `producing.rs` and `reading.rs` the records.
 //! - On three open nodes, of which one is killed: `failover.rs` and `lag.rs`.
+//! - On both: `queues.rs` has the workers and the retries.
 
 mod cases;
 mod failover;
@@ -11,6 +12,7 @@ mod gate;
 mod lag;
 mod openapi;
 mod producing;
+mod queues;
 mod reading;
 mod rights;
 mod secured;

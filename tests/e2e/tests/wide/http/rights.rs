@@ -39,7 +39,8 @@ fn user_with(needs: &[&str]) -> String {
 pub(super) fn check(secured: &Secured) -> Result<()> {
     grant_acls(secured)?;
     create_transactional_id(secured)?;
-    cases::prepare(&secured.everywhere("admin"), SHARED)?;
+    let ottla = |command: &str| secured.ottla(command, "");
+    cases::prepare(&secured.everywhere("admin"), SHARED, ottla)?;
     let leader = leader_of_first_partition(secured, SHARED)?;
     let other = leader % 3 + 1;
     the_audit_log_of_another_broker_names_the_client(secured, leader, other)?;
@@ -52,7 +53,7 @@ pub(super) fn check(secured: &Secured) -> Result<()> {
     });
     secured.wait_for_audit("changes.jsonl", &change);
 
-    cases::prepare(&secured.everywhere("admin"), PRIVATE)?;
+    cases::prepare(&secured.everywhere("admin"), PRIVATE, ottla)?;
     lists_show_what_the_user_may_describe(secured)?;
     all_requests_succeed(secured, leader, PRIVATE, |_| "admin".to_owned())?;
     a_quota_throttles_its_user(secured)
@@ -134,8 +135,12 @@ fn the_audit_log_of_another_broker_names_the_client(secured: &Secured, leader: u
 
 fn anonymous_and_denied_requests_change_nothing(secured: &Secured) -> Result<()> {
     let state = || cases::state(&secured.user(1, "admin"), "/api/v1", SHARED);
+    let mut cases = Vec::from_iter(cases::all(SHARED).into_iter().zip(NODES.into_iter().cycle()));
+    for (case, node) in &mut cases {
+        case.set_up(&secured.user(*node, "admin"), SHARED)?;
+    }
     let (before, document, mut faults) = (state()?, document(secured)?, Vec::new());
-    for (case, node) in cases::all(SHARED).iter().zip(NODES.into_iter().cycle()) {
+    for (case, node) in cases.iter().map(|(case, node)| (case, *node)) {
         let (anonymous, denied) = (case.send(&secured.anonymous(node))?, case.send(&secured.user(node, "nobody"))?);
         let is_sent_to_login = anonymous.header("location").is_some_and(|to| to.starts_with("/login?next="));
         let is_anonymous_right = match case.route.access {
@@ -161,8 +166,11 @@ fn anonymous_and_denied_requests_change_nothing(secured: &Secured) -> Result<()>
 fn all_requests_succeed(secured: &Secured, node: u8, subject: &str, user: fn(&Route) -> String) -> Result<()> {
     let (admin, document, mut faults) = (secured.user(node, "admin"), document(secured)?, Vec::new());
     let state = || cases::state(&admin, "/api/v1", subject);
-    for case in cases::all(subject) {
-        let (user, before) = (user(&case.route), case.is_change().then(state).transpose()?);
+    for mut case in cases::all(subject) {
+        let user = user(&case.route);
+        case.set_up(&secured.user(node, &user), subject).with_context(|| case.name.clone())?;
+        // A renewal changes no number.
+        let before = (case.is_change() && !case.name.ends_with("/renew")).then(state).transpose()?;
         for node in NODES.into_iter().filter(|it| *it == node || !(case.is_change() || case.route.is_page())) {
             let page = case.send(&secured.user(node, &user)).with_context(|| case.name.clone())?;
             if !is_success(&case, &page) {
@@ -211,6 +219,7 @@ fn lists_show_what_the_user_may_describe(secured: &Secured) -> Result<()> {
     for (list, field, needs, visible) in [
         ("topics", "topic", "DESCRIBE on topic", SHARED),
         ("groups", "group", "DESCRIBE on group", SHARED),
+        ("queues", "topic", "DESCRIBE on group and DESCRIBE on topic", SHARED),
         ("transactions", "transactional_id", "DESCRIBE on transactional id", TRANSACTION),
     ] {
         for node in NODES {

@@ -10,7 +10,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use testkit::{Client, Cluster, ClusterPlan, HttpClient, OttlaCli, Page, TlsClient, wait};
 
-use super::{rights, sessions};
+use super::{cases, rights, sessions};
 pub(super) use crate::security::sasl::support::PASSWORD;
 use crate::security::sasl::support::{Provider, jaas};
 
@@ -47,7 +47,9 @@ impl Secured {
         let passwords = jaas("PLAIN", &format!("username=admin password={PASSWORD:?}{users}"));
         let keys = provider.write("keys.json", &[Page::get(provider.http, "/keys")?.body])?;
         let authority = &provider.authority;
-        let mut cluster = ClusterPlan::combined(3)
+        let queue_settings = cases::QUEUE_SETTINGS.iter().filter_map(|setting| setting.split_once('='));
+        let mut cluster = queue_settings
+            .fold(ClusterPlan::combined(3), |plan, (name, value)| plan.setting(name, value))
             .with_admin_pages()
             .setting("console.access", "login")
             .setting("listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:SASL_PLAINTEXT")

@@ -4,7 +4,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
-use testkit::{Broker, Cluster, ClusterPlan, HttpClient, HttpConnection, Launcher, Page};
+use testkit::{Broker, Cluster, ClusterPlan, HttpClient, HttpConnection, Launcher, OttlaCli, Page};
 
 pub(super) const V2_JSON: &str = "application/vnd.kafka.json.v2+json";
 
@@ -21,6 +21,11 @@ pub(super) fn open_cluster() -> Result<Cluster> {
 
 pub(super) fn client_of(node: &Broker) -> HttpClient {
     HttpClient::new(node.admin_address())
+}
+
+/// Runs a command line of `ottla`.
+pub(super) fn ottla(bootstrap: &str, command: &str) -> Result<String> {
+    OttlaCli::new(bootstrap.to_owned()).run(&Vec::from_iter(command.split(' ')), b"")
 }
 
 /// The time of day in milliseconds.

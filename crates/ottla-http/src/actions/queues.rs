@@ -1,0 +1,92 @@
+//! Ends the backoff of jobs, and sends dead jobs back to their queue.
+
+use hyper::StatusCode;
+use ottla_admin::queues::{self, LetterId, QueueName, Redriven};
+use ottla_admin::records::{Cursor, Record};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::call::Call;
+use crate::error::{Error, Result};
+
+/// The most bytes of a record that a preview shows.
+const SHOWN_BYTES_MAX: usize = 64 << 10;
+
+/// One job, or all if both fields are absent. A dead job is named by the place of its `letter`.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct JobChoice {
+    pub(crate) partition: Option<i32>,
+    pub(crate) offset: Option<i64>,
+}
+
+/// The result of a retry.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct Retry {
+    /// The number of jobs that were chosen, as counted just before.
+    pub(crate) jobs: u64,
+}
+
+/// The result of a redrive.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct Redrive {
+    /// The number of jobs that were chosen, as counted just before.
+    pub(crate) jobs: u64,
+    /// Null in a dry run.
+    pub(crate) outcome: Option<Redriven>,
+}
+
+impl JobChoice {
+    /// Makes the jobs available at once. Returns the record of a single one too.
+    pub(crate) async fn retry(self, call: &Call, name: &QueueName, dry_run: bool) -> Result<(Option<Record>, Retry)> {
+        let place = self.place()?;
+        let retrying = call.views().describe_queue(name).await?.summary.jobs.retrying;
+        let Some((partition, offset)) = place else {
+            if !dry_run {
+                call.changes().retry_jobs_now(name).await?;
+            }
+            return Ok((None, Retry { jobs: retrying }));
+        };
+        let record = call.reader().record(partition, offset, SHOWN_BYTES_MAX).await?;
+        if !dry_run && !call.changes().retry_job(name, partition, offset).await? {
+            let message =
+                format_args!("group {} has not had the job at offset {offset} of partition {partition}", name.group);
+            return Err(Error::new(StatusCode::CONFLICT, message));
+        }
+        Ok((Some(record), Retry { jobs: 1 }))
+    }
+
+    /// Gives dead jobs all their attempts again. Returns the letter of a single one too.
+    pub(crate) async fn redrive(
+        self,
+        call: &Call,
+        name: &QueueName,
+        dry_run: bool,
+    ) -> Result<(Option<Record>, Redrive)> {
+        let (admin, limits, now) = (call.changes(), &call.console.read_limits, call.console.now());
+        let Some((partition, offset)) = self.place()? else {
+            // The description only leaves the number out where this says why it cannot be had.
+            admin.dead_jobs(name, None, 1, 0, limits).await?;
+            let jobs = admin.describe_queue(name).await?.summary.dead.unwrap_or(0);
+            let outcome = if dry_run { None } else { Some(admin.redrive_all(name, limits, now).await?) };
+            return Ok((None, Redrive { jobs, outcome }));
+        };
+        let (letter, only) = (LetterId { partition, offset }, Cursor::from_iter([(partition, offset..offset + 1)]));
+        let job = admin.dead_jobs(name, Some(only), 1, SHOWN_BYTES_MAX, limits).await?.jobs.pop();
+        let unknown = || ottla_admin::Error::from(queues::Error::UnknownDeadJob { group: name.group.clone(), letter });
+        let record = job.ok_or_else(unknown)?.record;
+        let outcome = if dry_run { None } else { Some(admin.redrive_one(name, letter, limits, now).await?) };
+        Ok((Some(record), Redrive { jobs: 1, outcome }))
+    }
+
+    /// Half of a place must not be taken for all jobs.
+    fn place(&self) -> Result<Option<(i32, i64)>> {
+        match (self.partition, self.offset) {
+            (None, None) => Ok(None),
+            (Some(partition @ 0..), Some(offset)) if (0..i64::MAX - 1).contains(&offset) => {
+                Ok(Some((partition, offset)))
+            }
+            _ => Err(Error::invalid("name a valid partition and offset for one job, or neither for all")),
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! The page of one queue: its jobs by state, their attempts and processing latency, its partitions, members and settings.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use ottla_admin::queues::{QueueDescription, QueueName, QueuePartition, QueueSettings, QueueSummary, QueueTotals};
+use ottla_admin::text::{counted, first_few, span};
+
+use super::queues::{oldest, oldest_first};
+use crate::api::queues::{TimeBucket, time_buckets};
+use crate::call::Call;
+use crate::error::Result;
+use crate::html::layout::{Layout, live, tabs};
+use crate::html::list::{Column, Listed, highest_first};
+use crate::html::{Tone, count, notice, or_dash, seconds, sentence, table, text, tile};
+
+const COLUMNS: [Column<QueuePartition>; 7] = [
+    Column {
+        key: "partition",
+        label: "Partition",
+        class: "name",
+        order: |one, other| one.partition.cmp(&other.partition),
+        cell: |QueuePartition { partition, start_offset, .. }, call| {
+            let url =
+                call.links().topic(call.param("topic"), &format!("/records?partition={partition}&from={start_offset}"));
+            html! { a href=(url) title="Show the records from the first unfinished job on" { (partition) } }
+        },
+    },
+    Column {
+        key: "waiting",
+        label: "Waiting",
+        class: "number",
+        order: |one, other| highest_first(one.jobs.waiting, other.jobs.waiting),
+        cell: |partition, _| html! { (count(partition.jobs.waiting)) },
+    },
+    Column {
+        key: "active",
+        label: "Active",
+        class: "number",
+        order: |one, other| highest_first(one.jobs.active, other.jobs.active),
+        cell: |partition, _| html! { (count(partition.jobs.active)) },
+    },
+    Column {
+        key: "delayed",
+        label: "Delayed",
+        class: "number wide",
+        order: |one, other| highest_first(one.jobs.delayed, other.jobs.delayed),
+        cell: |partition, _| html! { (count(partition.jobs.delayed)) },
+    },
+    Column {
+        key: "retrying",
+        label: "Retrying",
+        class: "number wide",
+        order: |one, other| highest_first(one.jobs.retrying, other.jobs.retrying),
+        cell: |partition, _| html! { (count(partition.jobs.retrying)) },
+    },
+    Column {
+        key: "oldest",
+        label: "Oldest waiting",
+        class: "number wide",
+        order: |one, other| oldest_first(&one.jobs, &other.jobs),
+        cell: |partition, call| oldest(call, &partition.jobs),
+    },
+    Column {
+        key: "end",
+        label: "End offset",
+        class: "number wide",
+        order: |one, other| highest_first(one.end_offset, other.end_offset),
+        cell: |partition, _| html! { (partition.end_offset) },
+    },
+];
+
+/// The name of a queue in a heading.
+pub(super) fn title(name: &QueueName) -> String {
+    if name.group == name.topic { name.topic.clone() } else { format!("{} for {}", name.topic, name.group) }
+}
+
+/// The frame of a page below the list of queues.
+pub(super) fn layout<'a>(call: &'a Call, title: &str) -> Layout<'a> {
+    call.layout("Queues", title).under("Queues", call.links().to("/queues"))
+}
+
+/// A page of the queue `name`, under the tab `tab`.
+pub(super) fn frame(call: &Call, name: &QueueName, tab: &str, content: Markup) -> Response {
+    let links = call.links();
+    let tools = html! {
+        (call.action("primary", "Add job", links.topic(&name.topic, "/produce")))
+        a.button href=(links.topic(&name.topic, "/records")) { "Records" }
+    };
+    let all = [("Summary", ""), ("Open jobs", "/open"), ("Dead jobs", "/dead")];
+    let tabs = tabs(tab, &all.map(|(label, rest)| (label, links.queue(name, rest, &[]))));
+    layout(call, &title(name)).with_tools(tools).render(html! { (tabs) (live(content)) })
+}
+
+pub(crate) async fn page(call: Call) -> Result<Response> {
+    let QueueDescription { summary, settings, totals, partitions, members } =
+        call.views().describe_queue(&call.queue()?).await?;
+    let (partitions, jobs) = (Listed::new(&call, &COLUMNS, partitions, |_| Vec::new())?, &summary.jobs);
+    let linked =
+        |rest, number: u64| html! { a href=(call.links().queue(&summary.name, rest, &[])) { (count(number)) } };
+    let content = html! {
+        (problems(&summary, &totals))
+        dl.tiles {
+            (tile("Waiting", count(jobs.waiting)))
+            (tile("Active", linked("/open", jobs.active)))
+            (tile("Delayed", count(jobs.delayed)))
+            (tile("Retrying", linked("/open", jobs.retrying)))
+            (tile("Dead", or_dash(summary.dead.map(|dead| linked("/dead", dead)))))
+            (tile("Oldest waiting", oldest(&call, jobs)))
+        }
+        section {
+            h2 { "Attempts " span.faint { "since each partition's leader took over" } }
+            dl.tiles {
+                (tile("Delivered", count(totals.delivered)))
+                (tile("Accepted", count(totals.accepted)))
+                (tile("Released", count(totals.released)))
+                (tile("Rejected", count(totals.rejected)))
+                (tile("Lock expired", count(totals.expired)))
+                (tile("Mean processing latency", seconds(totals.processing_seconds_mean())))
+            }
+        }
+        @if totals.accepted > 0 {
+            div.columns {
+                (distribution("Accepted jobs by attempt", "Attempt", &by_attempt(&totals)))
+                (distribution("Accepted jobs by processing latency", "From delivery to acceptance", &by_latency(&totals)))
+            }
+        }
+        @if !partitions.is_empty() { section { h2 { "Partitions" } (partitions.table("partitions")) } }
+        section {
+            h2 { "Members" }
+            @if members.is_empty() { p.faint { "No share consumer is running. Workers that use HTTP are not listed." } }
+            @else { (super::group::members(&members)) }
+        }
+        @if let Some(settings) = &settings { section { h2 { "Settings" } (settings_of(&call, settings)) } }
+    };
+    Ok(frame(&call, &summary.name, "Summary", content))
+}
+
+/// Names the partitions whose part of a page is missing.
+pub(super) fn unavailable(summary: &QueueSummary) -> Markup {
+    let partitions = &summary.unavailable_partitions;
+    let message =
+        format!("the jobs of these partitions are left out, because they are unavailable: {}", first_few(partitions));
+    html! { @if !partitions.is_empty() { (notice(Tone::Warning, sentence(&message))) } }
+}
+
+fn problems(summary: &QueueSummary, totals: &QueueTotals) -> Markup {
+    let jobs = |number: u64| counted(count(number), "job", "jobs");
+    html! {
+        (unavailable(summary))
+        @if totals.lost > 0 { (notice(Tone::Bad, format!("Retention or a deletion of records has removed {} unfinished.", jobs(totals.lost)))) }
+        @if totals.archived > 0 {
+            (notice(Tone::Warning, format!("The group has discarded {}, because it had no dead-letter topic.", jobs(totals.archived))))
+        }
+        @if summary.jobs.dying > 0 {
+            (notice(Tone::Warning, format!("The dead-letter topic has yet to take {}. If this lasts, check that topic.", jobs(summary.jobs.dying))))
+        }
+    }
+}
+
+fn by_attempt(totals: &QueueTotals) -> Vec<(String, u64)> {
+    let len = totals.attempts.iter().rposition(|jobs| *jobs > 0).map_or(0, |last| last + 1);
+    totals.attempts[..len].iter().zip(1_usize..).map(|(jobs, attempt)| (attempt.to_string(), *jobs)).collect()
+}
+
+/// The buckets from the first to the last that has a job.
+fn by_latency(totals: &QueueTotals) -> Vec<(String, u64)> {
+    let (mut rows, mut bound) = (Vec::new(), 0.0);
+    for TimeBucket { seconds_max, jobs } in time_buckets(totals) {
+        let label = seconds_max.map_or_else(|| format!("over {}", span(bound)), |max| format!("up to {}", span(max)));
+        bound = seconds_max.unwrap_or(bound);
+        rows.extend((jobs > 0 || !rows.is_empty()).then_some((label, jobs)));
+    }
+    rows.truncate(rows.iter().rposition(|(_, jobs)| *jobs > 0).map_or(0, |last| last + 1));
+    rows
+}
+
+/// A table with a bar for each class.
+fn distribution(title: &str, class: &str, rows: &[(String, u64)]) -> Markup {
+    let total = rows.iter().map(|(_, jobs)| jobs).sum::<u64>().max(1);
+    let rows = html! {
+        @for (label, jobs) in rows {
+            tr {
+                td { (label) }
+                td.bar-cell { progress value=(jobs) max=(total) aria-hidden="true" {} }
+                td.number { (count(jobs)) }
+                td.number.faint { (format!("{:.0}%", *jobs as f64 * 100.0 / total as f64)) }
+            }
+        }
+    };
+    html! { section { h2 { (title) } (table(title, html! { th colspan="2" { (class) } th.number { "Jobs" } th.number { "Share" } }, rows)) } }
+}
+
+fn settings_of(call: &Call, settings: &QueueSettings) -> Markup {
+    let millis = |ms: Option<u64>| seconds(ms.map(|ms| ms as f64 / 1000.0));
+    let topic = |topic: &String| html! { a href=(call.links().topic(topic, "/records")) { (text::name(topic)) } };
+    html! {
+        dl.tiles {
+            (tile("Attempts", or_dash(settings.attempts)))
+            (tile("First backoff", millis(settings.backoff_ms)))
+            (tile("Longest backoff", millis(settings.backoff_max_ms)))
+            (tile("Lock", millis(settings.lock_ms)))
+            (tile("Rate limit", or_dash(settings.rate_max.map(|rate| format!("{}/s", count(rate))))))
+            (tile("Dead-letter topic", or_dash(settings.dead_letter_topic.as_ref().map(topic))))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_distribution_keeps_its_inner_gaps_and_drops_its_empty_ends() {
+        let labelled =
+            |rows: Vec<(String, u64)>| Vec::from_iter(rows.iter().map(|(label, jobs)| format!("{label}: {jobs}")));
+        let processing = [vec![0; 16], vec![2, 0, 1]].concat();
+        let totals = QueueTotals { attempts: vec![0, 3, 0], processing, ..QueueTotals::default() };
+        assert_eq!(labelled(by_attempt(&totals)), ["1: 0", "2: 3"]);
+        assert_eq!(labelled(by_latency(&totals)), ["up to 10 s: 2", "up to 30 s: 0", "over 30 s: 1"]);
+        assert!(by_latency(&QueueTotals::default()).is_empty());
+    }
+}

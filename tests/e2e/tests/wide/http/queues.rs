@@ -1,0 +1,260 @@
+//! Workers that have only HTTP, the retries of jobs, and the numbers that the API and `/metrics` give of them.
+
+use std::collections::BTreeSet;
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use testkit::{Broker, ClusterPlan, HttpClient, Page, wait};
+
+use super::support::{V2_JSON, assert_fails, client_of, elements, now_ms, number, open_node, ottla, place, text};
+
+/// A queue as one node serves it.
+struct Queue {
+    client: HttpClient,
+    name: &'static str,
+}
+
+#[test]
+fn a_worker_needs_only_http() -> Result<()> {
+    let node = open_node()?
+        .setting("share.coordinator.state.topic.num.partitions", 1)
+        .setting("group.share.min.record.lock.duration.ms", 1000)
+        .setting("group.share.max.record.lock.duration.ms", 3_600_000)
+        .start()?;
+    a_job_is_retried_given_up_redriven_and_accepted(&node)?;
+    a_waiting_take_holds_up_no_other_request(&node)?;
+    a_job_comes_again_when_its_lock_ends(&node)?;
+    mistakes_are_named_and_change_nothing(&node)?;
+    a_waiting_worker_does_not_revive_a_deleted_queue(&node)?;
+    takes_are_bounded(&node)
+}
+
+fn a_job_is_retried_given_up_redriven_and_accepted(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "mail", "--backoff 1h --lock 1h")?;
+    queue.add("?header=ottla-delay-ms:3600000", "later")?;
+    queue.add("?key=ada&header=kind:welcome", b"\xff")?;
+    queue.wait_for(json!({ "waiting": 1, "delayed": 1, "active": 0 }));
+
+    let (began_at, job) = (now_ms(), queue.take()?);
+    let expected = json!(["ada", "/w==", [{ "key": "kind", "value": "welcome" }], 1, 3_600_000]);
+    assert_eq!(json!([job["key"], job["value_base64"], job["headers"], job["attempt"], job["lock_ms"]]), expected);
+    assert!((began_at..=now_ms()).contains(&(number(&job["locked_until"]) - 3_600_000)), "{job}");
+    let end_of_lock = || Some(number(&queue.get("/open").ok()?["items"][0]["until"]));
+    let first_end = end_of_lock();
+    wait::until("a renewal moves the end of the lock", || {
+        let lock = queue.end(&job, "renew").and_then(|page| page.json()).expect("the job is held");
+        assert!(number(&lock["locked_until"]) >= number(&job["locked_until"]));
+        end_of_lock().filter(|end| Some(end - 50) > first_end)
+    });
+
+    assert_eq!(queue.end(&job, "release")?.json()?, json!({ "partition": 0, "offset": 1 }));
+    assert_fails(&queue.end(&job, "accept")?, 409, "no longer valid");
+    assert_eq!(queue.post("/retry?dry_run=true", "")?.json()?, json!({ "jobs": 1 }));
+    assert_eq!(queue.post("/take", "")?.json()?, json!({ "jobs": [] }));
+    queue.post("/retry", r#"{"partition": 0, "offset": 1}"#)?.json()?;
+    let again = queue.take()?;
+    assert_eq!((place(&again), number(&again["attempt"])), ((0, 1), 2));
+    assert_fails(&queue.end(&job, "accept")?, 409, "no longer valid");
+
+    queue.end(&again, "reject")?.json()?;
+    queue.wait_for(json!({ "dead": 1, "dying": 0, "waiting": 0 }));
+    let dead = queue.get("/dead")?["items"][0].take();
+    assert_eq!(json!([dead["offset"], dead["attempts"], dead["record"]["key"]]), json!([1, 2, "ada"]));
+    let letter = dead["letter"].to_string();
+    assert_eq!(queue.post("/redrive?dry_run=true", &letter)?.json()?, json!({ "jobs": 1, "outcome": null }));
+    assert_eq!(queue.post("/redrive", &letter)?.json()?["outcome"]["reopened"], 1);
+    assert_fails(&queue.post("/redrive", &letter)?, 404, "no dead job");
+    let last = queue.take()?;
+    assert_eq!((place(&last), number(&last["attempt"])), ((0, 1), 1));
+    queue.end(&last, "accept")?.json()?;
+
+    let described = queue.wait_for(json!({ "waiting": 0, "active": 0, "retrying": 0, "delayed": 1, "dead": 0 }));
+    assert_eq!(described["totals"]["attempts"][0], 1);
+    assert_eq!(elements(&described["processing"]).iter().map(|it| number(&it["jobs"])).sum::<i64>(), 1);
+    for (series, value) in [
+        (r#"ottla_queue_jobs{…,state="delayed"}"#, 1),
+        (r#"ottla_queue_deliveries_total{…}"#, 3),
+        (r#"ottla_queue_attempts_total{…,result="released"}"#, 1),
+        (r#"ottla_queue_accepted_jobs_total{…,attempt="1"}"#, 1),
+        (r#"ottla_queue_failed_jobs_total{…,fate="dead_lettered"}"#, 1),
+        (r#"ottla_queue_processing_duration_seconds_count{…}"#, 1),
+    ] {
+        let line = format!("\n{series} {value}\n").replace('…', r#"group="mail",topic="mail",partition="0""#);
+        wait::until(&line, || queue.client.get("/metrics").ok().filter(|page| page.body.contains(&line)));
+    }
+
+    assert_eq!(queue.client.get("/api/v1/groups/mail")?.json()?["group_type"], "share");
+    for path in ["/groups", "/group?id=mail", "/topics/mail"] {
+        assert_eq!(queue.client.get(path)?.status, 200, "{path}");
+    }
+    assert_fails(&queue.client.call("POST", "/api/v1/groups/mail/reset", r#"{"to": "end"}"#)?, 409, "share group");
+    Ok(())
+}
+
+fn a_waiting_take_holds_up_no_other_request(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "polled", "--lock 1h")?;
+    queue.add("", "held")?;
+    let held = queue.take()?;
+    let (mut patient, mut gone) = (queue.client.connect()?, queue.client.connect()?);
+    for connection in [&mut gone, &mut patient] {
+        connection.send("POST", "/api/v1/queues/polled/take?wait=60", "")?;
+    }
+    queue.end(&held, "renew")?.json()?;
+    drop(gone);
+    queue.end(&held, "accept")?.json()?;
+    queue.add("", "awaited")?;
+    assert_eq!(patient.receive()?.json()?["jobs"][0]["value"], "awaited");
+    Ok(())
+}
+
+fn a_job_comes_again_when_its_lock_ends(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "slow", "--lock 1s --backoff 0s")?;
+    queue.add("", "forgotten")?;
+    let (first, second) = (queue.take()?, queue.take()?);
+    assert_eq!((place(&second), number(&second["attempt"])), (place(&first), 2));
+    assert_eq!(queue.end(&first, "accept")?.status, 409);
+    Ok(())
+}
+
+fn mistakes_are_named_and_change_nothing(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "strict", "--lock 1h")?;
+    queue.add("", "held")?;
+    queue.add("", "waiting")?;
+    let job = queue.take()?;
+    for (path, body, status, words) in [
+        ("/take?group=typo", "", 404, "not a queue of group typo"),
+        ("/take?gruop=a", "", 400, "unknown field"),
+        ("/take?max=0", "", 400, "max must be"),
+        ("/take?max=101", "", 400, "max must be"),
+        ("/take?wait=NaN", "", 400, "wait must be"),
+        ("/take", r#"{"max": 2}"#, 400, "unknown field"),
+        ("/retry?dryrun=true", "", 400, "the only parameters"),
+        ("/retry", r#"{"offset": 0}"#, 400, "partition and offset"),
+        ("/retry", r#"{"partition": 0, "offset": 9}"#, 404, "offset 9"),
+        ("/redrive", r#"{"partition": 0, "offset": -1}"#, 400, "partition and offset"),
+        ("/redrive", r#"{"partition": 0, "offset": 9}"#, 400, "ends at offset 0"),
+        ("/redrive", r#"{"partition": 7, "offset": 0}"#, 404, "7"),
+    ] {
+        assert_fails(&queue.post(path, body)?, status, words);
+    }
+    assert_fails(&queue.client.call("POST", "/api/v1/queues/missing/take", "")?, 404, "40401");
+    assert_fails(&queue.end(&job, "accept?dry_run=true")?, 400, "no parameters");
+    assert_fails(&queue.end(&json!({ "receipt": "null" }), "accept")?, 400, "not the receipt");
+    assert_fails(&queue.client.get("/api/v1/queues/strict?group=typo")?, 404, "not a queue");
+    let malformed = queue.client.call("POST", "/api/v1/topics/strict/records?header=ottla-delay-ms:soon", "x")?;
+    assert_fails(&malformed, 400, "ottla-delay-ms");
+    queue.wait_for(json!({ "waiting": 1, "active": 1 }));
+    Ok(())
+}
+
+/// A queue that began anew would deliver its finished jobs again.
+fn a_waiting_worker_does_not_revive_a_deleted_queue(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "deleted", "--lock 1h")?;
+    queue.add("", "finished")?;
+    queue.end(&queue.take()?, "accept")?.json()?;
+    let mut waiting = queue.client.connect()?;
+    waiting.send("POST", "/api/v1/queues/deleted/take?wait=60", "")?;
+    ottla(&node.bootstrap(), "group delete deleted")?;
+    let page = waiting.receive()?;
+    assert!(page.status == 404 || page.json()? == json!({ "jobs": [] }), "{page:?}");
+    assert_fails(&queue.post("/take", "")?, 404, "not a queue");
+    Ok(())
+}
+
+fn takes_are_bounded(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "crowded", "--lock 1h")?;
+    queue.add_many(300, None)?;
+    let mut jobs = Vec::new();
+    let refusal = loop {
+        match queue.post("/take?wait=10", "")? {
+            page if page.status == 200 => jobs.push(page.json()?["jobs"][0].take()),
+            page => break page,
+        }
+        assert!(jobs.len() <= 256);
+    };
+    assert_fails(&refusal, 503, "which is its limit");
+    queue.end(&jobs[0], "accept")?.json()?;
+    // The idle consumer makes way for one of another queue.
+    assert_eq!(Queue { name: "strict", ..queue }.take()?["value"], "waiting");
+    Ok(())
+}
+
+#[test]
+fn a_node_hands_out_the_jobs_of_all_leaders_and_its_receipts_outlast_one() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3)
+        .with_admin_pages()
+        .setting("console.access", "open")
+        .setting("offsets.topic.num.partitions", 1)
+        .setting("share.coordinator.state.topic.num.partitions", 3)
+        .setting("group.share.max.record.lock.duration.ms", 3_600_000)
+        .start()?;
+    Queue::create(cluster.node(1), "mail", "--partitions 3 --replication-factor 3 --lock 1h")?;
+    cluster.wait_until_in_sync("mail");
+    let victim = cluster.leader("mail", 0);
+    let [queue, other] =
+        [0, 1].map(|step| Queue { client: client_of(cluster.node((victim + step) % 3 + 1)), name: "mail" });
+    (0..3).try_for_each(|partition| queue.add_many(2, Some(partition)))?;
+
+    let jobs = (0..6).map(|_| queue.take()).collect::<Result<Vec<Value>>>()?;
+    assert_eq!(BTreeSet::from_iter(jobs.iter().map(place)).len(), 6);
+    assert!(jobs.iter().all(|job| job["attempt"] == 1), "a take has acquired more than it returned: {jobs:?}");
+    assert_fails(&other.end(&jobs[0], "accept")?, 421, &format!("to node {}", victim % 3 + 1));
+    other.wait_for(json!({ "active": 6 }));
+
+    cluster.node(victim).kill()?;
+    for job in &jobs {
+        let page =
+            wait::until("the leader responds", || queue.end(job, "accept").ok().filter(|page| page.status != 503));
+        // An attempt in doubt may have succeeded.
+        assert!(matches!(page.status, 200 | 409), "{page:?}");
+    }
+    other.wait_for(json!({ "active": 0, "waiting": 0, "retrying": 0, "unavailable_partitions": [] }));
+    Ok(())
+}
+
+impl Queue {
+    fn create(node: &Broker, name: &'static str, options: &str) -> Result<Queue> {
+        ottla(&node.bootstrap(), &format!("queue create {name} {options}"))?;
+        Ok(Queue { client: client_of(node), name })
+    }
+
+    fn add(&self, query: &str, value: impl AsRef<[u8]>) -> Result<()> {
+        self.client.call("POST", &format!("/api/v1/topics/{}/records{query}", self.name), value)?.json().map(drop)
+    }
+
+    fn add_many(&self, count: usize, partition: Option<i32>) -> Result<()> {
+        let records = json!({ "records": vec![json!({ "value": 1, "partition": partition }); count] }).to_string();
+        self.client
+            .header("Content-Type", V2_JSON)
+            .call("POST", &format!("/topics/{}", self.name), records)?
+            .json()
+            .map(drop)
+    }
+
+    fn get(&self, rest: &str) -> Result<Value> {
+        self.client.get(&format!("/api/v1/queues/{}{rest}", self.name))?.json()
+    }
+
+    fn post(&self, rest: &str, body: &str) -> Result<Page> {
+        self.client.call("POST", &format!("/api/v1/queues/{}{rest}", self.name), body)
+    }
+
+    /// Waits for exactly one job.
+    fn take(&self) -> Result<Value> {
+        let mut taken = self.post("/take?wait=20", "")?.json()?;
+        assert_eq!(elements(&taken["jobs"]).len(), 1, "{taken}");
+        Ok(taken["jobs"][0].take())
+    }
+
+    fn end(&self, job: &Value, verb: &str) -> Result<Page> {
+        self.client.call("POST", &format!("/api/v1/receipts/{}/{verb}", text(&job["receipt"])), "")
+    }
+
+    /// Returns the description once it has all `fields`.
+    #[track_caller]
+    fn wait_for(&self, fields: Value) -> Value {
+        let fits = |queue: &Value| fields.as_object().into_iter().flatten().all(|(name, value)| queue[name] == *value);
+        let found = wait::for_up_to(wait::TIMEOUT, || self.get("").ok().filter(fits));
+        found.unwrap_or_else(|| panic!("expected {fields} in {:?}", self.get("")))
+    }
+}

@@ -47,7 +47,7 @@ fn queues_wait_for_the_upgrade_of_features(cluster: &mut Cluster) {
     let error = connect().expect("the leader listens").fetch(1).expect_err("older nodes may still join");
     assert!(format!("{error:#}").contains("UNSUPPORTED_VERSION"), "{error:#}");
 
-    ottla(&bootstrap, "cluster upgrade", "").expect("all nodes have the new version");
+    ottla(&bootstrap, "cluster upgrade --yes", "").expect("all nodes have the new version");
     let from_the_start = format!("config alter --group {JOBS} --set share.auto.offset.reset=earliest");
     ottla(&bootstrap, &from_the_start, "").expect("groups have settings");
     let (mut worker, jobs) = wait::until("the leader serves queues", || {

@@ -1,3 +1,5 @@
+//! The tests of the rules, and [`Leader`], which drives a queue as the server does.
+
 mod histories;
 mod rules;
 

@@ -17,7 +17,7 @@ use crate::Broker;
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// The time after which the operator is told that queues stand still. A failover takes less.
+/// The time after which the operator is told that queues are stalled. A failover takes less.
 const WARNING_AFTER: Duration = Duration::from_secs(30);
 
 /// The pause after a load of state that this version cannot read.

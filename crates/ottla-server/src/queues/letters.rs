@@ -1,7 +1,7 @@
 //! Dead letters (KIP-1191). A record is first *dying* durably, then its letter is appended with `acks=all`, and only then is it finished.
 //! So a crash may write a letter twice, and never loses one.
 //!
-//! Letters for another broker travel in a Produce with the sender's proof, because they need no ACL and may be larger than a client's batch.
+//! Letters for another broker travel in a Produce with the sender's proof, because they need no ACL and may be of any size.
 
 use std::sync::Arc;
 use std::time::Duration;

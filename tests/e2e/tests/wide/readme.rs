@@ -34,6 +34,10 @@ fn one_node_and_three_work_as_written() {
             curl.wait_for("id: 0:3");
             assert_eq!(curl.output().matches(r#""value":"{\"n\":1}""#).count(), 2, "{}", curl.output());
             curl.interrupt();
+            let [queue] = commands("A job queue")[..] else { panic!("one block") };
+            let worker = Terminal::run(folder.path(), queue);
+            worker.wait_for("a second later");
+            worker.interrupt();
             node.interrupt();
 
             assert!(succeed(&commands("Three nodes").concat()).output().contains("before\nafter\n"));

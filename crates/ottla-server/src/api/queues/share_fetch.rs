@@ -1,7 +1,7 @@
 //! ShareFetch (key 78): acknowledges records, and acquires others (KIP-932).
 //!
-//! Version 2 adds the strict limit on records (KIP-1206) and the renewal of locks (KIP-1222). The response is sent once acknowledgements and
-//! deliveries are durable; one write has both. `MinBytes` and `BatchSize` have no effect: a fetch ends with its first record.
+//! Version 2 adds the strict limit on records (KIP-1206) and the renewal of locks (KIP-1222). The response is sent once acknowledgements
+//! and deliveries are durable; one write has both. `MinBytes` and `BatchSize` have no effect: a fetch ends with its first record.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -33,9 +33,14 @@ pub struct Acquired {
 impl Queue {
     /// Returns false if [`Queue::reserve`] would find nothing below `end`.
     pub fn may_deliver(&self, end: Offset, now: Now) -> bool {
-        let has_new = self.head.cursors.offset < end || self.next_due.is_some_and(|due| due <= now.wall);
+        let has_new = self.head.cursors.offset < end || self.may_have_due(now);
         let has_ready = self.first_ready().is_some_and(|offset| offset < end);
         self.allowance(now) > 0 && (has_ready || (has_new && self.has_room()))
+    }
+
+    /// Returns false if no delayed record has become due.
+    pub fn may_have_due(&self, now: Now) -> bool {
+        self.next_due.is_some_and(|due| due <= now.wall)
     }
 
     /// The next time at which [`Queue::may_deliver`] may become true without a change of the queue or the log.
@@ -48,9 +53,8 @@ impl Queue {
     /// The part of the records below `end` that falls to each of `fetches` fetches. Due records are not counted, because only the index
     /// knows their number.
     pub fn fair_share(&self, end: Offset, fetches: usize, now: Now) -> u64 {
-        let has_due = self.next_due.is_some_and(|due| due <= now.wall);
         let known = self.counts().ready + len(&(self.head.cursors.offset..end));
-        let available = if has_due { self.policy.locks_max } else { known.min(self.policy.locks_max) };
+        let available = if self.may_have_due(now) { self.policy.locks_max } else { known.min(self.policy.locks_max) };
         available.div_ceil(fetches.max(1) as u64).max(1)
     }
 

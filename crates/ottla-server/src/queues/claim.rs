@@ -20,6 +20,7 @@ use ottla_storage::AbortedTxn;
 use super::ShareSession;
 use super::fetch::Delivery;
 use super::led::{LedQueues, isolation_of};
+use super::read_ahead::{ReadAhead, is_light};
 use super::status::follow_log_start;
 use crate::error::Failure;
 
@@ -55,6 +56,8 @@ pub(super) struct Claim {
     batches: BytesMut,
     record_count: u64,
     began_at: Instant,
+    /// The source of the batches, in place of the log.
+    read_ahead: Option<Arc<ReadAhead>>,
     /// True if the queue's cursors have moved.
     pub(super) has_advanced: bool,
 }
@@ -66,13 +69,26 @@ struct Scan {
     void: Vec<Range<Offset>>,
     /// The offset up to which all reserved ones are read.
     end: Offset,
+    /// True if a batch was too much work for a read-ahead.
+    has_heavy_batch: bool,
 }
 
 impl Claim {
     pub(super) fn new(led: Arc<LedQueues>, session: &ShareSession, ticket: Ticket) -> Claim {
         let (group_id, member_id) = (session.group_id.clone(), session.member_id.clone());
         let (reserved, batches, began_at) = (Vec::new(), BytesMut::new(), led.now().monotonic);
-        Claim { led, group_id, member_id, ticket, reserved, batches, record_count: 0, began_at, has_advanced: false }
+        Claim {
+            led,
+            group_id,
+            member_id,
+            ticket,
+            reserved,
+            batches,
+            record_count: 0,
+            began_at,
+            read_ahead: None,
+            has_advanced: false,
+        }
     }
 
     pub(super) fn partition_id(&self) -> PartitionId {
@@ -87,17 +103,24 @@ impl Claim {
         self.batches.len()
     }
 
+    /// Returns true if the records are in memory, so that [`Claim::fill`] does not block.
+    pub(super) fn find_in_memory(&mut self, terms: &ClaimTerms) -> bool {
+        self.read_ahead = self.led.read_ahead(&self.group_id, terms.records_max);
+        self.read_ahead.is_some()
+    }
+
     /// Reserves, reads and grants records. Blocks.
     pub(super) fn fill(mut self, terms: &ClaimTerms) -> Result<Claim, Failure> {
-        if self.with_queue(|_, _| ()).is_none() {
+        if self.read_ahead.is_none() && self.with_queue(|_, _| ()).is_none() {
             self.create_queue(terms)?;
         }
         follow_log_start(&self.led, &self.group_id);
         let (ticket, end) = (self.ticket, self.led.partition.visible_end(isolation_of(&terms.policy)));
+        let end = self.read_ahead.as_ref().map_or(end, |read_ahead| read_ahead.end());
         self.reserve(terms.records_max, end, |queue, want, now| queue.reserve(ticket, want, now))?;
         let mut scan = Scan::default();
         match self.read(terms, &mut scan) {
-            // The log start has moved, which the next claim finds out.
+            // The log start has moved, or another claim has used up the read-ahead. The next claim finds that out.
             Err(failure) if failure.code == ErrorCode::OffsetOutOfRange => (),
             Err(failure) if self.record_count == 0 => return Err(failure),
             // The next claim meets the error again.
@@ -110,6 +133,17 @@ impl Claim {
                 queue.revoke(ticket, offsets.start.max(scan.end)..offsets.end, now);
             }
         });
+        match (self.read_ahead.take(), self.record_count) {
+            (Some(_), 0) => self.led.set_read_ahead(&self.group_id, None),
+            (None, records @ 1..)
+                if !scan.has_heavy_batch && self.led.read_ahead(&self.group_id, records).is_none() =>
+            {
+                let is_wanted = |batch: &Batch| is_light(batch, CUT_BYTES_MIN);
+                let next = ReadAhead::read(&self.led, &self.group_id, (records, self.batches.len()), is_wanted);
+                self.led.set_read_ahead(&self.group_id, next);
+            }
+            _ => (),
+        }
         Ok(self)
     }
 
@@ -168,8 +202,10 @@ impl Claim {
         });
         let Some((count @ 1.., cursors, (marks_max, due_max))) = wants else { return Ok(()) };
         let look_ahead = |at: Cursors| self.led.partition.look_ahead(at.offset, marks_max, at.time, due_max);
-        let ahead = cursors.map(look_ahead).transpose()?;
-        let want = Want { count, end, index: cursors.zip(ahead.as_ref()) };
+        let own =
+            cursors.filter(|_| self.read_ahead.is_none()).map(|at| look_ahead(at).map(|it| (at, it))).transpose()?;
+        let index = self.read_ahead.as_ref().map_or(own.as_ref(), |read_ahead| read_ahead.index.as_ref());
+        let want = Want { count, end, index: index.map(|(at, lookahead)| (*at, lookahead)) };
         let reserved = self.with_queue(|queue, now| (queue.cursors(), reserve(queue, want, now), queue.cursors()));
         if let Some((before, reserved, after)) = reserved {
             self.has_advanced |= before != after;
@@ -183,14 +219,10 @@ impl Claim {
         loop {
             let Some(wanted) = self.reserved_within(scan.end..Offset::MAX).next() else { return Ok(()) };
             let bytes_max = terms.bytes_max.saturating_sub(self.batches.len());
-            let (bytes, aborted) =
-                self.led.partition.read_batches(wanted.clone(), bytes_max, isolation_of(&terms.policy))?;
-            if bytes.is_empty() {
-                return Err(ErrorCode::OffsetNotAvailable.into());
-            }
+            let (batches, aborted) = self.batches_of(wanted.clone(), bytes_max, terms)?;
             scan.end = wanted.start;
-            for batch in batches(bytes) {
-                let batch = batch.map_err(|_| ErrorCode::CorruptMessage)?;
+            for batch in batches {
+                scan.has_heavy_batch |= !is_light(&batch, CUT_BYTES_MIN);
                 let offsets = batch.header().base_offset..batch.header().next_offset();
                 if is_void(batch.header(), &aborted) {
                     scan.void.push(scan.end..offsets.end);
@@ -202,6 +234,26 @@ impl Claim {
                 scan.end = offsets.end;
             }
         }
+    }
+
+    /// The first batches of `offsets`, at least one, and their aborted transactions.
+    fn batches_of(
+        &self,
+        offsets: Range<Offset>,
+        bytes_max: usize,
+        terms: &ClaimTerms,
+    ) -> Result<(Vec<Batch>, Vec<AbortedTxn>), Failure> {
+        if let Some(read_ahead) = &self.read_ahead {
+            return Ok((
+                read_ahead.batches_of(offsets).ok_or(ErrorCode::OffsetOutOfRange)?,
+                read_ahead.aborted.clone(),
+            ));
+        }
+        let (bytes, aborted) = self.led.partition.read_batches(offsets, bytes_max, isolation_of(&terms.policy))?;
+        if bytes.is_empty() {
+            return Err(ErrorCode::OffsetNotAvailable.into());
+        }
+        Ok((batches(bytes).collect::<Result<_, _>>().map_err(|_| ErrorCode::CorruptMessage)?, aborted))
     }
 
     /// Adds `batch` to the response if it has reserved records. Returns false if it does not fit.

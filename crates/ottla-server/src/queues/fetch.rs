@@ -158,8 +158,12 @@ impl Fetched {
             if claim_terms.records_max == 0 && !terms.added.contains(&place.led.id()) {
                 continue;
             }
-            let claim = Claim::new(place.led.clone(), session, turn.ticket);
-            match offload(&**broker.workers(), Lane::ColdRead, move || claim.fill(&claim_terms)).await {
+            let mut claim = Claim::new(place.led.clone(), session, turn.ticket);
+            let filled = match claim.find_in_memory(&claim_terms) {
+                true => claim.fill(&claim_terms),
+                false => offload(&**broker.workers(), Lane::ColdRead, move || claim.fill(&claim_terms)).await,
+            };
+            match filled {
                 // Even a claim without records may have created the queue.
                 Ok(claim) => {
                     let write = place.led.write();

@@ -15,8 +15,10 @@ use ottla_protocol::queue::QueueStatus;
 use ottla_queue::{Change, PartitionQueues, Policy, Queue, Ticket};
 use ottla_replica::{Isolation, Partition};
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 
+use super::Queues;
+use super::read_ahead::ReadAhead;
 use crate::error::Failure;
 
 /// The most groups that have a queue in one partition.
@@ -30,6 +32,7 @@ pub(super) struct LedQueues {
     pub(super) partition: Arc<Partition>,
     pub(super) leader_epoch: LeaderEpoch,
     clock: Arc<dyn Clock>,
+    pub(super) read_ahead_permits: Arc<Semaphore>,
     state: Mutex<State>,
     progress: watch::Sender<Progress>,
     /// Somebody waits for the next write.
@@ -46,6 +49,7 @@ struct State {
     queues: Option<PartitionQueues>,
     /// The fetches that wait for each group's queue. The first in a line is the next to get records.
     lines: BTreeMap<Arc<str>, Line>,
+    read_aheads: BTreeMap<Arc<str>, Arc<ReadAhead>>,
     alarm: Alarm,
     last_ticket: u64,
     writes_begun: u64,
@@ -122,11 +126,12 @@ pub(super) fn isolation_of(policy: &Policy) -> Isolation {
 }
 
 impl LedQueues {
-    pub(super) fn new(partition: Arc<Partition>, leader_epoch: LeaderEpoch, clock: Arc<dyn Clock>) -> LedQueues {
+    pub(super) fn new(partition: Arc<Partition>, leader_epoch: LeaderEpoch, of_broker: &Queues) -> LedQueues {
         LedQueues {
             partition,
             leader_epoch,
-            clock,
+            clock: of_broker.clock.clone(),
+            read_ahead_permits: of_broker.read_ahead_permits.clone(),
             state: Mutex::default(),
             progress: watch::Sender::default(),
             write_is_due: Notify::new(),
@@ -199,6 +204,21 @@ impl LedQueues {
         result
     }
 
+    /// The group's read-ahead, if that has its next `count` records.
+    pub(super) fn read_ahead(&self, group_id: &str, count: u64) -> Option<Arc<ReadAhead>> {
+        let State { queues, read_aheads, .. } = &mut *self.state.lock();
+        let (queue, read_ahead) = (queues.as_mut()?.get_mut(group_id)?, read_aheads.get(group_id)?);
+        read_ahead.covers(queue, count, self.now()).then(|| read_ahead.clone())
+    }
+
+    pub(super) fn set_read_ahead(&self, group_id: &Arc<str>, read_ahead: Option<ReadAhead>) {
+        let read_aheads = &mut self.state.lock().read_aheads;
+        match read_ahead {
+            Some(read_ahead) => read_aheads.insert(group_id.clone(), Arc::new(read_ahead)),
+            None => read_aheads.remove(group_id),
+        };
+    }
+
     pub(super) fn rewinds(&self) -> Rewinds {
         self.state.lock().rewinds
     }
@@ -223,6 +243,8 @@ impl LedQueues {
             state.kept_from = Some(offset);
             self.partition.keep_from(self.leader_epoch, offset);
         }
+        // An idle queue must not keep its permit.
+        state.read_aheads.clear();
         state.statuses = statuses;
     }
 

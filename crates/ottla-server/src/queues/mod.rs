@@ -5,7 +5,7 @@
 //! - `led.rs`: [`LedQueues`], the queues of one partition with their lock, and the line of fetches that wait for each.
 //! - `driver.rs`: their task, which loads and writes them and keeps their deadlines. `store.rs`: its calls to `__queue_state`.
 //! - `sessions.rs`: share sessions. `acknowledge.rs`: applies a request's acknowledgements.
-//! - `fetch.rs`: the long poll of ShareFetch. `claim.rs`: reserves and reads records for it.
+//! - `fetch.rs`: the long poll of ShareFetch. `claim.rs`: reserves and reads records for it, if possible from `read_ahead.rs`.
 //! - `letters.rs`: writes dead letters. `status.rs`: counts records, and holds retention back. `commands.rs`: the commands of operators.
 
 mod acknowledge;
@@ -15,6 +15,7 @@ mod driver;
 mod fetch;
 mod led;
 mod letters;
+mod read_ahead;
 mod sessions;
 mod status;
 mod store;
@@ -37,7 +38,7 @@ use ottla_security::acl::{Resource, Rights};
 use ottla_settings::ShareGroupSettings;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 
 pub(crate) use acknowledge::{Acknowledged, PartitionAcks, acknowledge};
 pub(crate) use commands::{run_commands, serve_commands};
@@ -48,6 +49,7 @@ pub(crate) use store::{QueueStore, serve_state_calls};
 
 use self::led::LedQueues;
 use self::letters::Letters;
+use self::read_ahead::READ_AHEADS_MAX;
 use self::sessions::ShareSessions;
 use self::store::StateCall;
 use crate::api::Call;
@@ -59,7 +61,7 @@ use crate::{Broker, ClusterView};
 /// The longest id of a group with queues, in bytes. Each key in `__queue_state` repeats it.
 const GROUP_ID_BYTES_MAX: usize = 512;
 
-/// The open records of a node from which its queues grow only to their limit on locks. Queues whose records succeed are not held up by that.
+/// The open records of a node from which its queues grow only to their limit on locks. That holds up none whose records succeed.
 const NODE_OPEN_RECORDS_MAX: u64 = 2_000_000;
 
 /// The least time between two searches for partitions that are loaded without a request.
@@ -73,6 +75,7 @@ pub struct Queues {
     open_records: AtomicU64,
     /// The queues of a partition have ended although this broker still leads it.
     was_fenced: Notify,
+    read_ahead_permits: Arc<Semaphore>,
     sessions: ShareSessions,
     // Commands and letters wait for writes of the state, so these never share their connections.
     state_links: Arc<Links<StateCall>>,
@@ -87,6 +90,7 @@ impl Queues {
             led: Mutex::default(),
             open_records: AtomicU64::new(0),
             was_fenced: Notify::new(),
+            read_ahead_permits: Arc::new(Semaphore::new(READ_AHEADS_MAX)),
             sessions: ShareSessions::default(),
             state_links: Links::new(brokers.clone()),
             command_links: Links::new(brokers.clone()),
@@ -190,7 +194,7 @@ fn open(broker: &Arc<Broker>, partition: &Arc<Partition>) -> Result<Arc<LedQueue
         return Ok(led.clone());
     }
     check_enabled(&broker.image())?;
-    let led = Arc::new(LedQueues::new(partition.clone(), leader_epoch, broker.queues.clock.clone()));
+    let led = Arc::new(LedQueues::new(partition.clone(), leader_epoch, &broker.queues));
     all.insert(id, led.clone());
     drop(all);
     // The task stays on the thread of the first request, which is the only one that uses a queue with one worker.

@@ -226,10 +226,14 @@ impl ShareConsumer {
             _ if is_first => Duration::ZERO,
             _ => TURN,
         };
+        // A silent leader must not keep the consumer from renewing its locks at the others.
+        let patience = if leaders.len() > 1 { self.lock_duration / 3 } else { Duration::MAX };
         for (leader, partitions) in leaders {
             self.turn = leader;
             let wait = deadline.saturating_duration_since(timer::now()).min(wait_max);
-            match self.fetch(leader, partitions, records_max, wait).await {
+            let fetched =
+                timer::timeout(wait.saturating_add(patience), self.fetch(leader, partitions, records_max, wait));
+            match fetched.await.unwrap_or_else(|_| Err(Error::Rejected(ErrorCode::RequestTimedOut.into()))) {
                 Ok(records) if records.is_empty() => {}
                 Ok(records) => return Ok(records),
                 Err(error) if error.is_retriable() => (failure, self.refresh_at) = (Some(error), timer::now()),

@@ -7,11 +7,13 @@ use ottla_base::{Offset, Timestamp, Uuid, queue_headers};
 use ottla_client::{Producer, ProducerOptions, ProducerRecord};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{QueueAction, QueueReply};
+use ottla_records::Compression;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::dead::{HEADER_PREFIX, Letters, about, fact};
-use super::{LetterId, QueueName};
+use super::{LetterId, QueueName, settings};
+use crate::configs::Resource;
 use crate::records::{Cursor, Isolation, Query, ReadLimits, Record};
 use crate::topics::Topic;
 use crate::{Admin, Error, Result, queues};
@@ -27,7 +29,7 @@ pub struct Redriven {
     pub reopened: u64,
     /// Jobs whose records were gone, and were added again from their letters.
     pub copied: u64,
-    /// Jobs whose records were gone, and whose letters have no copy.
+    /// Jobs whose records were gone, and that could not be added again. Their letters stay in the dead-letter topic.
     pub gone: u64,
 }
 
@@ -111,22 +113,42 @@ impl Admin {
             }
         }
         for (topic, letters) in by_topic {
-            let (topic, count) = (self.topic(&topic).await?, letters.len() as u64);
-            let missing = self.reopen(group, &topic, letters).await?;
-            let copies: Vec<ProducerRecord> =
-                missing.iter().filter_map(|letter| letter.copy(group, &topic, now)).collect();
-            redriven.reopened += count - missing.len() as u64;
-            redriven.gone += (missing.len() - copies.len()) as u64;
-            if !copies.is_empty() {
-                let mut report =
-                    Producer::new(&self.cluster, &topic.name, ProducerOptions::default()).await?.send(copies).await;
-                if let Some(failure) = report.failures.pop() {
-                    return Err(Error::from(failure.error).about(format!("topic {}", topic.name)));
+            let count = letters.len() as u64;
+            let (missing, copied) = match self.topic(&topic).await {
+                Err(Error::UnknownTopic(_)) => (count, 0),
+                Err(error) => return Err(error),
+                Ok(topic) => {
+                    let missing = self.reopen(group, &topic, letters).await?;
+                    (missing.len() as u64, self.add_copies(group, &topic, &missing, now).await?)
                 }
-                redriven.copied += report.written;
-            }
+            };
+            redriven.reopened += count - missing;
+            redriven.copied += copied;
+            redriven.gone += missing - copied;
         }
         Ok(())
+    }
+
+    /// Adds the jobs of `letters` to `topic` again, and returns their number. A job that the topic will never take is left out, so that it
+    /// does not block those after it.
+    async fn add_copies(&self, group: &str, topic: &Topic, letters: &[Letter], now: Timestamp) -> Result<u64> {
+        let copies: Vec<_> = letters.iter().filter_map(|letter| letter.copy(group, topic, now)).collect();
+        // In a compacted topic, a copy would replace the newer record of its key.
+        if copies.is_empty() || self.is_compacted(&topic.name).await? {
+            return Ok(0);
+        }
+        // The original may have fitted into the topic only because it was compressed.
+        let options = ProducerOptions { compression: Compression::Lz4, ..ProducerOptions::default() };
+        let report = Producer::new(&self.cluster, &topic.name, options).await?.send(copies).await;
+        match report.failures.into_iter().find(|failure| failure.error.code() != Some(ErrorCode::MessageTooLarge)) {
+            Some(failure) => Err(Error::from(failure.error).about(format!("topic {}", topic.name))),
+            None => Ok(report.written),
+        }
+    }
+
+    async fn is_compacted(&self, topic: &str) -> Result<bool> {
+        let configs = self.describe_configs(&Resource::Topic(topic.to_owned())).await?;
+        Ok(settings::value::<String>(&configs, "cleanup.policy").is_some_and(|policy| policy.contains("compact")))
     }
 
     /// Reopens the jobs of `letters` in `topic`, and returns those that it no longer has.
@@ -143,6 +165,9 @@ impl Admin {
             Some(ErrorCode::PolicyViolation) => queues::Error::TooManyOpenJobs(topic.name.clone()).into(),
             _ => error,
         })?;
+        if replies.values().any(|reply| *reply == QueueReply::NoQueue) {
+            return Err(queues::Error::UnknownQueue(QueueName::new(&topic.name, Some(group))).into());
+        }
         letters.retain(|letter| match replies.get(&letter.partition) {
             Some(QueueReply::Reopened { missing }) if is_there(letter) => missing.contains(&Offset(letter.offset)),
             _ => true,

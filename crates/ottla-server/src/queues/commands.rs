@@ -1,5 +1,6 @@
 //! Runs [`QueueCommand`]s: those of clients and other brokers on the queues that this broker leads, and its own wherever they belong.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -10,6 +11,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use ottla_protocol::queue::{self, COMMANDS_MAX, QueueAction, QueueCommand, QueueReply, QueueResult, RECORDS_MAX};
 use ottla_queue::{PartitionQueues, Queue};
+use ottla_records::batches;
 use ottla_replica::{Isolation, OffsetLookup, Partition};
 use ottla_security::acl::{Resource, Rights};
 
@@ -136,19 +138,36 @@ fn reopen(led: &LedQueues, group_id: &str, offsets: Vec<Offset>) -> Result<Optio
     if offsets.len() > RECORDS_MAX {
         return Err(ErrorCode::InvalidRequest.into());
     }
-    let in_log = led.partition.log().log_start_offset()..end_offset(led)?;
-    let (found, missing): (Vec<_>, Vec<_>) = offsets.into_iter().partition(|offset| in_log.contains(offset));
+    let (partition, end) = (&*led.partition, end_offset(led)?);
     let obeys_headers = led.with_queue(group_id, |queue, _| queue.delayed_from()).flatten().is_some();
-    let due_time = |offset: &Offset| if obeys_headers { due_time(&led.partition, *offset) } else { Ok(None) };
-    let due_times = found.iter().map(due_time).collect::<Result<Vec<_>, _>>()?;
-    led.rewind(group_id, found.iter().min().copied().unwrap_or(Offset::MAX), |queues, _| {
+    let mut found = BTreeMap::new();
+    for &offset in offsets.iter().filter(|offset| **offset < end) {
+        if has_record(partition, offset)? {
+            found.insert(offset, if obeys_headers { due_time(partition, offset)? } else { None });
+        }
+    }
+    led.rewind(group_id, found.keys().next().copied().unwrap_or(Offset::MAX), |queues, _| {
         let Some(queue) = queues.get_mut(group_id) else { return Ok(None) };
         if queue.counts().total() >= queue.policy().open_max {
             return Err(ErrorCode::PolicyViolation.into());
         }
-        found.iter().zip(due_times).for_each(|(offset, due)| queue.reopen(*offset, due));
+        // Retention has not been waiting for these records until now.
+        let found = found.split_off(&partition.log().log_start_offset());
+        found.iter().for_each(|(offset, due)| queue.reopen(*offset, *due));
+        let missing = offsets.into_iter().filter(|offset| !found.contains_key(offset)).collect();
         Ok(Some(QueueReply::Reopened { missing }))
     })
+}
+
+/// Returns false if retention or compaction has removed the record at `offset`, which is below the high watermark.
+fn has_record(partition: &Partition, offset: Offset) -> Result<bool, Failure> {
+    let is_in_log = offset >= partition.log().log_start_offset();
+    if !is_in_log || partition.config().log.compaction.is_none() {
+        return Ok(is_in_log);
+    }
+    let (bytes, _) = partition.read_batches(offset..offset + 1, 0, Isolation::ReadUncommitted)?;
+    let mut records = batches(bytes).flatten().flat_map(|batch| batch.records(usize::MAX)).flatten();
+    Ok(records.any(|record| record.offset == offset))
 }
 
 /// The due time of the record at `offset`, if it has one. Errors: OFFSET_NOT_AVAILABLE while the due index has not reached it.

@@ -104,6 +104,30 @@ fn jobs_are_worked_off_retried_given_up_and_redriven() -> Result<()> {
 }
 
 #[test]
+fn a_redrive_goes_on_after_jobs_that_cannot_come_back() -> Result<()> {
+    let queue = Queue::create()?;
+    for topic in ["deleted", "compacted"] {
+        queue.run(&format!("queue create {topic} --group mail"), "")?;
+        queue.run(&format!("queue add {topic} --key ann job"), "")?;
+        let work =
+            format!("queue work {topic} --group mail --exit --bootstrap-server {} -- sh -c", queue.broker.bootstrap());
+        OttlaCli::offline().run(&Vec::from_iter(work.split(' ').chain(["exit 65"])), b"")?;
+    }
+    queue.run("queue add mail reject", "")?;
+    queue.work("--exit", COMMAND)?;
+    wait::until("three dead jobs", || {
+        (queue.json("queue describe mail --dead").ok()?.as_array()?.len() == 3).then_some(())
+    });
+    queue.run("topic delete deleted", "")?;
+    queue.run("topic delete-records compacted --before end --yes", "")?;
+    queue.run("config alter --topic compacted --set cleanup.policy=compact", "")?;
+
+    assert_eq!(queue.json("queue redrive mail")?, json!({"reopened": 1, "copied": 0, "gone": 2}));
+    assert_eq!(queue.json("queue redrive mail")?, json!({"reopened": 0, "copied": 0, "gone": 0}));
+    Ok(())
+}
+
+#[test]
 fn an_interrupted_worker_finishes_its_job_and_takes_no_other() -> Result<()> {
     let (queue, folder) = (Queue::create()?, tempfile::tempdir()?);
     queue.run("queue add mail first second", "")?;

@@ -44,7 +44,7 @@ pub(crate) async fn redrive(call: Call) -> Result<Response> {
         let summary = html! {
             @if let Some(redriven) = redriven {
                 (jobs(redriven.reopened + redriven.copied)) " went back to the queue."
-                @if redriven.gone > 0 { " Of " (jobs(redriven.gone)) ", neither the record nor a copy was left." }
+                @if redriven.gone > 0 { " For " (jobs(redriven.gone)) ", the record was gone and could not be added again." }
             } @else {
                 (jobs(chosen)) " will go back to the queue with all attempts. No other group gets a duplicate."
             }

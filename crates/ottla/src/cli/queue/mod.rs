@@ -90,6 +90,11 @@ fn title(name: &QueueName) -> String {
     }
 }
 
+/// The owner of the dead jobs of `name`. They are those of the whole group, which may have other topics if it has a name of its own.
+fn title_of_dead(name: &QueueName) -> String {
+    if name.group == name.topic { title(name) } else { format!("group {} (all its topics)", name.group) }
+}
+
 /// Adds the advice that is particular to the commands on the queue `name`.
 fn advise(error: Error, name: &QueueName) -> anyhow::Error {
     let create = format!("`ottla queue create {}`", arguments(name));

@@ -4,7 +4,7 @@ use ottla_admin::queues::JobCounts;
 use ottla_admin::text::counted;
 
 use super::list::warn;
-use super::{Named, advise, title};
+use super::{Named, advise, title, title_of_dead};
 use crate::cli::connect::Connect;
 use crate::cli::terminal::confirm::confirm;
 use crate::cli::terminal::output::Output;
@@ -40,7 +40,8 @@ pub(super) struct Purge {
 
 pub(super) fn run(purge: &Purge) -> anyhow::Result<()> {
     let name = purge.queue.name();
-    let (advised, queue) = (|error| advise(error, &name), title(&name));
+    let advised = |error| advise(error, &name);
+    let queue = if purge.dead { title_of_dead(&name) } else { title(&name) };
     let kind = if purge.dead { "dead" } else { "unfinished" };
     let jobs = |count: u64| counted(count, &format!("{kind} job"), &format!("{kind} jobs"));
     purge.connect.run(async |admin| {

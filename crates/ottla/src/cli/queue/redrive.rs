@@ -4,7 +4,7 @@ use ottla_admin::queues::{LetterId, Redriven};
 use ottla_admin::text::counted;
 use ottla_base::{Clock as _, SystemClock};
 
-use super::{Named, advise, read_limits, title};
+use super::{Named, advise, read_limits, title, title_of_dead};
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::{Output, note};
 
@@ -40,7 +40,8 @@ pub(super) struct Redrive {
 
 pub(super) fn run(redrive: &Redrive) -> anyhow::Result<()> {
     let name = redrive.queue.name();
-    let (advised, queue) = (|error| advise(error, &name), title(&name));
+    let advised = |error| advise(error, &name);
+    let queue = if redrive.retrying { title(&name) } else { title_of_dead(&name) };
     redrive.connect.run(async |admin| {
         let retrying = admin.describe_queue(&name).await.map_err(advised)?.summary.jobs.retrying;
         if redrive.retrying {
@@ -57,7 +58,7 @@ pub(super) fn run(redrive: &Redrive) -> anyhow::Result<()> {
         if gone > 0 {
             let count = counted(gone, "job is", "jobs are");
             note(format_args!(
-                "{count} gone: deleted from the topic, and not copied (errors.deadletterqueue.copy.record.enable)"
+                "{count} no longer in the topic and cannot be added again; the letters stay in the dead-letter topic"
             ));
         }
         let sent = format!("sent {} back to {queue}", counted(reopened + copied, "dead job", "dead jobs"));

@@ -19,12 +19,12 @@ use futures_util::FutureExt;
 use ottla_base::{Lane, PartitionIndex};
 use ottla_metadata::AclOperation;
 use ottla_net::{ConnectionInfo, MemoryPermit, offload, timer};
-use ottla_protocol::{ErrorCode, tags};
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse,
 };
 use ottla_protocol::messages::{self, ProduceRequest, ProduceResponse, StrBytes};
+use ottla_protocol::{ErrorCode, tags};
 use ottla_replica::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 use ottla_security::acl::Resource;
 

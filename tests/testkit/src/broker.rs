@@ -17,7 +17,7 @@ use rustix::process::{Pid, Resource, Rlimit, Signal, WaitId, WaitIdOptions};
 use rustix::process::{getrlimit, kill_process, setrlimit, waitid};
 use tempfile::TempDir;
 
-use crate::{Client, binary, wait};
+use crate::{Client, RespClient, binary, wait};
 
 /// Time limit for a stop after SIGTERM: Docker kills after ten seconds.
 const STOP_LIMIT: Duration = Duration::from_secs(10);
@@ -38,6 +38,7 @@ pub struct Launcher {
     address: Option<SocketAddr>,
     open_files_max: Option<u32>,
     admin_port: Option<u16>,
+    redis_port: Option<u16>,
 }
 
 impl Launcher {
@@ -113,6 +114,12 @@ impl Launcher {
         Ok(self)
     }
 
+    /// Serves Redis' protocol on a free port of 127.0.0.1.
+    pub fn redis(mut self) -> Result<Self> {
+        self.redis_port = Some(free_port()?);
+        Ok(self)
+    }
+
     /// Starts the binary and waits until it answers ApiVersions.
     pub fn start(self) -> Result<Broker> {
         let mut broker = self.spawn()?;
@@ -152,6 +159,7 @@ impl Launcher {
         }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
         command.arg("start").args(self.overrides(data_dir, address));
+        command.args(self.redis_port.map(|port| format!("--redis=127.0.0.1:{port}")));
         command
     }
 
@@ -195,6 +203,16 @@ impl Broker {
     /// The address of the admin pages. Panics unless the broker was launched with [`Launcher::admin`].
     pub fn admin_address(&self) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.launcher.admin_port.expect("the launcher was told")).into()
+    }
+
+    /// The address for Redis' clients. Panics unless the broker was launched with [`Launcher::redis`].
+    pub fn redis_address(&self) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.launcher.redis_port.expect("the launcher was told")).into()
+    }
+
+    /// Opens a connection to [`Broker::redis_address`].
+    pub fn redis_client(&self) -> Result<RespClient> {
+        RespClient::connect(self.redis_address())
     }
 
     /// The address for clients, in the form of `bootstrap.servers`.

@@ -33,6 +33,7 @@ pub struct ClusterPlan<'n> {
     prefix: Vec<String>,
     binary: Option<PathBuf>,
     has_admin_pages: bool,
+    serves_redis: bool,
     network: Option<&'n Network>,
     settings: Vec<(String, String)>,
     data_dirs: BTreeMap<u8, PathBuf>,
@@ -48,6 +49,7 @@ impl<'n> ClusterPlan<'n> {
             prefix: Vec::new(),
             binary: None,
             has_admin_pages: false,
+            serves_redis: false,
             network: None,
             settings: Vec::new(),
             data_dirs: BTreeMap::new(),
@@ -70,6 +72,13 @@ impl<'n> ClusterPlan<'n> {
     #[must_use]
     pub fn with_admin_pages(mut self) -> Self {
         self.has_admin_pages = true;
+        self
+    }
+
+    /// Has each broker serve Redis' protocol, on a free port of 127.0.0.1.
+    #[must_use]
+    pub fn with_redis(mut self) -> Self {
+        self.serves_redis = true;
         self
     }
 
@@ -163,10 +172,16 @@ impl<'n> ClusterPlan<'n> {
             if let Some(dir) = self.data_dirs.get(&node) {
                 launcher = launcher.data_dir(dir);
             }
+            if self.serves_redis && node <= self.brokers {
+                launcher = launcher.redis()?;
+            }
+            if self.has_admin_pages {
+                launcher = launcher.admin()?;
+            }
             let own = |value: &str| value.replace("{node}", &node.to_string());
-            self.settings.iter().fold(launcher, |launcher, (name, value)| launcher.setting(name, own(value)))
+            Ok(self.settings.iter().fold(launcher, |launcher, (name, value)| launcher.setting(name, own(value))))
         };
-        numbered().map(launcher).map(|it| if self.has_admin_pages { it.admin() } else { Ok(it) }).collect()
+        numbered().map(launcher).collect()
     }
 
     /// The addresses of `node` for clients and for other nodes.

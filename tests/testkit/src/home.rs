@@ -56,6 +56,19 @@ impl Home {
             .arg(requirements))
     }
 
+    /// Installs `packages` of conda-forge if necessary, and returns the folder with their programs. `what` names them for people.
+    pub(crate) fn conda_packages(&self, packages: &[&str], what: &str) -> Result<PathBuf> {
+        let prefix = self.path.join("env");
+        self.install(&[("packages".into(), packages.join("\n"))], || {
+            run(Command::new("micromamba").arg("--version"))
+                .with_context(|| format!("micromamba must be on the PATH: it installs {what}"))?;
+            let mut create = Command::new("micromamba");
+            create.args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]);
+            run(create.arg("--prefix").arg(&prefix).args(packages))
+        })?;
+        Ok(prefix.join("bin"))
+    }
+
     /// The path next to the folder that has its name and this extension.
     pub(crate) fn beside(&self, extension: &str) -> PathBuf {
         PathBuf::from(format!("{}.{extension}", self.path.display()))

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 
-use crate::home::{Home, run};
+use crate::home::Home;
 
 /// Packages of conda-forge.
 const PACKAGES: [&str; 4] =
@@ -21,15 +21,7 @@ impl KubernetesTools {
     /// Returns the tools, after installing them if necessary. Errors: micromamba is missing, or has failed.
     pub fn get() -> Result<Self> {
         let home = Home::new("kubernetes", "tools");
-        let prefix = home.path.join("env");
-        home.install(&[("packages".into(), PACKAGES.join("\n"))], || {
-            run(Command::new("micromamba").arg("--version"))
-                .context("micromamba must be on the PATH: it installs Helm, kubectl, kube-apiserver and etcd")?;
-            let mut create = Command::new("micromamba");
-            create.args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]);
-            run(create.arg("--prefix").arg(&prefix).args(PACKAGES))
-        })?;
-        Ok(Self { bin: prefix.join("bin") })
+        Ok(Self { bin: home.conda_packages(&PACKAGES, "Helm, kubectl, kube-apiserver and etcd")? })
     }
 
     /// The command for `program`. Its environment is empty, so that it finds no cluster of the person who runs the tests.

@@ -8,6 +8,7 @@
 //! - [`HttpClient`]: HTTP and HTTPS, for the admin pages and the console. [`Page`]: a response.
 //! - [`OttlaCli`]: the binary's command line. [`Kcat`], [`KafkaTools`]: other command-line clients. [`Kafka`]: Apache Kafka's broker.
 //! - [`KafkaApplication`]: MirrorMaker, Connect, or a program on Kafka Streams.
+//! - [`RespClient`]: Redis' protocol. [`Resp`]: a reply. [`Redis`]: the real Redis, with its tools.
 //! - [`KubernetesTools`]: Helm, kubectl and an API server.
 //! - [`ClientProgram`]: the programs under `tests/clients`, on client libraries in their own languages. [`Browser`]: the one on Chromium.
 //! - [`Example`]: the workers under `examples`. [`ShareSession`]: a share consumer that costs next to nothing.
@@ -40,7 +41,9 @@ mod ottla_cli;
 pub mod page_cache;
 mod process_usage;
 pub mod proof;
+mod redis;
 pub mod requests;
+mod resp;
 mod share_session;
 mod tls_client;
 mod tmpfs;
@@ -62,6 +65,8 @@ pub use kcat::Kcat;
 pub use kubernetes_tools::KubernetesTools;
 pub use ottla_cli::{CommandOutput, OttlaCli, RunningCommand};
 pub use process_usage::ProcessUsage;
+pub use redis::Redis;
+pub use resp::{Resp, RespClient, StreamEntry, StreamId};
 pub use share_session::ShareSession;
 pub use tls_client::TlsClient;
 pub use tmpfs::Tmpfs;

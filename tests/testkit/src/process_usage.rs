@@ -2,6 +2,8 @@
 
 use std::fs;
 use std::path::Path;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
@@ -44,6 +46,23 @@ impl ProcessUsage {
         let peak_bytes = field(&status, "VmHWM")? * 1024;
         let open_files = fs::read_dir(process.join("fd")).context("list descriptors")?.count();
         Ok(Self { anonymous_bytes, peak_bytes, wake_ups, cpu_time, threads, open_files })
+    }
+
+    /// The most anonymous memory that the process `pid` is seen to have during `work`.
+    pub fn peak_anonymous_bytes(pid: u32, work: impl FnOnce() -> Result<()>) -> Result<u64> {
+        let (running, ended) = mpsc::sync_channel::<()>(0);
+        thread::scope(|scope| {
+            let sampler = scope.spawn(move || {
+                let mut peak = Self::of(pid)?.anonymous_bytes;
+                while ended.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
+                    peak = peak.max(Self::of(pid)?.anonymous_bytes);
+                }
+                Ok(peak)
+            });
+            let outcome = work();
+            drop(running);
+            outcome.and(sampler.join().expect("it ends with a result"))
+        })
     }
 
     /// Resets the kernel's maximum of resident memory.

@@ -1,7 +1,5 @@
 //! Many delayed jobs, of which one is due in each millisecond. Neighbours in time lie far apart in the log, so each costs a batch.
 
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -23,7 +21,7 @@ fn delayed_jobs_take_little_memory_outlast_a_crash_and_come_on_time() -> Result<
     // On a busy machine, jobs must be left for the later steps.
     let due_now = |schedule: &Schedule, share: u64| (wall_ms() - schedule.start_ms).min(jobs * share / 4);
 
-    let bytes_before = peak_memory(broker.pid(), || {
+    let bytes_before = ProcessUsage::peak_anonymous_bytes(broker.pid(), || {
         let (start_ms, rank) = (schedule.start_ms, |index| index * STRIDE % jobs);
         add_numbered(&mut broker.client()?, QUEUE, jobs, |index| (rank(index), Some(start_ms + rank(index))))?;
         let mut worker = ShareSession::connect(broker.address(), QUEUE, 0)?;
@@ -34,7 +32,7 @@ fn delayed_jobs_take_little_memory_outlast_a_crash_and_come_on_time() -> Result<
     broker.kill()?;
     broker.start()?;
     let (mut restart, mut window) = (Duration::ZERO, 0..0);
-    let bytes_after = peak_memory(broker.pid(), || {
+    let bytes_after = ProcessUsage::peak_anonymous_bytes(broker.pid(), || {
         let mut worker = ShareSession::connect(broker.address(), QUEUE, 0)?;
         schedule.work_until(&mut worker, schedule.first_missing + 1)?;
         restart = wait::now() - broker.started();
@@ -85,21 +83,4 @@ impl Schedule {
         }
         Ok(())
     }
-}
-
-/// The most anonymous memory that the process `pid` is seen to have during `work`.
-fn peak_memory(pid: u32, work: impl FnOnce() -> Result<()>) -> Result<u64> {
-    let (running, ended) = mpsc::sync_channel::<()>(0);
-    thread::scope(|scope| {
-        let sampler = scope.spawn(move || {
-            let mut peak = ProcessUsage::of(pid)?.anonymous_bytes;
-            while ended.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
-                peak = peak.max(ProcessUsage::of(pid)?.anonymous_bytes);
-            }
-            Ok(peak)
-        });
-        let outcome = work();
-        drop(running);
-        outcome.and(sampler.join().expect("it ends with a result"))
-    })
 }

@@ -24,7 +24,7 @@ pub(super) fn wall_ns() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is set").as_nanos() as u64
 }
 
-pub(super) fn wall_ms() -> u64 {
+pub(crate) fn wall_ms() -> u64 {
     wall_ns() / 1_000_000
 }
 

@@ -19,6 +19,8 @@ pub struct PartitionConfig {
     pub throttled: Throttled,
     /// The settings for share groups that read the partition as a queue.
     pub queue: QueueConfig,
+    /// `redis.stream`: true if entries may have IDs that are ahead of the clock.
+    pub is_stream: bool,
 }
 
 /// The settings of a topic that concern queues. By default it has none.

@@ -63,6 +63,15 @@ pub enum Error {
         /// `retention.bytes`.
         retention_bytes: u64,
     },
+    /// The topic has `redis.stream=true`, and this leader does not know the stream's last ID yet. Nothing was appended.
+    #[error("the state of the stream is not loaded")]
+    StreamNotLoaded,
+    /// An entry of the stream has an explicit ID that no append time would be above. Nothing was appended.
+    #[error("the last ID of this Redis stream is more than an hour ahead of the clock, so only XADD can append to it")]
+    StreamAhead,
+    /// A batch whose entries name their offsets would get other ones. Nothing was appended.
+    #[error("the log end offset has moved")]
+    LogEndMoved,
     /// Records cannot be deleted by their offset, because `cleanup.policy` is `compact` alone.
     #[error("the topic's cleanup.policy does not allow deleting records")]
     OnlyCompacted,

@@ -7,6 +7,7 @@
 //! - `log_start.rs`: deleting the records before an offset, durably.
 //! - `maintenance.rs`: retention, checkpoints and other background work. `compact.rs`: compaction.
 //! - `queue/`: the due index, and retention that waits for queues.
+//! - `stream/`: append times that never go back, and the reads and appends of Redis streams.
 //! - `log_dir_binding.rs`: the log directory that a partition is in. `future_replica.rs`: its move to another one.
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
 //! - `leader/`: the decisions on high watermark and ISR, without I/O, and serving the fetches of followers.
@@ -34,6 +35,7 @@ mod queue;
 mod read;
 mod replicas;
 mod role;
+mod stream;
 #[cfg(test)]
 mod tests;
 mod throttle;
@@ -54,6 +56,7 @@ pub use ottla_storage::Comparison;
 pub use partition::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 pub use read::{Isolation, ReadRequest, ReadResult};
 pub use replicas::Replicas;
+pub use stream::ExplicitIds;
 pub use throttle::{Allowance, PartitionSet, Throttle, Throttled, Throttles};
 pub use traffic::Traffic;
 pub use transactions::{Marker, MarkerRound, MarkerTerms, TransactionGuard};

@@ -16,7 +16,7 @@ use ottla_storage::{Error as LogError, Log};
 
 use crate::leader::Leader;
 use crate::partition::{ReplicaRole, State};
-use crate::{AppendResult, Error, Partition, RequiredAcks};
+use crate::{AppendResult, Error, ExplicitIds, Partition, RequiredAcks};
 
 /// The most transactions that are about to begin in one partition. Only those that a coordinator has refused stay for long.
 const BEGINNINGS_MAX: usize = 1000;
@@ -194,8 +194,10 @@ impl Transactions {
 pub(crate) enum Admission<'a> {
     /// None: a producer's batch outside of transactions.
     Free,
-    /// The batch is a coordinator's, which was loaded in this leader epoch.
+    /// The batch is that of a coordinator or a stream, which was loaded in this leader epoch.
     InEpoch(LeaderEpoch),
+    /// The same, for a stream's batch whose records name their offsets.
+    Explicit(LeaderEpoch, ExplicitIds),
     /// The batch is a producer's within a transaction.
     Guarded(&'a TransactionGuard),
     /// The batch is a marker.
@@ -209,6 +211,10 @@ impl Admission<'_> {
         match self {
             Admission::Free => Ok(()),
             Admission::InEpoch(leader_epoch) => check_leader_epoch(leader, Some(leader_epoch)),
+            Admission::Explicit(leader_epoch, ids) => {
+                check_leader_epoch(leader, Some(leader_epoch))?;
+                if ids.base_offset == log.log_end_offset() { Ok(()) } else { Err(Error::LogEndMoved) }
+            }
             Admission::Guarded(guard) => match check_guard(leader, log, (producer_id, producer_epoch), Some(guard))? {
                 Some(PendingTransaction { sequence_max: expected, .. })
                     if found > expected && log.producer(producer_id).is_none() =>
@@ -225,6 +231,7 @@ impl Admission<'_> {
     pub(crate) fn on_appended(self, header: &Header, leader: &mut Leader) {
         match self {
             Admission::Free => {}
+            Admission::Explicit(_, ids) => leader.append_times.hold(ids.next_time_min),
             Admission::InEpoch(_) | Admission::Guarded(_) => {
                 leader.transactions.beginnings.remove(&(header.producer_id, header.producer_epoch));
             }

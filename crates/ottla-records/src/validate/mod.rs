@@ -34,6 +34,16 @@ pub struct Validated {
     pub log_append_time: Option<Timestamp>,
 }
 
+impl Validated {
+    /// The same batch of a LogAppendTime topic, with another time of the append. Computes the CRC again.
+    #[must_use]
+    pub fn appended_at(&self, time: Timestamp) -> Validated {
+        let mut batch = self.batch.clone();
+        batch.set_max_timestamp(TimestampType::LogAppendTime, time);
+        Validated { batch, max_timestamp: time, offset_delta_of_max_timestamp: 0, log_append_time: Some(time) }
+    }
+}
+
 /// The ratio of the time to compress bytes to the time to decode them.
 const COMPRESSION_EFFORT: usize = 16;
 

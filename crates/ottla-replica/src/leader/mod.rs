@@ -19,6 +19,7 @@ use std::time::Duration;
 use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, OffsetWatch, PartitionEpoch};
 
 use crate::leader::follower_state::{FollowerState, LogProgress};
+use crate::stream::AppendTimes;
 use crate::transactions::Transactions;
 use crate::{AckLevel, AssignedReplica, Assignment};
 
@@ -72,6 +73,8 @@ pub(crate) struct Leader {
     low_watermark: OffsetWatch,
     /// The transactions that are about to begin.
     pub(crate) transactions: Transactions,
+    /// The bounds on the next batch's time, in a LogAppendTime topic.
+    pub(crate) append_times: Box<AppendTimes>,
 }
 
 impl Leader {
@@ -88,6 +91,7 @@ impl Leader {
             first_log_start: offsets.start,
             low_watermark: OffsetWatch::new(Offset::ZERO),
             transactions: Transactions::default(),
+            append_times: Box::default(),
         };
         leader.assign_followers(now);
         leader

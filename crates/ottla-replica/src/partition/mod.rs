@@ -359,6 +359,10 @@ impl Partition {
         may_block: bool,
         now: Timestamp,
     ) -> Result<AppendResult, Error> {
+        let is_stamped = validated.log_append_time.is_some() && !validated.batch.header().attributes.is_control();
+        if is_stamped {
+            self.find_append_time(may_block)?;
+        }
         let mut state = self.lock_for_append(may_block)?;
         self.leader_epoch()?;
         let State { log, replica_role: ReplicaRole::Lead(leader), .. } = &mut *state else {
@@ -372,6 +376,10 @@ impl Partition {
         if acks == RequiredAcks::InSyncReplicas {
             leader.check_in_sync_replicas()?;
         }
+        let has_ids = matches!(admission, Admission::Explicit(..));
+        let time = is_stamped.then(|| leader.append_times.next(now, self.config.load().is_stream, has_ids));
+        let restamped = time.transpose()?.filter(|time| *time != now).map(|time| validated.appended_at(time));
+        let validated = restamped.as_ref().unwrap_or(validated);
         // If this check fails, the append below returns the disk's error.
         if !may_block && log.append_needs_sync(&validated.batch, now).unwrap_or(false) {
             return Err(Error::WouldBlock);
@@ -385,6 +393,9 @@ impl Partition {
             }
         };
         admission.on_appended(validated.batch.header(), leader);
+        if let Some(time) = validated.log_append_time.filter(|_| is_stamped) {
+            leader.append_times.on_appended(time);
+        }
         let log_start_offset = log.log_start_offset();
         if acks == RequiredAcks::Leader {
             self.unsynced.on_leader_acknowledgement(appended.end_offset());

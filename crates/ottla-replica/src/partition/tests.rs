@@ -65,6 +65,7 @@ pub(crate) fn durable_acks() -> PartitionConfig {
         write_caching: false,
         throttled: Default::default(),
         queue: Default::default(),
+        is_stream: false,
     }
 }
 

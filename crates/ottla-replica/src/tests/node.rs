@@ -63,6 +63,7 @@ pub(super) fn config(write_caching: bool) -> PartitionConfig {
         write_caching,
         throttled: Default::default(),
         queue: Default::default(),
+        is_stream: false,
     }
 }
 

@@ -73,6 +73,18 @@ impl LogReader {
         })
     }
 
+    /// The largest timestamp in the last segment that has one, or [`Timestamp::NONE`]. May block for cold data.
+    pub fn newest_timestamp(&self) -> Result<Timestamp> {
+        self.consistently(|segments| {
+            for segment in segments.iter().rev() {
+                if let Some((timestamp, _)) = segment.largest_timestamp(&self.shared.environment)? {
+                    return Ok(timestamp);
+                }
+            }
+            Ok(Timestamp::NONE)
+        })
+    }
+
     /// Checks the time indexes of the oldest segments, up to the first with a record that is at most `age_ms` old. The check can take
     /// long, so the owner calls this before it takes the log's lock for retention or compaction. Those meet any error again.
     pub fn check_time_indexes(&self, age_ms: u64, now: Timestamp) {

@@ -43,7 +43,8 @@ registry! {
     QUEUE_COMMANDS = 10_000 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// A call between brokers about queues, and its answer.
     QUEUE_CALLS = 10_001 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
-
+    /// Redis commands that a broker forwards to the leader of their stream, and their replies.
+    STREAM_CALL = 10_003 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// The proof that a request about queues, or a Produce of dead letters, comes from a broker: [`prove`](crate::queue::prove).
     QUEUE_PROOF = 10_002 in ShareAcknowledgeRequest, ProduceRequest;
 

@@ -25,6 +25,11 @@ impl Authorization {
         self.authorizer.rights(connection, api.name(), || Some(self.published.get().acls.clone()))
     }
 
+    /// The rights of a Redis client in a command that arrives now.
+    pub(crate) fn rights_of_redis(&self, connection: &ConnectionInfo) -> Rights {
+        self.authorizer.rights(connection, "Redis", || Some(self.published.get().acls.clone()))
+    }
+
     /// The current rights of a request that has waited; `None` if the ACLs have not changed since it got `rights`.
     pub(crate) fn renew(&self, rights: &Rights) -> Option<Rights> {
         rights.renewed(|| self.published.get().acls.clone())

@@ -19,6 +19,7 @@ use crate::fetch::FetchState;
 use crate::metrics::request_errors::RequestErrors;
 use crate::metrics::request_times::RequestTimes;
 use crate::queues::Queues;
+use crate::streams::Streams;
 use crate::topics::creation::TopicCreator;
 use crate::transactions::TransactionServices;
 use crate::{
@@ -45,6 +46,7 @@ pub struct Broker {
     pub(crate) transactions: TransactionServices,
     /// The progress of share groups in the partitions that this broker leads.
     pub queues: Arc<Queues>,
+    pub(crate) streams: Streams,
     /// The quotas of clients.
     pub quotas: Quotas,
     /// The metrics that clients have pushed.
@@ -96,6 +98,7 @@ impl Broker {
             fetch: FetchState::new(config.at_startup(), coordinators.entropy().clone(), workers.clone()),
             transactions: TransactionServices::new(&inter_broker, &controller),
             queues: Arc::new(Queues::new(&inter_broker, parts.clock.clone())),
+            streams: Streams::default(),
             quotas: Quotas::new(&config, cluster.published().clone()),
             telemetry: Telemetry::default(),
             request_metrics: RequestMetrics { times: RequestTimes::new(), errors: RequestErrors::default() },

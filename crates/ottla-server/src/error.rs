@@ -82,16 +82,17 @@ impl From<ottla_replica::Error> for Failure {
     fn from(error: ottla_replica::Error) -> Failure {
         use ottla_replica::Error;
         match error {
-            Error::NotLeader => ErrorCode::NotLeaderOrFollower.into(),
+            Error::NotLeader | Error::StreamNotLoaded => ErrorCode::NotLeaderOrFollower.into(),
             Error::Deleted => ErrorCode::UnknownTopicOrPartition.into(),
             Error::FencedLeaderEpoch { .. } => ErrorCode::FencedLeaderEpoch.into(),
             Error::UnknownLeaderEpoch { .. } => ErrorCode::UnknownLeaderEpoch.into(),
             Error::NotEnoughReplicas(_) => Failure::new(ErrorCode::NotEnoughReplicas, error),
             Error::NotEnoughReplicasAfterAppend(_) => Failure::new(ErrorCode::NotEnoughReplicasAfterAppend, error),
-            Error::WouldBlock => ErrorCode::UnknownServerError.into(),
+            Error::WouldBlock | Error::LogEndMoved => ErrorCode::UnknownServerError.into(),
             Error::NoTransaction { .. } => Failure::new(ErrorCode::InvalidTxnState, error),
             Error::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange.into(),
             Error::OnlyCompacted | Error::QueueFull { .. } => Failure::new(ErrorCode::PolicyViolation, error),
+            Error::StreamAhead => Failure::new(ErrorCode::InvalidTimestamp, error),
             Error::OffsetNotAvailable { .. } => ErrorCode::OffsetNotAvailable.into(),
             Error::DirectoryOffline(_) => ErrorCode::KafkaStorageError.into(),
             Error::Invalid(invalid) => invalid.into(),

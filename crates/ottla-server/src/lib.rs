@@ -11,6 +11,7 @@
 //!   - `fetch/`: fetch sessions and the long poll of Fetch.
 //!   - `coordinators/`: [`Coordinators`], which hosts the coordinators of this node. `groups/`, `transactions/`: their two kinds.
 //!   - `queues/`: [`Queues`], the progress of share groups in the partitions that this broker leads.
+//!   - `streams/`: the Redis streams that it leads, and [`StreamClient`], by which a Redis connection reaches any stream.
 //!   - `quotas/`: [`Quotas`], which throttle clients. `telemetry/`: [`Telemetry`], the metrics that clients push.
 //!   - `metrics/`: [`RequestMetrics`], the durations and errors of requests. `reports/`: [`Reports`], lag, rates and their history.
 //! - `forwarding.rs`: [`Forwarder`], which reaches all brokers with the rights of an HTTP client.
@@ -37,6 +38,7 @@ mod partitions;
 mod queues;
 mod quotas;
 mod reports;
+mod streams;
 mod telemetry;
 #[cfg(test)]
 mod testing;
@@ -67,6 +69,7 @@ pub use partitions::Partitions;
 pub use queues::{Queues, load_job_queues};
 pub use quotas::{QuotaMetrics, Quotas};
 pub use reports::{Lags, Reports, keep_history, lags_within};
+pub use streams::{StreamClient, UnknownOutcome};
 pub use telemetry::{Report, Series, Telemetry};
 pub use topics::internal::is_internal;
 pub use transactions::{TransactionMetrics, end_transactions};

@@ -88,6 +88,9 @@ fn refusal(error: Error) -> AppendError {
         | Error::NoTransaction { .. }
         | Error::OnlyCompacted
         | Error::QueueFull { .. }
+        | Error::StreamNotLoaded
+        | Error::StreamAhead
+        | Error::LogEndMoved
         | Error::WouldBlock
         | Error::OffsetOutOfRange { .. }
         | Error::OffsetNotAvailable { .. } => {

@@ -311,7 +311,7 @@ impl Drop for Claim {
 }
 
 /// Returns true if the batch is empty or aborted. `aborted` is empty for `read_uncommitted`.
-fn is_void(header: &Header, aborted: &[AbortedTxn]) -> bool {
+pub(crate) fn is_void(header: &Header, aborted: &[AbortedTxn]) -> bool {
     let has_batch = |txn: &AbortedTxn| {
         txn.producer_id == header.producer_id && (txn.first_offset..=txn.last_offset).contains(&header.base_offset)
     };

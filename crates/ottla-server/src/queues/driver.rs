@@ -4,11 +4,12 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Lane, Offset};
+use ottla_base::{Lane, LeaderEpoch, Offset};
 use ottla_coordinator::LeasedState;
 use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_queue::{Malformed, PartitionQueues};
+use ottla_replica::Partition;
 
 use super::led::LedQueues;
 use super::{letters, policy_of, settings_of, status, store};
@@ -24,14 +25,14 @@ const WARNING_AFTER: Duration = Duration::from_secs(30);
 const MALFORMED_PAUSE: Duration = Duration::from_secs(60);
 
 /// Paces the attempts at something that must succeed in the end.
-pub(super) struct Retries {
+pub(crate) struct Retries {
     began_at: timer::Instant,
     pause: Duration,
     has_warned: bool,
 }
 
 impl Retries {
-    pub(super) fn new() -> Retries {
+    pub(crate) fn new() -> Retries {
         Retries { began_at: timer::now(), pause: PAUSE_MIN, has_warned: false }
     }
 
@@ -43,7 +44,7 @@ impl Retries {
     }
 
     /// Waits before the next attempt.
-    pub(super) async fn pause(&mut self) {
+    pub(crate) async fn pause(&mut self) {
         timer::sleep(self.pause).await;
         self.pause = (self.pause * 2).min(PAUSE_MAX);
     }
@@ -64,7 +65,7 @@ pub(super) async fn run(broker: Arc<Broker>, led: Arc<LedQueues>) {
     tokio::select! {
         biased;
         () = broker.inter_broker.scope.stopping() => (),
-        () = leadership_ends(&led) => (),
+        () = leadership_ends(&led.partition, led.leader_epoch) => (),
         () = serve => broker.queues.was_fenced.notify_one(),
     }
     let mut all = broker.queues.led.lock();
@@ -75,11 +76,12 @@ pub(super) async fn run(broker: Arc<Broker>, led: Arc<LedQueues>) {
     led.on_ended();
 }
 
-async fn leadership_ends(led: &LedQueues) {
+/// Waits until this broker no longer leads `partition` in `leader_epoch`.
+pub(crate) async fn leadership_ends(partition: &Partition, leader_epoch: LeaderEpoch) {
     loop {
         // The wait is created before the check, so that it does not miss an interruption in between.
-        let interrupted = led.partition.wait_for_high_watermark(Offset::MAX);
-        if !led.is_leader() {
+        let interrupted = partition.wait_for_high_watermark(Offset::MAX);
+        if !partition.leader_epoch().is_ok_and(|current| current == leader_epoch) {
             return;
         }
         interrupted.await;

@@ -148,11 +148,6 @@ impl LedQueues {
         Now::of(&*self.clock)
     }
 
-    /// Returns true while the broker leads the partition in this epoch.
-    pub(super) fn is_leader(&self) -> bool {
-        self.partition.leader_epoch().is_ok_and(|epoch| epoch == self.leader_epoch)
-    }
-
     /// Waits for the load. Errors: NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT.
     pub(super) async fn loaded(&self, deadline: timer::Instant) -> Result<(), ErrorCode> {
         self.reaches(deadline, |progress| progress.is_loaded && !progress.has_ended).await

@@ -18,7 +18,7 @@ mod letters;
 mod read_ahead;
 mod sessions;
 mod status;
-mod store;
+pub(crate) mod store;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,7 +41,9 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore};
 
 pub(crate) use acknowledge::{Acknowledged, PartitionAcks, acknowledge};
+pub(crate) use claim::is_void;
 pub(crate) use commands::{run_commands, serve_commands};
+pub(crate) use driver::{Retries, leadership_ends};
 pub(crate) use fetch::{FetchTerms, Fetched, fetch};
 pub(crate) use letters::serve_letters;
 pub(crate) use sessions::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
@@ -165,7 +167,8 @@ pub(crate) fn wait_max(broker: &Broker) -> Duration {
     broker.settings().share_groups.share_coordinator_write_timeout * 2
 }
 
-fn check_enabled(image: &Image) -> Result<(), Failure> {
+/// Checks that all nodes of the cluster know `__queue_state`.
+pub(crate) fn check_enabled(image: &Image) -> Result<(), Failure> {
     if image.feature_level(SHARE_FEATURE) > 0 {
         return Ok(());
     }

@@ -1,4 +1,4 @@
-//! The calls by which a partition's leader loads and writes its queues in `__queue_state`, and the shards that serve them.
+//! The calls by which a partition's leader loads and writes its queues, or its stream, in `__queue_state`, and the shards that serve them.
 //!
 //! Calls to another broker travel as protobuf in a tagged field of ShareAcknowledge. **The numbers of their fields are on the wire.**
 
@@ -33,7 +33,7 @@ pub(crate) struct QueueStore(QueueStateShard<ReplicaWriter>);
 
 /// A load, or a part of a write. [`QueueStateShard`] explains the fields.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct StateCall {
+pub(crate) struct StateCall {
     #[prost(bytes = "vec", tag = "1")]
     topic_id: Vec<u8>,
     #[prost(int32, tag = "2")]
@@ -56,7 +56,7 @@ pub(super) struct StateCall {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct StateReply {
+pub(crate) struct StateReply {
     #[prost(int32, tag = "1")]
     error_code: i32,
     #[prost(int64, tag = "2")]
@@ -86,7 +86,7 @@ struct StateReplies {
 }
 
 /// Loads the state of a partition that this broker leads in `leader_epoch`, and fences all earlier loads. The first one creates the topic.
-pub(super) async fn lease(broker: &Broker, id: PartitionId, epoch: LeaderEpoch) -> Result<LeasedState, ErrorCode> {
+pub(crate) async fn lease(broker: &Broker, id: PartitionId, epoch: LeaderEpoch) -> Result<LeasedState, ErrorCode> {
     create_topic(&broker.topic_creator, broker.settings(), QUEUE_STATE).await.map_err(|failure| failure.code)?;
     let metadata_offset = broker.image().metadata_offset.0;
     let reply = call(broker, StateCall { leader_epoch: epoch.0, metadata_offset, ..StateCall::about(id) }).await?;
@@ -95,7 +95,7 @@ pub(super) async fn lease(broker: &Broker, id: PartitionId, epoch: LeaderEpoch) 
 }
 
 /// The calls that make up the write of `changes`.
-pub(super) fn parts_of_write(id: PartitionId, token: i64, sequence: i64, changes: Vec<Change>) -> Vec<StateCall> {
+pub(crate) fn parts_of_write(id: PartitionId, token: i64, sequence: i64, changes: Vec<Change>) -> Vec<StateCall> {
     let new_part = |preceding| StateCall { token: Some(token), sequence, preceding, ..StateCall::about(id) };
     let (mut parts, mut part, mut bytes) = (Vec::new(), new_part(0), 0);
     for (preceding, (key, value)) in (0..).zip(changes) {
@@ -112,7 +112,7 @@ pub(super) fn parts_of_write(id: PartitionId, token: i64, sequence: i64, changes
 }
 
 /// Makes a write durable. Errors: FENCED_LEADER_EPOCH is final; after any other, the same write must be repeated.
-pub(super) async fn write(broker: &Broker, parts: &[StateCall]) -> Result<(), ErrorCode> {
+pub(crate) async fn write(broker: &Broker, parts: &[StateCall]) -> Result<(), ErrorCode> {
     for part in parts {
         call(broker, part.clone()).await?;
     }

@@ -69,6 +69,6 @@ fn charge(account: &Account, amount: f64, session: &Session) {
 }
 
 /// `time` in the unit of which `request_percentage` is the rate.
-fn percent_seconds(time: Duration) -> f64 {
+pub(crate) fn percent_seconds(time: Duration) -> f64 {
     time.as_secs_f64() * 100.0
 }

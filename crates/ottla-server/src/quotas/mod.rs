@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use ottla_metadata::QuotaKind;
-use ottla_net::timer;
+use ottla_net::{Session, timer};
 use ottla_settings::LiveSettings;
 
 use self::connections::ListenerBuckets;
@@ -31,7 +31,7 @@ use crate::api::Call;
 use crate::{BrokerConfig, PublishedImage};
 
 pub(crate) use connections::{admit_connection, admit_login};
-pub(crate) use meter::Meter;
+pub(crate) use meter::{Meter, percent_seconds};
 pub use rule::QuotaMetrics;
 pub(crate) use rule::{Account, Receipt};
 
@@ -72,8 +72,12 @@ impl Quotas {
 
     /// The account of the client that makes `call`; `None` if it has no quota of this kind.
     pub(crate) fn account(&self, kind: QuotaKind, call: &Call<'_>) -> Option<Arc<Account>> {
-        let client_id = call.client_id.as_deref().unwrap_or_default();
-        let user = call.connection.session.principal().name();
+        self.account_of(kind, &call.connection.session, call.client_id.as_deref().unwrap_or_default())
+    }
+
+    /// The same for a client that is named by its session and its client id.
+    pub(crate) fn account_of(&self, kind: QuotaKind, session: &Session, client_id: &str) -> Option<Arc<Account>> {
+        let user = session.principal().name();
         Some(self.rules.load().of_client(kind, user, client_id)?.account(user, client_id, timer::now()))
     }
 

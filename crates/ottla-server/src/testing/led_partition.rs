@@ -64,6 +64,7 @@ impl LedPartition {
             write_caching: false,
             throttled: Default::default(),
             queue: Default::default(),
+            is_stream: false,
         };
         let name = TopicPartition::new(TopicName::new(topic).expect("a valid name"), index);
         let partition = Partition::new(name, topic_id, log, config, Offset::ZERO, Durability::new(flusher, health));

@@ -1,6 +1,6 @@
 //! ShareAcknowledge (key 79): acknowledges records without a fetch (KIP-932). Version 2 adds the renewal of locks (KIP-1222).
 //!
-//! In tagged fields of our own, the request also carries the commands of operators, and the calls between brokers about queues.
+//! In tagged fields of our own, the request also carries the commands of operators, and the calls between brokers about queues and streams.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::cluster::current_leaders::{CurrentLeaders, is_due};
 use crate::error::Failure;
 use crate::queues::{self, FINAL_EPOCH};
-use crate::{Broker, wire};
+use crate::{Broker, streams, wire};
 
 pub(crate) struct ShareAcknowledge;
 
@@ -58,6 +58,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareAcknowledgeRequest
     let has = |tag| request.unknown_tagged_fields.contains_key(&tag);
     let served = if has(tags::QUEUE_CALLS) {
         serve_state_calls(broker, &call, &request)
+    } else if has(tags::STREAM_CALL) {
+        serve_stream_call(broker, &call, &request)
     } else if has(tags::QUEUE_COMMANDS) {
         serve_commands(broker, call, &request)
     } else {
@@ -117,4 +119,10 @@ fn serve_state_calls(broker: &Arc<Broker>, call: &Call<'_>, request: &ShareAckno
     let fields = &request.unknown_tagged_fields;
     queues::check_broker(broker, call, fields)?;
     Ok(Outcome::begun(queues::serve_state_calls(broker.clone(), &fields[&tags::QUEUE_CALLS])))
+}
+
+fn serve_stream_call(broker: &Arc<Broker>, call: &Call<'_>, request: &ShareAcknowledgeRequest) -> Served {
+    let fields = &request.unknown_tagged_fields;
+    queues::check_broker(broker, call, fields)?;
+    Ok(Outcome::later(streams::serve_call(broker.clone(), &fields[&tags::STREAM_CALL])))
 }

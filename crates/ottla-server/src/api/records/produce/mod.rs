@@ -35,7 +35,7 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::cluster::current_leaders::{CurrentLeaders, is_due};
 use crate::error::Failure;
 use crate::topics::internal::is_internal;
-use crate::{Broker, queues, wire};
+use crate::{Broker, queues, streams, wire};
 
 pub(crate) struct Produce;
 
@@ -99,6 +99,8 @@ struct ProduceProgress {
     client_id: Option<StrBytes>,
     /// The memory of the request, until its batches are appended.
     memory: MemoryPermit,
+    /// The last partition whose append has waited for its Redis stream to load.
+    loading: Option<Arc<Partition>>,
 }
 
 /// The progress of one topic's batches.
@@ -143,7 +145,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outc
     let (zstd_is_allowed, now) = (call.version >= 7, broker.clock().wall());
     let terms = required_acks.map(|acks| ProduceOptions { acks, zstd_is_allowed, may_block: false, now });
     let Call { connection, client_id, memory, .. } = call;
-    let mut progress = ProduceProgress { acks, timeout_ms, terms, transaction, topics, client_id, memory };
+    let mut progress =
+        ProduceProgress { acks, timeout_ms, terms, transaction, topics, client_id, memory, loading: None };
     let Some(transaction) = progress.transaction.take_if(|transaction| transaction.needs_coordinator()) else {
         return progress.finish(broker, connection);
     };
@@ -169,17 +172,23 @@ impl ProduceProgress {
         }
         let (broker, connection) = (broker.clone(), connection.clone());
         Outcome::Unfinished(Box::pin(async move {
-            let workers = broker.workers().clone();
-            let append_rest = move || {
-                self.terms = self.terms.map(|terms| ProduceOptions { may_block: true, ..terms });
-                self.append(&broker, || false);
-                self
-            };
-            offload(&*workers, Lane::Append, append_rest).await.respond(&connection)
+            self.terms = self.terms.map(|terms| ProduceOptions { may_block: true, ..terms });
+            let (deadline, mut is_done) = (timer::now() + wire::millis(self.timeout_ms), false);
+            while !is_done {
+                if let Some(partition) = &self.loading {
+                    let wait = deadline.saturating_duration_since(timer::now());
+                    // If the time is up, the append fails and the producer retries.
+                    let _ = timer::timeout(wait, streams::await_load(&broker, partition)).await;
+                }
+                let of_job = broker.clone();
+                let append_rest = move || (self.append(&of_job, || false), self);
+                (is_done, self) = offload(&**broker.workers(), Lane::Append, append_rest).await;
+            }
+            self.respond(&connection)
         }))
     }
 
-    /// Appends the remaining batches in the request's order, until one takes too long or `is_turn_over`. Returns true if none remain.
+    /// Appends the remaining batches in the request's order, until one has to wait or `is_turn_over`. Returns true if none remain.
     fn append(&mut self, broker: &Broker, is_turn_over: impl Fn() -> bool) -> bool {
         for topic in &mut self.topics {
             while let Some(batch) = topic.remaining.as_slice().first() {
@@ -197,6 +206,12 @@ impl ProduceProgress {
                         let records = batch.records.clone().unwrap_or_default();
                         let appended = match partition.append_guarded(records, terms, guard.as_ref()) {
                             Err(ottla_replica::Error::WouldBlock) => return false,
+                            Err(ottla_replica::Error::StreamNotLoaded)
+                                if self.loading.as_ref().is_none_or(|last| !Arc::ptr_eq(last, &partition)) =>
+                            {
+                                self.loading = Some(partition);
+                                return false;
+                            }
                             // The request has no transactional id.
                             Err(ottla_replica::Error::NoTransaction { .. }) if guard.is_none() => {
                                 Err(ErrorCode::TransactionalIdAuthorizationFailed.into())

@@ -1,0 +1,315 @@
+//! [`StreamClient`]: runs the commands of one Redis connection, with its rights and quotas, wherever their streams are led.
+
+use std::collections::BTreeMap;
+use std::slice;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, select_all, try_join_all};
+use ottla_metadata::{AclOperation, QuotaKind};
+use ottla_net::{ConnectionInfo, timer};
+use ottla_security::acl::{Resource, Rights};
+use ottla_stream::{Command, EntryId, Error, Kind, Outcome, Protocol};
+use parking_lot::Mutex;
+
+use super::keys::{self, Key};
+use super::led::{Done, Fault, Work};
+use super::{errors, rights, route};
+use crate::Broker;
+use crate::queues::Retries;
+use crate::quotas::percent_seconds;
+
+/// The time for which a command waits for an election.
+const ELECTION_MAX: Duration = Duration::from_secs(10);
+
+/// The longest time after which a blocked read runs again.
+const WATCH_MAX: Duration = Duration::from_secs(30);
+
+/// The most streams that one read takes entries from at the same time, and the bytes from which it leaves the others to the next read.
+const STREAMS_AT_A_TIME: usize = 8;
+const READ_BYTES_MAX: usize = 32 << 20;
+
+/// The most topics that one request to the controller deletes.
+const DELETIONS_MAX: usize = 1000;
+
+/// Commands may or may not have taken effect. Redis has no reply for that, so the connection must end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnknownOutcome;
+
+/// One Redis connection's access to streams.
+pub struct StreamClient {
+    broker: Arc<Broker>,
+    connection: ConnectionInfo,
+    client_id: String,
+    /// The watches of the last blocked read that have not fired, by their arguments. A client's next read is usually the same, and a watch
+    /// that is dropped costs the connection to its leader. The lock is never taken: it only makes the client `Sync`.
+    watches: Mutex<BTreeMap<Vec<Bytes>, BoxFuture<'static, ()>>>,
+}
+
+impl StreamClient {
+    /// The client of `connection`, whose session names its principal and is muted by quotas.
+    pub fn new(broker: Arc<Broker>, connection: ConnectionInfo) -> StreamClient {
+        StreamClient { broker, connection, client_id: String::new(), watches: Mutex::default() }
+    }
+
+    /// Sets the name by which quotas find the client.
+    pub fn set_client_id(&mut self, name: &str) {
+        name.clone_into(&mut self.client_id);
+    }
+
+    /// Runs `commands`, which are all for one key, and returns when their effects are durable. Unless they are atomic, it may run only the
+    /// first ones.
+    pub async fn run(
+        &self,
+        commands: &[Command],
+        protocol: Protocol,
+        is_atomic: bool,
+    ) -> Result<Vec<Outcome>, UnknownOutcome> {
+        let Some(first) = commands.first() else { return Ok(Vec::new()) };
+        let result = match Key::parse(first.key()) {
+            Ok(key) => self.run_on(&key, commands, protocol, is_atomic).await,
+            Err(error) => Err(Fault::Rejected(error)),
+        };
+        let done = match result {
+            Ok(done) => done,
+            Err(Fault::Unknown) => return Err(UnknownOutcome),
+            Err(Fault::Rejected(error)) => Done::at_once(rights::rejection(commands, is_atomic, &error)),
+            // Each command of a long pipeline would wait for the election anew.
+            Err(Fault::Unavailable) => Done::at_once(rights::rejection(commands, true, &errors::unavailable())),
+        };
+        self.charge_for(commands, &done);
+        Ok(done.outcomes)
+    }
+
+    /// Runs the parts of an XREAD or XREADGROUP, and returns the outcome of each. If all are empty, it waits for entries for `block`, or for
+    /// ever if that is zero.
+    pub async fn read(
+        &mut self,
+        reads: &[Command],
+        protocol: Protocol,
+        block: Option<Duration>,
+    ) -> Result<Vec<Outcome>, UnknownOutcome> {
+        let ends_at = block.filter(|block| !block.is_zero()).and_then(|block| timer::now().checked_add(block));
+        // A read that fails for one stream must take no entries from the others.
+        let probes: Vec<_> = reads.iter().filter(|_| reads.len() > 1).filter_map(Command::probe).collect();
+        if let Some(failed) = self.run_each(&probes, protocol).await?.into_iter().find(is_error) {
+            return Ok(vec![failed; reads.len()]);
+        }
+        let mut outcomes = self.run_each(reads, protocol).await?;
+        let Some(mut reads) = block.and_then(|_| continuations(reads, &outcomes)) else { return Ok(outcomes) };
+        loop {
+            let wait = ends_at.map_or(WATCH_MAX, |ends_at| ends_at.saturating_duration_since(timer::now()));
+            // A read at the end of the time could wait for another client's sync.
+            if wait.is_zero() || !self.watch(&reads, wait.min(WATCH_MAX)).await && wait <= WATCH_MAX {
+                return Ok(outcomes);
+            }
+            outcomes = self.run_each(&reads, protocol).await?;
+            match continuations(&reads, &outcomes) {
+                Some(next) => reads = next,
+                None => return Ok(outcomes),
+            }
+        }
+    }
+
+    /// Returns true if the stream exists.
+    pub fn exists(&self, key: &[u8]) -> Result<bool, Error> {
+        let key = Key::parse(key)?;
+        rights::check_topic(&self.rights(), AclOperation::Describe, &key.topic)?;
+        Ok(key.find(&self.broker.image())?.is_some())
+    }
+
+    /// The keys of all streams that the client may describe, sorted.
+    pub fn keys(&self) -> Vec<Bytes> {
+        let (image, rights) = (self.broker.image(), self.rights());
+        let topics =
+            image.topics.iter().filter(|it| rights.allows(AclOperation::Describe, Resource::topic(it.name.as_str())));
+        let mut keys: Vec<_> = topics.flat_map(|topic| keys::keys_of(topic)).collect();
+        keys.sort_unstable();
+        keys
+    }
+
+    /// Deletes the stream's topic. Returns false if there is none.
+    pub async fn delete(&self, key: &[u8]) -> Result<bool, Error> {
+        let key = Key::parse(key)?;
+        rights::check_topic_or_cluster(&self.rights(), AclOperation::Delete, &key.topic)?;
+        let Some(topic_id) = key.whole_topic(&self.broker.image())? else { return Ok(false) };
+        self.charge(QuotaKind::ControllerMutationRate, || 1.0);
+        Ok(keys::delete(&self.broker, &[topic_id]).await? > 0)
+    }
+
+    /// Deletes the topics with `redis.stream=true` that the client may describe, or none if it may not delete them all.
+    pub async fn flush(&self) -> Result<(), Error> {
+        let (image, rights) = (self.broker.image(), self.rights());
+        let mut topics = Vec::new();
+        for topic in image.topics.iter().filter(|topic| keys::is_marked(topic)) {
+            if rights.allows(AclOperation::Describe, Resource::topic(topic.name.as_str())) {
+                rights::check_topic_or_cluster(&rights, AclOperation::Delete, topic.name.as_str())?;
+                topics.push(topic.topic_id);
+            }
+        }
+        self.charge(QuotaKind::ControllerMutationRate, || topics.len() as f64);
+        for topics in topics.chunks(DELETIONS_MAX) {
+            keys::delete(&self.broker, topics).await?;
+        }
+        Ok(())
+    }
+
+    /// Runs the `commands` that the client may run, and tries again while the stream has no leader.
+    async fn run_on(
+        &self,
+        key: &Key,
+        commands: &[Command],
+        protocol: Protocol,
+        is_atomic: bool,
+    ) -> Result<Done, Fault> {
+        let rights = self.rights();
+        let check = |command: &Command| rights::check(&rights, &key.topic, command);
+        let commands = match rights::admit(commands, is_atomic, check) {
+            Ok(count) => &commands[..count],
+            Err(outcomes) => return Ok(Done::at_once(outcomes)),
+        };
+        let mut failing: Option<(Retries, timer::Instant)> = None;
+        loop {
+            let attempt = self.attempt(key, commands, protocol, is_atomic).await;
+            let may_repeat = match &attempt {
+                Err(Fault::Unavailable) => true,
+                Err(Fault::Unknown) => commands.iter().all(Command::may_repeat),
+                Ok(_) | Err(Fault::Rejected(_)) => false,
+            };
+            if !may_repeat {
+                return attempt;
+            }
+            let (retries, since) = failing.get_or_insert_with(|| (Retries::new(), timer::now()));
+            if since.elapsed() >= ELECTION_MAX {
+                return Err(Fault::Unavailable);
+            }
+            let changed = self.broker.cluster.published().reaches(self.broker.image().metadata_offset + 1);
+            tokio::select! {
+                biased;
+                () = retries.pause() => (),
+                () = changed => (),
+            }
+        }
+    }
+
+    async fn attempt(
+        &self,
+        key: &Key,
+        commands: &[Command],
+        protocol: Protocol,
+        is_atomic: bool,
+    ) -> Result<Done, Fault> {
+        let find = || key.find(&self.broker.image()).map_err(Fault::Rejected);
+        let (id, mut before) = match find()? {
+            Some(id) => (id, Vec::new()),
+            None => {
+                let before = commands.iter().take_while(|command| !command.creates_stream());
+                let before: Vec<_> = before.map(|command| command.without_stream(protocol)).collect();
+                let Some(creator) = commands.get(before.len()).filter(|_| is_atomic || before.is_empty()) else {
+                    return Ok(Done::at_once(before));
+                };
+                Box::pin(self.create(key, creator)).await.map_err(Fault::Rejected)?;
+                (find()?.ok_or(Fault::Unavailable)?, before)
+            }
+        };
+        let work = Work { commands: commands[before.len()..].to_vec(), protocol, is_atomic };
+        let mut done = route::run(&self.broker, id, work).await?;
+        done.outcomes.splice(..0, before.drain(..));
+        Ok(done)
+    }
+
+    async fn create(&self, key: &Key, creator: &Command) -> Result<(), Error> {
+        if creator.kind() != Kind::Consume && !self.broker.settings().topics.auto_create_topics_enable {
+            return Err(Error::new(
+                "ERR the stream does not exist, and auto.create.topics.enable is false; XGROUP CREATE with MKSTREAM creates it",
+            ));
+        }
+        rights::check_topic_or_cluster(&self.rights(), AclOperation::Create, &key.topic)?;
+        self.charge(QuotaKind::ControllerMutationRate, || 1.0);
+        key.create(&self.broker).await
+    }
+
+    /// Runs `commands`, which are for different streams, a few at a time. Once their replies are large, the others count as empty.
+    async fn run_each(&self, commands: &[Command], protocol: Protocol) -> Result<Vec<Outcome>, UnknownOutcome> {
+        if commands.len() <= 1 {
+            return self.run(commands, protocol, false).await;
+        }
+        let mut outcomes = Vec::with_capacity(commands.len());
+        for some in commands.chunks(STREAMS_AT_A_TIME) {
+            let runs = some.iter().map(|command| self.run(slice::from_ref(command), protocol, false));
+            outcomes.extend(try_join_all(runs).await?.into_iter().flatten());
+            if outcomes.iter().map(reply_bytes).sum::<usize>() >= READ_BYTES_MAX {
+                break;
+            }
+        }
+        outcomes.resize(commands.len(), Outcome::Empty(EntryId::MIN));
+        // Entries that have become pending must reach their consumer, although another stream has just failed.
+        if commands[0].group().is_some() && outcomes.iter().any(|it| reply_bytes(it) > 0 && !is_error(it)) {
+            outcomes.iter_mut().filter(|it| is_error(it)).for_each(|failed| *failed = Outcome::Empty(EntryId::MIN));
+        }
+        Ok(outcomes)
+    }
+
+    /// Waits up to `wait` until one of `reads` should run again. Returns false if the time is up.
+    async fn watch(&mut self, reads: &[Command], wait: Duration) -> bool {
+        let watches = self.watches.get_mut();
+        let mut earlier = std::mem::take(watches);
+        for read in reads {
+            let new = || route::watch(self.broker.clone(), read.clone(), wait).boxed();
+            let kept = earlier.remove(read.args());
+            watches.entry(read.args().to_vec()).or_insert_with(|| kept.unwrap_or_else(new));
+        }
+        let fired = timer::timeout(wait, select_all(watches.values_mut())).await.ok().map(|((), index, _)| index);
+        fired.and_then(|index| watches.keys().nth(index).cloned()).and_then(|args| watches.remove(&args)).is_some()
+    }
+
+    fn rights(&self) -> Rights {
+        self.broker.authorization.rights_of_redis(&self.connection)
+    }
+
+    fn charge_for(&self, commands: &[Command], Done { outcomes, took }: &Done) {
+        let ran = || commands.iter().zip(outcomes);
+        self.charge(QuotaKind::ProducerByteRate, || {
+            let adds = ran().filter(|(command, _)| matches!(command.kind(), Kind::Add | Kind::AddAndTrim));
+            adds.flat_map(|(command, _)| command.args()).map(Bytes::len).sum::<usize>() as f64
+        });
+        self.charge(QuotaKind::ConsumerByteRate, || {
+            let reads = ran().filter(|(command, _)| matches!(command.kind(), Kind::Read | Kind::Consume));
+            reads.map(|(_, outcome)| reply_bytes(outcome)).sum::<usize>() as f64
+        });
+        self.charge(QuotaKind::RequestPercentage, || percent_seconds(*took));
+    }
+
+    /// Charges `amount`, if the client has a quota of this kind, and mutes a client in debt.
+    fn charge(&self, kind: QuotaKind, amount: impl FnOnce() -> f64) {
+        let session = &self.connection.session;
+        let Some(account) = self.broker.quotas.account_of(kind, session, &self.client_id) else { return };
+        let amount = amount();
+        if amount > 0.0 {
+            account.charge(amount, timer::now());
+            account.throttle(session, timer::now());
+        }
+    }
+}
+
+/// The reads that go on from `outcomes`; `None` if one has entries or an error.
+fn continuations(reads: &[Command], outcomes: &[Outcome]) -> Option<Vec<Command>> {
+    let after = |(read, outcome): (&Command, &Outcome)| match outcome {
+        Outcome::Empty(last_id) => Some(read.after(*last_id)),
+        Outcome::Reply(_) => None,
+    };
+    reads.iter().zip(outcomes).map(after).collect()
+}
+
+fn reply_bytes(outcome: &Outcome) -> usize {
+    match outcome {
+        Outcome::Reply(reply) => reply.len(),
+        Outcome::Empty(_) => 0,
+    }
+}
+
+fn is_error(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::Reply(reply) if reply.starts_with(b"-"))
+}

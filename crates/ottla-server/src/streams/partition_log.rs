@@ -1,0 +1,107 @@
+//! [`PartitionLog`]: a led partition as the rules of streams see it during one round.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use ottla_base::{Offset, Timestamp, TopicId};
+use ottla_protocol::ErrorCode;
+use ottla_records::{Batch, TimestampType, batches};
+use ottla_replica::{AppendResult, ExplicitIds};
+use ottla_stream::{AppendError, Appended, Error, Explicit, IdKind, Log, Tail, Window};
+
+use super::errors::error_of;
+use super::led::LedStream;
+use crate::error::Failure;
+use crate::queues::is_void;
+
+/// The committed records of a partition, and those that the round has appended.
+pub(super) struct PartitionLog<'a> {
+    led: &'a LedStream,
+    now: Timestamp,
+    visible: Range<Offset>,
+    /// No reply may be sent before this is acknowledged.
+    pub(super) last_append: Option<AppendResult>,
+}
+
+impl PartitionLog<'_> {
+    pub(super) fn new(led: &LedStream, now: Timestamp) -> PartitionLog<'_> {
+        let start = led.partition.log().log_start_offset();
+        PartitionLog { led, now, visible: start..led.partition.last_stable_offset().max(start), last_append: None }
+    }
+}
+
+impl Log for PartitionLog<'_> {
+    fn topic_id(&self) -> TopicId {
+        self.led.partition.topic_id()
+    }
+
+    fn ids(&self) -> IdKind {
+        let config = self.led.partition.config();
+        match config.rules.timestamp_type {
+            TimestampType::CreateTime => IdKind::Offsets,
+            TimestampType::LogAppendTime if config.is_stream => IdKind::Any,
+            TimestampType::LogAppendTime => IdKind::AppendTimes,
+        }
+    }
+
+    fn visible(&self) -> Range<Offset> {
+        self.visible.clone()
+    }
+
+    fn read(&mut self, from: Offset, bytes_max: usize) -> Result<Window, Error> {
+        let partition = &self.led.partition;
+        let (read, aborted) = match partition.read_entries(from..self.visible.end, bytes_max) {
+            Ok(read) => read,
+            Err(error) => {
+                // Retention may have moved the start since the round began.
+                let start = partition.log().log_start_offset();
+                return if from < start {
+                    Ok(Window { batches: Vec::new(), end: start })
+                } else {
+                    Err(error_of(error))
+                };
+            }
+        };
+        let end = if read.bytes.is_empty() { self.visible.end.max(from + 1) } else { read.end_offset };
+        let batches: Result<Vec<Batch>, _> = batches(read.bytes).collect();
+        let mut batches = batches.map_err(|error| error_of(Failure::new(ErrorCode::CorruptMessage, error)))?;
+        batches.retain(|batch| !batch.header().attributes.is_control() && !is_void(batch.header(), &aborted));
+        Ok(Window { batches, end })
+    }
+
+    fn decoded_bytes_max(&self) -> usize {
+        self.led.partition.config().rules.decoded_bytes_max
+    }
+
+    fn batch_bytes_max(&self) -> usize {
+        let rules = &self.led.partition.config().rules;
+        rules.max_message_bytes.min(rules.segment_bytes)
+    }
+
+    fn tail(&self) -> Tail {
+        let partition = &self.led.partition;
+        // After an error, the append fails too.
+        let unknown = |_| (partition.log().log_end_offset(), self.now);
+        let (end_offset, append_time) = partition.append_position(self.now).unwrap_or_else(unknown);
+        Tail { end_offset, append_time: append_time.max(Timestamp(0)) }
+    }
+
+    fn append(&mut self, batch: Bytes, explicit: Option<Explicit>) -> Result<Appended, AppendError> {
+        let partition = &self.led.partition;
+        let ids = explicit.map(|Explicit { base_offset, next_time_min }| ExplicitIds { base_offset, next_time_min });
+        let appended = match partition.append_entries(batch, self.led.leader_epoch, ids, self.now) {
+            Ok(appended) => appended,
+            Err(ottla_replica::Error::LogEndMoved) => return Err(AppendError::Moved),
+            Err(error) => return Err(AppendError::Rejected(error_of(error))),
+        };
+        if partition.with_log(|log| log.oldest_transaction_timestamp().is_none()) {
+            self.visible.end = appended.end_offset;
+        }
+        self.last_append = Some(appended);
+        Ok(Appended { base_offset: appended.base_offset, append_time: appended.log_append_time })
+    }
+
+    fn hold_append_time(&mut self, next_time_min: Timestamp) {
+        self.led.partition.hold_append_time(self.led.leader_epoch, next_time_min);
+    }
+}

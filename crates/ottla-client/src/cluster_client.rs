@@ -119,6 +119,13 @@ impl ClusterClient {
         }
     }
 
+    /// A client with the same options and brokers that has no connections yet. It gets away from a broker that hangs, whose connection
+    /// stays open.
+    #[must_use]
+    pub fn reconnected(&self) -> ClusterClient {
+        self.detached("")
+    }
+
     /// The timeout of a request. Producers and consumers retry for as long.
     pub fn timeout(&self) -> Duration {
         self.options.request_max

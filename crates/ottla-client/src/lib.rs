@@ -3,9 +3,9 @@
 //! - `broker_client.rs`: [`BrokerClient`], a connection that negotiates API versions with its broker.
 //! - `cluster_client.rs`: [`ClusterClient`], which routes a request to the right broker. `topics.rs` finds partitions and their leaders,
 //!   `coordinator.rs` finds coordinators.
-//! - `producer/`: [`Producer`], which batches, retries and deduplicates.
+//! - `producer/`: [`Producer`], which batches, retries and deduplicates, and [`TransactionalProducer`].
 //! - `consumer/`: [`Fetcher`], which reads chosen partitions, [`GroupConsumer`], which reads as a member of a group, and
-//!   [`ShareConsumer`], which takes and acknowledges single records in a share group.
+//!   [`ShareConsumer`], which takes and acknowledges single records in a share group. [`Election`] chooses one of several processes.
 //! - [`offsets`] looks up offsets in partitions, [`group_offsets`] fetches and commits those of groups.
 //! - `error.rs` and `rejection.rs`: [`Error`], and [`Rejection`] for a broker's error code. `retry.rs`: [`Retry`], backoff with a deadline.
 //!
@@ -30,14 +30,15 @@ mod topics;
 pub use broker_client::{BrokerClient, BrokerError};
 pub use cluster_client::{ClusterClient, ClusterClientOptions, ClusterError, Topics};
 pub use consumer::{
-    AbortedTransactions, AcknowledgeType, Acknowledgement, AcquiredRecord, ConsumerEvent, ConsumerOptions, Fetcher,
-    GroupConsumer, Isolation, ShareConsumer, StartOffset,
+    AbortedTransactions, AcknowledgeType, Acknowledgement, AcquiredRecord, ConsumerEvent, ConsumerOptions, Election,
+    Fetcher, GroupConsumer, Isolation, ShareConsumer, StartOffset,
 };
 pub use coordinator::CoordinatorError;
 pub use error::{Error, Result};
 pub use names::{group_id, topic_name};
 pub use producer::{
-    Acks, DeliveryFailure, DeliveryReport, FailedBatch, Producer, ProducerOptions, ProducerRecord, WrittenBatch,
+    Acks, AfterRejection, Committed, DeliveryFailure, DeliveryReport, FailedBatch, Producer, ProducerOptions,
+    ProducerRecord, TopicRecords, TransactionalProducer, WrittenBatch,
 };
 pub use rejection::Rejection;
 pub use retry::Retry;

@@ -7,7 +7,7 @@ mod isolation;
 mod share;
 
 pub use self::fetcher::Fetcher;
-pub use self::group::GroupConsumer;
+pub use self::group::{Election, GroupConsumer};
 pub use self::isolation::{AbortedTransactions, Isolation};
 pub use self::share::{AcknowledgeType, Acknowledgement, AcquiredRecord, ShareConsumer};
 use crate::offsets::{self, Offsets, Position};

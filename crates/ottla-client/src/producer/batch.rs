@@ -80,6 +80,17 @@ impl ProducerBatch {
         if let Some((producer, base_sequence)) = producer {
             batch = batch.producer(producer.id, producer.epoch, base_sequence);
         }
+        self.build(batch)
+    }
+
+    /// Like [`ProducerBatch::encode`], for an uncompressed batch in a transaction.
+    pub(super) fn encode_transactional(&self, producer: ProducerIdAndEpoch, base_sequence: i32) -> Bytes {
+        self.build(
+            BatchBuilder::new(Compression::None).producer(producer.id, producer.epoch, base_sequence).transactional(),
+        )
+    }
+
+    fn build(&self, mut batch: BatchBuilder) -> Bytes {
         let mut headers = Vec::new();
         for record in &self.records {
             headers.clear();

@@ -17,8 +17,8 @@ use super::batch::ProducerBatch;
 use super::{Acks, DeliveryFailure, DeliveryReport, FailedBatch, Producer, WrittenBatch};
 use crate::{BrokerError, ClusterError, Error, Rejection, Result, Retry, Topics, topic_name};
 
-/// From the first version with record batches to the last that names topics and needs no transaction.
-const VERSIONS: RangeInclusive<i16> = 3..=11;
+/// From the first version with record batches to the last that names topics and leaves transactions to the client.
+pub(super) const VERSIONS: RangeInclusive<i16> = 3..=11;
 
 /// The batches of each partition, in order.
 pub(super) type Queues = BTreeMap<i32, VecDeque<ProducerBatch>>;

@@ -1,13 +1,14 @@
 //! [`Producer`]: writes records to one topic.
 //!
 //! `partitioner.rs` and `batch.rs` sort records into batches, `delivery.rs` sends and retries these, and `sequences.rs` makes the retries
-//! idempotent.
+//! idempotent. `transactional/` has [`TransactionalProducer`], which writes to many topics at once.
 
 mod batch;
 mod delivery;
 mod partitioner;
 mod report;
 mod sequences;
+mod transactional;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,6 +22,7 @@ use self::delivery::{Delivery, Queues};
 use self::partitioner::Partitioner;
 pub use self::report::{DeliveryFailure, DeliveryReport, FailedBatch, WrittenBatch};
 use self::sequences::Sequences;
+pub use self::transactional::{AfterRejection, Committed, TopicRecords, TransactionalProducer};
 use crate::{ClusterClient, Result};
 
 /// Time to wait for a topic that the broker creates automatically.

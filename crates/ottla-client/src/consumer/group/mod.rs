@@ -1,9 +1,10 @@
 //! [`GroupConsumer`]: reads one topic as a member of a consumer group, with the classic protocol.
 //!
 //! `membership.rs` is the protocol's state machine, `member.rs` drives it with timers, `coordinator.rs` sends its requests, and `range.rs`
-//! assigns the partitions if this member is the group's leader.
+//! assigns the partitions if this member is the group's leader. `election.rs` uses a group to choose one of several processes.
 
 mod coordinator;
+mod election;
 mod member;
 mod membership;
 mod range;
@@ -12,6 +13,7 @@ use std::ops::ControlFlow;
 
 use ottla_records::Record;
 
+pub use self::election::Election;
 use self::member::GroupMember;
 use super::{ConsumerOptions, Fetcher};
 use crate::offsets::Offsets;

@@ -9,11 +9,11 @@ use crate::broker::BrokerSettings;
 use crate::error::{Error, Origin};
 use crate::layers::{Layers, View, invalid};
 use crate::providers::PROVIDERS;
-use crate::rules::{broker_conflicts, broker_consequences, topic_conflicts, topic_consequences};
+use crate::rules::{Values, broker_conflicts, broker_consequences, topic_conflicts, topic_consequences};
 use crate::spec::{Kind, Setting, Update};
 use crate::table::reasons::NO_SUCH_SETTING;
 use crate::table::{GROUP, NAME_BYTES_MAX, SUBSCRIPTION};
-use crate::{group, subscription, topic};
+use crate::{group, resp, subscription, topic};
 
 /// The longest value: early versions of DescribeConfigs cannot carry more.
 const VALUE_BYTES_MAX: usize = i16::MAX as usize;
@@ -86,6 +86,9 @@ pub fn alter(
     }
     if let Some(conflict) = brought(current, &altered, |configs| owner.conflicts(layers, configs)).into_iter().next() {
         return Err(conflict);
+    }
+    if let Some(conflict) = owner.id_conflict(layers, current, &altered) {
+        return Err(Error::Conflict(conflict));
     }
     let mut warnings = brought(current, &altered, |configs| owner.consequences(layers, configs));
     warnings.extend(changes.iter().filter_map(|(name, value)| {
@@ -229,6 +232,21 @@ impl Owner {
                     Err(error) => vec![error],
                 }
             }
+        }
+    }
+
+    /// The reason why the change would break the order of stream IDs, in the topic or in those that take their defaults from the owner.
+    fn id_conflict(self, layers: &Layers, current: &Configs, altered: &Configs) -> Option<String> {
+        match self {
+            Owner::Topic => {
+                resp::id_conflict(layers, Values::of_topic(layers, current), Values::of_topic(layers, altered))
+            }
+            Owner::Broker | Owner::Cluster => {
+                let (before, after) = (self.layers_with(layers, current), self.layers_with(layers, altered));
+                let none = Configs::new();
+                resp::id_conflict(layers, Values::of_topic(&before, &none), Values::of_topic(&after, &none))
+            }
+            Owner::Group | Owner::Subscription => None,
         }
     }
 

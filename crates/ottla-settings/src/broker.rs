@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::error::Error;
 use crate::layers::{Layers, View};
+use crate::resp::RespLogin;
 use crate::rules::Values;
 use crate::table::authorization::Authorization;
 use crate::table::console::Console;
@@ -16,6 +17,7 @@ use crate::table::node::Node;
 use crate::table::prefixed_names::rate_limited_listener;
 use crate::table::quorum::Quorum;
 use crate::table::quotas::Quotas;
+use crate::table::redis::Redis;
 use crate::table::replication::Replication;
 use crate::table::share_groups::ShareGroups;
 use crate::table::storage::Storage;
@@ -54,6 +56,10 @@ pub struct BrokerSettings {
     pub quotas: Quotas,
     /// The web console and the HTTP API.
     pub console: Console,
+    /// Redis Streams.
+    pub redis: Redis,
+    /// The login of each RESP listener, by its name.
+    pub resp_logins: BTreeMap<String, RespLogin>,
     /// The metrics of clients.
     pub metrics: Metrics,
     /// The `max.connection.creation.rate` of the listeners that have their own, by their names in upper case.
@@ -82,6 +88,8 @@ impl BrokerSettings {
             authorization: Authorization::read(view)?,
             quotas: Quotas::read(view)?,
             console: Console::read(view)?,
+            redis: Redis::read(view)?,
+            resp_logins: BTreeMap::new(),
             metrics: Metrics::read(view)?,
             listener_connection_rates: read_listener_connection_rates(layers),
             voters: read_voters(Values::of_broker(layers)),
@@ -89,6 +97,7 @@ impl BrokerSettings {
         // Kafka reads 0 as no bound too.
         broker.network.queued_max_request_bytes = broker.network.queued_max_request_bytes.filter(|bytes| *bytes > 0);
         broker.raise_defaults(Values::of_broker(layers));
+        broker.resp_logins = broker.read_resp_logins(layers);
         Ok(broker)
     }
 
@@ -108,9 +117,10 @@ impl BrokerSettings {
         }
     }
 
-    /// The listeners that serve clients: all but the controllers'.
+    /// The listeners that serve Kafka's clients: all but those of controllers and of Redis clients.
     pub fn client_listeners(&self) -> impl Iterator<Item = &Endpoint> {
-        self.network.listeners.iter().filter(|endpoint| !self.is_controller_listener(&endpoint.listener))
+        let is_for_others = |name: &str| self.is_controller_listener(name) || self.is_resp_listener(name);
+        self.network.listeners.iter().filter(move |endpoint| !is_for_others(&endpoint.listener))
     }
 
     /// The listeners for traffic between controllers.
@@ -151,7 +161,7 @@ impl BrokerSettings {
         let mapped = self.network.listener_security_protocol_map.get(listener).copied();
         // Kafka maps the controllers' listeners to PLAINTEXT if the map does not name them.
         let controller_default = self.is_controller_listener(listener).then_some(SecurityProtocol::Plaintext);
-        mapped.or_else(|| SecurityProtocol::by_name(listener)).or(controller_default)
+        mapped.or_else(|| SecurityProtocol::of_listener(listener)).or(controller_default)
     }
 }
 

@@ -20,6 +20,7 @@ use crate::spec::{Scope, Setting};
 use crate::table::Table;
 use crate::table::reasons::NO_SUCH_SETTING;
 use crate::table::retired::retired;
+use crate::typed::Endpoint;
 use crate::value::Value;
 use crate::warning::Warning;
 
@@ -68,6 +69,17 @@ impl Examination {
         overrides: &[String],
         files: &dyn Files,
     ) -> Examination {
+        Examination::with_listener(file, variables, overrides, None, files)
+    }
+
+    /// [`Examination::with_files`] with `listener` added to `listeners`, in place of one with its name.
+    pub fn with_listener(
+        file: Option<PropertiesFile<'_>>,
+        variables: impl IntoIterator<Item = (OsString, OsString)>,
+        overrides: &[String],
+        listener: Option<&Endpoint>,
+        files: &dyn Files,
+    ) -> Examination {
         let (table, variables) = (Table::new(), Variables::from_iter(variables));
         let mut sources = Sources::new(&table);
         if let Some(file) = file {
@@ -76,6 +88,9 @@ impl Examination {
         sources.add_environment(Environment::read(variables.clone()));
         overrides.iter().for_each(|text| sources.add_override(text));
         sources.merge(&variables, files);
+        if let Some(listener) = listener {
+            sources.add_listener(listener);
+        }
         bitnami::translate(&mut sources, files);
         let Sources { layer: mut statics, unresolved, overridden, warnings, errors, .. } = sources;
         let mut examination = Examination {

@@ -11,7 +11,7 @@
 //! - `providers.rs`: config providers, which fill in placeholders from variables and from [`Files`]. `quotes.rs`: quotes around values.
 //! - `protection.rs`: settings that ask for security and would have no effect.
 //! - `rules/`: settings that contradict each other, and values with consequences. `listeners.rs`: the same for addresses.
-//! - `membership.rs`: the node's place in its cluster.
+//! - `membership.rs`: the node's place in its cluster. `resp.rs`: its listeners for Redis clients.
 //! - `layers.rs`: the layers of values. `broker.rs` and `topic.rs` resolve the settings of a node and of a topic from them.
 //! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
 //! - `group.rs`, `share_group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics.
@@ -47,6 +47,7 @@ mod protection;
 mod providers;
 mod quotes;
 mod reference;
+mod resp;
 mod rules;
 mod security_properties;
 mod share_group;
@@ -83,6 +84,7 @@ pub use load::{Configuration, PropertiesFile, load, load_with_environment};
 pub use pattern::Pattern;
 pub use properties::{Property, SyntaxError, parse_properties};
 pub use reference::{ignored_reference, reference};
+pub use resp::RespLogin;
 pub use security_properties::Properties;
 pub use share_group::{OffsetReset, ShareGroupSettings};
 pub use spec::Kind;
@@ -97,6 +99,7 @@ pub use table::network::Network;
 pub use table::node::Node;
 pub use table::quorum::Quorum;
 pub use table::quotas::Quotas;
+pub use table::redis::Redis;
 pub use table::replication::Replication;
 pub use table::share_groups::ShareGroups;
 pub use table::storage::Storage;

@@ -120,7 +120,10 @@ impl BrokerSettings {
                 ));
             }
         }
-        if self.node.process_roles.broker && self.client_listeners().next().is_none() {
+        let lacks_client_listener = self.node.process_roles.broker && self.client_listeners().next().is_none();
+        if lacks_client_listener && self.resp_listeners().next().is_some() {
+            refuse("a broker needs a listener for Kafka clients too: add PLAINTEXT://localhost:9092".to_owned());
+        } else if lacks_client_listener {
             refuse(
                 "all are controller listeners, and a broker needs a client listener: add PLAINTEXT://:9092, or set \
                  process.roles=controller"
@@ -158,8 +161,8 @@ impl BrokerSettings {
     pub(crate) fn yield_default_admin_port(&mut self, values: Values<'_>) -> Option<Warning> {
         let bound = |host, port| Bound { setting: "listeners", endpoint: String::new(), host, port };
         let admin = bound(DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT);
-        let is_taken =
-            self.client_listeners().any(|listener| admin.takes_address_of(&bound(&listener.host, listener.port)));
+        let is_taken = (self.client_listeners().chain(self.resp_listeners()))
+            .any(|listener| admin.takes_address_of(&bound(&listener.host, listener.port)));
         if !is_taken || self.network.admin_listeners.is_some() {
             return None;
         }

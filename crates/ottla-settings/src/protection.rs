@@ -65,7 +65,9 @@ fn reason_unused(broker: &BrokerSettings, name: &str, setting: &Setting) -> Opti
     let (kind, listeners) = match setting.name.split_once('.')? {
         ("ssl", _) => ("TLS", broker.listeners_with(SecurityProtocol::has_tls)),
         // Users are added to the cluster, whatever this node's listeners are.
-        ("sasl", rest) if rest != "scram.initial.users" => ("SASL", broker.listeners_with(SecurityProtocol::has_sasl)),
+        ("sasl", rest) if rest != "scram.initial.users" => {
+            ("SASL", broker.listener_names().into_iter().filter(|name| broker.has_sasl(name)).collect())
+        }
         _ => return None,
     };
     match split_listener(name) {
@@ -102,7 +104,7 @@ impl Examination {
     fn check_use(&mut self, broker: &BrokerSettings, name: &str, setting: &Setting, value: &RawValue) {
         let RawValue { text, origin } = value;
         let is_default = setting.parse(text) == Ok(setting.default_value());
-        let has_tls_alone = !broker.listeners_with(|protocol| protocol == SecurityProtocol::Ssl).is_empty();
+        let has_tls_alone = !broker.listeners_with(|protocol| protocol.has_tls() && !protocol.has_sasl()).is_empty();
         match (setting.without_effect, reason_unused(broker, name, setting)) {
             (Some(_), None) if asks_for_security(setting.name, text) => {
                 for warning in self.warnings.iter_mut().filter(|warning| warning.name == name) {

@@ -14,6 +14,7 @@ use crate::providers::{Filled, PROVIDERS, Providers, Variables};
 use crate::quotes::{LOG_DIRECTORIES, without_quotes};
 use crate::table::Table;
 use crate::text::{NotText, Text};
+use crate::typed::Endpoint;
 use crate::warning::Warning;
 
 /// The end of the one setting of a listener whose empty value has a meaning.
@@ -137,6 +138,17 @@ impl Sources<'_> {
                 self.warn(PROVIDERS, &format!("names a provider that cannot be used: {why}"), &origin);
             }
         }
+    }
+
+    /// Adds `added` to the merged value of `listeners`, in place of a listener with its name.
+    pub(crate) fn add_listener(&mut self, added: &Endpoint) {
+        let default = self.table.broker("listeners").and_then(|setting| setting.default).expect("it has a default");
+        let unset = RawValue { text: default.to_owned(), origin: Origin::Override };
+        let RawValue { text, .. } = self.layer.entry("listeners".to_owned()).or_insert(unset);
+        let prefix = format!("{}://", added.listener);
+        let is_kept = |own: &&str| !own.is_empty() && !own.to_uppercase().starts_with(&prefix);
+        let kept = text.split(',').map(str::trim).filter(is_kept).map(str::to_owned);
+        *text = kept.chain([added.to_string()]).collect::<Vec<_>>().join(",");
     }
 
     /// Sets a value, which wins over all that were set before.

@@ -65,6 +65,9 @@ pub(crate) fn protocol(settings: &BrokerSettings, listener: &str) -> SecurityPro
         Some(Configured::Ssl) => SecurityProtocol::Ssl,
         Some(Configured::SaslPlaintext) => SecurityProtocol::SaslPlaintext,
         Some(Configured::SaslSsl) => SecurityProtocol::SaslSsl,
+        Some(Configured::Resp | Configured::RespSsl) => {
+            unreachable!("the settings keep nodes from using a RESP listener")
+        }
     }
 }
 

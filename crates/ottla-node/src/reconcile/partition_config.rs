@@ -25,6 +25,7 @@ pub(super) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -
             retains_until_finished: topic.retention_until_finished,
             takes_dead_letters: topic.errors_deadletterqueue_group_enable,
         },
+        is_stream: topic.redis_stream,
     }
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use super::values::{Conflict, Values};
 use crate::layers::Layers;
+use crate::resp::stream_conflict;
 
 /// How long, and how much of, a log is kept: everywhere, and on the broker's own disk if older segments are kept remotely.
 const RETENTIONS: [(&str, &str); 2] =
@@ -49,7 +50,8 @@ fn is_exceeded(values: Values<'_>, total: &str, local: &str) -> bool {
 /// The contradictions between the settings of a topic with these configs, in Kafka's words.
 pub(crate) fn topic_conflicts(layers: &Layers, configs: &BTreeMap<String, String>) -> Vec<String> {
     let values = Values::of_topic(layers, configs);
-    let mut conflicts: Vec<String> = compaction_lags(values).into_iter().collect();
+    let mut conflicts: Vec<String> =
+        compaction_lags(values).into_iter().chain(stream_conflict(values, configs)).collect();
     if values.read("remote.storage.enable") == Some(true) {
         conflicts.extend(remote_storage(values, is_remote_storage_enabled(layers)));
         conflicts.extend(RETENTIONS.iter().filter_map(|(total, local)| local_retention(values, total, local)));

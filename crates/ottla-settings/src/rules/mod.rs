@@ -8,7 +8,7 @@
 //! A setting without effect contradicts nothing, so Kafka's rules about such settings are left out: a node that has started with them goes
 //! on starting. When a setting gets an effect, what Kafka refuses should be a warning for the same reason.
 //!
-//! The rules about addresses are in `listeners.rs`.
+//! The rules about addresses are in `listeners.rs`, and those about Redis Streams in `resp.rs`.
 
 mod authorization;
 mod cluster;
@@ -31,7 +31,7 @@ pub(crate) fn broker_conflicts(broker: &BrokerSettings, layers: &Layers) -> Vec<
     let values = Values::of_broker(layers);
     let of_node = node::conflicts(values).into_iter().chain(cluster::conflicts(broker, values));
     let of_access = authorization::conflicts(broker, values).into_iter().chain(console::conflicts(broker, values));
-    of_node.chain(of_access).chain(logs::broker_conflicts(layers)).collect()
+    of_node.chain(of_access).chain(broker.resp_conflicts(layers)).chain(logs::broker_conflicts(layers)).collect()
 }
 
 #[cfg(test)]

@@ -28,6 +28,7 @@ pub(crate) mod prefixed_names;
 pub(crate) mod quorum;
 pub(crate) mod quotas;
 pub(crate) mod reasons;
+pub(crate) mod redis;
 mod remote;
 pub(crate) mod replication;
 pub(crate) mod retired;
@@ -124,6 +125,7 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "Quotas", fields: quotas::FIELDS, names: quotas::NAMES },
     Subject { title: "Tiered storage", fields: &[], names: remote::NAMES },
     Subject { title: "Console and HTTP API", fields: console::FIELDS, names: console::NAMES },
+    Subject { title: "Redis Streams", fields: redis::FIELDS, names: redis::NAMES },
     Subject { title: "Metrics", fields: metrics::FIELDS, names: metrics::NAMES },
     Subject { title: "Kafka internals", fields: &[], names: internal::NAMES },
 ];

@@ -25,6 +25,7 @@ settings! {
         admin_listeners: Option<Vec<HttpEndpoint>> = Setting::list("admin.listeners").ours();
 
         /// Security protocol of each listener, as NAME:PROTOCOL. A listener that is not listed uses the protocol that matches its name.
+        /// Besides Kafka's protocols there are `RESP` and `RESP_SSL`, for Redis clients.
         listener_security_protocol_map: BTreeMap<String, SecurityProtocol> =
             Setting::string("listener.security.protocol.map")
             .default("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT");

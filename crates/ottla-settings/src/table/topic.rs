@@ -113,6 +113,10 @@ settings! {
         /// Allows share groups to write their dead letters to the topic.
         errors_deadletterqueue_group_enable: bool =
             Setting::boolean("errors.deadletterqueue.group.enable").default("false").of_topic(&[]).ours();
+
+        /// Marks the topic as a Redis stream, as XADD does with those that it creates. Its entries may have IDs that are ahead of the
+        /// clock, and FLUSHALL deletes it. Needs `message.timestamp.type=LogAppendTime` on the topic.
+        redis_stream: bool = Setting::boolean("redis.stream").default("false").of_topic(&[]).ours();
     }
 
     names {

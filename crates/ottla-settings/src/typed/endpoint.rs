@@ -21,7 +21,7 @@ pub struct Endpoint {
 impl Endpoint {
     /// Reads `NAME://host:port`; the host may be empty or `[an IPv6 address]` (Kafka
     /// `SocketServerConfigs.listenerListToEndPoints`).
-    fn parse(text: &str) -> Option<Endpoint> {
+    pub fn parse(text: &str) -> Option<Endpoint> {
         let (listener, address) = text.split_once("://")?;
         let (host, port) = parse_address(address).filter(|_| !listener.is_empty())?;
         Some(Endpoint { listener: listener.to_ascii_uppercase(), host: host.to_owned(), port })
@@ -157,6 +157,10 @@ pub enum SecurityProtocol {
     SaslPlaintext,
     /// Over TLS, after SASL authentication.
     SaslSsl,
+    /// Redis' protocol on bare TCP.
+    Resp,
+    /// Redis' protocol over TLS.
+    RespSsl,
 }
 
 impl fmt::Display for SecurityProtocol {
@@ -166,6 +170,8 @@ impl fmt::Display for SecurityProtocol {
             SecurityProtocol::Ssl => "SSL",
             SecurityProtocol::SaslPlaintext => "SASL_PLAINTEXT",
             SecurityProtocol::SaslSsl => "SASL_SSL",
+            SecurityProtocol::Resp => "RESP",
+            SecurityProtocol::RespSsl => "RESP_SSL",
         })
     }
 }
@@ -173,12 +179,26 @@ impl fmt::Display for SecurityProtocol {
 impl SecurityProtocol {
     /// True if connections are encrypted.
     pub fn has_tls(self) -> bool {
-        matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
+        matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl | SecurityProtocol::RespSsl)
     }
 
     /// True if clients log in.
     pub fn has_sasl(self) -> bool {
         matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
+    }
+
+    /// True if the clients are those of Redis.
+    pub fn is_resp(self) -> bool {
+        matches!(self, SecurityProtocol::Resp | SecurityProtocol::RespSsl)
+    }
+
+    /// The protocol of a listener with this name, in any case.
+    pub(crate) fn of_listener(name: &str) -> Option<SecurityProtocol> {
+        match name.to_ascii_uppercase().as_str() {
+            "RESP" => Some(SecurityProtocol::Resp),
+            "RESP_SSL" => Some(SecurityProtocol::RespSsl),
+            name => SecurityProtocol::by_name(name),
+        }
     }
 
     /// The protocol with this name of Kafka's, in any case.
@@ -211,8 +231,8 @@ impl FromValue for BTreeMap<String, SecurityProtocol> {
         pairs
             .map(|pair| {
                 let (listener, protocol) = pair.split_once(':').unwrap_or((pair, ""));
-                let protocol = SecurityProtocol::by_name(protocol.trim()).ok_or_else(|| {
-                    format!("{pair} is not NAME:PROTOCOL, PROTOCOL one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL")
+                let protocol = SecurityProtocol::of_listener(protocol.trim()).ok_or_else(|| {
+                    format!("{pair} is not NAME:PROTOCOL, PROTOCOL one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL, RESP, RESP_SSL")
                 })?;
                 Ok((listener.trim().to_ascii_uppercase(), protocol))
             })

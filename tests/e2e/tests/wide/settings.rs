@@ -89,6 +89,8 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "log.write.caching",
         "max.decompressed.message.bytes",
         "queue.max.open.records",
+        "redis.flush.enable",
+        "redis.multi.cross.stream.enable",
         "sasl.oauthbearer.expected.scope",
         "sasl.scram.initial.users",
         "ssl.ca.location",
@@ -107,6 +109,7 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "queue.delay.max.ms",
         "queue.headers",
         "queue.unique.window.ms",
+        "redis.stream",
         "retention.until.finished",
         "write.caching",
     ];

@@ -58,6 +58,7 @@ fn replica(logs: &DirectoryLogs, name: TopicPartition, log: Log) -> Arc<Partitio
         write_caching: false,
         throttled: Default::default(),
         queue: Default::default(),
+        is_stream: false,
     };
     Partition::new(name.clone(), NEW, log, config, Offset(0), logs.durability(&name))
 }

@@ -59,6 +59,7 @@ impl Story {
             write_caching: false,
             throttled: Default::default(),
             queue: Default::default(),
+            is_stream: false,
         };
         let home = logs.place(&name, TOPIC, directories.data()[0].id()).unwrap();
         let (log, durability) = (home.claim(&name, TOPIC, &config.log).unwrap().log, home.durability(&name));

@@ -235,6 +235,7 @@ fn config() -> PartitionConfig {
         write_caching: false,
         throttled: Default::default(),
         queue: Default::default(),
+        is_stream: false,
     }
 }
 

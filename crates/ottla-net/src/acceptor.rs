@@ -21,8 +21,8 @@ use crate::timer::{self, Instant};
 use crate::traffic::Traffic;
 use crate::transport::{Listener, Stream};
 use crate::{
-    Clients, ConnectionId, ConnectionInfo, ExemptListener, Forwarded, Limits, RequestMemory, Service, Session,
-    TaskScope,
+    Clients, ConnectionId, ConnectionInfo, ExemptListener, Forwarded, Limits, RawConnection, RawService, RequestMemory,
+    Service, Session, TaskScope,
 };
 
 /// The pause in accepting after an error such as having no descriptors left.
@@ -35,6 +35,9 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// lower one.
 const IDLE_MIN: Duration = Duration::from_millis(1);
 const IDLE_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
+
+/// The silence after which the system probes the client of a [`RawService`], whose connections have no idle limit.
+const KEEPALIVE: Duration = Duration::from_secs(300);
 
 /// The accepting side of a node: all of its listeners, and their connections. Clones share it.
 #[derive(Clone)]
@@ -162,14 +165,27 @@ impl Acceptor {
         listener: Box<dyn Listener>,
         scope: &TaskScope,
     ) {
-        scope.spawn(accept_all(self.shared.clone(), name, policy, listener, scope.clone()));
+        scope.spawn(accept_all(self.shared.clone(), name, policy, None, listener, scope.clone()));
+    }
+
+    /// The same for a listener whose connections `service` serves, with its own limits before authentication. They are all served on one
+    /// runtime, so that they reach the tasks that they share without waking another thread.
+    pub fn serve_raw(
+        &self,
+        service: Arc<dyn RawService>,
+        policy: ListenerPolicy,
+        name: Arc<str>,
+        listener: Box<dyn Listener>,
+        scope: &TaskScope,
+    ) {
+        scope.spawn(accept_all(self.shared.clone(), name, policy, Some(service), listener, scope.clone()));
     }
 
     /// Serves `stream`, which carries the requests of an HTTP `client`, on the runtime of `scope`. The limits on connections apply.
     pub fn serve_forwarded(&self, stream: Box<dyn Stream>, client: Forwarded, scope: &TaskScope) {
         let session = Session::default();
         session.begin(client);
-        let arrival = Arrival { stream, session, runtime: None };
+        let arrival = Arrival { stream, session, runtime: None, raw: None };
         self.shared.admit(&Forwarded::LISTENER.into(), &ListenerPolicy::default(), arrival, scope);
     }
 
@@ -216,19 +232,25 @@ async fn accept_all(
     shared: Arc<Shared>,
     name: Arc<str>,
     policy: ListenerPolicy,
+    raw: Option<Arc<dyn RawService>>,
     mut listener: Box<dyn Listener>,
     scope: TaskScope,
 ) {
     let mut stopping = Box::pin(scope.stopping());
+    let only_runtime = raw.is_some().then(|| shared.runtimes.len() - 1);
     loop {
         let accepted = tokio::select! {
             biased;
             () = &mut stopping => return,
-            accepted = shared.accept(&mut *listener) => accepted,
+            accepted = shared.accept(&mut *listener, only_runtime) => accepted,
         };
         match accepted {
-            Ok((stream, runtime)) => {
-                let arrival = Arrival { stream, session: Session::default(), runtime: Some(runtime) };
+            Ok((mut stream, runtime)) => {
+                if raw.is_some() {
+                    // Without the probes the connection still works.
+                    let _ = stream.keep_alive(KEEPALIVE);
+                }
+                let arrival = Arrival { stream, session: Session::default(), runtime: Some(runtime), raw: raw.clone() };
                 shared.admit(&name, &policy, arrival, &scope);
             }
             // The client has left before its connection was accepted.
@@ -259,13 +281,19 @@ struct Arrival {
     session: Session,
     /// The number of the runtime that polls its socket; `None` for a connection within the process.
     runtime: Option<usize>,
+    /// Its service, if its protocol is not Kafka's.
+    raw: Option<Arc<dyn RawService>>,
 }
 
 impl Shared {
     /// Accepts the next connection, and returns it with the number of the runtime that polls its socket.
-    async fn accept(&self, listener: &mut dyn Listener) -> io::Result<(Box<dyn Stream>, usize)> {
+    async fn accept(
+        &self,
+        listener: &mut dyn Listener,
+        only_runtime: Option<usize>,
+    ) -> io::Result<(Box<dyn Stream>, usize)> {
         poll_fn(|context| {
-            let runtime = self.open.lock().quietest_runtime();
+            let runtime = only_runtime.unwrap_or_else(|| self.open.lock().quietest_runtime());
             // A stream is registered with the runtime in which it is accepted.
             let _entered = self.runtimes[runtime].enter();
             listener.poll_accept(context).map_ok(|stream| (stream, runtime))
@@ -277,7 +305,7 @@ impl Shared {
         self: &Arc<Self>,
         listener: &Arc<str>,
         policy: &ListenerPolicy,
-        Arrival { stream, session, runtime }: Arrival,
+        Arrival { stream, session, runtime, raw }: Arrival,
         scope: &TaskScope,
     ) {
         let handle = runtime.map_or(scope.runtime(), |runtime| &self.runtimes[runtime]);
@@ -311,9 +339,12 @@ impl Shared {
                 }
                 None => Ok(stream),
             };
-            let end = match stream {
-                Ok(stream) => Connection::new(stream, info, service, shares, pre_auth, accepted_at, &own_scope).await,
-                Err(end) => end,
+            let end = match (stream, raw) {
+                (Ok(stream), None) => {
+                    Connection::new(stream, info, service, shares, pre_auth, accepted_at, &own_scope).await
+                }
+                (Ok(stream), Some(raw)) => raw.serve(RawConnection::new(stream, info, shares, &own_scope)).await,
+                (Err(end), _) => end,
             };
             slot.shared.end_counts.count(&end);
             match &end {

@@ -46,7 +46,7 @@ const REST: Duration = Duration::from_secs(5);
 
 /// The cause of a connection's end.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum End {
+pub enum End {
     /// The client closed it.
     #[error("closed by the client")]
     ByClient,

@@ -4,7 +4,8 @@
 //! [`Client`] is the client side of one connection. Both sides run over a [`Transport`](transport::Transport): the operating system's or a
 //! simulated one. All tasks of a node are spawned in its [`TaskScope`], and every wait goes through [`timer`].
 //!
-//! To follow a request, read `connection.rs`, then `frame.rs` and `limits.rs`.
+//! To follow a request, read `connection.rs`, then `frame.rs` and `limits.rs`. A listener with another protocol hands its connections to a
+//! [`RawService`].
 //!
 //! **Architecture invariant:** net knows frames and no API's policy. The server side reads a request's API key, which decides how large the
 //! frame may be, and nothing else of a message.
@@ -19,6 +20,7 @@ mod limits;
 mod listener_policy;
 mod offload;
 mod outbox;
+mod raw;
 mod rejections;
 mod replies;
 mod reply_memory;
@@ -33,10 +35,12 @@ pub mod transport;
 pub use acceptor::{Acceptor, AcceptorCounts};
 pub use client::{CallError, Client, ClientOptions};
 pub use clients::Clients;
+pub use connection::End;
 pub use frame::{FrameDecoder, FrameError, FrameHead, FrameSizes};
-pub use limits::{ExemptListener, Limits, MemoryPermit, PreAuthLimits, RequestMemory};
+pub use limits::{ExemptListener, Limits, MemoryPermit, PreAuthLimits, RequestMemory, TRANSFER_BYTES_PER_SECOND_MIN};
 pub use listener_policy::{Handshake, ListenerPolicy};
 pub use offload::offload;
+pub use raw::{RawConnection, RawService};
 pub use rejections::ClientName;
 pub use reply_sender::PIECE_BYTES;
 pub use service::{

@@ -84,7 +84,7 @@ impl Default for Limits {
 }
 
 /// The slowest rate at which a client may send a frame that holds request memory.
-const TRANSFER_BYTES_PER_SECOND_MIN: usize = 64 * 1024;
+pub const TRANSFER_BYTES_PER_SECOND_MIN: usize = 64 * 1024;
 
 impl Limits {
     /// The longest time that a frame may have held memory when `received_bytes` of it have arrived. The received bytes count and not the
@@ -187,6 +187,24 @@ impl MemoryPermit {
         self.held.as_ref().map_or(0, OwnedSemaphorePermit::num_permits)
     }
 
+    /// Adds the bytes of `other`, which is of the same budget and the same kind.
+    pub fn merge(&mut self, other: MemoryPermit) {
+        for (own, added) in [(&mut self.held, other.held), (&mut self.arriving, other.arriving)] {
+            match (own, added) {
+                (Some(own), Some(added)) => own.merge(added),
+                (own @ None, added) => *own = added,
+                (Some(_), None) => {}
+            }
+        }
+    }
+
+    /// Returns all but `bytes`.
+    pub fn shrink_to(&mut self, bytes: usize) {
+        for permit in [&mut self.held, &mut self.arriving].into_iter().flatten() {
+            drop(permit.split(permit.num_permits().saturating_sub(bytes)));
+        }
+    }
+
     /// Returns the share of arriving frames, once the frame has arrived completely. The memory itself stays taken.
     pub(crate) fn arrived(&mut self) {
         self.arriving = None;
@@ -206,6 +224,16 @@ mod tests {
         assert_eq!((permit.bytes(), memory.available()), (80, 20));
         drop(permit);
         assert_eq!(memory.available(), 100);
+    }
+
+    #[test]
+    fn a_permit_grows_and_shrinks_with_its_share_of_arriving_frames() {
+        let (memory, mut permit) = (RequestMemory::new(100), MemoryPermit::none());
+        permit.merge(memory.try_acquire_arriving(40).expect("free"));
+        permit.merge(memory.try_acquire_arriving(30).expect("free"));
+        assert!(permit.bytes() == 70 && memory.try_acquire_arriving(6).is_none());
+        permit.shrink_to(10);
+        assert!(memory.available() == 90 && memory.try_acquire_arriving(65).is_some());
     }
 
     #[test]

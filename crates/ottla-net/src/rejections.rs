@@ -174,6 +174,10 @@ fn frame_rejection(error: &FrameError) -> (&'static str, String) {
         b"GET " | b"HEAD" | b"POST" | b"PUT " | b"DELE" | b"OPTI" | b"PATC" | b"CONN" | b"PRI " => {
             ("http", "HTTP request on a Kafka listener: HTTP is served on admin.listeners".to_owned())
         }
+        [b'*', b'0'..=b'9', ..] => (
+            "resp",
+            "Redis command on a Kafka listener: Redis clients need a RESP listener, as from --redis".to_owned(),
+        ),
         b"PROX" | [0x0d, 0x0a, 0x0d, 0x0a] => {
             ("proxy", "the PROXY protocol is not supported: disable it on the proxy".to_owned())
         }

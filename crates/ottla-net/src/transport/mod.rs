@@ -21,6 +21,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -84,6 +85,11 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + fmt::Debug {
 
     /// While `is_corked`, the stream sends only full packets (TCP_CORK). Uncorking sends the rest.
     fn set_corked(&mut self, _is_corked: bool) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Has the system probe the peer after `silence`, and fail the stream if the peer is gone (SO_KEEPALIVE).
+    fn keep_alive(&mut self, _silence: Duration) -> io::Result<()> {
         Ok(())
     }
 

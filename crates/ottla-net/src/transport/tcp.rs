@@ -4,10 +4,11 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use rustix::fs::sendfile;
 use rustix::io::Errno;
-use socket2::{Domain, Protocol, SockRef, Socket, Type};
+use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 
 use super::{BoxFuture, Endpoint, FilePosition, Listener, Stream, Transport};
@@ -143,6 +144,10 @@ impl Stream for TcpStream {
 
     fn set_corked(&mut self, is_corked: bool) -> io::Result<()> {
         SockRef::from(&self.stream).set_tcp_cork(is_corked)
+    }
+
+    fn keep_alive(&mut self, silence: Duration) -> io::Result<()> {
+        SockRef::from(&self.stream).set_tcp_keepalive(&TcpKeepalive::new().with_time(silence))
     }
 
     fn poll_send_file(

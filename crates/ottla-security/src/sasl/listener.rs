@@ -15,7 +15,7 @@ use super::users::Users;
 use super::{Error, Identity, LoginFailure, Mechanism, Seams, Settings, jaas, plain};
 
 /// The default of `connection.failed.authentication.delay.ms`.
-const FAILURE_DELAY: Duration = Duration::from_millis(100);
+pub(super) const FAILURE_DELAY: Duration = Duration::from_millis(100);
 
 /// The mechanisms of a listener. The default has none, and admits nobody.
 #[derive(Clone, Default)]

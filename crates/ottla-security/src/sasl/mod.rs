@@ -4,7 +4,7 @@
 //! - `gate.rs`: the conversation with a client, in front of the listener's service. `lease.rs` ends its session, and `guesses.rs`
 //!   limits wrong passwords.
 //! - `plain.rs`, `scram.rs`, `oauth/`: both sides of each mechanism. `users.rs` finds the users that have passwords.
-//! - `http.rs`: [`HttpLogin`], the same users and tokens for the console.
+//! - `http.rs`: [`HttpLogin`], the same users and tokens for the console. `password.rs`: [`PasswordLogin`], for Redis clients.
 //! - `login/`: [`Login`], the client's side, for the command line and between nodes.
 //! - `jaas.rs`: Java's syntax for credentials.
 
@@ -16,6 +16,7 @@ mod lease;
 mod listener;
 mod login;
 mod oauth;
+mod password;
 mod plain;
 mod scram;
 mod server;
@@ -35,6 +36,7 @@ use self::lease::Stored;
 pub(crate) use self::listener::unverified_claims;
 pub use self::listener::{Event, LoginCount};
 pub use self::login::Login;
+pub use self::password::{Grant, PasswordLogin};
 pub use self::server::{Seams, Server};
 
 /// The longest message of an authentication, in bytes. Before its first one, a connection has a lower limit for all frames.

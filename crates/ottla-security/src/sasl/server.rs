@@ -8,13 +8,13 @@ use ottla_base::{Clock, Entropy, Lane, OsEntropy, SystemClock, ThreadWorkers, Wo
 use ottla_metadata::{Image, ScramCredential, ScramMechanism};
 use ottla_net::transport::{TcpTransport, Transport};
 use ottla_net::{Service, TaskScope, offload};
-use ottla_settings::{BrokerSettings, Layers, Properties, SecurityProtocol};
+use ottla_settings::{BrokerSettings, Layers, Properties};
 use tokio::sync::{Semaphore, watch};
 
 use super::gate::Gate;
 use super::guesses::FailedLogins;
 use super::listener::Listener;
-use super::{Error, HttpLogin, LoginCount, Mechanism};
+use super::{Error, HttpLogin, LoginCount, Mechanism, PasswordLogin};
 use crate::audit::Audit;
 use crate::credentials::{SaltedPassword, TokenKey};
 
@@ -77,7 +77,7 @@ impl Server {
             (name.clone(), Listener::new(name, &properties, mechanism_of_nodes(settings, name, &properties)))
         };
         let names = settings.network.listeners.iter().map(|endpoint| &endpoint.listener);
-        let listeners = names.filter(|name| settings.protocol(name).is_some_and(SecurityProtocol::has_sasl)).map(read);
+        let listeners = names.filter(|name| settings.has_sasl(name)).map(read);
         let of_controllers = settings.controller_listeners().map(|own| own.listener.clone()).collect();
         Server { listeners: listeners.collect(), of_controllers, token_key: TokenKey::of(settings), seams, audit }
     }
@@ -115,6 +115,12 @@ impl Server {
     pub fn http_login(&self, listener: &str, images: watch::Receiver<Arc<Image>>) -> HttpLogin {
         let listener = self.listeners.get(listener).cloned().and_then(Result::ok).unwrap_or_default();
         HttpLogin::new(listener, self.context(images))
+    }
+
+    /// The login of Redis clients, with the users of `listener`. Without one, every login fails.
+    pub fn password_login(&self, listener: Option<&str>, images: watch::Receiver<Arc<Image>>) -> PasswordLogin {
+        let listener = listener.and_then(|name| self.listeners.get(name)?.clone().ok()).unwrap_or_default();
+        PasswordLogin::new(listener, self.context(images))
     }
 
     fn context(&self, images: watch::Receiver<Arc<Image>>) -> Context {

@@ -9,11 +9,11 @@ use tidy::{assert_none, metadata};
 const LAYERS: &[&[&str]] = &[
     &["ottla-base", "base2histogram"],
     &["ottla-records", "ottla-protocol", "ottla-settings"],
-    &["ottla-storage", "ottla-metadata", "ottla-coordinator", "ottla-queue", "ottla-net"],
+    &["ottla-storage", "ottla-metadata", "ottla-coordinator", "ottla-queue", "ottla-stream", "ottla-net"],
     &["ottla-replica", "ottla-controller", "ottla-security", "ottla-client"],
     &["ottla-server", "ottla-peer"],
     &["ottla-admin"],
-    &["ottla-http"],
+    &["ottla-http", "ottla-resp", "ottla-outbox"],
     &["ottla-node"],
     &["ottla"],
 ];
@@ -39,6 +39,7 @@ const SANS_IO: &[&str] = &[
     "ottla-metadata",
     "ottla-coordinator",
     "ottla-queue",
+    "ottla-stream",
     "ottla-replica",
 ];
 

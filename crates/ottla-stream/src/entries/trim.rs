@@ -1,0 +1,170 @@
+//! XTRIM, and MAXLEN and MINID of XADD. They move the trim point, and the caller then moves the log start.
+//!
+//! MAXLEN counts entries, but transaction markers and aborted records take offsets too. So the offsets that it keeps are searched for such
+//! *gaps*, once. The stream's own appends have none and need no search.
+
+use std::ops::Range;
+
+use ottla_base::Offset;
+
+use super::Entries;
+use super::cache::unreadable;
+use crate::command::op::{Threshold, Trim};
+use crate::ranges::Ranges;
+use crate::{Error, Log};
+
+/// `~` trims to multiples of this many offsets, as Redis trims whole nodes of this many entries. Most XADDs then change no stored state.
+const APPROXIMATE_OFFSETS: i64 = 100;
+
+/// The most bytes that one command reads to find gaps. Beyond them it assumes that there are none.
+const SEARCH_BYTES_MAX: usize = 64 << 20;
+const SEARCH_READ_BYTES: usize = 1 << 20;
+
+/// The most gaps that are remembered.
+const GAPS_MAX: usize = 100_000;
+
+/// The offsets that are known to have no record that readers see.
+#[derive(Debug, Default)]
+pub(super) struct Gaps {
+    searched: Range<Offset>,
+    found: Ranges,
+}
+
+impl Entries {
+    /// XTRIM. Returns the number by which the stream has become shorter.
+    pub(crate) fn trim(&mut self, log: &mut dyn Log, trim: &Trim) -> Result<i64, Error> {
+        let length = self.summary(log)?.length;
+        self.trim_below(log, trim, Offset::MAX)?;
+        Ok(length - self.summary(log)?.length)
+    }
+
+    /// Trims as if the stream ended at `end`, which is above all deleted offsets.
+    pub(super) fn trim_below(&mut self, log: &mut dyn Log, trim: &Trim, end: Offset) -> Result<(), Error> {
+        self.catch_up(log)?;
+        let (start, end) = (self.offsets.start, end.min(self.head.records_end).min(self.offsets.end));
+        let mut point = match trim.threshold {
+            Threshold::MaxLen(length) => {
+                if self.length_below(end) > length {
+                    self.find_gaps(log, length, end)?;
+                }
+                self.offset_after(self.length_below(end).saturating_sub(length))
+            }
+            Threshold::MinId(id) => self.seek(log, id)?.map_or(end, |first| first.offset),
+        };
+        if let Some(limit) = trim.limit.filter(|&limit| limit < point - start) {
+            point = point.min(self.offset_after(limit));
+        }
+        if trim.is_approximate && point < end {
+            point.0 -= point.0 % APPROXIMATE_OFFSETS;
+        }
+        let point = point.min(end);
+        if point > start {
+            (self.head.trim_point, self.is_head_changed) = (point, true);
+            self.move_start(point);
+        }
+        Ok(())
+    }
+
+    /// The number of entries below `end`, and of the gaps that have not been found.
+    fn length_below(&self, end: Offset) -> i64 {
+        end - self.offsets.start - self.deleted.offset_count() - self.gaps.found.offset_count()
+    }
+
+    /// The offset of the entry that follows the first `count`. It is past deleted records, so that trimming frees their disk space.
+    fn offset_after(&self, mut count: i64) -> Offset {
+        let (mut offset, missing) = (self.offsets.start, [&self.deleted, &self.gaps.found]);
+        loop {
+            while let Some(range) = missing.iter().find_map(|ranges| ranges.around(offset)) {
+                offset = range.end;
+            }
+            if count <= 0 {
+                return offset;
+            }
+            let next_missing = missing.iter().filter_map(|ranges| ranges.starting_in(offset..offset + count).next());
+            let step = next_missing.map(|range| range.start - offset).min().unwrap_or(count);
+            (offset, count) = (offset + step, count - step);
+        }
+    }
+
+    /// Finds the gaps among the last `length` entries below `end`. There are more offsets than that.
+    fn find_gaps(&mut self, log: &mut dyn Log, length: i64, end: Offset) -> Result<(), Error> {
+        let (start, mut bytes_left) = (self.offsets.start, SEARCH_BYTES_MAX);
+        if self.gaps.searched.end < end + -length {
+            self.gaps = Gaps::new(end + -length..end + -length);
+        }
+        let searched_end = self.gaps.searched.end;
+        self.gaps.search(log, searched_end..end, &mut bytes_left)?;
+        self.gaps.searched.end = searched_end.max(end);
+
+        let mut step_min = 64;
+        while self.gaps.searched.start > start {
+            let searched_start = self.gaps.searched.start;
+            let lacking = length - (self.length_below(end) - self.count_kept(start..searched_start));
+            if lacking <= 0 {
+                break;
+            }
+            let from = start.max(searched_start + -lacking.max(step_min));
+            self.gaps.search(log, from..searched_start, &mut bytes_left)?;
+            (self.gaps.searched.start, step_min) = (from, step_min * 2);
+        }
+        Ok(())
+    }
+}
+
+impl Gaps {
+    pub(super) fn new(without_gaps: Range<Offset>) -> Gaps {
+        Gaps { searched: without_gaps, found: Ranges::default() }
+    }
+
+    /// The searched offsets after the last gap.
+    pub(super) fn last_without(&self) -> Range<Offset> {
+        let last_gap = self.found.starting_in(Offset::ZERO..self.searched.end).next_back();
+        last_gap.map_or(self.searched.start, |gap| gap.end.clamp(self.searched.start, self.searched.end))
+            ..self.searched.end
+    }
+
+    pub(super) fn on_append(&mut self, offsets: Range<Offset>) {
+        if self.searched.end == offsets.start {
+            self.searched.end = offsets.end;
+        }
+    }
+
+    pub(super) fn forget_below(&mut self, start: Offset) {
+        self.found.retain(start..Offset::MAX, |_| ());
+    }
+
+    /// Forgets that offsets from `log_end` on were searched. Returns true if any were.
+    pub(super) fn truncate(&mut self, log_end: Offset) -> bool {
+        let is_beyond = self.searched.end > log_end;
+        self.searched = self.searched.start.min(log_end)..self.searched.end.min(log_end);
+        is_beyond
+    }
+
+    fn search(&mut self, log: &mut dyn Log, offsets: Range<Offset>, bytes_left: &mut usize) -> Result<(), Error> {
+        let mut next = offsets.start;
+        while next < offsets.end && *bytes_left > 0 {
+            let window = log.read(next, SEARCH_READ_BYTES)?;
+            let end = window.end.clamp(next + 1, offsets.end);
+            let mut on_records = |records: Range<Offset>| {
+                if next < records.start.min(end) && self.found.range_count() < GAPS_MAX {
+                    self.found.insert(next..records.start.min(end), |_| ());
+                }
+                next = next.max(records.end.min(end));
+            };
+            for batch in &window.batches {
+                let header = batch.header();
+                *bytes_left = bytes_left.saturating_sub(batch.size_in_bytes());
+                if i64::from(header.record_count) == header.next_offset() - header.base_offset {
+                    on_records(header.base_offset..header.next_offset());
+                    continue;
+                }
+                for record in batch.records(log.decoded_bytes_max()) {
+                    let offset = record.map_err(|error| unreadable(header.base_offset, &error))?.offset;
+                    on_records(offset..offset + 1);
+                }
+            }
+            on_records(end..end);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,266 @@
+//! [`Stream`]: runs the commands of one stream in order, and collects what they change.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use ottla_base::{Offset, Timestamp};
+
+use crate::command::op::{Deferred, GroupOp, GroupRead, GroupStart, Op};
+use crate::entries::{Addition, Entries, last_usable_id};
+use crate::group::{Group, Name, Progress};
+use crate::limits::{GROUPS_MAX, REPLY_BYTES_MAX, RUN_BYTES_MAX};
+use crate::stored::{self, Loaded, Writes};
+use crate::{Change, Command, EntryId, Error, LoadError, Log, Outcome, Protocol, Writer, info};
+
+/// Commands of one client.
+#[derive(Clone, Copy, Debug)]
+pub struct Job<'a> {
+    /// The commands, in their order.
+    pub commands: &'a [Command],
+    /// The protocol of the replies.
+    pub protocol: Protocol,
+    /// True for a MULTI: all of its commands run or none, and consecutive XADDs are in one batch.
+    pub is_atomic: bool,
+}
+
+/// The state of one stream on its leader.
+#[derive(Debug)]
+pub struct Stream {
+    entries: Entries,
+    groups: BTreeMap<Name, Group>,
+    changed_groups: BTreeSet<Name>,
+    /// The deletions of destroyed groups.
+    writes: Writes,
+}
+
+/// The outcomes of one [`Stream::run`] so far.
+struct Run<'a> {
+    outcomes: Vec<Vec<Outcome>>,
+    reply_bytes: usize,
+    /// The XADDs that wait for their batch, and the index of the job of each.
+    additions: Vec<Addition<'a>>,
+    addition_jobs: Vec<usize>,
+}
+
+impl Stream {
+    /// Loads a stream from the keys and values that [`Stream::take_changes`] has left, in any order; a new stream has none. Finds the last
+    /// ID, and holds the log's append time above it. State that refers to records beyond the log's end is dropped.
+    pub fn load<'a>(
+        entries: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+        log: &mut dyn Log,
+        now: Timestamp,
+    ) -> Result<Stream, LoadError> {
+        let Loaded { mut entries, mut groups, writes } = stored::load(entries, now)?;
+        entries.finish_loading(log, now).map_err(LoadError::Log)?;
+        let (log_end, last_usable_id) = (log.tail().end_offset, last_usable_id(log));
+        groups.values_mut().for_each(|group| group.truncate(log_end, last_usable_id));
+        let changed_groups =
+            groups.iter().filter(|(_, group)| group.has_changes()).map(|(name, _)| name.clone()).collect();
+        Ok(Stream { entries, groups, changed_groups, writes })
+    }
+
+    /// Runs `jobs` in order, and returns the outcomes of each. Consecutive XADDs become one batch, even those of different jobs.
+    ///
+    /// Once the replies exceed some MiB, no more commands run, except the rest of an atomic job. Lists of outcomes are then short or empty,
+    /// and the caller submits the rest again. The first command always runs.
+    pub fn run(&mut self, log: &mut dyn Log, jobs: &[Job<'_>], now: Timestamp) -> Vec<Vec<Outcome>> {
+        self.entries.observe(log);
+        let outcomes = jobs.iter().map(|job| Vec::with_capacity(job.commands.len())).collect();
+        let mut run = Run { outcomes, reply_bytes: 0, additions: Vec::new(), addition_jobs: Vec::new() };
+        'jobs: for (job_index, job) in jobs.iter().enumerate() {
+            let bytes_before = run.reply_bytes;
+            for (index, command) in job.commands.iter().enumerate() {
+                let is_joined = job.is_atomic && index > 0;
+                if run.reply_bytes > RUN_BYTES_MAX && !is_joined {
+                    break 'jobs;
+                }
+                if let Op::Add(add) = &command.op {
+                    run.additions.push(Addition { add, fields: &command.args()[add.fields_index..], is_joined });
+                    run.addition_jobs.push(job_index);
+                    continue;
+                }
+                self.add(log, &mut run, now);
+                let outcome = if run.reply_bytes - bytes_before > REPLY_BYTES_MAX && command.op.has_unbounded_reply() {
+                    Err(Error::new(format!("ERR the replies of this MULTI exceed {} MiB", REPLY_BYTES_MAX >> 20)))
+                } else {
+                    self.run_one(log, command, job.protocol, now)
+                };
+                run.push(job_index, outcome.unwrap_or_else(Outcome::from));
+            }
+        }
+        self.add(log, &mut run, now);
+        self.entries.shrink_cache();
+        run.outcomes
+    }
+
+    /// Returns true if running the blocked `read` now might return entries or an error. After it has been [`Outcome::Empty`], this is
+    /// false until the stream changes. Reads nothing.
+    pub fn is_ready(&self, log: &dyn Log, read: &Command) -> bool {
+        let group = self.groups.get(read.group_name());
+        match &read.op {
+            Op::Read { after, .. } => after.is_some_and(|after| self.entries.may_have_after(log, after)),
+            Op::Group(GroupOp::Read(Ok(GroupRead { history_after: None, .. }))) => {
+                group.is_none_or(|group| self.entries.may_have_after(log, group.progress().last_delivered_id))
+            }
+            Op::Group(GroupOp::Probe) => group.is_none(),
+            _ => true,
+        }
+    }
+
+    /// The changes to `__queue_state` since the last call, with each key once. Plain XADDs and reads that deliver nothing cause none.
+    ///
+    /// If they must be split into several writes, their order makes sure that a crash in between skips no entry of a group.
+    pub fn take_changes(&mut self) -> Vec<Change> {
+        let mut writes = std::mem::take(&mut self.writes);
+        writes.add_entries(&mut self.entries);
+        for name in std::mem::take(&mut self.changed_groups) {
+            if let Some(group) = self.groups.get_mut(&name) {
+                writes.add_group(&name, group);
+            }
+        }
+        writes.finish()
+    }
+
+    /// The offset below which entries are trimmed. The caller moves the log start there once the changes are durable.
+    pub fn trim_point(&self) -> Offset {
+        self.entries.trim_point()
+    }
+
+    /// Frees the cached entries of a stream that is idle.
+    pub fn drop_cache(&mut self) {
+        self.entries.drop_cache();
+    }
+
+    /// Runs the XADDs that have gathered.
+    fn add(&mut self, log: &mut dyn Log, run: &mut Run<'_>, now: Timestamp) {
+        if run.additions.is_empty() {
+            return;
+        }
+        let mut out = Writer::new(Protocol::Resp2);
+        for (result, job_index) in
+            self.entries.add(log, &run.additions, now).into_iter().zip(run.addition_jobs.drain(..))
+        {
+            out.truncate(0);
+            match result {
+                Ok(id) => out.id(id),
+                Err(error) => out.error(&error),
+            }
+            run.outcomes[job_index].push(Outcome::Reply(Bytes::copy_from_slice(out.as_bytes())));
+        }
+        run.additions.clear();
+    }
+
+    fn run_one(
+        &mut self,
+        log: &mut dyn Log,
+        command: &Command,
+        protocol: Protocol,
+        now: Timestamp,
+    ) -> Result<Outcome, Error> {
+        let (mut out, entries) = (Writer::new(protocol), &mut self.entries);
+        match &command.op {
+            Op::Add(_) => unreachable!("XADDs run in batches"),
+            Op::Trim(trim) => out.integer(entries.trim(log, trim)?),
+            Op::Delete(ids) => out.count(entries.delete(log, checked(ids)?)?),
+            Op::SetId(set) => {
+                entries.set_id(log, set, now)?;
+                out.simple("OK");
+            }
+            Op::Len => out.integer(entries.summary(log)?.length),
+            Op::Range(range) => entries.write_range(log, range, &mut out)?,
+            Op::Read { after, count } => {
+                // No entry is after `$`.
+                if let Some(first) = entries.first_after(log, after.unwrap_or(EntryId::MAX))? {
+                    entries.write_from(log, first, *count, &mut out, |_| ())?;
+                }
+            }
+            Op::InfoStream(full_count) => {
+                info::write_stream(entries, &self.groups, log, *checked(full_count)?, &mut out)?
+            }
+            Op::InfoGroups => info::write_groups(&self.groups, &entries.summary(log)?, &mut out),
+            Op::CreateGroup { start, .. } => {
+                let progress = progress_at(checked(start)?, entries, log)?;
+                self.create_group(command.group_name(), progress)?;
+                out.simple("OK");
+            }
+            Op::DestroyGroup => out.integer(self.destroy_group(command.group_name()).into()),
+            Op::Group(op) => {
+                let name = command.group_name();
+                let Some(group) = self.groups.get_mut(name) else {
+                    return Ok(command.without_group(op));
+                };
+                let result = run_in_group(op, group, entries, log, now, &mut out);
+                if group.has_changes() && !self.changed_groups.contains(name) {
+                    self.changed_groups.insert(name.into());
+                }
+                result?;
+            }
+        }
+        // Only a read that has found nothing writes nothing.
+        Ok(if out.is_empty() { Outcome::Empty(self.entries.last_id(log)?) } else { Outcome::Reply(out.finish()) })
+    }
+
+    fn create_group(&mut self, name: &[u8], progress: Progress) -> Result<(), Error> {
+        if self.groups.contains_key(name) {
+            return Err(Error::new("BUSYGROUP Consumer Group name already exists"));
+        }
+        if self.groups.len() >= GROUPS_MAX {
+            return Err(Error::new(format!(
+                "ERR a stream has at most {GROUPS_MAX} groups: delete some with XGROUP DESTROY"
+            )));
+        }
+        self.groups.insert(name.into(), Group::new(progress));
+        self.changed_groups.insert(name.into());
+        Ok(())
+    }
+
+    /// Returns false if there is no such group.
+    fn destroy_group(&mut self, name: &[u8]) -> bool {
+        self.groups.remove(name).map(|group| self.writes.delete_group(name, group)).is_some()
+    }
+}
+
+impl Run<'_> {
+    fn push(&mut self, job_index: usize, outcome: Outcome) {
+        if let Outcome::Reply(reply) = &outcome {
+            self.reply_bytes += reply.len();
+        }
+        self.outcomes[job_index].push(outcome);
+    }
+}
+
+fn run_in_group(
+    op: &GroupOp,
+    group: &mut Group,
+    entries: &mut Entries,
+    log: &mut dyn Log,
+    now: Timestamp,
+    out: &mut Writer,
+) -> Result<(), Error> {
+    match op {
+        GroupOp::Read(read) => group.read(entries, log, checked(read)?, now, out)?,
+        GroupOp::Probe => {}
+        GroupOp::Ack(ids) => out.count(group.acknowledge(checked(ids)?)),
+        GroupOp::Pending(None) => group.write_pending_summary(out)?,
+        GroupOp::Pending(Some(range)) => group.write_pending_range(range, now, out)?,
+        GroupOp::Claim(claim) => group.claim(entries, log, checked(claim)?, now, out)?,
+        GroupOp::AutoClaim(claim) => group.auto_claim(entries, log, claim, now, out)?,
+        GroupOp::SetId(start) => {
+            group.set_progress(progress_at(checked(start)?, entries, log)?);
+            out.simple("OK");
+        }
+        GroupOp::CreateConsumer(name) => out.integer(group.create_consumer(name, now)?.into()),
+        GroupOp::DeleteConsumer(name) => out.count(group.delete_consumer(name)),
+        GroupOp::InfoConsumers => info::write_consumers(group, now, out)?,
+    }
+    Ok(())
+}
+
+fn progress_at(start: &GroupStart, entries: &mut Entries, log: &mut dyn Log) -> Result<Progress, Error> {
+    let last_delivered_id = start.last_delivered_id.map_or_else(|| entries.last_id(log), Ok)?;
+    Ok(Progress { last_delivered_id, entries_read: start.entries_read, next_offset: None })
+}
+
+fn checked<T>(arguments: &Deferred<T>) -> Result<&T, Error> {
+    arguments.as_ref().map_err(Error::clone)
+}

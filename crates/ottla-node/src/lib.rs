@@ -10,7 +10,7 @@
 //! - `reconcile/`: applies the metadata to replicas: creates and deletes them, and makes them leaders or followers.
 //! - `replication/`: the traffic between brokers, and ISR changes.
 //! - `coordinators.rs`: the group and transaction coordinators.
-//! - `server.rs`: the handlers of Kafka requests.
+//! - `server.rs`: the handlers of Kafka requests. `redis.rs`: the listeners for Redis clients.
 //! - `listeners/`: sockets, advertised addresses, connection limits, and the [`DataThreads`].
 //! - `descriptors.rs`: the shares of segments and connections in the limit on open files.
 //! - `security/`: TLS, SASL, the authorizer, initial users and delegation tokens.
@@ -32,6 +32,7 @@ mod listeners;
 mod logs;
 mod quorum;
 mod reconcile;
+mod redis;
 mod replication;
 mod security;
 mod server;

@@ -3,3 +3,8 @@
 pub mod batch_validation;
 pub mod frame;
 pub mod recovery;
+pub mod resp;
+
+/// The parser of `ottla-resp` by itself. The whole crate would have every target compile the broker.
+#[path = "../../../crates/ottla-resp/src/parser/mod.rs"]
+mod parser;

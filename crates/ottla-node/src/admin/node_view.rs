@@ -11,6 +11,7 @@ use crate::background::CleanerMetrics;
 use crate::lifecycle::NodeContext;
 use crate::listeners::Listeners;
 use crate::logs::Storage;
+use crate::redis::RedisListeners;
 use crate::security::Security;
 
 /// The units that the pages read. The pages never change them.
@@ -22,6 +23,7 @@ pub(crate) struct NodeView {
     pub(crate) storage: Arc<Storage>,
     pub(crate) security: Arc<Security>,
     pub(crate) listeners: Listeners,
+    pub(crate) redis: RedisListeners,
     /// The state of the request handlers.
     pub(crate) server: Arc<Broker>,
     pub(crate) cleaner: Arc<CleanerMetrics>,

@@ -26,6 +26,7 @@ use crate::listeners::Listeners;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 use crate::reconcile::Reconciler;
+use crate::redis::RedisListeners;
 use crate::replication::ReplicationService;
 
 pub(crate) use context::NodeContext;
@@ -46,6 +47,7 @@ pub struct Node {
     /// One for each log directory.
     housekeeping: Vec<Arc<Housekeeping>>,
     listeners: Listeners,
+    redis: RedisListeners,
 }
 
 impl Node {
@@ -66,6 +68,11 @@ impl Node {
     /// The addresses of the client listeners.
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.listeners.addresses
+    }
+
+    /// The addresses of the listeners for Redis clients.
+    pub fn redis_addresses(&self) -> &[SocketAddr] {
+        &self.redis.addresses
     }
 
     /// The newest metadata that the node has. It may not have applied it to its partitions yet.

@@ -21,6 +21,7 @@ use crate::listeners::Listeners;
 use crate::logs::{LogDirectories, Storage};
 use crate::quorum::Quorum;
 use crate::reconcile::Reconciler;
+use crate::redis::RedisListeners;
 use crate::replication::{IsrProposer, ReplicationService};
 use crate::security::{Security, credentials};
 use crate::{Environment, coordinators, server};
@@ -40,6 +41,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let storage = Storage::start(&context, directories).await?;
     // The registration names the bound ports. Clients that connect now wait in the backlog.
     let sockets = Listeners::bind(&context, &security).await?;
+    let redis_sockets = RedisListeners::bind(&context, &security).await?;
 
     // Join the cluster.
     let quorum = Quorum::start(&context, &storage.directories, &security, incarnation).await?;
@@ -79,6 +81,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         audit_log.start_topic(&server);
     }
     let listeners = Listeners::start(&context, sockets, server::service(&server, &security, &quorum), published);
+    let redis = RedisListeners::start(&context, redis_sockets, &listeners, &server, &security)?;
     server::start_reports(&context, &server, &listeners);
     admin.show(NodeView {
         context: context.clone(),
@@ -87,6 +90,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         storage: storage.clone(),
         security,
         listeners: listeners.clone(),
+        redis: redis.clone(),
         server,
         cleaner,
         quorum: QuorumMonitor::start(&context, &quorum, broker.as_ref()),
@@ -94,6 +98,9 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         readiness: Readiness::of(&quorum),
     });
     log_started(&context, &cluster_id, &storage, &listeners.addresses);
+    if !redis.addresses.is_empty() {
+        tracing::info!("serving Redis Streams on {}", in_words(&redis.addresses));
+    }
     admin.announce(&context.settings);
 
     Ok(Node {
@@ -107,6 +114,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         reconciler,
         housekeeping,
         listeners,
+        redis,
     })
 }
 
@@ -119,6 +127,9 @@ fn greeting(addresses: &[SocketAddr]) -> String {
     if addresses.is_empty() {
         return "started controller; this node has no broker role".to_owned();
     }
-    let addresses: Vec<_> = addresses.iter().map(ToString::to_string).collect();
-    format!("listening on {}", addresses.join(" and "))
+    format!("listening on {}", in_words(addresses))
+}
+
+fn in_words(addresses: &[SocketAddr]) -> String {
+    addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and ")
 }

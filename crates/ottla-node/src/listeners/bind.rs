@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use ottla_net::transport::{Listener, Transport};
-use ottla_net::{Acceptor, ListenerPolicy, TaskScope};
+use ottla_net::{Acceptor, ListenerPolicy, RawService, TaskScope};
 use ottla_settings::Endpoint;
 use tokio::runtime;
 
@@ -24,6 +24,11 @@ impl BoundSocket {
     /// Makes `acceptor` accept connections on the socket, in tasks of `scope`.
     pub(crate) fn serve(self, acceptor: &Acceptor, scope: &TaskScope) {
         acceptor.serve_through(self.policy, self.name, self.listener, scope);
+    }
+
+    /// The same for a socket whose connections `service` serves.
+    pub(crate) fn serve_raw(self, service: Arc<dyn RawService>, acceptor: &Acceptor, scope: &TaskScope) {
+        acceptor.serve_raw(service, self.policy, self.name, self.listener, scope);
     }
 }
 

@@ -27,7 +27,8 @@ fn exempt_listener(settings: &BrokerSettings, open_files_max: u64) -> Option<Exe
     let name = settings.inter_broker_listener()?.listener.clone();
     let shares = DescriptorShares::of(open_files_max);
     let connections_max = shares.connections.saturating_add(shares.brokers);
-    settings.client_listeners().any(|other| other.listener != name).then_some(ExemptListener { name, connections_max })
+    let has_others = settings.client_listeners().chain(settings.resp_listeners()).any(|other| other.listener != name);
+    has_others.then_some(ExemptListener { name, connections_max })
 }
 
 /// Updates the acceptor's connection limits whenever the dynamic settings change.

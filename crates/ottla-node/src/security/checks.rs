@@ -21,7 +21,8 @@ pub fn tls_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
 pub fn sasl_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
     let (seams, has_others) = (sasl::Seams::of_system(), !settings.is_sole_voter());
     let server = sasl::Server::new(settings, layers, seams.clone(), Audit::default());
-    let own = settings.client_listeners().chain(settings.controller_listeners().filter(|_| has_others));
+    let of_clients = settings.client_listeners().chain(settings.resp_listeners());
+    let own = of_clients.chain(settings.controller_listeners().filter(|_| has_others));
     let of_own = own.filter_map(|own| Some(server.check(&own.listener).err()?.to_string()));
     let dialled =
         [settings.controller_listener_name(), settings.inter_broker_listener().map(|own| own.listener.clone())];

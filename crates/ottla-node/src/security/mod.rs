@@ -92,7 +92,11 @@ impl Security {
             reloading: Semaphore::new(1),
             images: OnceLock::new(),
         });
-        security.settings.client_listeners().try_for_each(|own| security.policy(&own.listener).map(drop))?;
+        let settings = &security.settings;
+        settings
+            .client_listeners()
+            .chain(settings.resp_listeners())
+            .try_for_each(|own| security.policy(&own.listener).map(drop))?;
         for line in security_warnings(&security.settings, &layers) {
             tracing::warn!(code = "insecure-config", "{line}");
         }
@@ -120,6 +124,13 @@ impl Security {
         let tls = self.tls(listener)?.with_context(|| format!("listener {listener} has no TLS"))?;
         let images = self.images.get().context("the node has not joined its cluster")?.clone();
         Ok(ottla_http::Login { tls, users: self.sasl.http_login(listener, images) })
+    }
+
+    /// The login of the Redis clients of `listener`. Call it after [`Security::on_joined`].
+    pub(crate) fn redis_login(&self, listener: &str) -> anyhow::Result<sasl::PasswordLogin> {
+        let images = self.images.get().context("the node has not joined its cluster")?.clone();
+        let users_of = self.settings.resp_logins.get(listener).and_then(|login| login.users_of.as_deref());
+        Ok(self.sasl.password_login(users_of, images))
     }
 
     /// The route to the controller listener of other nodes.
@@ -190,7 +201,7 @@ impl Security {
         // The dynamic certificates are not tested against the static ones, which the other nodes may have replaced long ago.
         self.reload().await;
         let image = self.images.get_or_init(|| images).borrow().clone();
-        let listeners = self.settings.client_listeners().map(|own| &own.listener);
+        let listeners = self.settings.client_listeners().chain(self.settings.resp_listeners()).map(|own| &own.listener);
         for listener in listeners.filter(|listener| self.sasl.admits_nobody(listener, &image)) {
             let properties = self.live_settings.layers().of_listener(listener);
             let in_jaas = match properties.get("java.security.auth.login.config") {

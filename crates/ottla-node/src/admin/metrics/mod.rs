@@ -13,6 +13,7 @@ mod partitions;
 mod process;
 mod queues;
 mod quotas;
+mod redis;
 mod replication;
 mod sasl;
 mod tls;
@@ -49,6 +50,7 @@ pub(super) async fn render(node: &NodeView) -> String {
     replication::write(&mut text, node);
     groups::write(&mut text, node, &lags.groups);
     queues::write(&mut text, node.server.queues.statuses(), node.context.environment.clock.wall());
+    redis::write(&mut text, &node.redis.counts);
     transactions::write(&mut text, node.server.transaction_metrics());
     quotas::write(&mut text, node);
     audit::write(&mut text, node);

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use ottla_settings::{Examination, Files, PropertiesFile};
+use ottla_settings::{Endpoint, Examination, Files, PropertiesFile};
 use ottla_storage::disk::{OsDisk, read_file};
 
 /// The largest properties file that is read, in bytes.
@@ -30,6 +30,11 @@ impl Sources {
 
     /// Reads and checks the settings. Errors: the file cannot be read.
     pub(in crate::cli) fn examine(&self) -> anyhow::Result<Examination> {
+        self.examine_with(None)
+    }
+
+    /// The same with one more listener.
+    pub(in crate::cli) fn examine_with(&self, listener: Option<&Endpoint>) -> anyhow::Result<Examination> {
         let content = self.file.as_ref().map(|path| -> anyhow::Result<Vec<u8>> {
             let content = read_file(&OsDisk, path, PROPERTIES_LEN_MAX)?;
             content.with_context(|| format!("{}: no such file", path.display()))
@@ -37,7 +42,7 @@ impl Sources {
         let content = content.transpose()?;
         let name = self.file.as_ref().map(|path| path.display().to_string()).unwrap_or_default();
         let file = content.as_ref().map(|content| PropertiesFile { name: &name, content });
-        Ok(Examination::with_files(file, std::env::vars_os(), &self.overrides, &OsFiles))
+        Ok(Examination::with_listener(file, std::env::vars_os(), &self.overrides, listener, &OsFiles))
     }
 }
 

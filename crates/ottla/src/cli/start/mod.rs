@@ -2,6 +2,7 @@
 
 pub(super) mod identity;
 mod process;
+mod redis;
 mod screen;
 
 use std::io;
@@ -13,7 +14,7 @@ use ottla_base::{OsEntropy, SystemClock, ThreadWorkers};
 use ottla_net::timer;
 use ottla_net::transport::TcpTransport;
 use ottla_node::{DataThreads, Environment, ListenError, Node};
-use ottla_settings::{Configuration, SecurityProtocol, Warning};
+use ottla_settings::{Configuration, Endpoint, SecurityProtocol, Warning};
 use ottla_storage::OpenError;
 use ottla_storage::disk::{LockError, OsDisk, raise_open_files_limit, survive_file_length_limit};
 use tokio::runtime::{Builder, Runtime};
@@ -36,11 +37,17 @@ const KILL_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug, Default, clap::Args)]
 #[command(after_help = "Example:
     ottla start server.properties --override num.partitions=6
+    ottla start --redis                  # also for Redis clients, on localhost:6379
     OTTLA_LOG=debug ottla start          # the log level: error, warn, info, debug, or per module: info,ottla_net=debug
     OTTLA_LOG_FORMAT=json ottla start    # one JSON object per line")]
 pub(super) struct Start {
     #[command(flatten)]
     sources: Sources,
+
+    /// Also serve Redis Streams: on localhost:6379, or with --redis=ADDRESS on another PORT or HOST:PORT
+    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = redis::DEFAULT_ADDRESS, value_parser = redis::parse_listener)]
+    redis: Option<Endpoint>,
 }
 
 pub(super) fn run(start: &Start) -> anyhow::Result<()> {
@@ -51,12 +58,13 @@ pub(super) fn run(start: &Start) -> anyhow::Result<()> {
 fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     let loggers = logging::init(format)?;
     tracing::info!("{}", screen::version());
-    let examination = start.sources.examine()?;
+    let examination = start.sources.examine_with(start.redis.as_ref())?;
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
     let mut loaded = examination.into_configuration()?;
     identity::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;
     in_environment(&loaded, |environment, control| {
-        control.block_on(run_node(Environment { loggers: Some(loggers), ..environment }, loaded.clone()))
+        let outcome = control.block_on(run_node(Environment { loggers: Some(loggers), ..environment }, loaded.clone()));
+        outcome.map_err(|error| redis::blame_option(error, start.redis.as_ref()))
     })
 }
 
@@ -99,9 +107,12 @@ pub(super) fn in_environment<T>(
 async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Result<()> {
     // This comes before the start, so that a signal during the start stops the node once it is up.
     let mut stop = StopSignal::listen()?;
-    let controller_listeners: Vec<String> = loaded.broker.controller_listeners().map(ToString::to_string).collect();
+    let others = loaded.broker.controller_listeners().chain(loaded.broker.resp_listeners());
+    let other_listeners: Vec<String> = others.map(ToString::to_string).collect();
     let is_plaintext = |listener: &str| loaded.broker.protocol(listener) == Some(SecurityProtocol::Plaintext);
     let is_open = loaded.broker.client_listeners().all(|endpoint| is_plaintext(&endpoint.listener));
+    let is_open_for_redis =
+        (loaded.broker.resp_logins.iter()).all(|(name, login)| !login.is_required && !loaded.broker.has_tls(name));
     let mut start = Node::start(environment, loaded);
     let node = tokio::select! {
         biased;
@@ -120,7 +131,10 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
     readiness::notify();
     // The first steps would not work with TLS or SASL, and their setting would turn both off.
     if is_open {
-        screen::first_steps(node.addresses(), &controller_listeners).iter().for_each(|step| tracing::info!("{step}"));
+        screen::first_steps(node.addresses(), &other_listeners).iter().for_each(|step| tracing::info!("{step}"));
+    }
+    if let Some(address) = node.redis_addresses().first().filter(|_| is_open_for_redis) {
+        tracing::info!("{}", screen::first_redis_step(*address));
     }
     let failure = tokio::select! {
         biased;

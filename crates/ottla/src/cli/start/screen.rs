@@ -11,20 +11,27 @@ pub(super) fn version() -> String {
 
 /// The commands that write a first record to a node that listens on `addresses`, and read it; one line for each. Before them, the setting
 /// for clients on other machines, if these cannot connect. There are none for a node without clients. The setting keeps the node's
-/// `controller_listeners`.
-pub(super) fn first_steps(addresses: &[SocketAddr], controller_listeners: &[String]) -> Vec<String> {
+/// `other_listeners`.
+pub(super) fn first_steps(addresses: &[SocketAddr], other_listeners: &[String]) -> Vec<String> {
     if addresses.is_empty() {
         return Vec::new();
     }
     let option = bootstrap_option(addresses);
     let is_closed = addresses.iter().all(|address| address.ip().is_loopback());
-    let listeners = [&[format!("PLAINTEXT://:{}", addresses[0].port())], controller_listeners].concat().join(",");
+    let listeners = [&[format!("PLAINTEXT://:{}", addresses[0].port())], other_listeners].concat().join(",");
     let opening = format!("only local clients can connect; for remote clients, set listeners={listeners}");
     let commands = [
         format!("write a first record:  echo hello | ottla produce greetings{option}"),
         format!("and read it:           ottla consume greetings --exit{option}"),
     ];
     is_closed.then_some(opening).into_iter().chain(commands).collect()
+}
+
+/// The command that writes a first entry to a RESP listener at `address`.
+pub(super) fn first_redis_step(address: SocketAddr) -> String {
+    let is_local = address.ip().is_unspecified() || address.ip() == Ipv4Addr::LOCALHOST;
+    let host = if is_local { String::new() } else { format!(" -h {}", address.ip()) };
+    format!("write a first entry:   redis-cli{host} -p {} XADD greetings '*' value hello", address.port())
 }
 
 /// The option that a command on this machine needs to find the node: none if the node listens on the default port.

@@ -1,0 +1,46 @@
+//! [`RedisListeners`]: the unit that serves Redis clients. Its connections are among those of [`Listeners`], and stop with them.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use ottla_resp::{Counts, RespService};
+use ottla_server::Broker;
+
+use crate::Environment;
+use crate::lifecycle::NodeContext;
+use crate::listeners::{BoundSocket, Listeners, bind_endpoints};
+use crate::security::Security;
+
+/// The RESP listeners of a node, of which it may have none. Clones share them.
+#[derive(Clone)]
+pub(crate) struct RedisListeners {
+    pub(crate) addresses: Vec<SocketAddr>,
+    pub(crate) counts: Arc<Counts>,
+}
+
+impl RedisListeners {
+    /// Binds the listeners, without accepting connections yet.
+    pub(crate) async fn bind(context: &NodeContext, security: &Security) -> anyhow::Result<Vec<BoundSocket>> {
+        let Environment { transport, data, .. } = &context.environment;
+        bind_endpoints(&**transport, context.settings.resp_listeners(), security, &data[0]).await
+    }
+
+    /// Accepts connections on `sockets`, and serves the streams of `broker` to them.
+    pub(crate) fn start(
+        context: &NodeContext,
+        sockets: Vec<BoundSocket>,
+        listeners: &Listeners,
+        broker: &Arc<Broker>,
+        security: &Security,
+    ) -> anyhow::Result<RedisListeners> {
+        let NodeContext { live_settings, environment: Environment { clock, .. }, .. } = context;
+        let (addresses, counts) = (sockets.iter().map(|socket| socket.address).collect(), Arc::<Counts>::default());
+        for socket in sockets {
+            let passwords = security.redis_login(&socket.name)?;
+            let service =
+                RespService::new(broker.clone(), passwords, live_settings.clone(), clock.clone(), counts.clone());
+            socket.serve_raw(Arc::new(service), &listeners.acceptor, &listeners.connections);
+        }
+        Ok(RedisListeners { addresses, counts })
+    }
+}

@@ -17,6 +17,9 @@ struct RequiredPackage {
 /// The package with `promtool`, and the name of the service that its installation starts.
 const PROMETHEUS: &str = "prometheus";
 
+/// The package with PostgreSQL's server, and the name of the service that its installation starts.
+const POSTGRESQL: &str = "postgresql";
+
 const REQUIRED: &[RequiredPackage] = &[
     RequiredPackage { package: "kcat", purpose: "a client on an older librdkafka", probe: &["kcat", "-V"] },
     RequiredPackage { package: "curl", purpose: "a client of HTTP and HTTPS", probe: &["curl", "--version"] },
@@ -60,6 +63,11 @@ const REQUIRED: &[RequiredPackage] = &[
         purpose: "checks the alert rules and the dashboard; its service is disabled",
         probe: &["promtool", "--version"],
     },
+    RequiredPackage {
+        package: POSTGRESQL,
+        purpose: "has the tables of the outbox relay; its service is disabled",
+        probe: &["sh", "-c", "ls /usr/lib/postgresql/*/bin/postgres"],
+    },
     RequiredPackage { package: "iproute2", purpose: "makes networks that can be cut", probe: &["ip", "-V"] },
     RequiredPackage { package: "strace", purpose: "makes syncs slow", probe: &["strace", "-V"] },
     RequiredPackage { package: "git", purpose: "applies the planted bugs", probe: &["git", "--version"] },
@@ -78,6 +86,7 @@ const REQUIRED: &[RequiredPackage] = &[
 pub(crate) fn confirm_missing(yes: bool) -> anyhow::Result<Vec<&'static str>> {
     println!("The wide tests download once, into the target directory:");
     println!("  Apache Kafka (about 75 MB) and its client, with Maven");
+    println!("  Redis, with micromamba, which must be on the PATH");
     println!(
         "  client libraries for Python, JavaScript and Go, and Go itself (about 500 MB unpacked), with pip, npm and go"
     );
@@ -108,10 +117,10 @@ pub(crate) fn install(packages: &[&str]) -> anyhow::Result<()> {
     execute(&mut command("apt-get", &["update", "--quiet"]))?;
     let install = ["install", "--yes", "--quiet", "--no-install-recommends"];
     execute(command("apt-get", &install).args(packages).env("DEBIAN_FRONTEND", "noninteractive"))?;
-    if packages.contains(&PROMETHEUS) {
-        // The server would listen on all addresses. These commands work with and without systemd.
-        execute(&mut command("invoke-rc.d", &[PROMETHEUS, "stop"]))?;
-        execute(&mut command("update-rc.d", &[PROMETHEUS, "disable"]))?;
+    for service in [PROMETHEUS, POSTGRESQL].into_iter().filter(|service| packages.contains(service)) {
+        // The tests need neither service, and Prometheus would listen on all addresses. These commands work with and without systemd.
+        execute(&mut command("invoke-rc.d", &[service, "stop"]))?;
+        execute(&mut command("update-rc.d", &[service, "disable"]))?;
     }
     Ok(())
 }

@@ -18,6 +18,7 @@ mod health;
 mod kafka_tools;
 mod log_dump;
 mod moves;
+mod outbox;
 mod partition;
 mod produce;
 mod queue;
@@ -68,6 +69,8 @@ enum Subcommands {
     Group(group::Group),
     /// Create job queues, add jobs, and run a command for each
     Queue(queue::Queue),
+    /// Publish the rows of an outbox table in PostgreSQL
+    Outbox(outbox::Outbox),
     /// List, describe and abort transactions, and find hanging ones
     Transaction(transaction::Transaction),
     /// Reassign partitions, and elect their leaders
@@ -106,6 +109,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Some(Subcommands::Consume(consume)) => consume::run(&consume),
         Some(Subcommands::Group(group)) => group::run(group),
         Some(Subcommands::Queue(queue)) => queue::run(queue),
+        Some(Subcommands::Outbox(outbox)) => outbox::run(outbox),
         Some(Subcommands::Transaction(transaction)) => transaction::run(transaction),
         Some(Subcommands::Partition(partition)) => partition::run(partition),
         Some(Subcommands::Cluster(cluster)) => cluster::run(cluster),

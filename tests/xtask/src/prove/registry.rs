@@ -335,6 +335,42 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "redis-oracle",
+        shows: "Random sequences of stream, group and key commands get the replies of Redis 7.2, but for the documented differences. The \
+                node is killed in the middle of each sequence. A tenth of them also run on three nodes.",
+        method: Method::RealBinary { module: "redis::oracle" },
+        counted: "cases",
+        goal: 20_000,
+        round: 2_000,
+    },
+    Proof {
+        name: "redis-faults",
+        shows: "Three streams on three nodes are written and read through Redis' and Kafka's protocols at once, through 100 kills of one \
+                or all nodes. No acknowledged entry and no pending entry is lost, IDs rise and are the same on every leader, and no \
+                entry is pending or delivered after its XACK.",
+        method: Method::RealBinary { module: "redis::faults" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "redis-memory",
+        shows: "A stream of 10 GB is written, paged through after a restart, and read by a group, with less than 100 MB of anonymous memory.",
+        method: Method::RealBinary { module: "redis::memory" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
+        name: "outbox",
+        shows: "Writers commit a million rows out of order while relays, brokers and PostgreSQL are killed in turn. Every committed row \
+                arrives, its first copy in its key's order, and no rolled-back row does. A relay publishes at least 10,000 rows a second.",
+        method: Method::RealBinary { module: "outbox::proof" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
         name: "consumer-groups",
         shows: "With 50 librdkafka and Java members that join, leave and are killed, none of 200 partitions ever has two owners. The \
                 group migrates from the classic protocol to KIP-848 and back without fencing a member. With a 300 ms heartbeat interval, \
@@ -492,6 +528,15 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "fuzz-frame",
         shows: "Any input from a client is either decoded as requests or rejected. A case is one second of fuzzing.",
         method: Method::Fuzz { target: "frame" },
+        counted: "cases",
+        goal: 600,
+        round: 60,
+    },
+    Proof {
+        name: "fuzz-resp",
+        shows: "Any input from a Redis client is either split into commands or rejected, in whatever pieces it arrives. A case is one \
+                second of fuzzing.",
+        method: Method::Fuzz { target: "resp" },
         counted: "cases",
         goal: 600,
         round: 60,

@@ -1,0 +1,148 @@
+//! [`Table`]: an outbox, through one connection.
+//!
+//! `catalog.rs` reads its definition, `shape.rs` finds the meaning of its columns, and `sql.rs` writes the statements for them. `row.rs`
+//! reads their results, and `name.rs` quotes names.
+
+mod catalog;
+mod name;
+mod row;
+mod shape;
+mod sql;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio_postgres::types::{ToSql, Type};
+
+pub use self::name::TableName;
+use self::row::ROW_BYTES_MAX;
+pub(crate) use self::row::{Event, Row, RowId};
+use self::shape::Shape;
+use crate::postgres::Connection;
+use crate::{Database, Error, Options, Result};
+
+/// The most rows of one transaction, and the size at which it takes no further one.
+const BATCH_ROWS_MAX: usize = 5_000;
+const BATCH_BYTES_MAX: usize = 8 << 20;
+
+/// The most old rows that one statement deletes.
+const DELETED_ROWS_MAX: u64 = 5_000;
+
+/// The beginning of the default name of a table's relays, for prefixed ACLs.
+const NAME_PREFIX: &str = "ottla-outbox-";
+
+pub(crate) struct Table<'a> {
+    connection: Connection<'a>,
+    shape: Shape,
+    /// The number of rows to ask for. It follows their size, because the server converts all of them to measure them.
+    rows_max: usize,
+}
+
+impl<'a> Table<'a> {
+    /// Connects, and looks at the table as it is now.
+    pub(crate) async fn open(database: &'a Database, options: &Options) -> Result<Table<'a>> {
+        let connection = database.connect().await?;
+        let (name, columns) = catalog::describe(&connection, &options.table).await?;
+        Ok(Table { shape: Shape::detect(name, &columns, options)?, connection, rows_max: 1 })
+    }
+
+    pub(crate) fn shape(&self) -> &Shape {
+        &self.shape
+    }
+
+    /// Tries the writing statements on no rows. A relay that may not mark rows would publish them again at each start.
+    pub(crate) async fn check_rights(&self) -> Result<()> {
+        self.mark(&[]).await?;
+        self.set_aside(&[], &[]).await
+    }
+
+    /// A name that is the same for all relays of this table, by whichever address they reach it.
+    pub(crate) async fn relay_name(&self) -> Result<String> {
+        let (database, server) = catalog::identity(&self.connection).await?;
+        let TableName { schema, table } = &self.shape.name;
+        let (schema, server) = (schema.as_deref().unwrap_or_default(), server.unwrap_or(0));
+        Ok(format!("{NAME_PREFIX}{database}.{schema}.{table}-{server:x}"))
+    }
+
+    /// The statement that creates the index on unpublished rows, if there is none.
+    pub(crate) async fn missing_index(&self) -> Result<Option<String>> {
+        Ok(self.shape.create_index(&catalog::indexes(&self.connection, &self.shape.name).await?))
+    }
+
+    /// Returns the first unpublished rows in order, and true if there may be more.
+    pub(crate) async fn read(&mut self) -> Result<(Vec<Row>, bool)> {
+        let statement = self.shape.select(self.rows_max, BATCH_BYTES_MAX, ROW_BYTES_MAX);
+        let read = |row: &tokio_postgres::Row| Row::read(row, self.shape.primary_key.len());
+        let rows = self.connection.query("read unpublished rows", &statement, &[], read).await?;
+        let bytes: usize = rows.iter().map(|row| row.bytes).sum();
+        let has_more = rows.len() == self.rows_max || bytes >= BATCH_BYTES_MAX;
+        if has_more {
+            let fitting = BATCH_BYTES_MAX / bytes.div_ceil(rows.len()).max(1);
+            self.rows_max = fitting.clamp(1, BATCH_ROWS_MAX.min(8 * self.rows_max));
+        }
+        Ok((rows, has_more))
+    }
+
+    /// Marks exactly these rows as published, or deletes them. Rows between them may not have been committed when they were read.
+    pub(crate) async fn mark(&self, ids: &[&RowId]) -> Result<()> {
+        self.finish("mark published rows", &self.shape.mark(), ids, None).await
+    }
+
+    /// Stores why these rows cannot be published, which takes them out of the relay's view. Does nothing without a column for that.
+    pub(crate) async fn set_aside(&self, ids: &[&RowId], reasons: &[&str]) -> Result<()> {
+        let Some(statement) = self.shape.store_reasons() else { return Ok(()) };
+        self.finish("set rows aside", &statement, ids, Some(reasons)).await
+    }
+
+    /// Returns those of `ids` that are still unpublished.
+    pub(crate) async fn unpublished_among(&self, ids: &[&RowId]) -> Result<BTreeSet<RowId>> {
+        if ids.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let (statement, arrays) = (self.shape.select_waiting(), self.arrays(ids));
+        let read = |row: &tokio_postgres::Row| RowId::read(row, 0..row.len());
+        let found = self.connection.query("look for unpublished rows", &statement, &parameters(&arrays), read).await?;
+        Ok(found.into_iter().collect())
+    }
+
+    /// Returns the first and the last unpublished row, and the higher of their ages, which is zero if the table has no time.
+    pub(crate) async fn ends(&self) -> Result<(Vec<RowId>, Duration)> {
+        let read = |row: &tokio_postgres::Row| Ok((row.try_get::<_, Option<f64>>(0)?, RowId::read(row, 1..row.len())?));
+        let ends = self.connection.query("look for unpublished rows", &self.shape.select_ends(), &[], read).await?;
+        let age = ends.iter().filter_map(|(age, _)| Duration::try_from_secs_f64((*age)?).ok()).max();
+        Ok((ends.into_iter().map(|(_, id)| id).collect(), age.unwrap_or_default()))
+    }
+
+    /// Deletes some marked rows that have reached `age`. Returns their number, and true if there may be more; `None` if rows have no mark.
+    pub(crate) async fn delete_published(&self, age: Duration) -> Result<Option<(u64, bool)>> {
+        let Some(statement) = self.shape.delete_marked(DELETED_ROWS_MAX) else { return Ok(None) };
+        let deleted =
+            self.connection.execute("delete old rows", &statement, &[(&age.as_secs_f64(), Type::FLOAT8)]).await?;
+        Ok(Some((deleted, deleted >= DELETED_ROWS_MAX / 2)))
+    }
+
+    /// Runs a statement that takes rows out of the relay's view. If it silently did not, they would be published for ever.
+    async fn finish(&self, operation: &str, statement: &str, ids: &[&RowId], reasons: Option<&[&str]>) -> Result<()> {
+        let mut arrays = self.arrays(ids);
+        arrays.extend(reasons.map(<[&str]>::to_vec));
+        let changed = self.connection.execute(operation, statement, &parameters(&arrays)).await?;
+        // Fewer rows are also changed if somebody has deleted some.
+        if changed < ids.len() as u64
+            && let Some(id) = self.unpublished_among(ids).await?.first()
+        {
+            let problem =
+                format!("ignores the relay's change of row {id}: check its row security policies, triggers and rules");
+            return Err(Error::Table { table: self.shape.name.to_string(), problem });
+        }
+        Ok(())
+    }
+
+    /// The values of each column of the primary key.
+    fn arrays<'i>(&self, ids: &[&'i RowId]) -> Vec<Vec<&'i str>> {
+        (0..self.shape.primary_key.len()).map(|column| ids.iter().map(|id| id.0[column].as_str()).collect()).collect()
+    }
+}
+
+fn parameters<'a>(arrays: &'a [Vec<&str>]) -> Vec<(&'a (dyn ToSql + Sync), Type)> {
+    arrays.iter().map(|array| (array as &(dyn ToSql + Sync), Type::TEXT_ARRAY)).collect()
+}

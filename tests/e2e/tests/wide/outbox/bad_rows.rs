@@ -1,0 +1,106 @@
+//! Rows that cannot be published, and rows that cannot be marked.
+
+use anyhow::Result;
+use testkit::{Broker, OttlaCli};
+
+use super::postgres::Postgres;
+use super::records;
+use super::relay::{Relay, node};
+
+/// The topic, key and payload of a row that cannot be published, and the reason.
+const DEFECTS: [(&str, &str); 8] = [
+    ("NULL, 'k', ''", "its topic is NULL"),
+    ("'t.a b', 'k', ''", "only ASCII letters"),
+    ("'payroll', 'k', ''", "topic payroll is not among --topics"),
+    ("'t.missing', 'k', ''", "`ottla topic create t.missing`"),
+    ("'t.denied', 'k', ''", "TOPIC_AUTHORIZATION_FAILED"),
+    ("'t.ok', 'k', repeat('x', 2000000)", "MESSAGE_TOO_LARGE"),
+    ("'t.ok', 'k', repeat('x', 34000000)", "the relay's limit is 32 MiB"),
+    ("'t.ok', NULL, ''", "INVALID_RECORD"),
+];
+
+const OPTIONS: [&str; 4] = ["--topics", "t.*,other", "--timeout", "3"];
+
+/// A good row has the id 1. Each defect has the next even id, and a good row after it.
+fn start() -> Result<(Postgres, Broker)> {
+    let broker = node()
+        .setting("auto.create.topics.enable", false)
+        .setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        .setting("allow.everyone.if.no.acl.found", true)
+        .start()?;
+    for line in [
+        "topic create t.ok --config cleanup.policy=compact",
+        "topic create t.denied",
+        "acl add --user ANONYMOUS --operation describe --topic t.denied",
+    ] {
+        OttlaCli::new(broker.bootstrap()).run(&Vec::from_iter(line.split(' ')), b"")?;
+    }
+    let postgres = Postgres::with_outbox()?;
+    let rows: String = DEFECTS.iter().map(|(row, _)| format!(", ({row}), ('t.ok', 'k', '')")).collect();
+    postgres.sql(&format!(
+        "ALTER TABLE outbox ALTER payload TYPE text, ALTER event_type DROP NOT NULL, ADD error text;
+        INSERT INTO outbox (event_type, key, payload) VALUES ('t.ok', 'k', ''){rows}"
+    ))?;
+    Ok((postgres, broker))
+}
+
+#[test]
+fn the_relay_stops_at_a_bad_row_and_no_later_row_of_its_key_overtakes_it() -> Result<()> {
+    let (postgres, broker) = start()?;
+    let (url, bootstrap) = (postgres.url(), broker.bootstrap());
+    for (id, (row, reason)) in (2..).step_by(2).zip(DEFECTS) {
+        let log = Relay::start(&url, &bootstrap, &OPTIONS)?.end(1)?;
+        assert!(log.contains(&format!("row {id} of \"public\".\"outbox\" cannot be published")), "{log}");
+        assert!(log.contains(reason), "{log}");
+        assert_eq!(postgres.sql("SELECT min(id) FROM outbox WHERE NOT published")?, id.to_string());
+        if row.starts_with("'t.ok'") {
+            assert_eq!(postgres.sql("SELECT max(id) + 1 FROM outbox WHERE published")?, id.to_string());
+        }
+        postgres.sql(&format!("DELETE FROM outbox WHERE id = {id}"))?;
+    }
+    let _relay = Relay::start(&url, &bootstrap, &OPTIONS)?;
+    postgres.wait_until_published();
+    assert_eq!(records::ids(&bootstrap, "t.ok")?, "1 3 5 7 9 11 13 15 17");
+    Ok(())
+}
+
+#[test]
+fn bad_rows_are_set_aside_with_their_reasons_and_can_be_retried() -> Result<()> {
+    let (postgres, broker) = start()?;
+    let (url, bootstrap) = (postgres.url(), broker.bootstrap());
+    let relay = Relay::start(&url, &bootstrap, &[&OPTIONS[..], &["--set-aside", "error"]].concat())?;
+    postgres.wait_for("SELECT count(error), count(*) FILTER (WHERE published) FROM outbox", "8|9");
+    let reasons = postgres.sql("SELECT error FROM outbox WHERE NOT published ORDER BY id")?;
+    assert!(reasons.lines().zip(DEFECTS).all(|(stored, (_, reason))| stored.contains(reason)), "{reasons}");
+    assert_eq!(records::ids(&bootstrap, "t.ok")?, "1 3 5 7 9 11 13 15 17");
+    relay.wait_for("outbox-set-aside");
+    relay.wait_for_metric("set_aside_rows_total", |rows| rows == 8.0);
+    relay.wait_for_metric("oldest_unpublished_age_seconds", |age| age == 0.0);
+
+    OttlaCli::new(&bootstrap).run(&["topic", "create", "t.missing"], b"")?;
+    postgres.sql("UPDATE outbox SET error = NULL WHERE event_type = 't.missing'")?;
+    postgres.wait_for("SELECT published FROM outbox WHERE event_type = 't.missing'", "t");
+    assert_eq!(records::ids(&bootstrap, "t.missing")?, "8");
+    Ok(())
+}
+
+#[test]
+fn a_relay_that_cannot_mark_rows_does_not_publish_them_for_ever() -> Result<()> {
+    let (postgres, broker) = (Postgres::with_outbox()?, node().start()?);
+    let (url, bootstrap) = (postgres.url().replace("postgres@", "relay@"), broker.bootstrap());
+    postgres.sql(
+        "CREATE USER relay; GRANT SELECT ON outbox TO relay; REVOKE EXECUTE ON FUNCTION pg_control_system FROM public;
+        INSERT INTO outbox (event_type, payload) VALUES ('t', '1')",
+    )?;
+    let log = Relay::start(&url, &bootstrap, &[])?.end(1)?;
+    assert!(log.contains("mark published rows: permission denied for table outbox"), "{log}");
+
+    postgres.sql(
+        "GRANT UPDATE (published) ON outbox TO relay;
+        ALTER TABLE outbox ENABLE ROW LEVEL SECURITY; CREATE POLICY reading ON outbox FOR SELECT USING (true)",
+    )?;
+    let log = Relay::start(&url, &bootstrap, &[])?.end(1)?;
+    assert!(log.contains("ignores the relay's change of row 1"), "{log}");
+    assert_eq!(records::ids(&bootstrap, "t")?, "1");
+    Ok(())
+}

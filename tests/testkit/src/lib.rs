@@ -12,6 +12,7 @@
 //! - [`KubernetesTools`]: Helm, kubectl and an API server.
 //! - [`ClientProgram`]: the programs under `tests/clients`, on client libraries in their own languages. [`Browser`]: the one on Chromium.
 //! - [`Example`]: the workers under `examples`. [`ShareSession`]: a share consumer that costs next to nothing.
+//! - [`RedisProgram`]: the programs on Redis' client libraries. [`typed_python`]: the environment of those and of examples in Python.
 //! - [`ClientSuite`]: the tests that client libraries ship in their packages.
 //! - [`slow_disk`], [`DelayingProxy`]: slow syncs and long round trips.
 //! - [`Tmpfs`]: a small file system that can be filled. [`ProcessUsage`], [`CpuTime`]: the kernel's figures of a process.
@@ -52,7 +53,7 @@ pub mod wait;
 pub use broker::{Broker, Launcher, free_port};
 pub use build::binary;
 pub use client::{Client, Reply};
-pub use client_program::{Browser, ClientProgram, Example, bullmq_program};
+pub use client_program::{Browser, ClientProgram, Example, RedisProgram, bullmq_program, typed_python};
 pub use client_suite::{ClientSuite, Outcomes};
 pub use cluster::{Cluster, ClusterPlan, PartitionState};
 pub use cpu_time::CpuTime;

@@ -3,7 +3,8 @@
 //! They are the tests of `tests/e2e` and `tests/bench`, and more seeds of the simulation. Tests of real processes mostly wait, so several
 //! run at once, and the simulation gets the CPU time that they leave.
 
-use std::io::Write as _;
+use std::io::{self, Write as _};
+use std::process::Output;
 use std::thread;
 
 use anyhow::{Context as _, ensure};
@@ -14,7 +15,11 @@ use crate::{clients, harness, packages};
 /// Tests of real processes that run at once, for each two cores.
 const TESTS_FOR_TWO_CORES: usize = 3;
 
+/// Marks the tests that only let time pass. They run in a process of their own, so that they keep no other test waiting.
+const IDLE: &str = "::idle_for_";
+
 const PROCESSES: &[&str] = &["test", "--locked", "--no-fail-fast", "--package", "e2e", "--package", "bench"];
+const WIDE: &[&str] = &["test", "--locked", "--package", "e2e", "--test", "wide"];
 const SIMULATION: &[&str] = &["test", "--locked", "--package", "sim", "--test", "sim"];
 
 /// The options of the chore.
@@ -38,16 +43,23 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let mut worlds = harness::select(SIMULATION, |path| path.starts_with("worlds::"))?;
     // Two at once, because the last seed of a world and a comparison of traces each use only one core.
     let mut simulation = with_low_priority(worlds.args(["--ignored", "--test-threads=2"]));
+    let mut idle = harness::select(WIDE, |path| path.contains(IDLE))?;
     thread::scope(|scope| {
-        let simulation = scope.spawn(|| simulation.output());
-        let outcome = execute(cargo(PROCESSES).args(["--", &threads]));
-        // Printed last, so that the lines of the two do not mix.
-        let simulation = simulation.join().expect("it only waits").context("run the simulation")?;
-        std::io::stderr().write_all(&simulation.stderr)?;
-        std::io::stdout().write_all(&simulation.stdout)?;
-        ensure!(simulation.status.success(), "the simulation failed: {}", simulation.status);
-        outcome
+        let (idle, simulation) = (scope.spawn(|| idle.output()), scope.spawn(|| simulation.output()));
+        let outcome = execute(cargo(PROCESSES).args(["--", &threads, "--skip", IDLE]));
+        // Printed last, so that the lines of the three do not mix.
+        let idle = report("the idle tests", idle.join().expect("it only waits"));
+        report("the simulation", simulation.join().expect("it only waits")).and(idle).and(outcome)
     })
+}
+
+/// Prints the output of tests that ran in the background. Errors: they failed.
+fn report(name: &str, output: io::Result<Output>) -> anyhow::Result<()> {
+    let output = output.with_context(|| format!("run {name}"))?;
+    io::stderr().write_all(&output.stderr)?;
+    io::stdout().write_all(&output.stdout)?;
+    ensure!(output.status.success(), "{name} failed: {}", output.status);
+    Ok(())
 }
 
 /// Installs what the tests need while they are compiled.

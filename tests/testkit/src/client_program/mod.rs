@@ -3,6 +3,8 @@
 mod browser;
 mod example;
 mod install;
+mod redis;
+mod typed_python;
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -13,6 +15,8 @@ use anyhow::{Context as _, Result, ensure};
 pub use browser::Browser;
 pub use example::Example;
 use install::{Program, beside_the_tests, debian_python, go, java, node, python};
+pub use redis::RedisProgram;
+pub use typed_python::typed_python;
 
 /// Time limit for a program. The slowest one reads the records of all other clients on a machine that is busy with other tests.
 const LIMIT_SECONDS: &str = "100";

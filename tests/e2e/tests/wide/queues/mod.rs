@@ -7,4 +7,4 @@ mod faults;
 mod held;
 mod kafkas_tools;
 pub(crate) mod support;
-mod worker;
+pub(crate) mod worker;

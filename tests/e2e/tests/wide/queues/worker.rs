@@ -12,7 +12,7 @@ use testkit::{ClientProgram, wait};
 use super::support::wall_ns;
 
 /// A process whose output goes to files. Dropping it kills the process; in a failing test, its complaints are printed.
-pub(super) struct Process {
+pub(crate) struct Process {
     child: Child,
     stdout: File,
     stderr: File,
@@ -50,16 +50,16 @@ pub(super) struct Sent {
 
 impl Process {
     /// Calls `spawn` with the files for standard output and standard error.
-    pub(super) fn start(spawn: impl FnOnce(File, File) -> Result<Child>) -> Result<Process> {
+    pub(crate) fn start(spawn: impl FnOnce(File, File) -> Result<Child>) -> Result<Process> {
         let (stdout, stderr) = (tempfile::tempfile()?, tempfile::tempfile()?);
         Ok(Process { child: spawn(stdout.try_clone()?, stderr.try_clone()?)?, stdout, stderr })
     }
 
-    pub(super) fn stdout(&self) -> String {
+    pub(crate) fn stdout(&self) -> String {
         whole_lines(&self.stdout)
     }
 
-    pub(super) fn stderr(&self) -> String {
+    pub(crate) fn stderr(&self) -> String {
         whole_lines(&self.stderr)
     }
 
@@ -68,7 +68,7 @@ impl Process {
     }
 
     /// The exit status, if it has ended.
-    pub(super) fn status(&mut self) -> Option<ExitStatus> {
+    pub(crate) fn status(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().expect("it is a child")
     }
 

@@ -31,6 +31,15 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
+    /// The line above a table of `rounds` windows of `span`.
+    pub(crate) fn heading(&self, rounds: u8, span: Duration) -> String {
+        let Machine { cores, processor, file_system, load_average, .. } = self;
+        format!(
+            "{cores} cores ({processor}), {file_system}; load average {load_average:.1} at the start; {rounds} × {} s.",
+            span.as_secs_f64()
+        )
+    }
+
     /// Reads the description of the machine, and of the file system that contains `data`.
     pub(crate) fn describe(data: &Path) -> Result<Machine> {
         let cpuinfo = read("/proc/cpuinfo")?;

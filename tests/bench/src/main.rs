@@ -6,7 +6,7 @@
 //! the `floor`, and drives it with `replay` for a `window`. It reads CPU time and the state of the `machine`, and passes the measurements
 //! to `report`. `micro` measures single functions in this process.
 //!
-//! `queues` compares the cost of a job with that on Kafka's share groups and on BullMQ.
+//! `queues` compares the cost of a job with that on Kafka's share groups and on BullMQ. `streams` compares Redis' protocol with Redis.
 
 mod batches;
 mod broker;
@@ -23,6 +23,7 @@ mod profile;
 mod queues;
 mod replay;
 mod report;
+mod streams;
 mod suite;
 mod table;
 mod topics;
@@ -51,6 +52,8 @@ enum Command {
     Micro(micro::Options),
     /// Measure queues on Ottla, on Apache Kafka and on BullMQ with Redis
     Queues(queues::Options),
+    /// Measure Redis' stream commands on Ottla and on Redis
+    Streams(streams::Options),
     /// Be the floor: receive, CRC, write, answer
     Floor(floor::Options),
 }
@@ -63,6 +66,7 @@ fn main() -> anyhow::Result<()> {
         Some(Command::HotPath(options)) => hot_path::run(&options),
         Some(Command::Micro(options)) => micro::run(&options),
         Some(Command::Queues(options)) => queues::run(&options),
+        Some(Command::Streams(options)) => streams::run(&options),
         Some(Command::Floor(options)) => floor::run(&options),
     }
 }

@@ -77,10 +77,10 @@ struct Case {
 
 /// The jobs of one window, and their cost.
 #[derive(Debug, Clone, Copy)]
-struct Window {
-    jobs: u64,
-    cpu: Duration,
-    wall: Duration,
+pub(crate) struct Window {
+    pub(crate) jobs: u64,
+    pub(crate) cpu: Duration,
+    pub(crate) wall: Duration,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -107,7 +107,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let (span, warm_up) = (Duration::from_secs_f64(seconds), Duration::from_secs(options.warm_up.unwrap_or(warm_up)));
 
     let data = disk::temporary_directory(&options.dir)?;
-    let mut report = Report::new(Machine::describe(data.path())?, rounds, span);
+    let mut report = Report::new(Machine::describe(data.path())?.heading(rounds, span));
     let started = options.only.iter().map(|subject| Ok((*subject, start(*subject, data.path(), warm_up)?)));
     let mut servers = started.collect::<Result<Vec<_>>>()?;
     for round in 1..=rounds {
@@ -146,7 +146,7 @@ fn start(subject: Subject, data: &Path, warm_up: Duration) -> Result<Box<dyn Ser
 
 impl Window {
     /// Measures the process `pid` during `work`, which returns its number of jobs.
-    fn measure(pid: u32, work: impl FnOnce() -> Result<u64>) -> Result<Window> {
+    pub(crate) fn measure(pid: u32, work: impl FnOnce() -> Result<u64>) -> Result<Window> {
         let (before, began_at) = (CpuTime::without_jit(pid)?, wait::now());
         let jobs = work()?;
         let wall = wait::now() - began_at;

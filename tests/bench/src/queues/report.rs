@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{Case, Subject, Throughput, Window};
-use crate::machine::Machine;
 use crate::measurement::median;
 use crate::suite::number;
 
@@ -30,12 +29,7 @@ pub(super) struct Report {
 }
 
 impl Report {
-    pub(super) fn new(machine: Machine, rounds: u8, span: Duration) -> Report {
-        let Machine { cores, processor, file_system, load_average, .. } = machine;
-        let heading = format!(
-            "{cores} cores ({processor}), {file_system}; load average {load_average:.1} at the start; {rounds} × {} s.",
-            span.as_secs_f64()
-        );
+    pub(super) fn new(heading: String) -> Report {
         Report { heading, rounds: BTreeMap::new(), latencies: BTreeMap::new() }
     }
 

@@ -19,7 +19,7 @@ pub struct Job<'a> {
     pub commands: &'a [Command],
     /// The protocol of the replies.
     pub protocol: Protocol,
-    /// True for a MULTI: all of its commands run or none, and consecutive XADDs are in one batch.
+    /// True for a MULTI: all of its commands run or none, and consecutive XADDs are in one batch if they fit into one.
     pub is_atomic: bool,
 }
 

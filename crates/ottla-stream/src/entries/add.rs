@@ -25,7 +25,7 @@ pub(crate) struct Addition<'a> {
     pub(crate) add: &'a Add,
     /// Names and values in turn.
     pub(crate) fields: &'a [Bytes],
-    /// True if this must be in the same batch as the one before it.
+    /// True if this belongs in the same batch as the one before it, unless that gets too large.
     pub(crate) is_joined: bool,
 }
 
@@ -37,23 +37,35 @@ struct Plan {
     explicit: Option<Explicit>,
 }
 
+/// The reason why some XADDs have not become a batch.
+enum Failure {
+    /// Only the first `fitting` of them fit into `bytes_max`.
+    TooLarge {
+        fitting: usize,
+        bytes_max: usize,
+    },
+    Other(Error),
+}
+
 impl Entries {
-    /// Returns the result of each of `additions`. If their batch fails, it is halved until the failure hits only those that cause it.
+    /// Returns the result of each of `additions`. A batch that fails is split until the failure hits only those that cause it.
     pub(crate) fn add(
         &mut self,
         log: &mut dyn Log,
         additions: &[Addition<'_>],
         now: Timestamp,
     ) -> Vec<Result<EntryId, Error>> {
-        self.add_as_one_batch(log, additions, now).unwrap_or_else(|error| {
-            let boundaries = (1..additions.len()).filter(|&index| !additions[index].is_joined);
-            let Some(middle) = boundaries.min_by_key(|index| index.abs_diff(additions.len() / 2)) else {
-                return vec![Err(error); additions.len()];
-            };
-            let mut results = self.add(log, &additions[..middle], now);
-            results.extend(self.add(log, &additions[middle..], now));
-            results
-        })
+        let (mut results, mut parts) = (Vec::with_capacity(additions.len()), vec![additions]);
+        while let Some(part) = parts.pop() {
+            match self.add_as_one_batch(log, part, now) {
+                Ok(ids) => results.extend(ids),
+                Err(failure) => match failure.split_point(part) {
+                    Some(index) => parts.extend([&part[index..], &part[..index]]),
+                    None => results.extend(std::iter::repeat_n(Err(failure.into_error()), part.len())),
+                },
+            }
+        }
+        results
     }
 
     /// An ID that no record in the log exceeds, even if it has not been read.
@@ -69,7 +81,7 @@ impl Entries {
         log: &mut dyn Log,
         additions: &[Addition<'_>],
         now: Timestamp,
-    ) -> Result<Vec<Result<EntryId, Error>>, Error> {
+    ) -> Result<Vec<Result<EntryId, Error>>, Failure> {
         for _ in 0..ATTEMPTS_MAX {
             let Plan { batch, mut ids, explicit } = self.plan(log, additions, now)?;
             if batch.record_count() == 0 {
@@ -81,34 +93,38 @@ impl Entries {
                     self.trim_after(log, appended, additions, &ids);
                     return Ok(ids);
                 }
-                Err(AppendError::Rejected(error)) => return Err(error),
+                Err(AppendError::Rejected(error)) => return Err(Failure::Other(error)),
                 Err(AppendError::Moved) => {}
             }
         }
-        Err(Error::new("TRYAGAIN Kafka producers keep appending to this stream, so the entry could not get its ID"))
+        let error =
+            Error::new("TRYAGAIN Kafka producers keep appending to this stream, so the entry could not get its ID");
+        Err(Failure::Other(error))
     }
 
-    fn plan(&mut self, log: &mut dyn Log, additions: &[Addition<'_>], now: Timestamp) -> Result<Plan, Error> {
+    fn plan(&mut self, log: &mut dyn Log, additions: &[Addition<'_>], now: Timestamp) -> Result<Plan, Failure> {
         let (kind, bytes_max) = (log.ids(), log.batch_bytes_max().min(BATCH_BYTES_MAX));
         let has_chosen_id = kind != IdKind::Offsets && additions.iter().any(|addition| addition.add.id != NewId::Auto);
         if has_chosen_id {
-            self.catch_up(log)?;
+            self.catch_up(log).map_err(Failure::Other)?;
         }
         let (tail, topic_id) = (log.tail(), log.topic_id());
         let mut last_id = self.last_id_bound(tail);
         let is_explicit = has_chosen_id || needs_explicit_ids(last_id, kind, tail, now);
 
         let (mut batch, mut encoder) = (BatchBuilder::default(), Encoder::default());
-        let mut ids = Vec::with_capacity(additions.len());
-        for Addition { add, fields, .. } in additions {
+        let mut ids = Vec::new();
+        for (fitting, Addition { add, fields, .. }) in additions.iter().enumerate() {
+            let check_size =
+                |bytes| if bytes > bytes_max { Err(Failure::TooLarge { fitting, bytes_max }) } else { Ok(()) };
             let id =
                 if is_explicit || add.id != NewId::Auto { next_id(add.id, last_id, kind, now) } else { Ok(last_id) };
             if let Ok(id) = id {
-                check_size(fields.iter().map(Bytes::len).sum(), bytes_max)?;
+                check_size(fields.iter().map(Bytes::len).sum())?;
                 let header =
                     is_explicit.then(|| id_header(id, topic_id, tail.end_offset + batch.record_count() as i64));
                 encoder.append(&mut batch, fields, header.as_deref(), now);
-                check_size(batch.size_in_bytes(), bytes_max)?;
+                check_size(batch.size_in_bytes())?;
                 last_id = id;
             }
             ids.push(id);
@@ -159,6 +175,30 @@ impl Entries {
     }
 }
 
+impl Failure {
+    /// The index at which `additions` are split into two batches. Only their size separates those of a MULTI.
+    fn split_point(&self, additions: &[Addition<'_>]) -> Option<usize> {
+        let is_boundary = |index: &usize| !additions[*index].is_joined;
+        match *self {
+            Failure::TooLarge { fitting, .. } => {
+                (additions.len() > 1).then(|| (1..=fitting).rfind(is_boundary).unwrap_or(fitting.max(1)))
+            }
+            Failure::Other(_) => {
+                (1..additions.len()).filter(is_boundary).min_by_key(|index| index.abs_diff(additions.len() / 2))
+            }
+        }
+    }
+
+    fn into_error(self) -> Error {
+        match self {
+            Failure::TooLarge { bytes_max, .. } => {
+                Error::new(format!("ERR the entry exceeds the topic's max.message.bytes ({bytes_max})"))
+            }
+            Failure::Other(error) => error,
+        }
+    }
+}
+
 /// Fails if the topic does not let a client choose `id`.
 pub(super) fn check_chosen_id(id: EntryId, kind: IdKind, now: Timestamp) -> Result<(), Error> {
     match kind {
@@ -200,13 +240,4 @@ fn next_id(wanted: NewId, last_id: EntryId, kind: IdKind, now: Timestamp) -> Res
         return Err(Error::new("ERR The ID specified in XADD is equal or smaller than the target stream top item"));
     }
     Ok(id)
-}
-
-fn check_size(bytes: usize, bytes_max: usize) -> Result<(), Error> {
-    if bytes > bytes_max {
-        return Err(Error::new(format!(
-            "ERR the entry, or the entries of one MULTI, exceed the topic's max.message.bytes ({bytes_max})"
-        )));
-    }
-    Ok(())
 }

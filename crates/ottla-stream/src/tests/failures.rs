@@ -16,24 +16,34 @@ fn first_words(outcomes: &[Vec<Outcome>]) -> Vec<String> {
 }
 
 #[test]
-fn a_bad_add_fails_only_itself_and_its_multi() {
-    for bad in ["XADD s * _h.ottla-delay-ms soon".to_owned(), format!("XADD s * a {}", "x".repeat(1000))] {
-        let mut leader = Leader::new();
-        leader.log.batch_bytes_max = 1000;
-        let commands = [command("XADD s * a 1"), command(&bad), command("XADD s * a 1")];
-        let outcomes = leader.run_jobs(&[job(&commands, false), job(&commands, true), job(&commands[..1], true)]);
-        assert_eq!(first_words(&outcomes), ["1000-0", "-ERR", "1000-1", "-ERR", "-ERR", "-ERR", "1000-2"]);
-        leader.check("XLEN s => :3");
-    }
+fn a_rejected_add_fails_only_itself_and_its_multi() {
+    let mut leader = Leader::new();
+    let commands = ["XADD s * a 1", "XADD s * _h.ottla-delay-ms soon", "XADD s * a 1"].map(command);
+    let outcomes = leader.run_jobs(&[job(&commands, false), job(&commands, true), job(&commands[..1], true)]);
+    assert_eq!(first_words(&outcomes), ["1000-0", "-ERR", "1000-1", "-ERR", "-ERR", "-ERR", "1000-2"]);
+    leader.check("XLEN s => :3");
 }
 
 #[test]
-fn adds_that_exceed_a_batch_are_split_between_multis() {
+fn an_entry_that_is_too_large_fails_only_itself() {
     let mut leader = Leader::new();
     leader.log.batch_bytes_max = 1000;
-    let commands = vec![command(&format!("XADD s * a {}", "x".repeat(200))); 3];
-    leader.run_jobs(&[job(&commands, true); 3]);
-    assert_eq!(leader.log.batches.iter().map(|batch| batch.header().record_count).collect::<Vec<_>>(), [3, 3, 3]);
+    let large = format!("XADD s * a {}", "x".repeat(950));
+    let commands = ["XADD s * a 1", &large, "XADD s * a 1"].map(command);
+    let outcomes = leader.run_jobs(&[job(&commands, false), job(&commands, true)]);
+    assert_eq!(first_words(&outcomes), ["1000-0", "-ERR", "1000-1", "1000-2", "-ERR", "1000-3"]);
+    leader.check(&format!("{large} => -ERR the entry exceeds the topic's max.message.bytes (1000)"));
+}
+
+#[test]
+fn a_multi_is_split_only_if_it_exceeds_a_batch() {
+    let mut leader = Leader::new();
+    // Four of the entries fit.
+    leader.log.batch_bytes_max = 1000;
+    let commands = vec![command(&format!("XADD s * a {}", "x".repeat(180))); 9];
+    let outcomes = leader.run_jobs(&[3, 3, 9, 2].map(|count| job(&commands[..count], true)));
+    assert_eq!(first_words(&outcomes), (0..17).map(|offset| format!("1000-{offset}")).collect::<Vec<_>>());
+    assert_eq!(leader.log.batches.iter().map(|batch| batch.header().record_count).collect::<Vec<_>>(), [3, 3, 4, 4, 3]);
 }
 
 #[test]

@@ -22,6 +22,9 @@ pub(super) const TAIL_ENTRIES_MAX: usize = size(1 << 20, 200);
 /// The most entries of a merged run. It takes about 16 MiB, whose sync does not delay producers for long.
 pub(super) const RUN_ENTRIES_MAX: usize = size(1 << 20, 150);
 
+/// The bytes of a new run that gather in memory for one write.
+pub(super) const WRITE_BYTES: usize = size(256 << 10, 300);
+
 /// The bytes of the log that one step reads, apart from a batch that is larger.
 pub(super) const STEP_BYTES: usize = size(1 << 20, 400);
 

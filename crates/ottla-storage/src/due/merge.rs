@@ -1,4 +1,6 @@
 //! [`DueMerge`]: replaces neighbouring runs by one, so that a query has few to look at. The index stays in use while it is written.
+//!
+//! It reads and writes page by page, so its memory does not grow with the runs.
 
 use std::ops::Range;
 use std::path::Path;
@@ -10,7 +12,7 @@ use super::DueIndex;
 use super::entry::{Entry, Sighting};
 use super::limits::{PAGE_ENTRIES, RUN_ENTRIES_MAX};
 use super::run::{NewRun, Run, Span};
-use super::section::{Section, Unreadable};
+use super::section::{Entries, Section, Unreadable, interleaved};
 use crate::disk;
 use crate::error::Result;
 
@@ -30,6 +32,12 @@ pub struct DueMerge {
 enum Failure {
     Read(Unreadable),
     Write(disk::Error),
+}
+
+impl From<disk::Error> for Failure {
+    fn from(error: disk::Error) -> Failure {
+        Failure::Write(error)
+    }
 }
 
 impl DueIndex {
@@ -108,22 +116,27 @@ impl DueMerge {
 
     fn write_run(&self) -> Result<Run, Failure> {
         let Span { start, ids_from, .. } = self.output.span;
-        let marks = self.gather(|run| &run.marks, start)?;
-        let mut due = self.gather(|run| &run.due, start)?;
-        due.sort();
-        let sightings = self.gather(|run| &run.sightings, start.max(ids_from))?;
-        let written = self.output.write(&marks, &due, &sightings).and_then(|run| {
-            self.output.handle.sync_data()?;
-            self.output.file.disk.sync_dir(&self.directory).map(|()| run)
-        });
-        written.map_err(Failure::Write)
+        let marks = self.lists(|run| &run.marks, start).flatten();
+        let due = interleaved(self.lists(|run| &run.due, start).collect());
+        let sightings = self.lists(|run| &run.sightings, start.max(ids_from)).flatten();
+        let run = self.output.write(as_input(marks), as_input(due), as_input(sightings))?;
+        self.output.handle.sync_data()?;
+        self.output.file.disk.sync_dir(&self.directory)?;
+        Ok(run)
     }
 
-    /// The entries of one list of all inputs, from the offset `from` on.
-    fn gather<E: Entry>(&self, list: fn(&Run) -> &Section<E>, from: Offset) -> Result<Vec<E>, Failure> {
-        let entries = self.inputs.iter().flat_map(|run| list(run).after(DueKey::MIN, from..Offset::MAX));
-        entries.collect::<Result<_, _>>().map_err(Failure::Read)
+    /// One list of each input, from the offset `from` on.
+    fn lists<'a, E: Entry + 'a>(
+        &'a self,
+        list: fn(&Run) -> &Section<E>,
+        from: Offset,
+    ) -> impl Iterator<Item = Entries<'a, E>> {
+        self.inputs.iter().map(move |run| list(run).after(DueKey::MIN, from..Offset::MAX))
     }
+}
+
+fn as_input<E>(entries: impl Iterator<Item = Result<E, Unreadable>>) -> impl Iterator<Item = Result<E, Failure>> {
+    entries.map(|entry| entry.map_err(Failure::Read))
 }
 
 /// The size of a run for the choice of merges. An empty one counts too.

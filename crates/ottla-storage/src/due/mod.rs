@@ -28,7 +28,7 @@ mod unique;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ottla_base::{DueKey, Offset};
+use ottla_base::Offset;
 use ottla_records::batches;
 
 use self::limits::{COMPACTED_BYTES_MIN, STEP_BYTES, TAIL_ENTRIES_MAX};
@@ -159,8 +159,9 @@ impl DueIndex {
     fn seal(&mut self) -> disk::Result<()> {
         let span = Span { ids_from: self.ids.first_offset().unwrap_or(self.end()), ..self.tail.span };
         let new = NewRun::create(self.log.environment(), &self.directory, span)?;
-        let due: Vec<DueKey> = self.tail.due.iter().copied().collect();
-        let written = new.write(&self.tail.marks, &due, &self.ids.sightings_from(span.start));
+        let (marks, due) = (self.tail.marks.iter().copied(), self.tail.due.iter().copied());
+        let written: disk::Result<Run> =
+            new.write(marks.map(Ok), due.map(Ok), self.ids.sightings_from(span.start).map(Ok));
         // A leftover file is removed by the next load.
         self.runs.push(Arc::new(written.inspect_err(|_| _ = new.remove())?));
         self.tail = Tail::new(span.end, span.leader_epoch);

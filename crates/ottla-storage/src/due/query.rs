@@ -1,15 +1,13 @@
 //! The reads of a due index. They leave out records below the log start, and those from the high watermark on: after a restart it may be
 //! below the end of the index for a while.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
 use std::ops::{Bound, Range};
 
 use ottla_base::{Delayed, DueKey, Lookahead, Offset};
 
 use super::DueIndex;
 use super::entry::{Marked, in_log_order};
-use super::section::Unreadable;
+use super::section::{Unreadable, interleaved};
 use crate::error::Result;
 
 impl DueIndex {
@@ -63,20 +61,10 @@ impl DueIndex {
 
     /// Merges the keys of the runs and of the tail.
     fn due_keys(&self, after: DueKey, offsets: &Range<Offset>, count_max: usize) -> Result<Vec<DueKey>, Unreadable> {
-        let mut in_runs: Vec<_> = self.runs.iter().map(|run| run.due.after(after, offsets.clone())).collect();
-        let mut in_tail = self.tail_keys(after, offsets);
-        let mut next_of = |source: usize| {
-            let key = in_runs.get_mut(source).map_or_else(|| Ok(in_tail.next()), |keys| keys.next().transpose());
-            key.map(|key| key.map(|key| Reverse((key, source))))
-        };
-        let (mut keys, mut heads) = (Vec::new(), BinaryHeap::new());
-        for source in (0..=self.runs.len()).filter(|_| count_max > 0) {
-            heads.extend(next_of(source)?);
+        let mut lists: Vec<Box<dyn Iterator<Item = _>>> = vec![Box::new(self.tail_keys(after, offsets).map(Ok))];
+        for run in &self.runs {
+            lists.push(Box::new(run.due.after(after, offsets.clone())));
         }
-        while let Some(Reverse((key, source))) = heads.pop().filter(|_| keys.len() < count_max) {
-            keys.push(key);
-            heads.extend(next_of(source)?);
-        }
-        Ok(keys)
+        interleaved(lists).take(count_max).collect()
     }
 }

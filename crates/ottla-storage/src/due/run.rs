@@ -11,7 +11,6 @@
 //!
 //! A file of another version counts as damaged, and is rebuilt.
 
-use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -19,7 +18,7 @@ use bytes::{Buf, BufMut};
 use ottla_base::{DueKey, LeaderEpoch, Offset};
 
 use super::entry::{Marked, Sighting};
-use super::section::{Fence, RunFile, Section, page_count};
+use super::section::{Fence, Output, RunFile, Section, page_count};
 use crate::disk::{self, Disk, File, Open, remove_if_there};
 use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
@@ -68,14 +67,20 @@ impl NewRun {
         Ok(NewRun { span, file: Arc::new(RunFile { disk, path, id }), handle })
     }
 
-    /// Writes the lists, each in its order. Does not sync.
-    pub(super) fn write(&self, marks: &[Marked], due: &[DueKey], sightings: &[Sighting]) -> disk::Result<Run> {
-        let (span, file, mut bytes) = (self.span, self.file.clone(), Vec::new());
-        let marks = Section::encode(&file, marks, &mut bytes);
-        let due = Section::encode(&file, due, &mut bytes);
-        let sightings = Section::encode(&file, sightings, &mut bytes);
+    /// Writes the lists, each in its order, and holds only a small part of them in memory. Does not sync.
+    pub(super) fn write<F: From<disk::Error>>(
+        &self,
+        marks: impl Iterator<Item = Result<Marked, F>>,
+        due: impl Iterator<Item = Result<DueKey, F>>,
+        sightings: impl Iterator<Item = Result<Sighting, F>>,
+    ) -> Result<Run, F> {
+        let (span, file, mut out) = (self.span, self.file.clone(), Output::new(&*self.handle));
+        let marks = Section::write(&file, marks, &mut out)?;
+        let due = Section::write(&file, due, &mut out)?;
+        let sightings = Section::write(&file, sightings, &mut out)?;
         let run = Run { span, file, marks, due, sightings };
-        self.handle.write_all_at(&[IoSlice::new(&bytes), IoSlice::new(&run.footer())], 0)?;
+        out.pending.extend(run.footer());
+        out.flush()?;
         Ok(run)
     }
 

@@ -3,7 +3,9 @@
 //! **Stored:** a page is its entries and then their CRC-32C, which is seeded with the run's id and the page's position. So a page of zeros,
 //! of another file or from another place does not pass.
 
-use std::collections::VecDeque;
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, VecDeque};
+use std::io::IoSlice;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,8 +15,8 @@ use ottla_base::{DueKey, Offset};
 use parking_lot::Mutex;
 
 use super::entry::Entry;
-use super::limits::{CACHED_PAGES_MAX, PAGE_ENTRIES};
-use crate::disk::{Disk, Open};
+use super::limits::{CACHED_PAGES_MAX, PAGE_ENTRIES, WRITE_BYTES};
+use crate::disk::{self, Disk, File, Open};
 use crate::error::{Error, Result};
 
 const CRC_LEN: usize = 4;
@@ -26,6 +28,14 @@ pub(super) struct RunFile {
     pub(super) path: PathBuf,
     /// A random number.
     pub(super) id: u64,
+}
+
+/// The end of a run's file while it is written.
+pub(super) struct Output<'a> {
+    handle: &'a dyn File,
+    written: u64,
+    /// The bytes that follow those in the file.
+    pub(super) pending: Vec<u8>,
 }
 
 /// The failure to read a run.
@@ -51,6 +61,32 @@ pub(super) struct Section<E> {
     fences: Vec<Fence>,
     /// Pages with their numbers, the most recently used first.
     cached: Mutex<VecDeque<(usize, Arc<[E]>)>>,
+}
+
+impl<'a> Output<'a> {
+    pub(super) fn new(handle: &'a dyn File) -> Output<'a> {
+        Output { handle, written: 0, pending: Vec::new() }
+    }
+
+    /// Writes the pending bytes. Does not sync.
+    pub(super) fn flush(&mut self) -> disk::Result<()> {
+        self.handle.write_all_at(&[IoSlice::new(&self.pending)], self.written)?;
+        self.written = self.position();
+        self.pending.clear();
+        Ok(())
+    }
+
+    fn position(&self) -> u64 {
+        self.written + self.pending.len() as u64
+    }
+
+    fn add_page<E: Entry>(&mut self, run_id: u64, page: &[E]) -> disk::Result<()> {
+        let (position, start) = (self.position(), self.pending.len());
+        page.iter().for_each(|entry| entry.encode(&mut self.pending));
+        let crc = page_crc(run_id, position, &self.pending[start..]);
+        self.pending.put_u32(crc);
+        if self.pending.len() >= WRITE_BYTES { self.flush() } else { Ok(()) }
+    }
 }
 
 impl Fence {
@@ -84,18 +120,24 @@ impl Fence {
 }
 
 impl<E: Entry> Section<E> {
-    /// Appends the pages of `entries`, which ascend, to `bytes`, the contents of `file` so far.
-    pub(super) fn encode(file: &Arc<RunFile>, entries: &[E], bytes: &mut Vec<u8>) -> Section<E> {
-        debug_assert!(entries.is_sorted_by(|a, b| a.key() < b.key()), "keys ascend");
-        let position = bytes.len() as u64;
-        for page in entries.chunks(PAGE_ENTRIES) {
-            let start = bytes.len();
-            page.iter().for_each(|entry| entry.encode(bytes));
-            let crc = page_crc(file.id, start as u64, &bytes[start..]);
-            bytes.put_u32(crc);
+    /// Appends the pages of `entries`, which ascend, to `out`, the end of `file`. It takes the entries of one page at a time.
+    pub(super) fn write<F: From<disk::Error>>(
+        file: &Arc<RunFile>,
+        mut entries: impl Iterator<Item = Result<E, F>>,
+        out: &mut Output<'_>,
+    ) -> Result<Section<E>, F> {
+        let (position, mut count, mut fences) = (out.position(), 0, Vec::<Fence>::new());
+        loop {
+            let page: Vec<E> = entries.by_ref().take(PAGE_ENTRIES).collect::<Result<_, F>>()?;
+            let Some(first) = page.first() else { break };
+            debug_assert!(fences.last().is_none_or(|fence| fence.last_key < first.key()), "pages ascend");
+            debug_assert!(page.is_sorted_by(|a, b| a.key() < b.key()), "keys ascend");
+            out.add_page(file.id, &page)?;
+            count += page.len();
+            fences.push(Fence::of(&page));
         }
-        let fences = entries.chunks(PAGE_ENTRIES).map(Fence::of).collect();
-        Section { file: file.clone(), position, count: entries.len(), fences, cached: Mutex::default() }
+        fences.shrink_to_fit();
+        Ok(Section { file: file.clone(), position, count, fences, cached: Mutex::default() })
     }
 
     pub(super) fn encode_fences(&self, out: &mut Vec<u8>) {
@@ -208,6 +250,24 @@ impl<E: Entry> Iterator for Entries<'_, E> {
             }
         }
     }
+}
+
+/// The keys of all `lists`, each of which ascends, in one ascending list. Keys are taken as they are needed.
+pub(super) fn interleaved(
+    mut lists: Vec<impl Iterator<Item = Result<DueKey, Unreadable>>>,
+) -> impl Iterator<Item = Result<DueKey, Unreadable>> {
+    let (mut heads, mut without_head) = (BinaryHeap::new(), 0..lists.len());
+    std::iter::from_fn(move || {
+        for list in without_head.by_ref() {
+            match lists[list].next().transpose() {
+                Ok(key) => heads.extend(key.map(|key| Reverse((key, list)))),
+                Err(unreadable) => return Some(Err(unreadable)),
+            }
+        }
+        let Reverse((key, list)) = heads.pop()?;
+        without_head = list..list + 1;
+        Some(Ok(key))
+    })
 }
 
 pub(super) fn page_count(entry_count: usize) -> usize {

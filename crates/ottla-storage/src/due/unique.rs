@@ -52,8 +52,8 @@ impl UniqueIds {
     }
 
     /// The sightings from `offset` on.
-    pub(super) fn sightings_from(&self, offset: Offset) -> Vec<Sighting> {
-        self.sightings.range(self.sightings.partition_point(|sighting| sighting.offset < offset)..).copied().collect()
+    pub(super) fn sightings_from(&self, offset: Offset) -> impl Iterator<Item = Sighting> {
+        self.sightings.range(self.sightings.partition_point(|sighting| sighting.offset < offset)..).copied()
     }
 
     fn forget_while(&mut self, is_over: impl Fn(&Sighting) -> bool) {

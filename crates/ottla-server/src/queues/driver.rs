@@ -4,12 +4,15 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use ottla_base::{Lane, LeaderEpoch, Offset};
 use ottla_coordinator::LeasedState;
-use ottla_net::{offload, timer};
+use ottla_net::{TaskScope, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_queue::{Malformed, PartitionQueues};
 use ottla_replica::Partition;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
 
 use super::led::LedQueues;
 use super::{letters, policy_of, settings_of, status, store};
@@ -50,8 +53,25 @@ impl Retries {
     }
 }
 
+/// Starts the task of `led`.
+pub(super) fn start(broker: &Arc<Broker>, led: &Arc<LedQueues>) {
+    spawn_moving(broker.inter_broker.scope.clone(), led.thread.subscribe(), Box::pin(run(broker.clone(), led.clone())));
+}
+
+/// Runs `task` on `thread`, and takes it along whenever that changes.
+fn spawn_moving(scope: TaskScope, mut thread: watch::Receiver<Handle>, mut task: BoxFuture<'static, ()>) {
+    let runtime = thread.borrow_and_update().clone();
+    scope.clone().spawn_on(&runtime, async move {
+        tokio::select! {
+            biased;
+            () = &mut task => (),
+            Ok(()) = thread.changed() => spawn_moving(scope, thread, task),
+        }
+    });
+}
+
 /// Runs until the broker stops leading the partition, or a write is rejected. The next request then loads the queues again.
-pub(super) async fn run(broker: Arc<Broker>, led: Arc<LedQueues>) {
+async fn run(broker: Arc<Broker>, led: Arc<LedQueues>) {
     let serve = async {
         let token = load(&broker, &led).await;
         tokio::select! {

@@ -65,6 +65,10 @@ pub(crate) async fn fetch(
     for id in session.partitions() {
         match find(broker, rights, id) {
             Ok(led) => {
+                // The newest session is the only one of a queue with one worker.
+                if terms.added.contains(&id) && !terms.is_outsider {
+                    led.move_task_here();
+                }
                 let policy = policy_of(broker, &terms.settings, &led.partition);
                 places.push(Place::new(led, session.group_id.clone(), bell.clone(), policy));
             }

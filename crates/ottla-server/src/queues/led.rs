@@ -15,6 +15,7 @@ use ottla_protocol::queue::QueueStatus;
 use ottla_queue::{Change, PartitionQueues, Policy, Queue, Ticket};
 use ottla_replica::{Isolation, Partition};
 use parking_lot::Mutex;
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore, watch};
 
 use super::Queues;
@@ -35,6 +36,8 @@ pub(super) struct LedQueues {
     pub(super) read_ahead_permits: Arc<Semaphore>,
     state: Mutex<State>,
     progress: watch::Sender<Progress>,
+    /// The thread on which the partition's task should run.
+    pub(super) thread: watch::Sender<Handle>,
     /// Somebody waits for the next write.
     pub(super) write_is_due: Notify,
     /// The [`Alarm`] is out of date.
@@ -134,6 +137,7 @@ impl LedQueues {
             read_ahead_permits: of_broker.read_ahead_permits.clone(),
             state: Mutex::default(),
             progress: watch::Sender::default(),
+            thread: watch::Sender::new(Handle::current()),
             write_is_due: Notify::new(),
             alarm_is_stale: Notify::new(),
             letters_are_due: Notify::new(),
@@ -146,6 +150,11 @@ impl LedQueues {
 
     pub(super) fn now(&self) -> Now {
         Now::of(&*self.clock)
+    }
+
+    /// Moves the partition's task to the caller's thread. A write for a worker on another one costs two more changes of threads.
+    pub(super) fn move_task_here(&self) {
+        self.thread.send_if_modified(|thread| std::mem::replace(thread, Handle::current()).id() != thread.id());
     }
 
     /// Waits for the load. Errors: NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT.
@@ -360,7 +369,7 @@ impl LedQueues {
         }
         let mut progress = self.progress.subscribe();
         let decided = progress.wait_for(|progress| is_reached(progress) || progress.has_ended);
-        match timer::timeout(deadline.saturating_duration_since(timer::now()), decided).await {
+        match timer::rare_timeout(deadline.saturating_duration_since(timer::now()), decided).await {
             Ok(Ok(progress)) if is_reached(&progress) => Ok(()),
             Ok(_) => Err(ErrorCode::NotLeaderOrFollower),
             Err(_) => Err(ErrorCode::RequestTimedOut),

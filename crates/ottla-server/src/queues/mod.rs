@@ -37,7 +37,6 @@ use ottla_replica::Partition;
 use ottla_security::acl::{Resource, Rights};
 use ottla_settings::ShareGroupSettings;
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore};
 
 pub(crate) use acknowledge::{Acknowledged, PartitionAcks, acknowledge};
@@ -200,8 +199,7 @@ fn open(broker: &Arc<Broker>, partition: &Arc<Partition>) -> Result<Arc<LedQueue
     let led = Arc::new(LedQueues::new(partition.clone(), leader_epoch, &broker.queues));
     all.insert(id, led.clone());
     drop(all);
-    // The task stays on the thread of the first request, which is the only one that uses a queue with one worker.
-    broker.inter_broker.scope.spawn_on(&Handle::current(), driver::run(broker.clone(), led.clone()));
+    driver::start(broker, &led);
     Ok(led)
 }
 

@@ -171,7 +171,7 @@ async fn serve(broker: &Broker, call: StateCall) -> Result<StateReply, ErrorCode
         (reply.map_err(|error| Failure::from(error).code), shard.end_offset())
     })?;
     let wait_max = broker.settings().share_groups.share_coordinator_write_timeout;
-    let reached = timer::timeout(wait_max, hosted.leadership().reaches(wait_for)).await;
+    let reached = timer::rare_timeout(wait_max, hosted.leadership().reaches(wait_for)).await;
     reached.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable)).and(reply)
 }
 

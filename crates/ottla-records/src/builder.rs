@@ -2,6 +2,7 @@
 
 use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 
+use crate::header::ENTRY_IDS_EPOCH;
 use crate::varint::{varint_len, varlong_len, write_varint, write_varlong};
 use crate::{Attributes, Batch, Compression, HEADER_LEN, Header, NO_SEQUENCE, compress};
 
@@ -57,6 +58,12 @@ impl BatchBuilder {
     ) -> BatchBuilder {
         self.header = Header { producer_id, producer_epoch, base_sequence, ..self.header };
         self
+    }
+
+    /// Marks the batch as one that [has entry IDs](Header::has_entry_ids).
+    #[must_use]
+    pub fn with_entry_ids(self) -> BatchBuilder {
+        self.producer(ProducerId::NONE, ENTRY_IDS_EPOCH, NO_SEQUENCE)
     }
 
     /// Makes the batch part of its producer's transaction.

@@ -8,6 +8,9 @@ use crate::{Attributes, NO_SEQUENCE, increment_sequence};
 /// The size of a batch's header, in bytes.
 pub const HEADER_LEN: usize = 61;
 
+/// The mark of [`Header::has_entry_ids`]. **It is on disk.** No client reads the epoch of a batch without a producer id.
+pub(crate) const ENTRY_IDS_EPOCH: ProducerEpoch = ProducerEpoch(i16::from_be_bytes(*b"ID"));
+
 /// The size of base offset and length, which the length field does not count.
 pub(crate) const LENGTH_OVERHEAD: usize = 12;
 /// The position at which the part covered by the CRC begins.
@@ -67,6 +70,11 @@ pub struct Header {
 }
 
 impl Header {
+    /// Returns true if the broker has written the batch for a Redis client, with each entry's ID in a header of its record.
+    pub fn has_entry_ids(&self) -> bool {
+        (self.producer_id, self.producer_epoch) == (ProducerId::NONE, ENTRY_IDS_EPOCH)
+    }
+
     /// Reads the header at the start of `bytes`, which may end after it.
     ///
     /// Errors: fewer than [`HEADER_LEN`] bytes, a length shorter than a header, another magic than 2.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_controller::{Answer, QuorumRequest, QuorumResponse, Submit};
-use ottla_metadata::{Error, RequestType};
+use ottla_metadata::{DeleteTopics, Error, RequestType};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 
@@ -48,6 +48,12 @@ impl ControllerChannel {
             );
         }
         Ok(response)
+    }
+
+    /// Waits up to `timeout` until this broker has applied all that the controller has decided so far.
+    pub(crate) async fn catch_up(&self, timeout: Duration) {
+        // A decision without records writes nothing, and is answered from the quorum's newest image.
+        let _ = self.decide(DeleteTopics { topics: Vec::new() }, timeout).await;
     }
 
     /// [`ControllerChannel::decide`] for a request that came with metadata level 3 and names no timeout. Below that level it is rejected

@@ -296,6 +296,7 @@ impl From<ValidationError> for Failure {
             | ValidationError::BaseOffset(_)
             | ValidationError::RecordCount { .. }
             | ValidationError::ControlBatch
+            | ValidationError::EntryIds
             | ValidationError::NegativeSequence { .. }
             | ValidationError::UnknownCompression(_)
             | ValidationError::Record { .. }

@@ -35,6 +35,9 @@ pub enum ValidationError {
     /// A client sent control records (INVALID_RECORD).
     #[error("clients are not allowed to write control records")]
     ControlBatch,
+    /// The batch claims to [have entry IDs](crate::Header::has_entry_ids), which only XADD may choose (INVALID_RECORD).
+    #[error("clients are not allowed to write the IDs of Redis entries")]
+    EntryIds,
     /// The batch has a producer id, but a negative base sequence (INVALID_RECORD).
     #[error("base sequence {base_sequence} of producer {producer_id} is negative")]
     NegativeSequence {

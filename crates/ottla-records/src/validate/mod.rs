@@ -144,6 +144,9 @@ fn check_client(header: &Header) -> Result<(), ValidationError> {
     if attributes.is_control() {
         return Err(ValidationError::ControlBatch);
     }
+    if header.has_entry_ids() {
+        return Err(ValidationError::EntryIds);
+    }
     if producer_id > ProducerId::NONE && base_sequence < 0 {
         return Err(ValidationError::NegativeSequence { producer_id, base_sequence });
     }

@@ -38,7 +38,7 @@ pub struct Rules {
 pub enum Origin {
     /// A client. Its batches have the base offset 0 and no control records.
     Client,
-    /// A coordinator of this broker.
+    /// A coordinator of this broker, or one of its Redis streams.
     Coordinator,
 }
 

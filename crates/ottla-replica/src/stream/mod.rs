@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
-use ottla_records::{Rules, validate};
+use ottla_records::{Origin, Rules, validate};
 use ottla_storage::{AbortedTxn, Access, Read, ReadRequest};
 
 pub(crate) use self::append_times::AppendTimes;
@@ -38,7 +38,11 @@ impl Partition {
         now: Timestamp,
     ) -> Result<AppendResult, Error> {
         let config = self.config();
-        let validated = validate(records, &Rules { effort_max: usize::MAX, ..config.rules.clone() }, now)?;
+        let validated = validate(
+            records,
+            &Rules { origin: Origin::Coordinator, effort_max: usize::MAX, ..config.rules.clone() },
+            now,
+        )?;
         self.check_for_queue(&validated.batch, &config, now)?;
         self.check_room(validated.batch.size_in_bytes(), now)?;
         let admission = ids.map_or(Admission::InEpoch(leader_epoch), |ids| Admission::Explicit(leader_epoch, ids));

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
-use ottla_records::{Batch, BatchBuilder, Rules, TimestampType};
+use ottla_records::{Batch, BatchBuilder, Compression, Rules, TimestampType, ValidationError};
 
 use crate::partition::tests::{Fixture, durable_acks, fixture, options};
 use crate::{AckLevel, Error, ExplicitIds, PartitionConfig, ProduceOptions, RequiredAcks};
@@ -83,4 +83,20 @@ fn explicit_ids_get_their_offset_or_none_and_hold_later_times_above_them() {
     add(3, 9 * HOUR).unwrap();
     assert!(matches!(produce(&fixture, 5000), Err(Error::StreamAhead)));
     assert_eq!(produce(&fixture, 8 * HOUR).unwrap(), 9 * HOUR);
+}
+
+#[test]
+fn only_a_stream_may_append_entry_ids_and_recompression_keeps_their_mark() {
+    let fixture = stamping(false);
+    let config = (*fixture.partition.config()).clone();
+    let rules = Rules { compression: Some(Compression::Lz4), ..config.rules.clone() };
+    fixture.partition.reconfigure(PartitionConfig { rules, ..config });
+    let mut builder = BatchBuilder::default().with_entry_ids();
+    builder.append(Timestamp(1), None, Some(b"value"));
+    let marked = builder.build().bytes();
+    let produced = fixture.partition.append(marked.clone(), &options(RequiredAcks::Leader));
+    assert!(matches!(produced, Err(Error::Invalid(ValidationError::EntryIds))));
+    fixture.partition.append_entries(marked, epoch(&fixture), None, Timestamp(5000)).unwrap();
+    let (read, _) = fixture.partition.read_entries(Offset(0)..Offset(1), 0).unwrap();
+    assert!(Batch::parse(read.bytes).unwrap().header().has_entry_ids());
 }

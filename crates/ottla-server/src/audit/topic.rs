@@ -103,6 +103,7 @@ impl AuditTopic {
 
     async fn append_here(&self, index: PartitionIndex, batch: Bytes) -> Result<(), Failure> {
         let partition = self.broker.partitions.get(self.name.as_str(), index)?;
+        crate::streams::await_load(&self.broker, &partition).await;
         let (appending, now) = (partition.clone(), self.broker.clock().wall());
         let options =
             ProduceOptions { acks: RequiredAcks::InSyncReplicas, zstd_is_allowed: true, may_block: true, now };

@@ -240,7 +240,7 @@ async fn send(broker: &Arc<Broker>, letters: Letters) -> Result<(), Failure> {
 }
 
 /// Appends `letters` to a partition that this broker leads, and waits for its in-sync replicas.
-async fn append(broker: &Broker, Letters { to, batch }: Letters) -> Result<(), Failure> {
+async fn append(broker: &Arc<Broker>, Letters { to, batch }: Letters) -> Result<(), Failure> {
     let partition = broker.partitions.get_by_id(to.0, to.1)?;
     if !partition.config().queue.takes_dead_letters {
         return Err(Failure::new(
@@ -248,6 +248,7 @@ async fn append(broker: &Broker, Letters { to, batch }: Letters) -> Result<(), F
             "the topic lacks errors.deadletterqueue.group.enable=true",
         ));
     }
+    crate::streams::await_load(broker, &partition).await;
     let (of_job, now) = (partition.clone(), broker.clock().wall());
     let appended = offload(&**broker.workers(), Lane::Append, move || of_job.append_dead_letters(batch, now)).await?;
     timer::timeout(APPEND_MAX, acknowledged(&partition, &appended))

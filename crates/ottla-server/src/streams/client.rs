@@ -83,8 +83,8 @@ impl StreamClient {
         Ok(done.outcomes)
     }
 
-    /// Runs the parts of an XREAD or XREADGROUP, and returns the outcome of each. If all are empty, it waits for entries for `block`, or for
-    /// ever if that is zero.
+    /// Runs the parts of an XREAD or XREADGROUP, and returns the outcome of each. If all are empty, it waits for entries for `block`, or
+    /// for ever if that is zero.
     pub async fn read(
         &mut self,
         reads: &[Command],
@@ -100,7 +100,7 @@ impl StreamClient {
         let mut outcomes = self.run_each(reads, protocol).await?;
         let Some(mut reads) = block.and_then(|_| continuations(reads, &outcomes)) else { return Ok(outcomes) };
         loop {
-            let wait = ends_at.map_or(WATCH_MAX, |ends_at| ends_at.saturating_duration_since(timer::now()));
+            let wait = ends_at.map_or(Duration::MAX, |ends_at| ends_at.saturating_duration_since(timer::now()));
             // A read at the end of the time could wait for another client's sync.
             if wait.is_zero() || !self.watch(&reads, wait.min(WATCH_MAX)).await && wait <= WATCH_MAX {
                 return Ok(outcomes);
@@ -134,6 +134,7 @@ impl StreamClient {
     pub async fn delete(&self, key: &[u8]) -> Result<bool, Error> {
         let key = Key::parse(key)?;
         rights::check_topic_or_cluster(&self.rights(), AclOperation::Delete, &key.topic)?;
+        key.catch_up(&self.broker).await;
         let Some(topic_id) = key.whole_topic(&self.broker.image())? else { return Ok(false) };
         self.charge(QuotaKind::ControllerMutationRate, || 1.0);
         Ok(keys::delete(&self.broker, &[topic_id]).await? > 0)
@@ -202,7 +203,13 @@ impl StreamClient {
         is_atomic: bool,
     ) -> Result<Done, Fault> {
         let find = || key.find(&self.broker.image()).map_err(Fault::Rejected);
-        let (id, mut before) = match find()? {
+        let mut found = find()?;
+        // The controller itself tells a command that creates the stream whether it exists.
+        if found.is_none() && !commands[0].creates_stream() {
+            key.catch_up(&self.broker).await;
+            found = find()?;
+        }
+        let (id, mut before) = match found {
             Some(id) => (id, Vec::new()),
             None => {
                 let before = commands.iter().take_while(|command| !command.creates_stream());

@@ -1,21 +1,29 @@
 //! [`Key`]: finds, creates and deletes the topic that a Redis key names.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use ottla_base::{PartitionIndex, TopicId, TopicName};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::{CreateTopics, DeleteTopics, Image, NewTopic, Topic, TopicReference};
+use ottla_net::timer;
 use ottla_stream::{Error, key_of, topic_of};
 
 use super::errors::error_of;
-use super::led::check_enabled;
+use super::led::{Work, check_enabled};
+use super::remote;
 use crate::Broker;
 use crate::error::Failure;
+use crate::queues::Retries;
 use crate::topics::internal::{CLUSTER_METADATA, is_internal};
 
 /// The longest time that a command waits for the controller.
 const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The longest time that a command waits for a broker to learn what the controller has decided. Without a quorum, streams are still served.
+const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
 /// The setting that marks the topics which Redis commands have created.
 const MARK: (&str, &str) = ("redis.stream", "true");
@@ -60,6 +68,14 @@ impl Key {
         }
     }
 
+    /// Makes sure that a stream is not missing only because this broker has yet to learn of it: the client may have come from another.
+    pub(super) async fn catch_up(&self, broker: &Broker) {
+        let image = broker.image();
+        if matches!(self.find(&image), Ok(None)) && image.brokers.iter().nth(1).is_some() {
+            Box::pin(broker.controller.catch_up(CATCH_UP_MAX)).await;
+        }
+    }
+
     /// Creates the topic, unless it exists, and waits until this broker has applied it.
     pub(super) async fn create(&self, broker: &Broker) -> Result<(), Error> {
         check_enabled(broker)?;
@@ -98,17 +114,29 @@ pub(super) fn keys_of(topic: &Topic) -> impl Iterator<Item = Bytes> {
 }
 
 /// Returns true if `topic` was made for Redis clients.
-pub(super) fn is_marked(topic: &Topic) -> bool {
+pub(crate) fn is_marked(topic: &Topic) -> bool {
     topic.configs.get(MARK.0).is_some_and(|value| value.trim().eq_ignore_ascii_case(MARK.1))
 }
 
-/// Deletes topics, and waits until this broker has applied that. Returns the number of those that still existed.
+/// Deletes topics, and waits until this broker and their leaders have applied that. Returns the number of those that still existed.
 pub(super) async fn delete(broker: &Broker, topics: &[TopicId]) -> Result<usize, Error> {
     if !broker.settings().topics.delete_topic_enable {
         return Err(Error::new("ERR streams cannot be deleted, because delete.topic.enable is false"));
     }
     let request = DeleteTopics { topics: topics.iter().copied().map(TopicReference::Id).collect() };
+    let (image, first) = (broker.image(), PartitionIndex(0));
+    let leaders: BTreeMap<_, _> =
+        topics.iter().filter_map(|&id| Some((image.partition(id, first)?.leader?, (id, first)))).collect();
     let results = broker.controller.decide(request, WAIT_MAX).await.map_err(error_of)?;
+    // A leader that is late would confirm the next XADD, into the deleted topic.
+    let others = leaders.into_iter().filter(|(leader, _)| *leader != broker.broker_id());
+    let has_dropped = async |(leader, id)| {
+        let mut retries = Retries::new();
+        while remote::run(broker, leader, id, Work::none()).await.is_ok() {
+            retries.pause().await;
+        }
+    };
+    let _ = timer::timeout(CATCH_UP_MAX, join_all(others.map(has_dropped))).await;
     results.into_iter().try_fold(0, |deleted, result| match result {
         Ok(_) => Ok(deleted + 1),
         Err(ottla_metadata::Error::UnknownTopicId { .. }) => Ok(deleted),

@@ -66,6 +66,13 @@ struct Inbox {
     watchers: Vec<Watcher>,
 }
 
+impl Work {
+    /// Work that only finds out whether the stream is served.
+    pub(super) fn none() -> Work {
+        Work { commands: Vec::new(), protocol: Protocol::Resp2, is_atomic: false }
+    }
+}
+
 impl Done {
     /// The result of work that has not reached the stream.
     pub(super) fn at_once(outcomes: Vec<Outcome>) -> Done {
@@ -164,11 +171,13 @@ impl Submitted {
     }
 }
 
-/// Waits until the stream of `partition` is loaded, or has failed to load.
+/// If appends to `partition` need the last ID of its stream, waits until that is loaded, or has failed to load.
 pub(crate) async fn await_load(broker: &Arc<Broker>, partition: &Partition) {
-    if let Ok(led) = LedStream::open(broker, (partition.topic_id(), partition.topic_partition().partition)) {
+    if partition.config().is_stream
+        && let Ok(led) = LedStream::open(broker, (partition.topic_id(), partition.topic_partition().partition))
+    {
         // The caller's next append finds out which.
-        let _ = led.run(Work { commands: Vec::new(), protocol: Protocol::Resp2, is_atomic: false }).await;
+        let _ = led.run(Work::none()).await;
     }
 }
 

@@ -33,6 +33,7 @@ use ottla_net::Client;
 use parking_lot::Mutex;
 
 pub use client::{StreamClient, UnknownOutcome};
+pub(crate) use keys::is_marked;
 pub(crate) use led::await_load;
 pub(crate) use remote::serve_call;
 

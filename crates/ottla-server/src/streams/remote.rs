@@ -92,7 +92,7 @@ pub(super) async fn run(broker: &Broker, leader: BrokerId, id: PartitionId, work
         bytes <= CALL_BYTES_MAX
     };
     let commands: Vec<_> = work.commands.iter().map(Arguments::of).take_while(fits).collect();
-    if commands.len() < if work.is_atomic { work.commands.len() } else { 1 } {
+    if commands.len() < work.commands.len() && (work.is_atomic || commands.is_empty()) {
         let error = Error::new(format!(
             "ERR a command or a MULTI for another node's stream has at most {CALL_BYTES_MAX} bytes"
         ));

@@ -21,13 +21,16 @@ pub(super) async fn run(broker: &Arc<Broker>, id: PartitionId, work: Work) -> Re
     }
 }
 
-/// Waits until `read` should run again: it may find something, or its stream has been created, moved or deleted. Another broker watches only
-/// for `wait`, because it does not learn that the client is gone.
+/// Waits until `read` should run again: it may find something, or its stream has been created, moved or deleted. Another broker watches
+/// only for `wait`, because it does not learn that the client is gone.
 pub(super) async fn watch(broker: Arc<Broker>, read: Command, wait: Duration) {
     let watched = async {
         let key = Key::parse(read.key()).map_err(Fault::Rejected)?;
         let Some(id) = key.find(&broker.image()).map_err(Fault::Rejected)? else {
-            broker.cluster.published().satisfies(move |image| !matches!(key.find(image), Ok(None))).await;
+            // XREADGROUP fails without its stream, which was deleted after the read.
+            if read.group().is_none() {
+                broker.cluster.published().satisfies(move |image| !matches!(key.find(image), Ok(None))).await;
+            }
             return Ok(());
         };
         match leader_of(&broker, id)? {

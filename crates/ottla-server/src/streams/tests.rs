@@ -193,3 +193,14 @@ fn the_log_start_follows_a_trim() {
         }
     });
 }
+
+#[test]
+fn a_read_with_block_0_waits_for_ever() {
+    run(async {
+        let story = Story::begin().await;
+        let mut read = pin!(story.send("XREAD BLOCK 0 STREAMS s $"));
+        assert!(timer::timeout(Duration::from_secs(100), &mut read).await.is_err());
+        story.call("XADD s 1-1 a b").await;
+        assert_eq!(story.syncing(read).await.unwrap(), "*1 *2 $3 1-1 *2 $1 a $1 b");
+    });
+}

@@ -22,7 +22,7 @@ use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::error::Failure;
 use crate::quotas::mutations::Mutations;
 use crate::topics::internal::{CONSUMER_OFFSETS, QUEUE_STATE, TRANSACTION_STATE};
-use crate::{Broker, wire};
+use crate::{Broker, streams, wire};
 
 /// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const QUOTA_ERROR_FROM: i16 = 3;
@@ -37,8 +37,11 @@ impl Handler for CreatePartitions {
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest) -> Outcome<CreatePartitionsResponse> {
-    let mut changes =
-        read_by_name(&request.topics, |topic| topic.name.as_str(), |topic| new_partitions(&call.rights, topic));
+    let mut changes = read_by_name(
+        &request.topics,
+        |topic| topic.name.as_str(),
+        |topic| new_partitions(&call.rights, topic).and_then(|new| check_not_a_stream(&broker.image(), new)),
+    );
     let mut mutations = Mutations::new(&broker.quotas, &call, QUOTA_ERROR_FROM);
     if !request.validate_only {
         mutations.charge(&mut changes, |new| added_partitions(&broker.image(), new));
@@ -88,6 +91,16 @@ fn new_partitions(rights: &Rights, topic: &CreatePartitionsTopic) -> Result<NewP
         replicas.map(Iterator::collect).collect()
     });
     Ok(NewPartitions { name, count: topic.count, assignments })
+}
+
+/// With more partitions, the key that Redis clients use would no longer name a stream.
+fn check_not_a_stream(image: &Image, new: NewPartitions) -> Result<NewPartitions, Failure> {
+    let topic = image.topics.by_name(new.name.as_str());
+    if new.count > 1 && topic.is_some_and(|topic| topic.partitions.len() == 1 && streams::is_marked(topic)) {
+        let message = "A Redis stream has one partition; set redis.stream=false once no Redis client uses its key";
+        return Err(Failure::new(ErrorCode::InvalidPartitions, message));
+    }
+    Ok(new)
 }
 
 fn response(

@@ -4,9 +4,9 @@ use anyhow::Result;
 use e2e::Sample;
 use rdkafka::Offset;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
-use testkit::{Broker, ClusterPlan, Launcher, Resp, RespClient, StreamEntry, StreamId, requests, wait};
+use testkit::{Broker, ClusterPlan, Launcher, OttlaCli, Resp, RespClient, StreamEntry, StreamId, requests, wait};
 
-use crate::queues::support::wall_ms;
+use crate::queues::support::{ottla, wall_ms};
 
 fn start() -> Result<(Broker, RespClient)> {
     let broker = Launcher::default().redis()?.start()?;
@@ -199,5 +199,47 @@ fn a_kafka_producer_stays_above_an_id_that_is_ahead_of_the_clock() -> Result<()>
     assert!(format!("{outcomes:?}").contains("Invalid timestamp"), "{outcomes:?}");
     client.run(&format!("XSETID s {}-0", ahead_ms + 2))?;
     produce(&broker.bootstrap(), "s", 0, &[], &[record("in time")]);
+    Ok(())
+}
+
+#[test]
+fn dead_letters_reach_a_stream_that_nobody_has_used_since_a_restart() -> Result<()> {
+    let (mut broker, mut client) = start()?;
+    client.run("XGROUP CREATE dlq.jobs readers 0 MKSTREAM")?;
+    ottla(&broker.bootstrap(), "topic alter dlq.jobs --set errors.deadletterqueue.group.enable=true", "")?;
+    ottla(&broker.bootstrap(), "queue create jobs --attempts 2 --backoff 1ms", "")?;
+    broker.kill()?;
+    broker.start()?;
+    ottla(&broker.bootstrap(), "queue add jobs hopeless", "")?;
+    let worker = OttlaCli::new(broker.bootstrap()).spawn(&["queue", "work", "jobs", "--", "false"])?;
+    let letters = e2e::read(&broker.bootstrap(), "dlq.jobs", 0, Offset::Beginning, 1);
+    assert_eq!(letters[0].value.as_deref(), Some(b"hopeless".as_slice()));
+    worker.interrupt()?;
+    worker.end().map(drop)
+}
+
+#[test]
+fn the_topic_of_a_stream_gets_no_more_partitions() -> Result<()> {
+    let (broker, mut client) = start()?;
+    client.run("XADD s * a b")?;
+    let error = ottla(&broker.bootstrap(), "topic alter s --partitions 2", "").expect_err("it is rejected");
+    assert!(format!("{error:#}").contains("redis.stream=false"), "{error:#}");
+    Ok(())
+}
+
+#[test]
+fn each_node_sees_at_once_what_another_has_created_or_deleted() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).with_redis().start()?;
+    let mut clients = cluster.ids().map(|id| cluster.node(id).redis_client()).collect::<Result<Vec<_>>>()?;
+    for turn in 0..12 {
+        let mut run = |step: usize, command| clients[(turn + step) % 3].run(command);
+        run(0, "XGROUP CREATE s g 0 MKSTREAM")?;
+        run(1, "XPENDING s g")?;
+        run(2, "XADD s 1-1 a b")?;
+        assert_eq!(run(0, "XLEN s")?.integer()?, 1);
+        assert_eq!(run(1, "DEL s")?.integer()?, 1);
+        run(2, "XADD s 1-1 a b")?;
+        assert_eq!(run(0, "DEL s")?.integer()?, 1);
+    }
     Ok(())
 }

@@ -28,6 +28,11 @@ impl Sources {
         Sources { file: Some(path.into()), ..Sources::default() }
     }
 
+    /// The file, if one is named.
+    pub(in crate::cli) fn file(&self) -> Option<&Path> {
+        self.file.as_deref()
+    }
+
     /// Reads and checks the settings. Errors: the file cannot be read.
     pub(in crate::cli) fn examine(&self) -> anyhow::Result<Examination> {
         self.examine_with(None)

@@ -58,7 +58,9 @@ pub(super) fn run(start: &Start) -> anyhow::Result<()> {
 fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     let loggers = logging::init(format)?;
     tracing::info!("{}", screen::version());
-    let examination = start.sources.examine_with(start.redis.as_ref())?;
+    let examination = start.sources.examine_with(start.redis.as_ref());
+    let examination =
+        examination.map_err(|error| redis::suggest_equals(error, start.redis.as_ref().and(start.sources.file())))?;
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
     let mut loaded = examination.into_configuration()?;
     identity::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;

@@ -1,5 +1,8 @@
 //! The option `--redis`: a listener for Redis clients, besides those of the settings.
 
+use std::path::Path;
+
+use anyhow::anyhow;
 use ottla_node::ListenError;
 use ottla_settings::Endpoint;
 
@@ -23,9 +26,24 @@ pub(super) fn blame_option(mut error: anyhow::Error, listener: Option<&Endpoint>
     error
 }
 
+/// Explains the `error` of reading a `file` that was meant as the option's address.
+pub(super) fn suggest_equals(error: anyhow::Error, file: Option<&Path>) -> anyhow::Error {
+    match file.and_then(Path::to_str).filter(|file| parse_listener(file).is_ok()) {
+        Some(address) => anyhow!("{error:#}; for an address, write --redis={address}"),
+        None => error,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_address_that_is_taken_for_a_file_gets_a_hint() {
+        let explained = |file| suggest_equals(anyhow!("no such file"), Some(Path::new(file))).to_string();
+        assert_eq!(explained("6380"), "no such file; for an address, write --redis=6380");
+        assert_eq!(explained("server.properties"), "no such file");
+    }
 
     #[test]
     fn a_port_alone_is_on_localhost() {

@@ -5,10 +5,18 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use e2e::{Target, read};
 use rdkafka::Offset;
 use serde_json::Value;
-use testkit::{Broker, OttlaCli, wait};
+use testkit::{Broker, Launcher, OttlaCli, Page, wait};
 
 fn json_lines(written: &str) -> Vec<Value> {
     written.lines().map(|line| serde_json::from_str(line).expect("JSON on each line")).collect()
+}
+
+/// A consumer may see a record before its producer is acknowledged, so this waits for the response itself.
+fn pause_after_first_produce(broker: &Broker) {
+    let responded = "ottla_request_duration_seconds_count{api=\"Produce\"} 1\n";
+    let metrics = || Page::get(broker.admin_address(), "/metrics").expect("it is served").body;
+    wait::until("the first record is acknowledged", || metrics().contains(responded).then_some(()));
+    broker.pause().expect("it runs");
 }
 
 /// One line for each number in `range`.
@@ -219,16 +227,15 @@ fn produce_loses_and_duplicates_nothing_when_the_broker_is_killed() {
 
 #[test]
 fn a_timed_out_record_does_not_affect_later_ones() {
-    let broker = Broker::start_default().expect("the broker starts");
+    let broker = Launcher::default().admin().and_then(Launcher::start).expect("the broker starts");
     let cli = OttlaCli::new(broker.bootstrap());
     cli.run(&["topic", "create", "doubted"], b"").expect("created");
     let mut producing = cli.spawn(&["produce", "doubted", "--timeout", "4"]).expect("it runs");
     let (mut input, mut complaints) = (producing.stdin(), BufReader::new(producing.stderr()));
     input.write_all(b"first\n").expect("it reads");
     let shown = || cli.run(&["consume", "doubted", "-e"], b"").expect("read");
-    wait::until("the first is written", || (shown() == "first\n").then_some(()));
 
-    broker.pause().expect("it runs");
+    pause_after_first_produce(&broker);
     input.write_all(b"doubted\n").expect("it reads on");
     let mut complaint = String::new();
     complaints.read_line(&mut complaint).expect("it gives up");
@@ -246,16 +253,15 @@ fn a_timed_out_record_does_not_affect_later_ones() {
 
 #[test]
 fn produce_tells_unsent_records_from_doubtful_ones() {
-    let broker = Broker::start_default().expect("the broker starts");
+    let broker = Launcher::default().admin().and_then(Launcher::start).expect("the broker starts");
     let cli = OttlaCli::new(broker.bootstrap());
     cli.run(&["topic", "create", "silent"], b"").expect("created");
     let mut producing = cli.spawn(&["produce", "silent", "--timeout", "4"]).expect("it runs");
     let mut input = producing.stdin();
     input.write_all(b"first\n").expect("it reads");
     let shown = || cli.run(&["consume", "silent", "-e"], b"").expect("read");
-    wait::until("the first is written", || (shown() == "first\n").then_some(()));
 
-    broker.pause().expect("it runs");
+    pause_after_first_produce(&broker);
     input.write_all(numbers(0..1_000_000).as_bytes()).expect("it reads on");
     drop(input);
     let ended = producing.end().expect("it ends");

@@ -1,5 +1,8 @@
 //! The nodes of the README, started and used word for word in an empty folder.
 
+use std::path::Path;
+
+use testkit::Redis;
 use testkit::network::in_own_network;
 
 use crate::terminal::Terminal;
@@ -14,6 +17,8 @@ fn commands(heading: &str) -> Vec<&'static str> {
 
 #[test]
 fn one_node_and_three_work_as_written() {
+    let redis_cli = Redis::program("redis-cli").expect("it is installed");
+    let redis_tools = Path::new(redis_cli.get_program()).parent().expect("a program lies in a folder");
     in_own_network(
         || (),
         || {
@@ -38,6 +43,13 @@ fn one_node_and_three_work_as_written() {
             let worker = Terminal::run(folder.path(), queue);
             worker.wait_for("a second later");
             worker.interrupt();
+            node.interrupt();
+
+            let [start, write_and_read] = commands("Redis Streams")[..] else { panic!("two blocks") };
+            let node = Terminal::run(folder.path(), start);
+            node.wait_for("listening on");
+            let output = succeed(&format!("PATH=$PATH:'{}'\n{write_and_read}", redis_tools.display())).output();
+            assert!(output.contains("user\ngrace\n") && output.contains(r#"{"user":"ada"}"#), "{output}");
             node.interrupt();
 
             assert!(succeed(&commands("Three nodes").concat()).output().contains("before\nafter\n"));

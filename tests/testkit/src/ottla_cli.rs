@@ -75,10 +75,13 @@ impl OttlaCli {
     pub fn spawn<A: AsRef<OsStr>>(&self, arguments: &[A]) -> Result<RunningCommand> {
         // The time limit keeps a test from hanging.
         let mut command = Command::new("timeout");
-        command.args(["--signal=KILL", LIMIT_SECONDS]).arg(binary()).args(arguments);
+        // What follows `--` belongs to another program.
+        let own = arguments.iter().take_while(|argument| argument.as_ref() != "--").count();
+        command.args(["--signal=KILL", LIMIT_SECONDS]).arg(binary()).args(&arguments[..own]);
         if let Some(bootstrap) = &self.bootstrap {
             command.args(["--bootstrap-server", bootstrap]);
         }
+        command.args(&arguments[own..]);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         Ok(RunningCommand { child: command.spawn().context("run ottla")? })
     }

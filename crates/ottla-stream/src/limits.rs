@@ -23,6 +23,15 @@ pub(crate) const GROUPS_MAX: usize = count_limit(10_000);
 /// The consumers of a group.
 pub(crate) const CONSUMERS_MAX: usize = count_limit(100_000);
 
+/// The stored size of all groups of a stream. A new leader gets it, and the deleted ranges, in one reply of at most 128 MiB.
+pub(crate) const STATE_BYTES_MAX: usize = bytes_limit(56 << 20);
+
+/// The stored size at which XREADGROUP stops. The rest is left for new consumers and their claims, so that the groups can be drained.
+pub(crate) const DELIVERY_STATE_BYTES_MAX: usize = bytes_limit(48 << 20);
+
+/// The separate ranges of offsets without a record that MAXLEN remembers.
+pub(crate) const GAPS_MAX: usize = count_limit(100_000);
+
 /// The length of the name of a group or a consumer.
 pub(crate) const NAME_BYTES_MAX: usize = 1024;
 
@@ -45,7 +54,23 @@ pub(crate) fn check_name(subject: &str, name: &[u8]) -> Result<(), Error> {
     Ok(())
 }
 
+/// Fails if the groups of a stream would take too much with `bytes`.
+pub(crate) fn check_state(bytes: usize) -> Result<(), Error> {
+    if bytes > STATE_BYTES_MAX { Err(state_full()) } else { Ok(()) }
+}
+
+pub(crate) fn state_full() -> Error {
+    Error::new(
+        "ERR the groups of this stream have reached the limit of their stored size: acknowledge entries with XACK, or delete unused \
+         consumers and groups",
+    )
+}
+
 /// This crate's own tests have lower limits, which they reach in milliseconds.
 const fn count_limit(count: usize) -> usize {
     if cfg!(test) { 500 } else { count }
+}
+
+const fn bytes_limit(bytes: usize) -> usize {
+    if cfg!(test) { bytes >> 8 } else { bytes }
 }

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use ottla_base::{Offset, Timestamp};
 
 use crate::command::op::{Deferred, GroupOp, GroupRead, GroupStart, Op};
-use crate::entries::{Addition, Entries, last_usable_id};
+use crate::entries::{Addition, Entries, check_group_id, last_usable_id};
 use crate::group::{Group, Name, Progress};
-use crate::limits::{GROUPS_MAX, REPLY_BYTES_MAX, RUN_BYTES_MAX};
+use crate::limits::{GROUPS_MAX, REPLY_BYTES_MAX, RUN_BYTES_MAX, check_state};
 use crate::stored::{self, Loaded, Writes};
 use crate::{Change, Command, EntryId, Error, LoadError, Log, Outcome, Protocol, Writer, info};
 
@@ -28,6 +28,8 @@ pub struct Job<'a> {
 pub struct Stream {
     entries: Entries,
     groups: BTreeMap<Name, Group>,
+    /// The sum of their stored sizes.
+    groups_bytes: usize,
     changed_groups: BTreeSet<Name>,
     /// The deletions of destroyed groups.
     writes: Writes,
@@ -51,12 +53,13 @@ impl Stream {
         now: Timestamp,
     ) -> Result<Stream, LoadError> {
         let Loaded { mut entries, mut groups, writes } = stored::load(entries, now)?;
-        entries.finish_loading(log, now).map_err(LoadError::Log)?;
         let (log_end, last_usable_id) = (log.tail().end_offset, last_usable_id(log));
         groups.values_mut().for_each(|group| group.truncate(log_end, last_usable_id));
+        entries.finish_loading(log, groups.values().flat_map(Group::last_delivered), now).map_err(LoadError::Log)?;
+        let groups_bytes = groups.values().map(Group::stored_bytes).sum();
         let changed_groups =
             groups.iter().filter(|(_, group)| group.has_changes()).map(|(name, _)| name.clone()).collect();
-        Ok(Stream { entries, groups, changed_groups, writes })
+        Ok(Stream { entries, groups, groups_bytes, changed_groups, writes })
     }
 
     /// Runs `jobs` in order, and returns the outcomes of each. Consecutive XADDs become one batch, even those of different jobs.
@@ -107,7 +110,7 @@ impl Stream {
         }
     }
 
-    /// The changes to `__queue_state` since the last call, with each key once. Plain XADDs and reads that deliver nothing cause none.
+    /// The changes to `__queue_state` since the last call, with each key once. Plain `XADD *` and reads that deliver nothing cause none.
     ///
     /// If they must be split into several writes, their order makes sure that a crash in between skips no entry of a group.
     pub fn take_changes(&mut self) -> Vec<Change> {
@@ -115,7 +118,9 @@ impl Stream {
         writes.add_entries(&mut self.entries);
         for name in std::mem::take(&mut self.changed_groups) {
             if let Some(group) = self.groups.get_mut(&name) {
+                self.groups_bytes -= group.stored_bytes();
                 writes.add_group(&name, group);
+                self.groups_bytes += group.stored_bytes();
             }
         }
         writes.finish()
@@ -189,7 +194,9 @@ impl Stream {
                 let Some(group) = self.groups.get_mut(name) else {
                     return Ok(command.without_group(op));
                 };
-                let result = run_in_group(op, group, entries, log, now, &mut out);
+                let others_bytes = self.groups_bytes - group.stored_bytes();
+                let result = run_in_group(op, group, others_bytes, entries, log, now, &mut out);
+                self.groups_bytes = others_bytes + group.stored_bytes();
                 if group.has_changes() && !self.changed_groups.contains(name) {
                     self.changed_groups.insert(name.into());
                 }
@@ -197,7 +204,11 @@ impl Stream {
             }
         }
         // Only a read that has found nothing writes nothing.
-        Ok(if out.is_empty() { Outcome::Empty(self.entries.last_id(log)?) } else { Outcome::Reply(out.finish()) })
+        Ok(if out.is_empty() {
+            Outcome::Empty(self.entries.last_visible_id(log)?)
+        } else {
+            Outcome::Reply(out.finish())
+        })
     }
 
     fn create_group(&mut self, name: &[u8], progress: Progress) -> Result<(), Error> {
@@ -209,14 +220,20 @@ impl Stream {
                 "ERR a stream has at most {GROUPS_MAX} groups: delete some with XGROUP DESTROY"
             )));
         }
-        self.groups.insert(name.into(), Group::new(progress));
+        let group = Group::new(name, progress);
+        check_state(self.groups_bytes + group.stored_bytes())?;
+        self.groups_bytes += group.stored_bytes();
+        self.groups.insert(name.into(), group);
         self.changed_groups.insert(name.into());
         Ok(())
     }
 
     /// Returns false if there is no such group.
     fn destroy_group(&mut self, name: &[u8]) -> bool {
-        self.groups.remove(name).map(|group| self.writes.delete_group(name, group)).is_some()
+        let Some(group) = self.groups.remove(name) else { return false };
+        self.groups_bytes -= group.stored_bytes();
+        self.writes.delete_group(name, group);
+        true
     }
 }
 
@@ -232,24 +249,25 @@ impl Run<'_> {
 fn run_in_group(
     op: &GroupOp,
     group: &mut Group,
+    others_bytes: usize,
     entries: &mut Entries,
     log: &mut dyn Log,
     now: Timestamp,
     out: &mut Writer,
 ) -> Result<(), Error> {
     match op {
-        GroupOp::Read(read) => group.read(entries, log, checked(read)?, now, out)?,
+        GroupOp::Read(read) => group.read(entries, log, checked(read)?, others_bytes, now, out)?,
         GroupOp::Probe => {}
         GroupOp::Ack(ids) => out.count(group.acknowledge(checked(ids)?)),
         GroupOp::Pending(None) => group.write_pending_summary(out)?,
         GroupOp::Pending(Some(range)) => group.write_pending_range(range, now, out)?,
-        GroupOp::Claim(claim) => group.claim(entries, log, checked(claim)?, now, out)?,
-        GroupOp::AutoClaim(claim) => group.auto_claim(entries, log, claim, now, out)?,
+        GroupOp::Claim(claim) => group.claim(entries, log, checked(claim)?, others_bytes, now, out)?,
+        GroupOp::AutoClaim(claim) => group.auto_claim(entries, log, claim, others_bytes, now, out)?,
         GroupOp::SetId(start) => {
             group.set_progress(progress_at(checked(start)?, entries, log)?);
             out.simple("OK");
         }
-        GroupOp::CreateConsumer(name) => out.integer(group.create_consumer(name, now)?.into()),
+        GroupOp::CreateConsumer(name) => out.integer(group.create_consumer(name, others_bytes, now)?.into()),
         GroupOp::DeleteConsumer(name) => out.count(group.delete_consumer(name)),
         GroupOp::InfoConsumers => info::write_consumers(group, now, out)?,
     }
@@ -257,7 +275,10 @@ fn run_in_group(
 }
 
 fn progress_at(start: &GroupStart, entries: &mut Entries, log: &mut dyn Log) -> Result<Progress, Error> {
-    let last_delivered_id = start.last_delivered_id.map_or_else(|| entries.last_id(log), Ok)?;
+    let last_delivered_id = match start.last_delivered_id {
+        Some(id) => check_group_id(id, log).map(|()| id)?,
+        None => entries.last_visible_id(log)?,
+    };
     Ok(Progress { last_delivered_id, entries_read: start.entries_read, next_offset: None })
 }
 

@@ -69,7 +69,7 @@ pub enum Kind {
 pub enum Outcome {
     /// The encoded reply; an error begins with `-`. For XREAD and XREADGROUP it is only the array of this stream's entries.
     Reply(Bytes),
-    /// A read that could block has found nothing. The ID is the stream's last.
+    /// A read that could block has found nothing. The ID is the one that `$` stands for.
     Empty(EntryId),
 }
 
@@ -141,11 +141,14 @@ impl Command {
         matches!(self.op, Op::Add(op::Add { creates_stream: true, .. }) | Op::CreateGroup { creates_stream: true, .. })
     }
 
-    /// Returns true if the command may run again when its outcome is unknown: it changes nothing, or it is XREADGROUP, whose entries stay
-    /// pending.
+    /// Returns true if the command may run again when its outcome is unknown: it changes nothing, or it reads a consumer's pending entries.
+    /// A second read of new entries would hide from the client that the first has delivered some.
     pub fn may_repeat(&self) -> bool {
-        matches!(self.kind(), Kind::Read | Kind::Describe)
-            || matches!(self.op, Op::Group(GroupOp::Read(_) | GroupOp::Probe))
+        match &self.op {
+            Op::Group(GroupOp::Read(read)) => !read.as_ref().is_ok_and(|read| read.history_after.is_none()),
+            Op::Group(GroupOp::Probe) => true,
+            _ => matches!(self.kind(), Kind::Read | Kind::Describe),
+        }
     }
 
     /// The outcome if the key does not exist and the command does not create it.

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use ottla_base::Timestamp;
 use ottla_records::BatchBuilder;
 
-use super::{Entries, Position, time_after};
+use super::{Entries, Position, check_ids_rise, time_after};
 use crate::command::op::{Add, NewId};
 use crate::format::{Encoder, id_header};
 use crate::id::ms_of;
@@ -112,13 +112,14 @@ impl Entries {
         let mut last_id = self.last_id_bound(tail);
         let is_explicit = has_chosen_id || needs_explicit_ids(last_id, kind, tail, now);
 
-        let (mut batch, mut encoder) = (BatchBuilder::default(), Encoder::default());
-        let mut ids = Vec::new();
+        let mut batch = if is_explicit { BatchBuilder::default().with_entry_ids() } else { BatchBuilder::default() };
+        let (mut encoder, mut ids) = (Encoder::default(), Vec::new());
         for (fitting, Addition { add, fields, .. }) in additions.iter().enumerate() {
             let check_size =
                 |bytes| if bytes > bytes_max { Err(Failure::TooLarge { fitting, bytes_max }) } else { Ok(()) };
-            let id =
-                if is_explicit || add.id != NewId::Auto { next_id(add.id, last_id, kind, now) } else { Ok(last_id) };
+            let id = self.check_add(log, add, kind).and_then(|()| {
+                if is_explicit || add.id != NewId::Auto { next_id(add.id, last_id, kind, now) } else { Ok(last_id) }
+            });
             if let Ok(id) = id {
                 check_size(fields.iter().map(Bytes::len).sum())?;
                 let header =
@@ -132,6 +133,12 @@ impl Entries {
         let explicit = is_explicit
             .then(|| Explicit { base_offset: tail.end_offset, next_time_min: time_after(last_id, log, now) });
         Ok(Plan { batch, ids, explicit })
+    }
+
+    fn check_add(&mut self, log: &mut dyn Log, add: &Add, kind: IdKind) -> Result<(), Error> {
+        check_ids_rise(self.head.last_id, kind)?;
+        // If the log cannot be read, the entry is added and nothing is trimmed.
+        add.trim.and_then(|trim| self.trim_rejection(log, &trim).ok().flatten()).map_or(Ok(()), Err)
     }
 
     fn on_append(&mut self, log: &dyn Log, appended: Appended, ids: &mut [Result<EntryId, Error>], is_explicit: bool) {
@@ -149,10 +156,9 @@ impl Entries {
         self.observe(log);
         if self.offsets.end >= end {
             (self.head.records_end, self.seen_end, self.last) = (end, end, Some(Some(last)));
-        } else {
-            // Behind an open transaction, the next leader could not read this ID.
-            self.is_head_changed |= is_explicit;
         }
+        // The clock does not tell the next leader this ID, and its record may be deleted by then, or behind an open transaction.
+        self.is_head_changed |= is_explicit;
     }
 
     /// Carries out the MAXLEN and MINID of the appended entries, each as if its entry were the last.

@@ -4,11 +4,12 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use ottla_base::Offset;
-use ottla_records::{RecordsError, TimestampType};
+use ottla_records::RecordsError;
 
 use super::Position;
+use super::open_batch::OpenBatch;
 use crate::format::{self, Decoder};
-use crate::{EntryId, Error, Log, Protocol, Writer};
+use crate::{EntryId, Error, Log, Protocol, Window, Writer};
 
 /// The size of a read for a single entry.
 pub(super) const PROBE_BYTES: usize = 8 << 10;
@@ -25,12 +26,19 @@ const BYTES_MAX: usize = 1 << 20;
 /// The most offsets by which one read goes backward.
 const BACKWARD_STEP_MAX: i64 = 4096;
 
+/// The number of runs after which an unused open batch is dropped, although the stream is not idle.
+const OPEN_RUNS_MAX: usize = 1000;
+
 #[derive(Debug, Default)]
 pub(super) struct Cache {
     /// The one last used comes first.
     chunks: VecDeque<Chunk>,
     /// The number of offsets that the next backward read tries to cover.
     backward_step: i64,
+    /// The last batch that was too large for a chunk. It takes at most [`Log::decoded_bytes_max`], and is not decoded again for each chunk.
+    open: Option<OpenBatch>,
+    /// The number of runs since a chunk was made of it.
+    open_runs: usize,
 }
 
 /// All records of some consecutive offsets.
@@ -57,7 +65,8 @@ impl Cache {
         read_bytes: usize,
     ) -> Result<&Chunk, Error> {
         if !self.bring_to_front(offsets.start) {
-            self.push(Chunk::read(log, offsets, read_bytes)?);
+            let chunk = self.read(log, offsets, read_bytes)?;
+            self.push(chunk);
         }
         Ok(&self.chunks[0])
     }
@@ -66,7 +75,7 @@ impl Cache {
     pub(super) fn backward(&mut self, log: &mut dyn Log, offsets: Range<Offset>) -> Result<&Chunk, Error> {
         while !self.bring_to_front(offsets.end + -1) {
             let step = self.backward_step.max(1);
-            let chunk = Chunk::read(log, offsets.start.max(offsets.end + -step)..offsets.end, SCAN_BYTES)?;
+            let chunk = self.read(log, offsets.start.max(offsets.end + -step)..offsets.end, SCAN_BYTES)?;
             let covered = chunk.offsets.end - chunk.offsets.start;
             self.backward_step =
                 if chunk.offsets.end == offsets.end { (covered * 2).min(BACKWARD_STEP_MAX) } else { covered / 2 };
@@ -92,14 +101,63 @@ impl Cache {
         self.chunks.iter().filter_map(last_up_to).max_by_key(|position| position.id).map(|position| position.offset)
     }
 
+    /// Drops an entry that alone exceeds the cache's bound, and a batch that is no longer read.
+    pub(super) fn end_run(&mut self) {
+        self.shrink(0);
+        self.open_runs = self.open_runs.saturating_add(1);
+        self.open.take_if(|_| self.open_runs > OPEN_RUNS_MAX);
+    }
+
     /// Drops chunks until the cache is within its bounds, or has only `kept_min`.
-    pub(super) fn shrink(&mut self, kept_min: usize) {
+    fn shrink(&mut self, kept_min: usize) {
         let bytes = |chunks: &VecDeque<Chunk>| -> usize {
             chunks.iter().map(|chunk| chunk.encoded.len() + size_of_val(&*chunk.slots)).sum()
         };
         while self.chunks.len() > kept_min && (self.chunks.len() > CHUNKS_MAX || bytes(&self.chunks) > BYTES_MAX) {
             self.chunks.pop_back();
         }
+    }
+
+    /// Reads the first of `offsets`, and as many more as fit.
+    fn read(&mut self, log: &mut dyn Log, offsets: Range<Offset>, read_bytes: usize) -> Result<Chunk, Error> {
+        let open = self.open.take_if(|open| open.offsets.contains(&offsets.start));
+        let window = match &open {
+            Some(open) => Window { batches: Vec::new(), end: open.offsets.end },
+            None => log.read(offsets.start, read_bytes)?,
+        };
+        let (topic_id, mut decoder) = (log.topic_id().to_string(), Decoder::new());
+        let (mut slots, mut encoded) = (Vec::new(), Writer::new(Protocol::Resp2));
+        let (mut next, end) = (offsets.start, window.end.clamp(offsets.start + 1, offsets.end));
+        let (was_open, mut is_cut) = (open.is_some(), false);
+        let batches = window.batches.iter().take_while(|batch| batch.header().base_offset < end);
+        for mut batch in open.into_iter().chain(batches.map(|batch| OpenBatch::new(batch, log.decoded_bytes_max()))) {
+            let header = batch.header;
+            for record in batch.records_around(next) {
+                let record = match record {
+                    Ok(record) if record.offset < next => continue,
+                    Ok(record) if record.offset >= end => break,
+                    Ok(record) if encoded.len() < read_bytes * GROWTH_MAX => record,
+                    Err(error) if slots.is_empty() => return Err(unreadable(header.base_offset, &error)),
+                    // The entries so far are of use, and the next read deals with the rest.
+                    Ok(_) | Err(_) => {
+                        is_cut = true;
+                        break;
+                    }
+                };
+                let id = format::id_of(&record, &header, &topic_id);
+                decoder.write_entry(id, &record, &mut encoded);
+                slots.push(Slot { position: Position { offset: record.offset, id }, end: encoded.len() });
+                next = record.offset + 1;
+            }
+            if was_open || is_cut || batch.has_mark_for(offsets.start) {
+                (self.open, self.open_runs) = (Some(batch), 0);
+            }
+            if is_cut {
+                break;
+            }
+        }
+        let end = if is_cut { next } else { end };
+        Ok(Chunk { offsets: offsets.start..end, slots: slots.into(), encoded: encoded.into_vec().into() })
     }
 
     fn push(&mut self, chunk: Chunk) {
@@ -135,41 +193,6 @@ impl Chunk {
             Some(slot) if slot.position.offset == offset => without_gaps,
             _ => self.slots.partition_point(|slot| slot.position.offset < offset),
         }
-    }
-
-    /// Reads the first of `offsets`, and as many more as fit.
-    fn read(log: &mut dyn Log, offsets: Range<Offset>, read_bytes: usize) -> Result<Chunk, Error> {
-        let window = log.read(offsets.start, read_bytes)?;
-        let (topic_id, mut decoder) = (log.topic_id().to_string(), Decoder::new());
-        let (mut slots, mut encoded) = (Vec::new(), Writer::new(Protocol::Resp2));
-        let (mut next, mut end) = (offsets.start, window.end.clamp(offsets.start + 1, offsets.end));
-        'batches: for batch in &window.batches {
-            let header = batch.header();
-            if header.base_offset >= end {
-                break;
-            }
-            let is_append_time = header.attributes.timestamp_type() == TimestampType::LogAppendTime;
-            for record in batch.records(log.decoded_bytes_max()) {
-                let record = match record {
-                    Ok(record) if record.offset < next => continue,
-                    Ok(record) if record.offset >= end => break 'batches,
-                    Ok(record) if encoded.len() < read_bytes * GROWTH_MAX => record,
-                    Err(error) if slots.is_empty() => {
-                        return Err(unreadable(header.base_offset, &error));
-                    }
-                    // The entries so far are of use, and the next read deals with the rest.
-                    Ok(_) | Err(_) => {
-                        end = next;
-                        break 'batches;
-                    }
-                };
-                let id = format::id_of(&record, is_append_time.then_some(header.max_timestamp), &topic_id);
-                decoder.write_entry(id, &record, &mut encoded);
-                slots.push(Slot { position: Position { offset: record.offset, id }, end: encoded.len() });
-                next = record.offset + 1;
-            }
-        }
-        Ok(Chunk { offsets: offsets.start..end, slots: slots.into(), encoded: encoded.into_vec().into() })
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finding entries by offset and by ID. A forged [`crate::ID_HEADER`] can break the order of IDs: a search may then miss, but it ends.
+//! Finding entries by offset and by ID. IDs that are out of order, as after a return to `CreateTime`, may make a search miss, but it ends.
 
 use std::ops::Range;
 

@@ -1,6 +1,7 @@
 //! [`Entries`]: a stream without its groups. The entries are the visible records from the trim point on, except the deleted ones.
 //!
-//! `find.rs` finds entries, through `cache.rs`. `read.rs`, `add.rs`, `edit.rs` and `trim.rs` have the commands.
+//! `find.rs` finds entries, through `cache.rs` and `open_batch.rs`. `read.rs`, `add.rs`, `edit.rs` and `trim.rs` have the commands.
+//! `create_time.rs` rejects those that would lose entries whose IDs have no time.
 //!
 //! ```text
 //!   log start     trim point               records end      seen end      visible end
@@ -11,8 +12,10 @@
 
 mod add;
 mod cache;
+mod create_time;
 mod edit;
 mod find;
+mod open_batch;
 mod read;
 mod summary;
 mod trim;
@@ -24,6 +27,7 @@ use ottla_base::{Offset, Timestamp};
 
 pub(crate) use self::add::Addition;
 use self::cache::Cache;
+pub(crate) use self::create_time::{check_group_id, check_ids_rise};
 pub(crate) use self::summary::Summary;
 use self::trim::Gaps;
 use crate::ranges::Ranges;
@@ -90,7 +94,13 @@ impl Entries {
     }
 
     /// Ends the loading: drops what refers to lost records, finds the last ID, and keeps the IDs of later records above it.
-    pub(crate) fn finish_loading(&mut self, log: &mut dyn Log, now: Timestamp) -> Result<(), Error> {
+    /// `delivered` are the last entries that groups have got.
+    pub(crate) fn finish_loading(
+        &mut self,
+        log: &mut dyn Log,
+        delivered: impl Iterator<Item = Position>,
+        now: Timestamp,
+    ) -> Result<(), Error> {
         let log_end = log.tail().end_offset;
         self.deleted.retain(Offset::ZERO..log_end, mark(&mut self.changed_pages));
         self.is_head_changed = self.gaps.truncate(log_end);
@@ -99,8 +109,19 @@ impl Entries {
             self.head.last_id = self.head.last_id.min(last_usable_id(log));
             self.is_head_changed = true;
         }
+        // The head accounts for earlier entries, and XSETID may have taken their IDs back.
+        let mut known_id = delivered.filter(|entry| entry.offset >= self.head.records_end).map(|entry| entry.id).max();
         self.observe(log);
         self.catch_up(log)?;
+        if log.ids() == IdKind::Offsets {
+            // If the topic once had LogAppendTime, its last record does not have the greatest ID. An unreadable record fails only reads.
+            known_id = known_id.max(self.first(log).ok().flatten().map(|first| first.id));
+        } else if self.last.is_some() {
+            known_id = None;
+        }
+        if let Some(id) = known_id.filter(|&id| id > self.head.last_id) {
+            (self.head.last_id, self.is_head_changed) = (id, true);
+        }
         self.hold_append_time(log, now);
         Ok(())
     }
@@ -129,6 +150,15 @@ impl Entries {
         Ok(self.head.last_id)
     }
 
+    /// The ID that `$` stands for. It is below the entries of an open transaction, and those behind it, which readers have yet to get.
+    pub(crate) fn last_visible_id(&mut self, log: &mut dyn Log) -> Result<EntryId, Error> {
+        let last_id = self.last_id(log)?;
+        if self.last.flatten().is_some_and(|last| last.id == last_id) || log.tail().end_offset <= self.offsets.end {
+            return Ok(last_id);
+        }
+        Ok(self.last(log)?.map_or(EntryId::MIN, |last| last.id))
+    }
+
     pub(crate) fn trim_point(&self) -> Offset {
         self.head.trim_point
     }
@@ -152,9 +182,9 @@ impl Entries {
         })
     }
 
-    /// Drops a cached entry that alone exceeds the cache's bound.
+    /// Ends a run, after which the cache keeps less.
     pub(crate) fn shrink_cache(&mut self) {
-        self.cache.shrink(0);
+        self.cache.end_run();
     }
 
     pub(crate) fn drop_cache(&mut self) {

@@ -2,6 +2,9 @@
 //!
 //! MAXLEN counts entries, but transaction markers and aborted records take offsets too. So the offsets that it keeps are searched for such
 //! *gaps*, once. The stream's own appends have none and need no search.
+//!
+//! A search that takes too long is continued by the next command, and nothing is trimmed until it ends. Only if it has met no gap at all
+//! does it assume that there are none, so that a large topic without transactions is trimmed at once.
 
 use std::ops::Range;
 
@@ -10,23 +13,25 @@ use ottla_base::Offset;
 use super::Entries;
 use super::cache::unreadable;
 use crate::command::op::{Threshold, Trim};
+use crate::limits::GAPS_MAX;
 use crate::ranges::Ranges;
 use crate::{Error, Log};
 
 /// `~` trims to multiples of this many offsets, as Redis trims whole nodes of this many entries. Most XADDs then change no stored state.
 const APPROXIMATE_OFFSETS: i64 = 100;
 
-/// The most bytes that one command reads to find gaps. Beyond them it assumes that there are none.
+/// The most bytes that one command reads to find gaps.
 const SEARCH_BYTES_MAX: usize = 64 << 20;
 const SEARCH_READ_BYTES: usize = 1 << 20;
-
-/// The most gaps that are remembered.
-const GAPS_MAX: usize = 100_000;
 
 /// The offsets that are known to have no record that readers see.
 #[derive(Debug, Default)]
 pub(super) struct Gaps {
     searched: Range<Offset>,
+    /// The part of `searched` whose search has begun and not ended, and the MAXLEN that needs it.
+    unfinished: Range<Offset>,
+    unfinished_for: i64,
+    /// Some may be noted later than they are: see [`join_gaps`].
     found: Ranges,
 }
 
@@ -40,6 +45,7 @@ impl Entries {
 
     /// Trims as if the stream ended at `end`, which is above all deleted offsets.
     pub(super) fn trim_below(&mut self, log: &mut dyn Log, trim: &Trim, end: Offset) -> Result<(), Error> {
+        self.trim_rejection(log, trim)?.map_or(Ok(()), Err)?;
         self.catch_up(log)?;
         let (start, end) = (self.offsets.start, end.min(self.head.records_end).min(self.offsets.end));
         let mut point = match trim.threshold {
@@ -89,12 +95,16 @@ impl Entries {
     /// Finds the gaps among the last `length` entries below `end`. There are more offsets than that.
     fn find_gaps(&mut self, log: &mut dyn Log, length: i64, end: Offset) -> Result<(), Error> {
         let (start, mut bytes_left) = (self.offsets.start, SEARCH_BYTES_MAX);
-        if self.gaps.searched.end < end + -length {
+        let is_needless = !self.gaps.unfinished.is_empty() && length < self.gaps.unfinished_for;
+        if is_needless || self.gaps.searched.end < end + -length {
             self.gaps = Gaps::new(end + -length..end + -length);
         }
-        let searched_end = self.gaps.searched.end;
-        self.gaps.search(log, searched_end..end, &mut bytes_left)?;
-        self.gaps.searched.end = searched_end.max(end);
+        self.gaps.unfinished_for = length;
+        let Gaps { searched, unfinished, .. } = &self.gaps;
+        let (rest, new) = (unfinished.start.max(start)..unfinished.end, searched.end..end);
+        self.gaps.search(log, rest, &mut bytes_left)?;
+        self.gaps.searched.end = new.start.max(end);
+        self.gaps.search(log, new, &mut bytes_left)?;
 
         let mut step_min = 64;
         while self.gaps.searched.start > start {
@@ -104,8 +114,8 @@ impl Entries {
                 break;
             }
             let from = start.max(searched_start + -lacking.max(step_min));
-            self.gaps.search(log, from..searched_start, &mut bytes_left)?;
             (self.gaps.searched.start, step_min) = (from, step_min * 2);
+            self.gaps.search(log, from..searched_start, &mut bytes_left)?;
         }
         Ok(())
     }
@@ -113,13 +123,15 @@ impl Entries {
 
 impl Gaps {
     pub(super) fn new(without_gaps: Range<Offset>) -> Gaps {
-        Gaps { searched: without_gaps, found: Ranges::default() }
+        Gaps { searched: without_gaps, ..Gaps::default() }
     }
 
     /// The searched offsets after the last gap.
     pub(super) fn last_without(&self) -> Range<Offset> {
         let last_gap = self.found.starting_in(Offset::ZERO..self.searched.end).next_back();
-        last_gap.map_or(self.searched.start, |gap| gap.end.clamp(self.searched.start, self.searched.end))
+        let unfinished = Some(self.unfinished.clone()).filter(|unfinished| !unfinished.is_empty());
+        let start = last_gap.into_iter().chain(unfinished).map(|range| range.end).max();
+        start.map_or(self.searched.start, |start| start.clamp(self.searched.start, self.searched.end))
             ..self.searched.end
     }
 
@@ -143,11 +155,16 @@ impl Gaps {
     fn search(&mut self, log: &mut dyn Log, offsets: Range<Offset>, bytes_left: &mut usize) -> Result<(), Error> {
         let mut next = offsets.start;
         while next < offsets.end && *bytes_left > 0 {
+            self.unfinished = next..offsets.end;
             let window = log.read(next, SEARCH_READ_BYTES)?;
             let end = window.end.clamp(next + 1, offsets.end);
             let mut on_records = |records: Range<Offset>| {
-                if next < records.start.min(end) && self.found.range_count() < GAPS_MAX {
-                    self.found.insert(next..records.start.min(end), |_| ());
+                let gap_end = records.start.min(end);
+                if next < gap_end {
+                    self.found.insert(next..gap_end, |_| ());
+                    if self.found.range_count() > GAPS_MAX {
+                        self.found = join_gaps(&self.found, gap_end);
+                    }
                 }
                 next = next.max(records.end.min(end));
             };
@@ -165,6 +182,29 @@ impl Gaps {
             }
             on_records(end..end);
         }
+        if next < offsets.end && self.found.range_count() > 0 {
+            self.unfinished = next..offsets.end;
+            return Err(Error::new(format!(
+                "ERR nothing is trimmed yet, because MAXLEN reads at most {} MiB to count the entries of a topic with transactions: \
+                 repeat the command to continue",
+                SEARCH_BYTES_MAX >> 20
+            )));
+        }
+        self.unfinished = Range::default();
         Ok(())
     }
+}
+
+/// Makes about half of [`GAPS_MAX`] out of `gaps`, by moving each up to a later one nearby. Their sum stays, and no offset has fewer of
+/// them above it than before, so MAXLEN may keep more entries, but never fewer. None moves past `searched_end`, where more may be found.
+fn join_gaps(gaps: &Ranges, searched_end: Offset) -> Ranges {
+    let gaps: Vec<_> = gaps.starting_in(Offset::ZERO..Offset::MAX).collect();
+    let width = (gaps[gaps.len() - 1].end - gaps[0].start) / (GAPS_MAX as i64 / 2) + 1;
+    let place = |gap: &Range<Offset>| (gap.end.0 / width, gap.end <= searched_end);
+    let mut joined = Ranges::default();
+    for near in gaps.chunk_by(|a, b| place(a) == place(b)) {
+        let (end, count) = (near[near.len() - 1].end, near.iter().map(|gap| gap.end - gap.start).sum::<i64>());
+        joined.insert(end + -count..end, |_| ());
+    }
+    joined
 }

@@ -16,15 +16,16 @@
 mod decode;
 mod encode;
 
-use ottla_base::{Offset, Timestamp, TopicId};
-use ottla_records::Record;
+use ottla_base::{Offset, TopicId};
+use ottla_records::{Header, Record, TimestampType};
 
 pub(crate) use self::decode::Decoder;
 pub(crate) use self::encode::Encoder;
 use crate::EntryId;
 
 /// The header of a record whose ID does not follow from its time and offset. Its value is `ID TOPIC_ID OFFSET`, and it counts only at that
-/// offset of that topic, so a copy of the record gets an ID of its own.
+/// offset of that topic, so a copy of the record gets an ID of its own. Its batch must [have entry IDs](Header::has_entry_ids), which
+/// Produce rejects, so no Kafka producer can break the order of IDs.
 pub const ID_HEADER: &str = "ottla-id";
 
 const FORMAT_HEADER: &str = "ottla-format";
@@ -41,14 +42,16 @@ pub(crate) fn id_header(id: EntryId, topic_id: TopicId, offset: Offset) -> Strin
     format!("{id} {topic_id} {offset}")
 }
 
-/// The ID of `record` in the topic whose id has the text `topic_id`. `append_time` is `None` for `CreateTime`.
-pub(crate) fn id_of(record: &Record, append_time: Option<Timestamp>, topic_id: &str) -> EntryId {
+/// The ID of a `record` of `batch`, in the topic whose id has the text `topic_id`.
+pub(crate) fn id_of(record: &Record, batch: &Header, topic_id: &str) -> EntryId {
+    let append_time =
+        (batch.attributes.timestamp_type() == TimestampType::LogAppendTime).then_some(batch.max_timestamp);
     let named_id = |value: &[u8]| {
         let (id, place) = str::from_utf8(value).ok()?.split_once(' ')?;
         let offset: i64 = place.strip_prefix(topic_id)?.strip_prefix(' ')?.parse().ok()?;
         EntryId::parse(id.as_bytes(), 0).ok().filter(|&id| offset == record.offset.0 && id != EntryId::MIN)
     };
-    let mut headers = record.headers.iter().filter(|header| append_time.is_some() && header.key == ID_HEADER);
+    let mut headers = record.headers.iter().filter(|header| batch.has_entry_ids() && header.key == ID_HEADER);
     headers
         .find_map(|header| named_id(header.value.as_ref()?))
         .unwrap_or(EntryId::of_record(record.offset, append_time))

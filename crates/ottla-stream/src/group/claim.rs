@@ -4,8 +4,8 @@ use ottla_base::{Offset, Timestamp};
 
 use super::{Group, Pending, Progress, too_many_pending};
 use crate::command::op::{AutoClaim, Claim, DeliveryTime};
-use crate::entries::Entries;
-use crate::limits::{PENDING_MAX, READ_BYTES_MAX, check_reply};
+use crate::entries::{Entries, check_group_id};
+use crate::limits::{PENDING_MAX, READ_BYTES_MAX, STATE_BYTES_MAX, check_reply, state_full};
 use crate::{EntryId, Error, Log, Protocol, Writer};
 
 /// XAUTOCLAIM looks at this many pending entries for each one that it may claim.
@@ -27,10 +27,12 @@ impl Group {
         entries: &mut Entries,
         log: &mut dyn Log,
         claim: &Claim,
+        others_bytes: usize,
         now: Timestamp,
         out: &mut Writer,
     ) -> Result<(), Error> {
-        let (owner, mut lookup) = (self.see(&claim.consumer, now)?, Lookup::new(claim.is_just_id));
+        check_group_id(claim.last_delivered_id, log)?;
+        let (owner, mut lookup) = (self.see(&claim.consumer, others_bytes, now)?, Lookup::new(claim.is_just_id));
         let is_idle =
             |pending: Option<&Pending>| pending.is_none_or(|pending| pending.idle_ms(now) >= claim.idle_ms_min);
         for &id in &claim.ids {
@@ -43,6 +45,9 @@ impl Group {
         let new = lookup.claimable.iter().filter(|(id, ..)| !self.pending.contains_key(id));
         if self.pending.len() + new.count() > PENDING_MAX {
             return Err(too_many_pending());
+        }
+        if lookup.claimable.len() > self.room_for_pending(&owner, others_bytes, STATE_BYTES_MAX)? {
+            return Err(state_full());
         }
 
         if claim.last_delivered_id > self.progress.last_delivered_id {
@@ -79,14 +84,16 @@ impl Group {
         entries: &mut Entries,
         log: &mut dyn Log,
         claim: &AutoClaim,
+        others_bytes: usize,
         now: Timestamp,
         out: &mut Writer,
     ) -> Result<(), Error> {
-        let (owner, mut lookup) = (self.see(&claim.consumer, now)?, Lookup::new(claim.is_just_id));
+        let (owner, mut lookup) = (self.see(&claim.consumer, others_bytes, now)?, Lookup::new(claim.is_just_id));
+        let count = claim.count.min(self.room_for_pending(&owner, others_bytes, STATE_BYTES_MAX)?);
         let mut rest = self.pending.range(claim.first..);
         for (&id, pending) in rest.by_ref().take(claim.count.saturating_mul(ATTEMPTS_PER_ENTRY)) {
             lookup.add(entries, log, id, Some(pending), pending.idle_ms(now) >= claim.idle_ms_min)?;
-            if lookup.claimable.len() + lookup.deleted.len() == claim.count || lookup.replies.len() > READ_BYTES_MAX {
+            if lookup.claimable.len() + lookup.deleted.len() == count || lookup.replies.len() > READ_BYTES_MAX {
                 break;
             }
         }

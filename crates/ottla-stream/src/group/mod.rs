@@ -1,10 +1,12 @@
 //! [`Group`]: a consumer group, with its consumers and pending entries. `read.rs`, `claim.rs` and `pending.rs` have its larger commands.
 //!
 //! A command first reads all that it needs from the log, and only then changes the pending entries, so a failed read leaves them intact.
+//! One that can make the group larger gets `others_bytes`, the stored size of the stream's other groups; `size.rs` has that of this one.
 
 mod claim;
 mod pending;
 mod read;
+mod size;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -12,7 +14,9 @@ use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
 
-use crate::limits::{CONSUMERS_MAX, PENDING_MAX, check_name};
+use self::size::{PENDING_BYTES_MAX, Size};
+use crate::entries::Position;
+use crate::limits::{CONSUMERS_MAX, PENDING_MAX, check_name, check_state};
 use crate::{EntryId, Error};
 
 /// Pending entries are stored together if they are in the same page of this many offsets.
@@ -29,9 +33,18 @@ pub(crate) struct Group {
     progress: Progress,
     consumers: BTreeMap<Name, Consumer>,
     pending: BTreeMap<EntryId, Pending>,
-    /// For each page that is stored or has changed, two IDs that enclose its pending entries.
-    pages: BTreeMap<i64, (EntryId, EntryId)>,
+    /// The pages that are stored or have changed.
+    pages: BTreeMap<i64, Page>,
     changes: Changes,
+    size: Size,
+}
+
+#[derive(Debug)]
+struct Page {
+    /// Two IDs that enclose its pending entries.
+    first: EntryId,
+    last: EntryId,
+    stored_bytes: usize,
 }
 
 /// A group's place in its stream.
@@ -93,8 +106,9 @@ pub(crate) fn ms_since(then: Timestamp, now: Timestamp) -> i64 {
 }
 
 impl Group {
-    pub(crate) fn new(progress: Progress) -> Group {
-        Group { progress, changes: Changes { has_progress: true, ..Changes::default() }, ..Group::default() }
+    pub(crate) fn new(name: &[u8], progress: Progress) -> Group {
+        let size = Size { group_name: name.len(), ..Size::default() };
+        Group { progress, size, changes: Changes { has_progress: true, ..Changes::default() }, ..Group::default() }
     }
 
     pub(crate) fn progress(&self) -> Progress {
@@ -109,13 +123,20 @@ impl Group {
         &self.pending
     }
 
+    /// The last entries that the group is known to have got. Its last ID is that of an entry only if a delivery has set it.
+    pub(crate) fn last_delivered(&self) -> impl Iterator<Item = Position> {
+        let Progress { last_delivered_id, next_offset, .. } = self.progress;
+        let pending = self.pending.last_key_value().map(|(&id, pending)| Position { offset: pending.offset, id });
+        next_offset.map(|next| Position { offset: next + -1, id: last_delivered_id }).into_iter().chain(pending)
+    }
+
     pub(crate) fn set_progress(&mut self, progress: Progress) {
         self.changes.has_progress |= self.progress != progress;
         self.progress = progress;
     }
 
     /// XGROUP CREATECONSUMER. Returns false if the consumer exists.
-    pub(crate) fn create_consumer(&mut self, name: &[u8], now: Timestamp) -> Result<bool, Error> {
+    pub(crate) fn create_consumer(&mut self, name: &[u8], others_bytes: usize, now: Timestamp) -> Result<bool, Error> {
         if self.consumers.contains_key(name) {
             return Ok(false);
         }
@@ -125,6 +146,7 @@ impl Group {
                 "ERR a group has at most {CONSUMERS_MAX} consumers: delete unused ones with XGROUP DELCONSUMER"
             )));
         }
+        check_state(others_bytes + self.stored_bytes() + self.key_bytes() + name.len())?;
         self.insert_consumer(name.into(), Times { seen: now, active: None });
         Ok(true)
     }
@@ -134,6 +156,7 @@ impl Group {
         let Some((name, consumer)) = self.consumers.remove_entry(name) else {
             return 0;
         };
+        self.size.consumer_names -= name.len();
         self.changes.consumers.insert(name);
         self.acknowledge(&consumer.pending)
     }
@@ -152,6 +175,7 @@ impl Group {
 
     /// Adds a consumer that does not exist.
     pub(crate) fn insert_consumer(&mut self, name: Name, times: Times) {
+        self.size.consumer_names += name.len();
         self.changes.consumers.insert(name.clone());
         self.consumers.insert(name, Consumer { times, stored_active_time: times.active, pending: BTreeSet::new() });
     }
@@ -163,7 +187,8 @@ impl Group {
             self.release(id, &previous);
         }
         self.consumers.get_mut(&owner).expect("the owner of an entry is a consumer").pending.insert(id);
-        let (first, last) = self.pages.entry(page).or_insert((id, id));
+        self.size.page_growth += owner.len() + PENDING_BYTES_MAX;
+        let Page { first, last, .. } = self.pages.entry(page).or_insert(Page { first: id, last: id, stored_bytes: 0 });
         (*first, *last) = (id.min(*first), id.max(*last));
         self.changes.pages.insert(page);
     }
@@ -182,11 +207,13 @@ impl Group {
         self.changes != Changes::default()
     }
 
+    /// The caller tells [`Group::set_page_bytes`] the new size of each changed page.
     pub(crate) fn take_changes(&mut self) -> Changes {
+        self.size.page_growth = 0;
         let changes = std::mem::take(&mut self.changes);
         for page in &changes.pages {
             if self.page(*page).next().is_none() {
-                self.pages.remove(page);
+                self.size.pages -= self.pages.remove(page).map_or(0, |page| page.stored_bytes);
             }
         }
         changes
@@ -200,13 +227,13 @@ impl Group {
 
     /// The pending entries of `page`.
     pub(crate) fn page(&self, page: i64) -> impl Iterator<Item = (&EntryId, &Pending)> {
-        let enclosed = self.pages.get(&page).into_iter().flat_map(|&(first, last)| self.pending.range(first..=last));
+        let enclosed = self.pages.get(&page).into_iter().flat_map(|page| self.pending.range(page.first..=page.last));
         enclosed.filter(move |(_, pending)| pending.page() == page)
     }
 
     /// Notes an attempt of a consumer, which is created if need be. Returns its name for new pending entries.
-    fn see(&mut self, name: &[u8], now: Timestamp) -> Result<Name, Error> {
-        self.create_consumer(name, now)?;
+    fn see(&mut self, name: &[u8], others_bytes: usize, now: Timestamp) -> Result<Name, Error> {
+        self.create_consumer(name, others_bytes, now)?;
         let only = (Bound::Included(name), Bound::Included(name));
         let (name, consumer) = self.consumers.range_mut::<[u8], _>(only).next().expect("the consumer was just created");
         consumer.times.seen = now;

@@ -6,8 +6,8 @@ use ottla_base::Timestamp;
 
 use super::{Group, Name, Pending, Progress, too_many_pending};
 use crate::command::op::GroupRead;
-use crate::entries::{Entries, Position, Summary};
-use crate::limits::{PENDING_MAX, READ_BYTES_MAX};
+use crate::entries::{Entries, Position, Summary, check_ids_rise};
+use crate::limits::{DELIVERY_STATE_BYTES_MAX, PENDING_MAX, READ_BYTES_MAX};
 use crate::{EntryId, Error, Log, Writer};
 
 impl Group {
@@ -17,19 +17,25 @@ impl Group {
         entries: &mut Entries,
         log: &mut dyn Log,
         read: &GroupRead,
+        others_bytes: usize,
         now: Timestamp,
         out: &mut Writer,
     ) -> Result<(), Error> {
-        let owner = self.see(&read.consumer, now)?;
+        let owner = self.see(&read.consumer, others_bytes, now)?;
         if let Some(after) = read.history_after {
             let ids = self.consumers[&owner].pending.range((Bound::Excluded(after), Bound::Unbounded)).take(read.count);
             let delivered = self.write_history(entries, log, ids.copied(), out)?;
             self.redeliver(&delivered, now);
             return Ok(());
         }
+        check_ids_rise(entries.last_id(log)?.max(self.progress.last_delivered_id), log.ids())?;
         let Some(first) = self.first_new(entries, log)? else { return Ok(()) };
-        let count =
-            if read.is_noack { read.count } else { read.count.min(PENDING_MAX.saturating_sub(self.pending.len())) };
+        let count = if read.is_noack {
+            read.count
+        } else {
+            let room = self.room_for_pending(&owner, others_bytes, DELIVERY_STATE_BYTES_MAX)?;
+            read.count.min(room).min(PENDING_MAX.saturating_sub(self.pending.len()))
+        };
         if count == 0 {
             return Err(too_many_pending());
         }

@@ -52,7 +52,9 @@ impl Writes {
             self.set(Key::Consumer { group: name, consumer }, value);
         }
         for page in changes.pages {
-            self.set(Key::Pending { group: name, page }, codec::encode_pending(page, group.page(page)));
+            let value = codec::encode_pending(page, group.page(page));
+            group.set_page_bytes(page, value.as_ref().map_or(0, Vec::len));
+            self.set(Key::Pending { group: name, page }, value);
         }
         if changes.has_progress {
             self.set(Key::Group { group: name }, Some(codec::encode_progress(group.progress())));
@@ -108,7 +110,7 @@ pub(crate) fn load<'a>(
                 codec::decode_deleted(page, value)?.into_iter().for_each(|range| entries.load_deleted(range))
             }
             Key::Group { group } => {
-                groups.insert(group.into(), Group::new(codec::decode_progress(value)?));
+                groups.insert(group.into(), Group::new(group, codec::decode_progress(value)?));
             }
             Key::Consumer { group, consumer } => match groups.get_mut(group) {
                 Some(group) => group.insert_consumer(consumer.into(), codec::decode_times(value)?),
@@ -135,5 +137,6 @@ fn load_pending(group: &mut Group, page: i64, value: &[u8], now: Timestamp) -> R
             });
         group.insert_pending(id, Pending { owner, ..pending });
     }
+    group.set_page_bytes(page, value.len());
     Ok(())
 }

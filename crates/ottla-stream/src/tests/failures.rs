@@ -4,6 +4,7 @@ use ottla_base::{Offset, Timestamp};
 use ottla_records::{BatchBuilder, Compression};
 
 use super::{Leader, batch_of, command, show};
+use crate::limits::STATE_BYTES_MAX;
 use crate::{Command, IdKind, Job, LoadError, Outcome, Protocol, Stream};
 
 fn job(commands: &[Command], is_atomic: bool) -> Job<'_> {
@@ -179,7 +180,7 @@ fn loading_deletes_what_a_destroyed_group_has_left() {
     leader.store(changes);
     leader.reload();
     leader.check("XINFO GROUPS s => []");
-    assert!(leader.stored.is_empty());
+    assert_eq!(leader.stored.keys().collect::<Vec<_>>(), [&[0]], "only the head is left");
 }
 
 #[test]
@@ -208,4 +209,41 @@ fn unknown_stored_state_is_malformed() {
         let loaded = Stream::load([(key, value)].into_iter(), &mut Leader::new().log, Timestamp(0));
         assert_eq!(loaded.unwrap_err(), LoadError::Malformed);
     }
+}
+
+#[test]
+fn the_stored_state_of_all_groups_has_one_limit() {
+    const FULL: &str = "-ERR the groups of this stream have reached the limit of their stored size";
+    let (mut leader, long) = (Leader::with_entries(400), "n".repeat(1000));
+    let fill = |leader: &mut Leader, text: &dyn Fn(usize) -> String| {
+        let error = (0..400).map(|n| leader.run(&text(n))).find(|reply| reply.starts_with('-')).unwrap();
+        assert!(error.starts_with(FULL), "{error}");
+        let bytes: usize = leader.stored.iter().map(|(key, value)| key.len() + value.len()).sum();
+        assert!((STATE_BYTES_MAX / 2..=STATE_BYTES_MAX).contains(&bytes), "{bytes}");
+    };
+    leader.check("XGROUP CREATE s a 0 => +OK\nXGROUP CREATE s b 0 => +OK");
+    fill(&mut leader, &|n| format!("XREADGROUP GROUP {} {long}{n} COUNT 1 STREAMS s >", ["a", "b"][n % 2]));
+    leader.reload();
+    leader.check(&format!(
+        "XREADGROUP GROUP a {long} STREAMS s > => {FULL}...
+         XAUTOCLAIM s b d 0 0 => [0-0 [[1-0 ...
+         XGROUP DESTROY s a => :1"
+    ));
+    fill(&mut leader, &|n| format!("XGROUP CREATE s {long}{n} 0"));
+    leader.check(&format!(
+        "XGROUP CREATECONSUMER s b {long}long => {FULL}...
+         XREADGROUP GROUP b d STREAMS s > => {FULL}...
+         XCLAIM s b {long}1 0 1 => {FULL}...
+         XAUTOCLAIM s b {long}1 0 0 => {FULL}...
+         XACK s b 1 => :1
+         XGROUP DELCONSUMER s b {long}1 => :0
+         XGROUP CREATECONSUMER s b {long} => :1"
+    ));
+}
+
+#[test]
+fn a_read_of_new_entries_is_not_repeated() {
+    assert!(command("XREADGROUP GROUP g c STREAMS s 0").may_repeat());
+    assert!(!command("XREADGROUP GROUP g c STREAMS s >").may_repeat());
+    assert!(!command("XREADGROUP GROUP g c NOACK STREAMS s >").may_repeat());
 }

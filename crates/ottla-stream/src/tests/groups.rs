@@ -135,7 +135,7 @@ fn groups_and_consumers_are_created_and_destroyed() {
          XGROUP DESTROY s g => :1
          XGROUP DESTROY s g => :0",
     );
-    assert!(leader.stored.is_empty());
+    assert_eq!(leader.stored.keys().collect::<Vec<_>>(), [&[0]], "only the head is left");
 }
 
 #[test]

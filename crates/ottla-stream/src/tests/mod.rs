@@ -1,6 +1,7 @@
 //! Tests of whole streams. [`Leader`] plays the caller, and replies are compared as text: `[1-1 [a b]]`, `{name g}`, `:3`, `nil`.
 
 mod commands;
+mod create_time;
 mod failures;
 mod groups;
 mod memory_log;

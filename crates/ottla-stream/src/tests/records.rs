@@ -99,7 +99,7 @@ fn a_copy_of_a_record_gets_an_id_of_its_own() {
 }
 
 #[test]
-fn forged_ids_neither_stall_reads_nor_move_the_append_time() {
+fn a_kafka_producer_cannot_choose_ids() {
     let (mut leader, mut batch) = (Leader::of(IdKind::AppendTimes), BatchBuilder::default());
     for (offset, id) in ["9-0", "3-0", "3-0", "0-0", "18446744073709551615-0"].into_iter().enumerate() {
         let header = format!("{id} {} {offset}", leader.log.topic_id());
@@ -107,12 +107,9 @@ fn forged_ids_neither_stall_reads_nor_move_the_append_time() {
     }
     leader.log.produce(batch.build());
     leader.reload();
-    assert_eq!(leader.log.held_time, Timestamp(1001));
     leader.check(
-        "XGROUP CREATE s g 0 => +OK
-         XREADGROUP GROUP g c STREAMS s > => [[9-0 [value v]] [3-0 [value v]] [3-0 [value v]] [1000-3 [value v]] ...
-         XREADGROUP GROUP g c STREAMS s > => empty at 18446744073709551615-0
-         XACK s g 3 9 => :2",
+        "XRANGE s - + COUNT 2 => [[1000-0 [value v]] [1000-1 [value v]]]
+         XREVRANGE s + - COUNT 1 => [[1000-4 [value v]]]",
     );
 }
 
@@ -207,4 +204,97 @@ fn retention_and_compaction_remove_pending_entries_like_xdel() {
         "XAUTOCLAIM s g d 0 0 => [0-0 [[3-0 [n 3]]] [1-0 2-0]]\nXREADGROUP GROUP g c STREAMS s > => empty at 4-0",
     );
     assert!(!leader.is_ready("XREADGROUP GROUP g c STREAMS s >"));
+}
+
+/// Plays DeleteRecords up to the log's end, and a failover.
+fn empty_and_reload(leader: &mut Leader) {
+    leader.log.start = leader.log.end;
+    leader.log.batches.clear();
+    leader.reload();
+}
+
+#[test]
+fn an_explicit_id_outlives_its_record() {
+    for (id, next_id) in [("100-0", "1000-1"), ("9000-0", "9000-1")] {
+        let mut leader = Leader::new();
+        leader.run(&format!("XADD s {id} a 1"));
+        empty_and_reload(&mut leader);
+        leader.check(&format!(
+            "XREAD STREAMS s $ => empty at {id}
+             XADD s 50-0 a 1 => -ERR The ID specified in XADD is equal or smaller...
+             XADD s * a 1 => {next_id}"
+        ));
+    }
+}
+
+#[test]
+fn a_delivered_id_outlives_its_record_unless_xsetid_takes_it_back() {
+    let mut leader = Leader::new();
+    leader.check(
+        "XADD s * a 1 => 1000-0
+         XGROUP CREATE s ahead 7000 => +OK
+         XGROUP CREATE s g 0 => +OK
+         XREADGROUP GROUP g c NOACK STREAMS s > => [[1000-0 [a 1]]]",
+    );
+    empty_and_reload(&mut leader);
+    leader.check("XREAD STREAMS s $ => empty at 1000-0\nXSETID s 5 => +OK");
+    leader.reload();
+    leader.check("XREAD STREAMS s $ => empty at 5-0");
+}
+
+#[test]
+fn the_last_id_for_readers_is_before_an_open_transaction() {
+    let mut leader = Leader::with_entries(1);
+    leader.log.last_stable = Some(leader.log.end);
+    leader.log.produce(batch_of(&["x"]));
+    leader.check("XADD s 5000 a 1 => 5000-0\nXREAD STREAMS s $ => empty at 1-0");
+    leader.reload();
+    leader.check("XGROUP CREATE s g $ => +OK");
+    leader.log.last_stable = None;
+    leader.check("XREADGROUP GROUP g c STREAMS s > => [[1000-1 [value x]] [5000-0 [a 1]]]");
+}
+
+#[test]
+fn a_large_batch_is_read_once_until_the_cache_is_dropped() {
+    let (mut leader, mut batch) = (Leader::of(IdKind::Offsets), BatchBuilder::new(Compression::Lz4));
+    (0..3000).for_each(|_| batch.append(Timestamp(5), None, Some(&[b'x'; 1000])));
+    leader.log.produce(batch.build());
+    assert_eq!(leader.reads_of("XRANGE s - +"), 1);
+    assert_eq!(leader.reads_of("XREVRANGE s + -"), 0);
+    leader.stream.drop_cache();
+    assert_eq!(leader.reads_of("XRANGE s 0-2000 + COUNT 1"), 1);
+    (0..1000).for_each(|_| _ = leader.run_all(&[]));
+    assert_eq!(leader.reads_of("XRANGE s 0-1000 + COUNT 1"), 1);
+}
+
+#[test]
+fn maxlen_keeps_enough_entries_among_more_gaps_than_it_remembers() {
+    let mut leader = Leader::of(IdKind::Offsets);
+    for n in 0..3000 {
+        leader.log.produce(batch_of(&["x"]));
+        leader.log.end += 1 + n % 3;
+    }
+    for length in [2500, 2499, 1700, 600, 10] {
+        leader.run(&format!("XTRIM s MAXLEN {length}"));
+        let kept = leader.run("XRANGE s - +").matches("value").count();
+        assert!((length..length + 30).contains(&kept), "{kept} for {length}");
+    }
+}
+
+#[test]
+fn maxlen_beyond_its_search_guesses_only_without_gaps() {
+    let batch = batch_of(&[&"x".repeat(1 << 20)]);
+    for gap in [0, 1] {
+        let mut leader = Leader::of(IdKind::Offsets);
+        for _ in 0..70 {
+            leader.log.produce(batch.clone());
+            leader.log.end += gap;
+        }
+        if gap > 0 {
+            leader.check("XTRIM s MAXLEN 68 => -ERR nothing is trimmed yet...");
+            assert_eq!(leader.stream.trim_point(), Offset::ZERO);
+        }
+        leader.check("XTRIM s MAXLEN 68 => :...");
+        assert_eq!(leader.stream.trim_point(), Offset(2 * (1 + gap)));
+    }
 }

@@ -20,7 +20,7 @@ use tracing::{info, warn};
 
 use crate::publisher::Publisher;
 use crate::stop::Stop;
-use crate::table::Table;
+use crate::table::{Table, Visibility};
 use crate::{Database, Metrics, Options, Result, backlog};
 
 /// The bounds of the pause before the relay starts over. It doubles with each failure in a row.
@@ -113,7 +113,8 @@ impl Relay {
     /// Returns the name that the table's relays share.
     async fn check_table(&self, is_described: &mut bool) -> Result<String> {
         let table = Table::open(&self.database, &self.options).await?;
-        table.check_rights().await?;
+        table.check_rights(&self.options).await?;
+        let visibility = table.check_visibility().await?;
         let name = match &self.options.name {
             Some(name) => name.clone(),
             None => table.relay_name().await?,
@@ -123,6 +124,9 @@ impl Relay {
             info!(database = %self.database, table = %table.shape().name, name, "{}", table.shape());
             if let Some(remedy) = missing_index {
                 warn!(code = "outbox-no-index", %remedy, "the table has no index on its unpublished rows");
+            }
+            if visibility == Visibility::ByPolicy {
+                warn!(code = "outbox-row-security", "row security applies to the relay, so it may not see every row");
             }
             *is_described = true;
         }

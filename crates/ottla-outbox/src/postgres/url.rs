@@ -28,8 +28,25 @@ const PARAMETERS: [(&str, &str); 13] = [
     ("sslcert", "PGSSLCERT"),
     ("sslkey", "PGSSLKEY"),
     ("channel_binding", "PGCHANNELBINDING"),
-    // Without effect: the relay has one timeout for everything.
-    ("connect_timeout", "PGCONNECT_TIMEOUT"),
+    ("gssencmode", "PGGSSENCMODE"),
+];
+
+/// Parameters of libpq and Prisma that an application's URL often has. The relay has one host, one timeout for everything and no pool.
+const WITHOUT_EFFECT: [&str; 14] = [
+    "client_encoding",
+    "connect_timeout",
+    "connection_limit",
+    "fallback_application_name",
+    "keepalives",
+    "keepalives_count",
+    "keepalives_idle",
+    "keepalives_interval",
+    "load_balance_hosts",
+    "pgbouncer",
+    "pool_timeout",
+    "sslcompression",
+    "target_session_attrs",
+    "tcp_user_timeout",
 ];
 
 /// The way to a database. It is shown as its address and name only.
@@ -65,6 +82,9 @@ impl DatabaseUrl {
             return Err(invalid(
                 "channel_binding=require is not supported: authenticate the server with sslmode=verify-full",
             ));
+        }
+        if take("gssencmode").is_some_and(|value| value == "require") {
+            return Err(invalid("gssencmode=require is not supported: encrypt with sslmode=verify-full"));
         }
         let tls = TlsSettings::new(
             take("sslmode").map(|mode| SslMode::parse(&mode)).transpose().map_err(invalid)?,
@@ -103,6 +123,13 @@ fn parameters_of(url: &str) -> Result<Parameters, String> {
     let database = path.strip_prefix('/').unwrap_or(path);
     let mut parts = vec![("user", user), ("password", password), ("host", host), ("port", port), ("dbname", database)];
     for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
+        match parameter.split_once('=') {
+            Some((name, _)) if WITHOUT_EFFECT.contains(&name) => continue,
+            // Prisma's. To ignore another schema could publish the wrong table.
+            Some(("schema", "public")) => continue,
+            Some(("schema", _)) => return Err("leave out its schema, and pass --table SCHEMA.TABLE".to_owned()),
+            _ => {}
+        }
         let known = parameter.split_once('=').and_then(|(name, value)| {
             PARAMETERS.iter().find(|(known, _)| *known == name).map(|(known, _)| (*known, value))
         });
@@ -163,6 +190,10 @@ mod tests {
             ("postgres://", "localhost:5432"),
             ("postgres://[::1]/shop", "[::1]:5432/shop"),
             ("postgres://me@[::1]:5", "[::1]:5"),
+            (
+                "postgres://db/shop?schema=public&target_session_attrs=read-write&keepalives=1&gssencmode=disable",
+                "db:5432/shop",
+            ),
             ("postgres:///shop?host=/run/postgresql", "/run/postgresql/.s.PGSQL.5432/shop"),
         ] {
             assert_eq!(parse(url).unwrap().to_string(), shown);
@@ -192,6 +223,8 @@ mod tests {
             ("postgres://me:secret%ff@db", "password is not UTF-8"),
             ("postgres://me:secret@one,two/shop", "several hosts"),
             ("postgres://me:secret@db?channel_binding=require", "not supported"),
+            ("postgres://me:secret@db?gssencmode=require", "not supported"),
+            ("postgres://db?schema=secret", "--table SCHEMA.TABLE"),
             ("postgres://me:secret@db?sslmode=require&sslrootcert=system", "needs sslmode=verify-full"),
         ] {
             let error = parse(url).unwrap_err().to_string();

@@ -13,12 +13,15 @@ const NAME: &str = "
     SELECT n.nspname::text, c.relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
     WHERE c.oid = to_regclass($1)";
 
-/// A domain has the send function of its base type. A sequence that counts in larger steps hands out blocks, which applications use up
-/// at their own pace.
+/// A domain has the send function of its base type, and may have a default and NOT NULL. A sequence that counts in larger steps hands out
+/// blocks, which applications use up at their own pace.
 const COLUMNS: &str = "
-    SELECT a.attname::text, format_type(a.atttypid, a.atttypmod), t.typsend::text, NOT a.attnotnull,
+    SELECT a.attname::text, format_type(a.atttypid, a.atttypmod), t.typsend::text, NOT (a.attnotnull OR t.typnotnull),
         EXISTS (SELECT FROM pg_constraint WHERE conrelid = a.attrelid AND contype = 'p' AND a.attnum = ANY (conkey)),
-        s.seqrelid::regclass::text, s.seqcache > 1
+        s.seqrelid::regclass::text, s.seqcache > 1,
+        coalesce(
+            (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = a.attrelid AND adnum = a.attnum),
+            pg_get_expr(t.typdefaultbin, 0))
     FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
     LEFT JOIN LATERAL (
         SELECT * FROM pg_sequence WHERE seqincrement = 1 AND seqrelid IN (
@@ -36,6 +39,21 @@ const INDEXES: &str = "
     FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]
     WHERE i.indrelid = to_regclass($1) AND i.indisvalid";
 
+/// The role 0 is PUBLIC.
+const ROW_SECURITY: &str = "
+    SELECT row_security_active(to_regclass($1)::oid), EXISTS (
+        SELECT FROM pg_policy, unnest(polroles) r
+        WHERE polrelid = to_regclass($1) AND polpermissive AND polcmd IN ('r', '*')
+            AND CASE WHEN r = 0 THEN true ELSE pg_has_role(r, 'USAGE') END)";
+
+/// The rows that row security lets the relay see.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Visibility {
+    All,
+    ByPolicy,
+    None,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Column {
     pub(crate) name: String,
@@ -43,6 +61,8 @@ pub(crate) struct Column {
     pub(super) sql_type: String,
     pub(super) kind: Kind,
     pub(super) is_nullable: bool,
+    /// The expression for its value in a new row, also of a generated column; `None` if that is NULL.
+    pub(super) default: Option<String>,
     pub(super) is_in_primary_key: bool,
     /// The sequence that numbers the rows.
     pub(super) sequence: Option<Sequence>,
@@ -90,6 +110,15 @@ pub(super) async fn indexes(connection: &Connection<'_>, name: &TableName) -> Re
     connection.query(OPERATION, INDEXES, &[(&name.to_string(), Type::TEXT)], read).await
 }
 
+pub(super) async fn visibility(connection: &Connection<'_>, name: &TableName) -> Result<Visibility> {
+    let read = |row: &Row| Ok((row.try_get::<_, bool>(0)?, row.try_get::<_, bool>(1)?));
+    Ok(match connection.query(OPERATION, ROW_SECURITY, &[(&name.to_string(), Type::TEXT)], read).await?.pop() {
+        Some((true, true)) => Visibility::ByPolicy,
+        Some((true, false)) => Visibility::None,
+        _ => Visibility::All,
+    })
+}
+
 /// The name of the database, and a number that its server shares only with its replicas and copies, if the user may read that.
 pub(super) async fn identity(connection: &Connection<'_>) -> Result<(String, Option<i64>)> {
     let statement = "SELECT current_database()::text, has_function_privilege('pg_control_system()', 'EXECUTE')";
@@ -117,6 +146,7 @@ fn column(row: &Row) -> Result<Column, tokio_postgres::Error> {
         sql_type: row.try_get(1)?,
         kind,
         is_nullable: row.try_get(3)?,
+        default: row.try_get::<_, Option<String>>(7)?.filter(|it| it.split("::").next() != Some("NULL")),
         is_in_primary_key: row.try_get(4)?,
         sequence: sequence.filter(|_| kind == Kind::Integer).map(|(name, is_cached)| Sequence { name, is_cached }),
     })

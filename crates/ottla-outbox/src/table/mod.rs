@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use tokio_postgres::types::{ToSql, Type};
 
+pub(crate) use self::catalog::Visibility;
 pub use self::name::TableName;
 use self::row::ROW_BYTES_MAX;
 pub(crate) use self::row::{Event, Row, RowId};
@@ -50,10 +51,30 @@ impl<'a> Table<'a> {
         &self.shape
     }
 
-    /// Tries the writing statements on no rows. A relay that may not mark rows would publish them again at each start.
-    pub(crate) async fn check_rights(&self) -> Result<()> {
+    /// Tries the statements on no rows. A relay that may not mark rows would publish them again at each start, and one that stands by
+    /// would fail only when it is needed.
+    pub(crate) async fn check_rights(&self, options: &Options) -> Result<()> {
+        self.connection.query("read unpublished rows", &self.shape.select(0, 0, 0), &[], |_| Ok(())).await?;
         self.mark(&[]).await?;
-        self.set_aside(&[], &[]).await
+        self.set_aside(&[], &[]).await?;
+        if let Some(statement) = options.delete_after.and_then(|_| self.shape.delete_marked(0)) {
+            self.connection.execute("delete old rows", &statement, &[(&0_f64, Type::FLOAT8)]).await?;
+        }
+        Ok(())
+    }
+
+    /// Errors: row security hides every row, so the table would seem empty for ever.
+    pub(crate) async fn check_visibility(&self) -> Result<Visibility> {
+        let visibility = catalog::visibility(&self.connection, &self.shape.name).await?;
+        if visibility == Visibility::None {
+            let table = self.shape.name.to_string();
+            let problem = format!(
+                "has row security, and no policy lets the relay read it. Give its user BYPASSRLS, or a policy:\n    \
+                 CREATE POLICY relay ON {table} TO relay_user USING (true);"
+            );
+            return Err(Error::Table { table, problem });
+        }
+        Ok(visibility)
     }
 
     /// A name that is the same for all relays of this table, by whichever address they reach it.

@@ -13,6 +13,8 @@ const PAYLOAD: &[&str] = &["payload"];
 const PUBLISHED: &[&str] = &["published", "published_at"];
 const TIME: &[&str] = &["created_at", "timestamp"];
 
+const ADD_MARK: &str = "ADD COLUMN published boolean NOT NULL DEFAULT false";
+
 const DEBEZIUM_TOPIC: &str = "aggregatetype";
 const DEBEZIUM_PREFIX: &str = "outbox.event.";
 const DEBEZIUM_EVENT_TYPE: &str = "type";
@@ -124,7 +126,20 @@ impl Detector<'_> {
         if published.is_none() && named.is_none() && !deletes_at_once {
             let problem = "It has no boolean or timestamp that marks published rows. Name one with --published-column, have them deleted \
                            with --delete-after 0, or add one:";
-            self.alter(problem, "ADD COLUMN published boolean NOT NULL DEFAULT false");
+            self.alter(problem, ADD_MARK);
+        }
+        // Such as a `published_at` that is the time of the event. No row would be published, and --delete-after would delete them all.
+        if let Some(column) = published.as_ref().filter(|column| !starts_unmarked(column)) {
+            let problem = format!(
+                "Column {} cannot mark published rows, because new rows would count as published. A timestamp must allow NULL and have \
+                 no default, and a boolean no default but false. Name another column with --published-column",
+                quote(&column.name)
+            );
+            if named.is_none() && !self.columns.iter().any(|column| is_called(column, PUBLISHED[0])) {
+                self.alter(&format!("{problem}, or add one:"), ADD_MARK);
+            } else {
+                self.problems.push(format!("{problem}."));
+            }
         }
         published
     }
@@ -158,10 +173,10 @@ impl Detector<'_> {
             None => {
                 self.alter("It has no column for --set-aside. Add it:", &format!("ADD COLUMN {} text", quote(name)))
             }
-            Some(column) if column.kind == Kind::Text && column.is_nullable => {}
-            Some(_) => {
-                self.problems.push(format!("Column {} of --set-aside must be text, and allow NULL.", quote(name)))
-            }
+            Some(column) if column.kind == Kind::Text && starts_unmarked(column) => {}
+            Some(_) => self
+                .problems
+                .push(format!("Column {} of --set-aside must be text, allow NULL and have no default.", quote(name))),
         }
         column.cloned()
     }
@@ -205,6 +220,14 @@ impl Detector<'_> {
     }
 }
 
+/// Returns true if `column` is NULL or false in a new row, which makes that row one to publish.
+fn starts_unmarked(column: &Column) -> bool {
+    match (column.kind, column.default.as_deref()) {
+        (Kind::Boolean, default) => matches!(default, None | Some("false")),
+        (_, default) => column.is_nullable && default.is_none(),
+    }
+}
+
 fn is_called(column: &Column, name: &str) -> bool {
     column.name.replace('_', "").eq_ignore_ascii_case(&name.replace('_', ""))
 }
@@ -243,6 +266,7 @@ mod tests {
                 sql_type: parts[1].to_owned(),
                 kind,
                 is_nullable: true,
+                default: None,
                 is_in_primary_key: text.ends_with(":key"),
                 sequence: ["serial", "cached"].contains(&parts[1]).then_some(sequence),
             }

@@ -95,12 +95,19 @@ fn a_relay_that_cannot_mark_rows_does_not_publish_them_for_ever() -> Result<()> 
     let log = Relay::start(&url, &bootstrap, &[])?.end(1)?;
     assert!(log.contains("mark published rows: permission denied for table outbox"), "{log}");
 
-    postgres.sql(
-        "GRANT UPDATE (published) ON outbox TO relay;
-        ALTER TABLE outbox ENABLE ROW LEVEL SECURITY; CREATE POLICY reading ON outbox FOR SELECT USING (true)",
-    )?;
+    postgres.sql("GRANT UPDATE (published) ON outbox TO relay")?;
+    let log = Relay::start(&url, &bootstrap, &["--delete-after", "7d"])?.end(1)?;
+    // It fails before it has described the table and joined its group.
+    assert!(log.contains("delete old rows: permission denied") && !log.contains("columns: "), "{log}");
+
+    postgres
+        .sql("ALTER TABLE outbox ENABLE ROW LEVEL SECURITY; CREATE POLICY other ON outbox TO postgres USING (true)")?;
     let log = Relay::start(&url, &bootstrap, &[])?.end(1)?;
-    assert!(log.contains("ignores the relay's change of row 1"), "{log}");
+    assert!(log.contains("no policy lets the relay read it"), "{log}");
+
+    postgres.sql("CREATE POLICY reading ON outbox FOR SELECT USING (true)")?;
+    let log = Relay::start(&url, &bootstrap, &[])?.end(1)?;
+    assert!(log.contains("outbox-row-security") && log.contains("ignores the relay's change of row 1"), "{log}");
     assert_eq!(records::ids(&bootstrap, "t")?, "1");
     Ok(())
 }

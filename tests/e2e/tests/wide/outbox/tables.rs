@@ -158,3 +158,34 @@ fn only_old_published_rows_are_deleted_and_large_rows_take_little_memory() -> Re
     postgres.wait_for(summary, "set aside|f|1");
     Ok(())
 }
+
+#[test]
+fn a_table_whose_new_rows_would_not_be_published_is_rejected_and_keeps_its_rows() -> Result<()> {
+    let (postgres, broker) = (Postgres::start_default()?, node().start()?);
+    let (url, bootstrap) = (postgres.url(), broker.bootstrap());
+    let options = ["--delete-after", "0", "--set-aside", "error"];
+    let create = |columns: &str| {
+        postgres.sql(&format!(
+            "DROP TABLE IF EXISTS outbox; CREATE TABLE outbox (id serial PRIMARY KEY, topic text, payload text, {columns})"
+        ))
+    };
+    postgres.sql("CREATE DOMAIN moment AS timestamptz DEFAULT now()")?;
+    for (columns, defect) in [
+        ("error text DEFAULT '', published bool", "have no default"),
+        ("error text, published bool DEFAULT true", "cannot mark"),
+        ("error text, published bool GENERATED ALWAYS AS (id > 0) STORED", "cannot mark"),
+        ("error text, published_at timestamptz NOT NULL", "cannot mark"),
+        ("error text, published_at moment", "cannot mark"),
+    ] {
+        create(columns)?;
+        let log = Relay::start(&url, &bootstrap, &options)?.end(1)?;
+        assert!(log.contains(defect), "{columns}: {log}");
+    }
+    create("error varchar(999) DEFAULT NULL, published_at timestamptz DEFAULT now()")?;
+    postgres.sql("INSERT INTO outbox (topic) VALUES ('t'), ('t')")?;
+    assert_eq!(postgres.follow(&Relay::start(&url, &bootstrap, &options)?.end(1)?)?, 1);
+    let _relay = Relay::start(&url, &bootstrap, &options)?;
+    postgres.wait_for("SELECT count(*) FROM outbox", "0");
+    assert_eq!(records::all(&bootstrap, "t")?.len(), 2);
+    Ok(())
+}

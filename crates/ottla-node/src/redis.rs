@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ottla_resp::{Counts, RespService};
+use ottla_resp::{CommandMemory, Counts, RespService};
 use ottla_server::Broker;
 
 use crate::Environment;
@@ -35,10 +35,17 @@ impl RedisListeners {
     ) -> anyhow::Result<RedisListeners> {
         let NodeContext { live_settings, environment: Environment { clock, .. }, .. } = context;
         let (addresses, counts) = (sockets.iter().map(|socket| socket.address).collect(), Arc::<Counts>::default());
+        let memory = CommandMemory::new(listeners.memory.total(), counts.clone());
         for socket in sockets {
             let passwords = security.redis_login(&socket.name)?;
-            let service =
-                RespService::new(broker.clone(), passwords, live_settings.clone(), clock.clone(), counts.clone());
+            let service = RespService::new(
+                broker.clone(),
+                passwords,
+                live_settings.clone(),
+                clock.clone(),
+                counts.clone(),
+                memory.clone(),
+            );
             socket.serve_raw(Arc::new(service), &listeners.acceptor, &listeners.connections);
         }
         Ok(RedisListeners { addresses, counts })

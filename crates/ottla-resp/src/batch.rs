@@ -13,6 +13,7 @@ use ottla_stream::{Command, Kind, Outcome, Protocol};
 
 use crate::client::Client;
 use crate::link::Link;
+use crate::step::Step;
 
 /// The most streams of a batch.
 const STREAMS_MAX: usize = 128;
@@ -57,6 +58,18 @@ impl Batch {
     /// Returns true if the batch must run before it takes a further command.
     pub(crate) fn is_full(&self) -> bool {
         self.streams.len() >= if self.has_reads { STREAMS_MAX_WITH_READS } else { STREAMS_MAX }
+    }
+
+    /// Returns true if `step` names a stream of the batch by its other key, as `orders#0` is for `orders`. The batch must then run first
+    /// to keep their order. They cannot be handed over together, because in a topic of several partitions only one of them is a stream.
+    pub(crate) fn has_alias_in(&self, step: &Step) -> bool {
+        let key = match step {
+            Step::Stream(command) => command.key(),
+            Step::Read { reads, .. } if reads.len() == 1 => reads[0].key(),
+            _ => return false,
+        };
+        let is_partition_of = |key: &[u8], topic: &[u8]| key.strip_suffix(b"#0") == Some(topic);
+        self.streams.iter().any(|stream| is_partition_of(key, stream.key()) || is_partition_of(stream.key(), key))
     }
 
     /// Adds a reply that is known.

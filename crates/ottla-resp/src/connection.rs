@@ -50,7 +50,7 @@ pub(crate) async fn serve(service: &RespService, socket: RawConnection) -> End {
         return End::ByService;
     }
     let client = Client::new(service, socket.info().clone());
-    let (link, batch) = (Link::new(socket), Batch::default());
+    let (link, batch) = (Link::new(socket, service.memory.clone()), Batch::default());
     let mut connection = Connection { link, client, batch, multi: None, turn_bytes: 0, requests_before_login: 0 };
     let Err(end) = connection.serve().await;
     let link = connection.into_link();
@@ -125,6 +125,9 @@ impl Connection<'_> {
 
     /// Runs a step, or adds it to the batch. Within EXEC nothing blocks.
     async fn run(&mut self, step: Step, is_in_exec: bool) -> Result<(), End> {
+        if self.batch.has_alias_in(&step) {
+            self.run_batch(is_in_exec).await?;
+        }
         match step {
             Step::Reply(reply) => self.reply(Ok(reply)),
             Step::Stream(command) => self.batch.push(command, false),

@@ -11,7 +11,7 @@ use ottla_security::sasl::PasswordLogin;
 use ottla_server::Broker;
 use ottla_settings::{LiveSettings, Redis};
 
-use crate::connection;
+use crate::{CommandMemory, connection};
 
 /// Serves the connections of one RESP listener.
 pub struct RespService {
@@ -20,6 +20,7 @@ pub struct RespService {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) settings: Redis,
     pub(crate) counts: Arc<Counts>,
+    pub(crate) memory: CommandMemory,
     pub(crate) started_at: Instant,
     live_settings: LiveSettings,
 }
@@ -31,6 +32,8 @@ pub struct Counts {
     pub connections: AtomicU64,
     /// Connections that wait in XREAD or XREADGROUP with BLOCK.
     pub blocked: AtomicU64,
+    /// The bytes of commands that are charged to the [`CommandMemory`].
+    pub held_bytes: AtomicU64,
     /// Commands that were received.
     pub commands: AtomicU64,
     /// Commands whose reply was an error.
@@ -48,9 +51,10 @@ impl RespService {
         live_settings: LiveSettings,
         clock: Arc<dyn Clock>,
         counts: Arc<Counts>,
+        memory: CommandMemory,
     ) -> RespService {
         let settings = live_settings.get().redis.clone();
-        RespService { broker, passwords, clock, settings, counts, started_at: timer::now(), live_settings }
+        RespService { broker, passwords, clock, settings, counts, memory, started_at: timer::now(), live_settings }
     }
 
     /// Returns true if a new connection to `listener` must log in. That follows `ssl.client.auth`, which can be altered.

@@ -104,7 +104,7 @@ impl Examination {
     fn check_use(&mut self, broker: &BrokerSettings, name: &str, setting: &Setting, value: &RawValue) {
         let RawValue { text, origin } = value;
         let is_default = setting.parse(text) == Ok(setting.default_value());
-        let has_tls_alone = !broker.listeners_with(|protocol| protocol.has_tls() && !protocol.has_sasl()).is_empty();
+        let has_tls_alone = broker.listeners_with(SecurityProtocol::has_tls).iter().any(|name| !broker.has_users(name));
         match (setting.without_effect, reason_unused(broker, name, setting)) {
             (Some(_), None) if asks_for_security(setting.name, text) => {
                 for warning in self.warnings.iter_mut().filter(|warning| warning.name == name) {
@@ -120,8 +120,8 @@ impl Examination {
             (None, None) if setting.is_sensitive() => self.check_secret(name, value),
             // Kafka ignores it too (KIP-684), and the clients have to log in all the same.
             (None, None) if name == "ssl.client.auth" && !is_default && !has_tls_alone => {
-                let why =
-                    "a SASL_SSL listener requests client certificates only with listener.name.NAME.ssl.client.auth";
+                let why = "a SASL_SSL listener requests client certificates only with listener.name.NAME.ssl.client.auth, and so does a \
+                           RESP_SSL listener with users";
                 self.warnings.push(Warning::without_effect(name, why, origin.clone()));
             }
             (None, None) => {}

@@ -13,7 +13,7 @@ use crate::typed::{Endpoint, SecurityProtocol, TimestampType};
 
 const TIMESTAMP_TYPE: &str = "message.timestamp.type";
 
-/// The login that a RESP listener demands. It demands one if any client listener does, or if it has SASL settings of its own.
+/// The login that a RESP listener demands. It demands one if any listener for Kafka's or Redis' clients does.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RespLogin {
     /// True if a client needs a password or a certificate.
@@ -39,24 +39,33 @@ impl BrokerSettings {
         has_own_users || self.protocol(listener).is_some_and(SecurityProtocol::has_sasl)
     }
 
+    /// True if the clients of `listener` log in as users. Only its own `ssl.client.auth` counts then (KIP-684), so that a setting that is
+    /// meant for other listeners neither locks them out nor lets a certificate replace a password.
+    pub fn has_users(&self, listener: &str) -> bool {
+        self.has_sasl(listener) || self.resp_logins.get(listener).is_some_and(|login| login.users_of.is_some())
+    }
+
     pub(crate) fn read_resp_logins(&self, layers: &Layers) -> BTreeMap<String, RespLogin> {
         let login = |Endpoint { listener, .. }: &Endpoint| {
             let users_of = has_sasl_settings(layers, listener).then(|| listener.clone());
-            let users_of = users_of.or_else(|| self.listener_with_users().map(str::to_owned));
+            let users_of = users_of.or_else(|| self.listener_with_users(layers).map(str::to_owned));
             let is_required = users_of.is_some() || self.listener_that_requires_certificates(layers).is_some();
             (listener.clone(), RespLogin { is_required, users_of })
         };
         self.resp_listeners().map(login).collect()
     }
 
-    /// The first client listener with SASL. The inter-broker listener comes last, because its users may be meant for nodes alone.
-    fn listener_with_users(&self) -> Option<&str> {
+    /// The first client listener with SASL. The inter-broker listener comes last, because its users may be meant for nodes alone. Without
+    /// any, the first RESP listener with users of its own.
+    fn listener_with_users(&self, layers: &Layers) -> Option<&str> {
         let with_sasl = self.client_listeners().filter(|own| self.has_sasl(&own.listener));
-        with_sasl.min_by_key(|own| Some(*own) == self.inter_broker_listener()).map(|own| own.listener.as_str())
+        let of_kafka = with_sasl.min_by_key(|own| Some(*own) == self.inter_broker_listener());
+        let of_redis = || self.resp_listeners().find(|own| has_sasl_settings(layers, &own.listener));
+        of_kafka.or_else(of_redis).map(|own| own.listener.as_str())
     }
 
     fn listener_that_requires_certificates(&self, layers: &Layers) -> Option<&Endpoint> {
-        self.client_listeners().find(|own| {
+        self.client_listeners().chain(self.resp_listeners()).find(|own| {
             let is_required = layers.of_listener(&own.listener).get("ssl.client.auth") == Some("required");
             is_required && self.has_tls(&own.listener)
         })
@@ -86,8 +95,7 @@ impl BrokerSettings {
         let Endpoint { listener: other, .. } = self.listener_that_requires_certificates(layers)?;
         let takes_certificates = self.has_tls(&own.listener)
             && !matches!(layers.of_listener(&own.listener).get("ssl.client.auth"), None | Some("none"));
-        let has_users = self.resp_logins.get(&own.listener).is_some_and(|login| login.users_of.is_some());
-        (!takes_certificates && !has_users).then(|| {
+        (!takes_certificates && !self.has_users(&own.listener)).then(|| {
             format!(
                 "{own} demands a login because {other} requires client certificates, but no client could log in: use RESP_SSL with \
                  ssl.client.auth=required, or set listener.name.{}.sasl.enabled.mechanisms",
@@ -161,6 +169,7 @@ mod tests {
             ("listeners=PLAINTEXT://:1,RESP://:2 controller.listener.names=RESP", "nodes cannot use it"),
             ("listeners=CONTROLLER://:1,RESP://:2 process.roles=controller", "process.roles has no broker"),
             ("listeners=SSL://:1,RESP://:2 ssl.client.auth=required", "no client could log in"),
+            ("listeners=PLAINTEXT://:1,RESP://:2,RESP_SSL://:3 ssl.client.auth=required", "no client could log in"),
             ("listeners=SSL://:1,RESP_SSL://:2 listener.name.ssl.ssl.client.auth=required", "no client could log in"),
         ] {
             let error = load(settings).unwrap_err();
@@ -186,6 +195,19 @@ mod tests {
             assert_eq!(logins, [RespLogin { is_required, users_of: users_of.map(String::from) }], "{settings}");
             assert_eq!(loaded.warnings, [], "{settings}");
         }
+    }
+
+    #[test]
+    fn the_users_of_one_resp_listener_close_the_others() {
+        let loaded = load(&format!("{PLAIN},RESP_SSL://:3 listener.name.resp_ssl.sasl.enabled.mechanisms=PLAIN"));
+        let login = RespLogin { is_required: true, users_of: Some("RESP_SSL".to_owned()) };
+        assert_eq!(Vec::from_iter(loaded.unwrap().broker.resp_logins.into_values()), [login.clone(), login]);
+    }
+
+    #[test]
+    fn a_demand_for_certificates_that_listeners_with_users_ignore_gets_a_warning() {
+        let warnings = load("listeners=SASL_SSL://:1,RESP_SSL://:2 ssl.client.auth=required").unwrap().warnings;
+        assert!(matches!(&warnings[..], [only] if only.name == "ssl.client.auth"), "{warnings:?}");
     }
 
     #[test]

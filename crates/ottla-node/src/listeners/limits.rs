@@ -23,11 +23,12 @@ pub(super) fn limits(settings: &BrokerSettings, open_files_max: u64) -> Limits {
 }
 
 /// The inter-broker listener, which is exempt from `max.connections`. As in Kafka, it is not exempt if it is the only client listener.
+/// A RESP listener does not count, because Kafka's clients cannot use it.
 fn exempt_listener(settings: &BrokerSettings, open_files_max: u64) -> Option<ExemptListener> {
     let name = settings.inter_broker_listener()?.listener.clone();
     let shares = DescriptorShares::of(open_files_max);
     let connections_max = shares.connections.saturating_add(shares.brokers);
-    let has_others = settings.client_listeners().chain(settings.resp_listeners()).any(|other| other.listener != name);
+    let has_others = settings.client_listeners().any(|other| other.listener != name);
     has_others.then_some(ExemptListener { name, connections_max })
 }
 
@@ -65,12 +66,14 @@ mod tests {
     #[test]
     fn the_listener_for_brokers_is_exempt_if_clients_have_another() {
         let exempt = |listeners: &str| {
-            let map = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUTSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT";
+            let map =
+                "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUTSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT,RESP:RESP";
             let overrides = [format!("listeners={listeners}"), map.to_owned(), "max.connections=10".to_owned()];
             exempt_listener(&ottla_settings::load(None, &overrides).unwrap().broker, 1024)
         };
         let expected = ExemptListener { name: "PLAINTEXT".to_owned(), connections_max: 384 + 32 };
         assert_eq!(exempt("OUTSIDE://:9094,PLAINTEXT://:9092"), Some(expected));
         assert_eq!(exempt("PLAINTEXT://:9092,CONTROLLER://:9093"), None);
+        assert_eq!(exempt("PLAINTEXT://:9092,RESP://:6379"), None);
     }
 }

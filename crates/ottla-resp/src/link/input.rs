@@ -4,9 +4,9 @@ use std::io;
 use std::task::{Context, Poll, ready};
 
 use bytes::{BufMut, BytesMut};
-use ottla_net::transport::BoxFuture;
-use ottla_net::{MemoryPermit, RawConnection, RequestMemory};
+use ottla_net::RawConnection;
 
+use super::memory::Charge;
 use crate::parser::{Limits, Parser, ProtocolError, Request};
 
 /// The memory that a connection may take without a charge, so that ordinary commands never touch the shared budget.
@@ -27,16 +27,19 @@ pub(super) struct Input {
     parser: Parser,
     /// The cost of the requests that were taken and are not released.
     taken_bytes: usize,
-    memory: RequestMemory,
-    /// It is of the share of arriving frames, because the client decides how long it is held.
-    charged: MemoryPermit,
-    charging: Option<BoxFuture<MemoryPermit>>,
+    charge: Charge,
 }
 
 impl Input {
-    pub(super) fn new(memory: RequestMemory) -> Input {
-        let (buffer, parser, charged) = (BytesMut::new(), Parser::default(), MemoryPermit::none());
-        Input { buffer, allocated_bytes: 0, parser, taken_bytes: 0, memory, charged, charging: None }
+    pub(super) fn new(charge: Charge) -> Input {
+        Input { buffer: BytesMut::new(), allocated_bytes: 0, parser: Parser::default(), taken_bytes: 0, charge }
+    }
+
+    /// Drops all that was received.
+    pub(super) fn clear(&mut self) {
+        (self.buffer, self.parser) = Default::default();
+        self.charge.stop_waiting();
+        self.release();
     }
 
     /// The number of received bytes that are not taken yet.
@@ -45,25 +48,36 @@ impl Input {
     }
 
     pub(super) fn is_charged(&self) -> bool {
-        self.charged.bytes() > 0
+        self.charge.bytes() > 0
+    }
+
+    pub(super) fn waits_for_memory(&self) -> bool {
+        self.charge.is_waiting()
     }
 
     pub(super) fn take(&mut self, limits: Limits) -> Result<Option<Request>, ProtocolError> {
         let request = self.parser.next(&mut self.buffer, limits)?;
         self.taken_bytes += request.as_ref().map_or(0, |request| request.cost);
+        // A MULTI rejects a command only once it has arrived. Both together must fit the three quarters of the budget that a turn has.
+        let held_bytes = self.taken_bytes + self.parser.needed_bytes() + self.parser.overhead();
+        if request.is_none() && held_bytes > limits.cost_max + limits.cost_max / 2 {
+            return Err(ProtocolError(format!("the commands of a MULTI may have at most {} bytes", limits.cost_max)));
+        }
         Ok(request)
     }
 
     /// Returns the memory of the requests that were taken, which the caller has dropped.
     pub(super) fn release(&mut self) {
         self.taken_bytes = 0;
-        let kept_bytes = self.buffer.len().max(self.parser.needed_bytes());
+        // The next large argument waits for a turn of its own.
+        let announced_bytes = if self.charge.has_turn() { 0 } else { self.parser.needed_bytes() };
+        let kept_bytes = self.buffer.len().max(announced_bytes);
         if self.allocated_bytes > FREE_BYTES && kept_bytes < self.allocated_bytes / 2 {
             self.buffer = BytesMut::from(&self.buffer[..]);
             self.allocated_bytes = self.buffer.len();
         }
         if self.is_charged() {
-            self.charged.shrink_to((kept_bytes + self.parser.overhead()).saturating_sub(FREE_BYTES));
+            self.charge.shrink_to((kept_bytes + self.parser.overhead()).saturating_sub(FREE_BYTES));
         }
     }
 
@@ -75,14 +89,14 @@ impl Input {
         socket: &mut RawConnection,
         burst_bytes: usize,
     ) -> Poll<io::Result<usize>> {
-        ready!(self.poll_charge(context));
+        ready!(self.charge.poll_grow_to(context, self.wanted_charge()));
         let mut total = 0;
         loop {
             let space = self.reserve();
             match socket.poll_read(context, &mut (&mut self.buffer).limit(space)) {
                 Poll::Ready(Ok(received)) => {
                     total += received;
-                    if received < space || self.buffer.len() >= burst_bytes || !self.try_charge() {
+                    if received < space || self.buffer.len() >= burst_bytes || !self.may_read_on() {
                         return Poll::Ready(Ok(total));
                     }
                 }
@@ -95,34 +109,24 @@ impl Input {
 
     /// Leaves the line for memory. A wait that is not polled would hold up those behind it.
     pub(super) fn stop_charging(&mut self) {
-        self.charging = None;
+        self.charge.stop_waiting();
     }
 
-    /// The most bytes of the next read. An announced argument is charged as a whole, so that no two connections each hold half of one.
+    /// The most bytes of the next read. An announced argument is charged as a whole. With the turn, little is read beyond the present
+    /// request, so that the turn can be passed on after it.
     fn read_bytes(&self) -> usize {
         let missing = self.parser.needed_bytes().saturating_sub(self.buffer.len());
-        missing.max(self.buffer.len().clamp(READ_BYTES_MIN, READ_BYTES_MAX))
+        let ahead_bytes = if self.charge.has_turn() { 0 } else { self.buffer.len() };
+        missing.max(ahead_bytes.clamp(READ_BYTES_MIN, READ_BYTES_MAX))
     }
 
-    fn uncharged_bytes(&self) -> usize {
-        let bytes = self.taken_bytes + self.parser.overhead() + self.buffer.len() + self.read_bytes();
-        bytes.saturating_sub(FREE_BYTES + self.charged.bytes())
+    /// The charge that the next read needs.
+    fn wanted_charge(&self) -> usize {
+        (self.taken_bytes + self.parser.overhead() + self.buffer.len() + self.read_bytes()).saturating_sub(FREE_BYTES)
     }
 
-    fn try_charge(&mut self) -> bool {
-        let bytes = self.uncharged_bytes();
-        bytes == 0 || self.memory.try_acquire_arriving(bytes).map(|permit| self.charged.merge(permit)).is_some()
-    }
-
-    fn poll_charge(&mut self, context: &mut Context<'_>) -> Poll<()> {
-        if self.charging.is_none() && !self.try_charge() {
-            self.charging = Some(Box::pin(self.memory.clone().acquire_arriving(self.uncharged_bytes())));
-        }
-        if let Some(charging) = &mut self.charging {
-            self.charged.merge(ready!(charging.as_mut().poll(context)));
-            self.charging = None;
-        }
-        Poll::Ready(())
+    fn may_read_on(&mut self) -> bool {
+        !self.charge.has_turn() && self.charge.try_grow_to(self.wanted_charge())
     }
 
     /// Makes space for the next read, and returns its size.

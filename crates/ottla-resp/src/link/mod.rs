@@ -5,6 +5,7 @@
 //! have a bound, and a client that reaches both and reads nothing is disconnected.
 
 mod input;
+mod memory;
 mod output;
 
 use std::future::poll_fn;
@@ -18,6 +19,8 @@ use ottla_net::{End, PreAuthLimits, RawConnection, TRANSFER_BYTES_PER_SECOND_MIN
 use ottla_stream::Error;
 
 use self::input::{FREE_BYTES, Input};
+use self::memory::Charge;
+pub use self::memory::CommandMemory;
 use self::output::Output;
 use crate::parser::{Limits, ProtocolError, Request};
 
@@ -45,11 +48,11 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    pub(crate) fn new(socket: RawConnection) -> Link {
-        // A request and the backlog behind it fit into the three quarters of the budget that arriving requests may hold.
+    pub(crate) fn new(socket: RawConnection, memory: CommandMemory) -> Link {
+        // A request and the backlog behind it fit into the three quarters of the budget that a turn has.
         let cost_max = socket.limits().record_frame_bytes_max.min(socket.memory().total() / 2);
         Link {
-            input: Input::new(socket.memory().clone()),
+            input: Input::new(Charge::new(memory)),
             output: Output::default(),
             cost_max,
             is_at_end: false,
@@ -150,12 +153,13 @@ impl Link {
     pub(crate) async fn block<T>(&mut self, read: impl Future<Output = T>) -> Result<T, End> {
         let mut read = pin!(read);
         loop {
-            // The client's leaving shows only behind the requests that it has sent, so those that fit the free memory are read.
+            // The client's leaving shows only behind the requests that it has sent, so a burst of them is read. With more than
+            // that, the connection holds shared memory, and so ends when its patience does.
             let exchange = async {
                 match (self.is_at_end, self.socket.is_stopping()) {
                     (true, _) => Err(End::ByClient),
                     (_, true) => Err(End::Stopping),
-                    _ => self.exchange(FREE_BYTES / 4, 0).await,
+                    _ => self.exchange(BURST_BYTES, 0).await,
                 }
             };
             let output = tokio::select! {
@@ -175,7 +179,7 @@ impl Link {
         if matches!(end, End::Io(_) | End::Unread | End::Slow) {
             return;
         }
-        self.input = Input::new(self.socket.memory().clone());
+        self.input.clear();
         let time_max = self.socket.limits().frame_transfer_max + earned(self.output.len());
         let shut_down = poll_fn(|context| {
             self.flush(context)?;
@@ -230,7 +234,8 @@ impl Link {
 
     fn time_left(&self) -> Option<Duration> {
         let of_login = self.login_deadline.map(|deadline| deadline.saturating_duration_since(timer::now()));
-        of_login.or(self.input.is_charged().then_some(self.patience))
+        // A wait for memory is not the client's doing. It ends, because the connections that it waits for have this timer.
+        of_login.or((self.input.is_charged() && !self.input.waits_for_memory()).then_some(self.patience))
     }
 
     /// Sends what the socket takes, and returns the number of these bytes.

@@ -48,8 +48,8 @@ impl Material<'_> {
         })
     }
 
-    /// The configuration of a listener. With SASL, only the listener's own `ssl.client.auth` counts (KIP-684).
-    pub(super) fn server(&self, has_sasl: bool) -> Result<ServerConfig, Error> {
+    /// The configuration of a listener. If it `has_users`, only its own `ssl.client.auth` counts (KIP-684).
+    pub(super) fn server(&self, has_users: bool) -> Result<ServerConfig, Error> {
         let no_key = "there is no key: set ssl.keystore.location, or ssl.key.location and ssl.certificate.location";
         let identity = self.identity.clone().ok_or_else(|| Error(no_key.to_owned()))?;
         // rustls would choose P-384 whenever a client offers it, which takes milliseconds of CPU. Every client has P-256 (RFC 8446, 9.1).
@@ -58,7 +58,7 @@ impl Material<'_> {
         let builder = ServerConfig::builder_with_details(Arc::new(provider), self.time.clone());
         let builder = builder.with_protocol_versions(&self.versions).map_err(no_suite)?;
         let name = "ssl.client.auth";
-        let builder = match self.properties.get(name).filter(|_| !has_sasl || self.properties.is_own(name)) {
+        let builder = match self.properties.get(name).filter(|_| !has_users || self.properties.is_own(name)) {
             None | Some("none") => builder.with_no_client_auth(),
             Some(demand) => {
                 // Java would trust the public authorities, from which anybody gets a certificate.

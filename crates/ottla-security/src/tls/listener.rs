@@ -39,7 +39,9 @@ pub struct Usage {
     pub listener: String,
     pub(super) accepts: bool,
     connects: bool,
-    pub(super) has_sasl: bool,
+    has_sasl: bool,
+    /// True with SASL, and for a RESP listener with passwords.
+    pub(super) has_users: bool,
     /// The name by which other nodes reach this one there, if the settings tell it.
     pub(super) host: Option<String>,
 }
@@ -116,7 +118,8 @@ impl Usage {
             let accepts = settings.network.listeners.iter().any(|own| own.listener == listener);
             let connects = settings.controller_listener_name().as_ref() == Some(&listener)
                 || settings.inter_broker_listener().is_some_and(|own| own.listener == listener);
-            Some(Usage { host: certified_name(settings, &listener), listener, accepts, connects, has_sasl })
+            let (host, has_users) = (certified_name(settings, &listener), settings.has_users(&listener));
+            Some(Usage { listener, accepts, connects, has_sasl, has_users, host })
         };
         settings.listener_names().into_iter().filter_map(of_listener).collect()
     }
@@ -163,7 +166,7 @@ impl Usage {
         let own = material.identity.iter().flat_map(|identity| &identity.cert);
         let expiries = [Expiry::first("keystore", own), Expiry::first("truststore", material.trusted.iter().flatten())];
         Ok(Loaded {
-            server: self.accepts.then(|| material.server(self.has_sasl).map(Arc::new)).transpose()?,
+            server: self.accepts.then(|| material.server(self.has_users).map(Arc::new)).transpose()?,
             client: self.connects.then(|| material.client().map(Arc::new)).transpose()?,
             mapping: Mapping::parse(sources.properties.get(mapping::SETTING).unwrap_or("DEFAULT"))?,
             expiries: expiries.into_iter().flatten().collect(),

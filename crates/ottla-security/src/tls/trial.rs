@@ -77,7 +77,7 @@ impl Trial<'_> {
 
     fn open(&self, client: &Sources, server: &Sources, host: Option<&str>) -> Result<(Connection, Connection), Error> {
         let client = Material::of(client, self.clock.clone())?.client_with(host.is_some())?;
-        let server = Material::of(server, self.clock.clone())?.server(self.usage.has_sasl)?;
+        let server = Material::of(server, self.clock.clone())?.server(self.usage.has_users)?;
         let host = host.unwrap_or("unknown");
         let name = ServerName::try_from(host.to_owned()).map_err(|error| Error::of(host, error))?;
         let unusable = |error| Error::of("the TLS handshake failed", error);

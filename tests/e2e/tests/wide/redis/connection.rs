@@ -5,6 +5,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use anyhow::Result;
 use testkit::{Broker, Kcat, Launcher, OttlaCli, Page, Resp, RespClient, free_port, wait};
 
+const COMMAND_MEMORY: &str = "ottla_redis_command_memory_held_bytes";
+
 fn start(settings: &[&str]) -> Result<(Broker, RespClient)> {
     let broker = Launcher::default().settings(settings).admin()?.redis()?.start()?;
     let client = broker.redis_client()?;
@@ -147,7 +149,56 @@ fn a_pipeline_that_is_written_before_any_reply_is_read_gets_all_replies_in_order
             assert_eq!(client.receive()?.text()?, expected);
         }
     }
-    wait_for_metric(&broker, "ottla_request_memory_held_bytes", 0);
+    wait_for_metric(&broker, COMMAND_MEMORY, 0);
+    Ok(())
+}
+
+#[test]
+fn a_pipeline_keeps_its_order_under_both_keys_of_a_stream() -> Result<()> {
+    converse(
+        &mut start(&[])?.1,
+        r#"XADD o 1-1 a b => "1-1"
+        XADD o#0 2-1 a b => "2-1"
+        XADD o 3-1 a b => "3-1"
+        XREAD STREAMS o#0 2-1 => [["o#0", [["3-1", ["a", "b"]]]]]"#,
+    );
+    Ok(())
+}
+
+/// MULTI and `count` XADDs of 2 KB.
+fn open_multi(key: &str, count: usize) -> Vec<u8> {
+    let add = RespClient::encode(["XADD", key, "*", "value", &"x".repeat(2000)]);
+    [RespClient::encode(["MULTI"]), add.repeat(count)].concat()
+}
+
+#[test]
+fn multis_that_do_not_fit_into_memory_together_all_run_and_hold_up_no_kafka_producer() -> Result<()> {
+    const COUNT: usize = 15_000;
+    let (broker, mut first) = start(&[])?;
+    let exec = |client: &mut RespClient| -> Result<()> {
+        client.send(["EXEC"])?;
+        (0..=COUNT).try_for_each(|_| client.receive()?.ok().map(drop))?;
+        assert!(matches!(client.receive()?, Resp::Array(ids) if ids.len() == COUNT));
+        Ok(())
+    };
+    first.send_bytes(&open_multi("first", COUNT))?;
+    wait::until("the MULTI is held", || (metric(&broker, COMMAND_MEMORY) > 30_000_000).then_some(()));
+    let clients = (0..4).map(|_| broker.redis_client()).collect::<Result<Vec<_>>>()?;
+    std::thread::scope(|scope| {
+        let run = |(mut client, key): (RespClient, &'static str)| {
+            scope.spawn(move || client.send_bytes(&open_multi(key, COUNT)).and_then(|()| exec(&mut client)))
+        };
+        let others = Vec::from_iter(clients.into_iter().zip(["a", "b", "c", "d"]).map(run));
+        wait::until("the others have begun", || (metric(&broker, COMMAND_MEMORY) > 44_000_000).then_some(()));
+        OttlaCli::new(broker.bootstrap()).run(&["produce", "kafka"], &vec![b'x'; 300_000])?;
+        broker.redis_client()?.call(["XADD", "small", "*", "value", &"x".repeat(300_000)])?.ok()?;
+        exec(&mut first)?;
+        others.into_iter().try_for_each(|other| other.join().expect("the client does not panic"))
+    })?;
+    for key in ["first", "a", "b", "c", "d"] {
+        assert_eq!(first.run(&format!("XLEN {key}"))?, Resp::Integer(15_000));
+    }
+    wait_for_metric(&broker, COMMAND_MEMORY, 0);
     Ok(())
 }
 
@@ -177,8 +228,10 @@ fn a_blocked_read_ends_with_an_entry_with_its_client_or_with_the_node() -> Resul
         wait_for_metric(broker, "ottla_redis_blocked_clients", 1);
         Ok(reader)
     };
-    drop(block(&broker)?);
-    wait_for_metric(&broker, "ottla_redis_blocked_clients", 0);
+    for pipelined in [0, 4_000, 50_000] {
+        block(&broker)?.send_bytes(&b"PING\r\n".repeat(pipelined))?;
+        wait_for_metric(&broker, "ottla_redis_blocked_clients", 0);
+    }
 
     let mut reader = block(&broker)?;
     let id = writer.run("XADD s * a b")?.id()?;
@@ -223,6 +276,13 @@ fn bad_input_gets_an_error_and_ends_only_its_connection() -> Result<()> {
     assert_eq!(add().expect_err("too much").to_string(), "ERR the commands of a MULTI may have at most 2000000 bytes");
     assert!(client.rejection("EXEC")?.starts_with("EXECABORT"));
     assert_eq!(client.run("XLEN s")?, Resp::Integer(4));
+
+    // A command that is far too large for the rest of its MULTI is not even received.
+    client.run("MULTI")?;
+    client.call(["ECHO", &"x".repeat(1_900_000)])?.ok()?;
+    client.send_bytes(b"*2\r\n$4\r\nECHO\r\n$1900000\r\n")?;
+    let expected = "ERR Protocol error: the commands of a MULTI may have at most 2000000 bytes";
+    assert_eq!(client.receive()?, Resp::Error(expected.to_owned()));
     Ok(())
 }
 

@@ -142,6 +142,34 @@ fn over_tls_a_certificate_is_a_login() -> Result<()> {
 }
 
 #[test]
+fn with_users_only_the_listeners_own_setting_makes_a_certificate_a_login() -> Result<()> {
+    let users = r#"org.apache.kafka.common.security.plain.PlainLoginModule required user_default="own";"#;
+    let authority = Authority::new();
+    for (setting, is_login) in [("ssl.client.auth", false), ("listener.name.resp_ssl.ssl.client.auth", true)] {
+        let (plain, redis) = (free_address()?, free_address()?);
+        let broker = Launcher::default()
+            .listen_at(plain)
+            .setting("listeners", format!("PLAINTEXT://{plain},RESP_SSL://{redis}"))
+            .settings(authority.issue("node").settings())
+            .settings(authority.trust_settings())
+            .setting("listener.name.resp_ssl.sasl.enabled.mechanisms", "PLAIN")
+            .setting("listener.name.resp_ssl.plain.sasl.jaas.config", users)
+            .setting(setting, "requested")
+            .redis()?
+            .start()?;
+        let mut certified = RespClient::over_tls(redis, &TlsClient::new(&authority, Some(&authority.issue("alice"))))?;
+        assert_eq!(certified.run("PING").is_ok(), is_login, "{setting}");
+        certified.run("AUTH own")?;
+
+        // The users of one RESP listener close the other.
+        let mut beside = broker.redis_client()?;
+        assert_eq!(beside.rejection("XADD s * a b")?, NO_LOGIN);
+        beside.run("AUTH own")?;
+    }
+    Ok(())
+}
+
+#[test]
 #[expect(clippy::disallowed_methods, reason = "the test reads the node's audit log")]
 fn acls_decide_each_command_and_denials_are_audited() -> Result<()> {
     let audit = tempfile::tempdir()?;

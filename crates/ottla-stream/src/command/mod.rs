@@ -141,11 +141,11 @@ impl Command {
         matches!(self.op, Op::Add(op::Add { creates_stream: true, .. }) | Op::CreateGroup { creates_stream: true, .. })
     }
 
-    /// Returns true if the command may run again when its outcome is unknown: it changes nothing, or it reads a consumer's pending entries.
-    /// A second read of new entries would hide from the client that the first has delivered some.
+    /// Returns true if the command may run again when its outcome is unknown: it changes nothing, or it is XREADGROUP without NOACK, whose
+    /// entries stay pending.
     pub fn may_repeat(&self) -> bool {
         match &self.op {
-            Op::Group(GroupOp::Read(read)) => !read.as_ref().is_ok_and(|read| read.history_after.is_none()),
+            Op::Group(GroupOp::Read(read)) => !read.as_ref().is_ok_and(|read| read.is_noack),
             Op::Group(GroupOp::Probe) => true,
             _ => matches!(self.kind(), Kind::Read | Kind::Describe),
         }

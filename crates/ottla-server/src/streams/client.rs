@@ -172,8 +172,9 @@ impl StreamClient {
             Err(outcomes) => return Ok(Done::at_once(outcomes)),
         };
         let mut failing: Option<(Retries, timer::Instant)> = None;
+        let mut before = Vec::new();
         loop {
-            let attempt = self.attempt(key, commands, protocol, is_atomic).await;
+            let attempt = self.attempt(key, commands, protocol, is_atomic, &mut before).await;
             let may_repeat = match &attempt {
                 Err(Fault::Unavailable) => true,
                 Err(Fault::Unknown) => commands.iter().all(Command::may_repeat),
@@ -195,12 +196,14 @@ impl StreamClient {
         }
     }
 
+    /// `before` keeps the outcomes of the commands ahead of the one that has created the stream, because the next attempt finds it there.
     async fn attempt(
         &self,
         key: &Key,
         commands: &[Command],
         protocol: Protocol,
         is_atomic: bool,
+        before: &mut Vec<Outcome>,
     ) -> Result<Done, Fault> {
         let find = || key.find(&self.broker.image()).map_err(Fault::Rejected);
         let mut found = find()?;
@@ -209,16 +212,16 @@ impl StreamClient {
             key.catch_up(&self.broker).await;
             found = find()?;
         }
-        let (id, mut before) = match found {
-            Some(id) => (id, Vec::new()),
+        let id = match found {
+            Some(id) => id,
             None => {
-                let before = commands.iter().take_while(|command| !command.creates_stream());
-                let before: Vec<_> = before.map(|command| command.without_stream(protocol)).collect();
+                let ahead = commands.iter().take_while(|command| !command.creates_stream());
+                *before = ahead.map(|command| command.without_stream(protocol)).collect();
                 let Some(creator) = commands.get(before.len()).filter(|_| is_atomic || before.is_empty()) else {
-                    return Ok(Done::at_once(before));
+                    return Ok(Done::at_once(std::mem::take(before)));
                 };
                 Box::pin(self.create(key, creator)).await.map_err(Fault::Rejected)?;
-                (find()?.ok_or(Fault::Unavailable)?, before)
+                find()?.ok_or(Fault::Unavailable)?
             }
         };
         let work = Work { commands: commands[before.len()..].to_vec(), protocol, is_atomic };

@@ -16,6 +16,7 @@ mod principal;
 pub mod testing;
 mod topic;
 mod uuid;
+pub mod wakeups;
 mod watch;
 mod workers;
 

@@ -1,5 +1,6 @@
 //! Kafka's 16-byte ids, in Kafka's text form.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
 
@@ -10,9 +11,24 @@ use serde::{Deserialize, Serialize};
 use crate::Entropy;
 
 /// A 16-byte id. Its text is URL-safe base64 without padding, 22 characters. Source: Kafka `Uuid.toString`.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Uuid(pub [u8; 16]);
+
+impl Ord for Uuid {
+    /// The order of the bytes. Replication looks partitions up by their topic's id, and a derived comparison would call `memcmp`.
+    #[inline]
+    fn cmp(&self, other: &Uuid) -> Ordering {
+        u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))
+    }
+}
+
+impl PartialOrd for Uuid {
+    #[inline]
+    fn partial_cmp(&self, other: &Uuid) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 /// A string that is not the text of a [`Uuid`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

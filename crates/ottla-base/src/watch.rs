@@ -12,7 +12,7 @@ use std::task::{Context, Poll, Waker};
 
 use parking_lot::Mutex;
 
-use crate::Offset;
+use crate::{Offset, wakeups};
 
 /// An offset that only grows, with the tasks that wait for it to reach their targets. Clones share one offset.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ impl OffsetWatch {
     /// Moves the offset forward to `offset` and wakes the waiters whose targets it reaches. Does nothing if the offset is already there or
     /// further on.
     ///
-    /// The wakers run on the caller's thread, outside the watch's lock; they only schedule tasks.
+    /// The wakers run on the caller's thread, outside the watch's lock; they only schedule tasks. They are [batched](wakeups).
     pub fn advance(&self, offset: Offset) {
         let mut state = self.state.lock();
         if offset <= state.offset {
@@ -64,10 +64,12 @@ impl OffsetWatch {
         if state.waiters.is_empty() {
             return;
         }
-        let later = state.waiters.split_off(&(offset + 1, 0));
-        let reached = std::mem::replace(&mut state.waiters, later);
-        drop(state);
-        reached.into_values().for_each(Waker::wake);
+        wakeups::batch(move || {
+            while let Some(reached) = state.waiters.first_entry().filter(|first| first.key().0 <= offset) {
+                wakeups::wake(reached.remove());
+            }
+            drop(state);
+        });
     }
 
     /// Wakes all waiters with [`Wake::Interrupted`]. Called when the leadership, the partition or its log directory is lost, or the ISR is

@@ -205,6 +205,7 @@ impl Pool {
         }
         state.jobs.push_back(job);
         if state.idle >= state.jobs.len() {
+            drop(state);
             self.queue.ready.notify_one();
         } else if state.threads < self.queue.threads_max {
             if self.queue.start_thread(&mut state, Queue::run) {

@@ -4,9 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ottla_base::Entropy;
+use parking_lot::Mutex;
 
 use crate::disk::Disk;
+use crate::journal::marker::LogId;
 use crate::segment::cache::SegmentCache;
+use crate::segment::recent::{RecentBatches, Ring};
+
+/// The number of rings for recent batches. With one, all threads that append would contend for its lock.
+const RINGS: usize = 8;
 
 /// The disk, the entropy and the cache of open segments that all logs of a node share, across its log directories.
 #[derive(Debug)]
@@ -14,6 +20,7 @@ pub struct LogEnvironment {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) segment_cache: SegmentCache,
+    rings: [Arc<Mutex<Ring>>; RINGS],
     /// The number of logs that were opened so far.
     openings: AtomicU64,
 }
@@ -23,7 +30,18 @@ impl LogEnvironment {
     /// map) as far as possible; a limit below one counts as one. A few more descriptors are open for short times, so leave a reserve.
     pub fn new(disk: Arc<dyn Disk>, entropy: Arc<dyn Entropy>, open_segments_max: usize) -> Arc<LogEnvironment> {
         let segment_cache = SegmentCache::new(open_segments_max);
-        Arc::new(LogEnvironment { disk, entropy, segment_cache, openings: AtomicU64::new(0) })
+        Arc::new(LogEnvironment {
+            disk,
+            entropy,
+            segment_cache,
+            rings: Default::default(),
+            openings: AtomicU64::new(0),
+        })
+    }
+
+    /// An empty set of recent batches for a segment of this log.
+    pub(crate) fn recent_batches(&self, log_id: LogId) -> RecentBatches {
+        RecentBatches::new(self.rings[log_id.0 as usize % RINGS].clone())
     }
 
     /// The first generation of a log that is being opened. It is above all generations of the same log when it was open before, in this

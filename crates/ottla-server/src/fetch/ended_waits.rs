@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
-use ottla_base::Wait;
+use ottla_base::{Wait, wakeups};
 use parking_lot::Mutex;
 
 /// The keys of the waits that have ended and were not taken yet.
@@ -34,7 +34,7 @@ impl Wake for KeyWaker {
         let task = state.task.take();
         drop(state);
         if let Some(task) = task {
-            task.wake();
+            wakeups::wake(task);
         }
     }
 }

@@ -142,6 +142,10 @@ pub trait File: Send + Sync + fmt::Debug {
     /// Not atomic: after an error any part may have been written. Errors: [`Error::is_no_space`] and any other error of the disk.
     fn write_all_at(&self, slices: &[IoSlice<'_>], position: u64) -> Result<()>;
 
+    /// Asks that later writes bypass the page cache (`O_DIRECT`), for a file that is synced after each write and not read through this
+    /// handle. This is only a hint. It holds for as long as whole pages are written, from memory that is aligned to pages.
+    fn bypass_cache(&self) {}
+
     /// Shortens the file, or lengthens it with zeros.
     fn set_len(&self, len: u64) -> Result<()>;
 

@@ -14,9 +14,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::task::{Wake, Waker};
 use std::time::Duration;
 
-use ottla_base::{Clock, Completion, DurationCounts, DurationHistogram, Instant, Job, Lane, Offset, Workers};
+use ottla_base::{Clock, Completion, DurationCounts, DurationHistogram, Instant, Job, Lane, Offset, Workers, wakeups};
 use parking_lot::Mutex;
 
 use self::syncer::Syncer;
@@ -164,7 +165,8 @@ impl Flusher {
     }
 
     /// Requests that everything `flushable` has written so far be made durable, by a sync that starts after this call. Another request
-    /// before that sync starts has no effect. May be called while holding the flushable's own lock.
+    /// before that sync starts has no effect. May be called while holding the flushable's own lock. An idle flusher starts at the end of
+    /// the caller's [batch of wake-ups](wakeups).
     ///
     /// Errors: the directory is offline, and stays so until the next start.
     pub fn request(&self, flushable: Arc<dyn Flushable>) -> Result<(), DirectoryFailure> {
@@ -174,7 +176,10 @@ impl Flusher {
             return Err(failure);
         }
         state.dirty.insert(key, flushable);
-        Shared::start_sync(&self.shared, state);
+        if state.sync.is_none() {
+            drop(state);
+            wakeups::wake(Waker::from(self.shared.clone()));
+        }
         Ok(())
     }
 
@@ -267,9 +272,8 @@ impl Shared {
         let Some(sync) = shared.state.lock().sync.take() else {
             return; // The directory has failed since the check above, and the flushables were notified then.
         };
-        for (flushable, ticket) in sync.participants.into_iter().zip(tickets) {
-            flushable.finish_flush(ticket);
-        }
+        let finished = sync.participants.into_iter().zip(tickets);
+        wakeups::batch(|| finished.for_each(|(flushable, ticket)| flushable.finish_flush(ticket)));
         Shared::start_sync(shared, shared.state.lock());
     }
 
@@ -309,6 +313,12 @@ impl Shared {
         for flushable in participants {
             flushable.directory_failed(&failure);
         }
+    }
+}
+
+impl Wake for Shared {
+    fn wake(self: Arc<Shared>) {
+        Shared::start_sync(&self, self.state.lock());
     }
 }
 

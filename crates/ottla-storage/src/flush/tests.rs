@@ -492,3 +492,16 @@ fn every_crash_image_holds_data_reported_as_durable() {
         judge.run(&bench.disk, BTreeMap::new(), scenario, check).assert_kept(150);
     }
 }
+
+#[test]
+fn the_requests_of_one_batch_share_a_sync() {
+    let bench = bench(SimOptions::default());
+    wakeups::batch(|| {
+        for log in ["/data/a", "/data/b"].map(|name| bench.log(name)) {
+            log.append(1);
+            bench.request(&log);
+            assert_eq!(bench.workers.jobs_waiting(), 0);
+        }
+    });
+    assert_eq!(bench.workers.jobs_waiting(), 1);
+}

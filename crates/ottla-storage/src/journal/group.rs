@@ -47,29 +47,26 @@ pub(super) fn len_of(tails: &[&Tail]) -> u64 {
     (HEADER_LEN as u64 + entries).next_multiple_of(PAGE)
 }
 
-/// Replaces the content of `buffer` by a group of `tails`, which it reads from their segments. Its length is at most [`LEN_MAX`].
-pub(super) fn encode(id: JournalId, header: Header, tails: &[&Tail], buffer: &mut Vec<u8>) -> disk::Result<()> {
-    buffer.clear();
-    buffer.resize(HEADER_LEN, 0);
+/// Writes a group of `tails` to the start of `buffer`, which has at least [`len_of`] them in zeros. Errors: a tail cannot be read.
+pub(super) fn encode(id: JournalId, header: Header, tails: &[&Tail], buffer: &mut [u8]) -> disk::Result<()> {
+    let mut end = HEADER_LEN;
     for tail in tails {
-        buffer.put_u64(tail.log_id.0);
-        buffer.put_i64(tail.base_offset.0);
-        buffer.put_u32(tail.bytes.start as u32);
-        buffer.put_u32(tail.len() as u32);
-        let start = buffer.len();
-        buffer.resize(start + tail.len() as usize, 0);
-        tail.file.read_exact_at(&mut buffer[start..], tail.bytes.start)?;
+        let mut entry = &mut buffer[end..][..ENTRY_HEADER_LEN + tail.len() as usize];
+        end += entry.len();
+        entry.put_u64(tail.log_id.0);
+        entry.put_i64(tail.segment.base_offset().0);
+        entry.put_u32(tail.bytes.start as u32);
+        entry.put_u32(tail.len() as u32);
+        tail.read(entry)?;
     }
-    let entries_len = buffer.len() - HEADER_LEN;
     let mut fields = &mut buffer[..HEADER_LEN];
     fields.put_u64(id.0);
     fields.put_u32(0);
-    fields.put_u32(entries_len as u32);
+    fields.put_u32((end - HEADER_LEN) as u32);
     fields.put_u64(header.sequence);
     fields.put_u64(header.first_needed);
-    let crc = crc32c::crc32c(&buffer[CRC.end..]);
+    let crc = crc32c::crc32c(&buffer[CRC.end..end]);
     buffer[CRC].copy_from_slice(&crc.to_be_bytes());
-    buffer.resize(buffer.len().next_multiple_of(PAGE as usize), 0);
     Ok(())
 }
 

@@ -27,12 +27,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use ottla_base::{Entropy, Instant, Job, Offset};
+use ottla_base::{Entropy, Instant, Job};
 use parking_lot::Mutex;
 
 use self::marker::LogId;
 use self::writer::Writer;
 use crate::disk::{self, Disk, File, Open, remove_if_there};
+use crate::segment::Segment;
 use crate::{LogDirectory, ReplaceError};
 
 pub use replay::Replayed;
@@ -55,7 +56,7 @@ pub(crate) struct JournalId(pub(crate) u64);
 pub struct Tail {
     pub(crate) log_id: LogId,
     pub(crate) folder: Arc<Path>,
-    pub(crate) base_offset: Offset,
+    pub(crate) segment: Arc<Segment>,
     pub(crate) file: Arc<dyn File>,
     pub(crate) bytes: Range<u64>,
 }
@@ -63,6 +64,13 @@ pub struct Tail {
 impl Tail {
     pub(crate) fn len(&self) -> u64 {
         self.bytes.end - self.bytes.start
+    }
+
+    /// Copies the bytes into `buffer`, which has their length.
+    fn read(&self, buffer: &mut [u8]) -> disk::Result<()> {
+        let position = self.bytes.start;
+        let is_copied = self.segment.recent.lock().as_ref().is_some_and(|it| it.read_exact_at(buffer, position));
+        if is_copied { Ok(()) } else { self.file.read_exact_at(buffer, position) }
     }
 }
 

@@ -51,6 +51,7 @@ impl Writer {
         let file_len_max = bytes / 2 / PAGE * PAGE;
         let [current, previous] = paths(directory.path()).map(|path| {
             let file = directory.disk().open(&path, Open::CreateIfMissing)?;
+            file.bypass_cache();
             match file.allocate(file_len_max) {
                 Err(error) if error.is_no_space() => Err(error),
                 // Not every file system can reserve space.
@@ -85,7 +86,7 @@ impl Writer {
             return Ok(false);
         }
         for tail in tails {
-            self.segments.entry((tail.log_id, tail.base_offset)).or_insert_with(|| tail.folder.clone());
+            self.segments.entry((tail.log_id, tail.segment.base_offset())).or_insert_with(|| tail.folder.clone());
         }
         Ok(true)
     }
@@ -116,13 +117,13 @@ impl Writer {
     fn write(&mut self, tails: &[&Tail]) -> disk::Result<bool> {
         let oldest = if self.write_back.is_done() { &self.current } else { &self.previous };
         let header = Header { sequence: self.last.sequence + 1, first_needed: oldest.first_sequence };
-        if group::encode(self.id, header, tails, &mut self.buffer).is_err() {
+        let end = self.position + group::len_of(tails);
+        let grown = if end > self.current.len { (end + end.min(GROWTH_MAX)).min(self.file_len_max) } else { end };
+        let pages = zeroed_pages(&mut self.buffer, (grown - self.position) as usize);
+        if group::encode(self.id, header, tails, pages).is_err() {
             return Ok(false);
         }
-        let end = self.position + self.buffer.len() as u64;
-        let grown = if end > self.current.len { (end + end.min(GROWTH_MAX)).min(self.file_len_max) } else { end };
-        self.buffer.resize((grown - self.position) as usize, 0);
-        let written = self.current.file.write_all_at(&[IoSlice::new(&self.buffer)], self.position);
+        let written = self.current.file.write_all_at(&[IoSlice::new(pages)], self.position);
         self.buffer.clear();
         self.buffer.shrink_to(BUFFER_KEPT);
         match written {
@@ -134,4 +135,13 @@ impl Writer {
         (self.position, self.last) = (end, header);
         Ok(true)
     }
+}
+
+/// Returns `len` zeros in `buffer` whose address is aligned to a page, as a write that bypasses the page cache needs.
+fn zeroed_pages(buffer: &mut Vec<u8>, len: usize) -> &mut [u8] {
+    buffer.clear();
+    buffer.reserve(len + PAGE as usize);
+    let start = buffer.as_ptr().addr().wrapping_neg() % PAGE as usize;
+    buffer.resize(start + len, 0);
+    &mut buffer[start..]
 }

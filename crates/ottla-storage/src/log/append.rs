@@ -143,6 +143,10 @@ impl Log {
 
         active.index_batch(disk, &self.config, position, header);
         self.producers.on_appended(header, marker);
+        if let Some(log_id) = self.journaling.log_id() {
+            let mut recent = active.recent.lock();
+            recent.get_or_insert_with(|| environment.recent_batches(log_id)).push(header, position, slices);
+        }
         let is_new_epoch = self.epochs.assign(header.leader_epoch, header.base_offset);
         let of_readers = &self.shared.checks.epochs;
         if is_new_epoch || of_readers.load().latest() != self.epochs.latest() {
@@ -215,23 +219,41 @@ impl Log {
             && self.must_roll(&first, now).is_ok_and(|must| !must)
     }
 
+    /// True if the active segment is expected to take batches of `len` bytes with the time `now`, so that their appends need no sync.
+    pub fn has_room_without_roll(&mut self, len: usize, now: Timestamp) -> bool {
+        !self.is_new && self.must_roll_for(len, self.log_end_offset() + len as i64, now, now).is_ok_and(|must| !must)
+    }
+
     fn must_roll(&mut self, header: &Header, now: Timestamp) -> Result<bool> {
+        self.must_roll_for(header.size_in_bytes(), header.last_offset(), header.max_timestamp, now)
+    }
+
+    fn must_roll_for(
+        &mut self,
+        len: usize,
+        last_offset: Offset,
+        max_timestamp: Timestamp,
+        now: Timestamp,
+    ) -> Result<bool> {
         let segment_bytes = u64::from(self.config.segment_bytes.min(i32::MAX as u32));
         let Published { size, .. } = self.active.published();
-        let is_full = size + header.size_in_bytes() as u64 > segment_bytes || self.active.is_index_full(&self.config);
-        let is_far = header.last_offset() - self.active.base_offset() > i64::from(i32::MAX);
-        Ok(is_full || is_far || self.failed_roll_offset.is_some() || (size > 0 && self.is_too_old(header, now)?))
+        let is_full = size + len as u64 > segment_bytes || self.active.is_index_full(&self.config);
+        let is_far = last_offset - self.active.base_offset() > i64::from(i32::MAX);
+        Ok(is_full
+            || is_far
+            || self.failed_roll_offset.is_some()
+            || (size > 0 && self.is_too_old(max_timestamp, now)?))
     }
 
     /// True if the active segment's first batch is older than `segment.ms` allows, less the jitter.
-    fn is_too_old(&mut self, header: &Header, now: Timestamp) -> Result<bool> {
+    fn is_too_old(&mut self, max_timestamp: Timestamp, now: Timestamp) -> Result<bool> {
         let first_timestamp = match self.first_timestamp {
             Some(known) => known,
             None => self.active.first_timestamp(self.disk(), &self.environment.segment_cache)?,
         };
         self.first_timestamp = Some(first_timestamp);
         let age_ms = match first_timestamp {
-            Some(first) => header.max_timestamp.0.saturating_sub(first.0),
+            Some(first) => max_timestamp.0.saturating_sub(first.0),
             None => now.0.saturating_sub(self.active_since.0),
         };
         let limit_ms = self.config.segment_ms - self.roll_jitter_ms.min(self.config.segment_ms);
@@ -255,6 +277,7 @@ impl Log {
         self.failed_roll_offset = Some(base_offset);
         let segment = Arc::new(Segment::create(disk, self.directory.clone(), base_offset)?);
         self.failed_roll_offset = None;
+        *self.active.recent.lock() = None;
         self.try_snapshot();
         self.dirty_files.mark_folder();
         let mut segments = self.segments().to_vec();

@@ -187,9 +187,9 @@ impl Log {
     /// The new bytes in the active segment's `file`, if they are all that is `unsynced` and the log has joined the journal.
     fn tail(&self, unsynced: &Unsynced, file: &Arc<dyn File>) -> Option<Tail> {
         let log_id = self.journaling.log_id().filter(|_| unsynced.has_only_appends())?;
-        let (folder, base_offset) = (self.directory.clone(), self.active.base_offset());
-        let start = unsynced.segments.get(&base_offset)?.appended_at?;
-        Some(Tail { log_id, folder, base_offset, file: file.clone(), bytes: start..self.active.published().size })
+        let (folder, segment) = (self.directory.clone(), self.active.clone());
+        let start = unsynced.segments.get(&segment.base_offset())?.appended_at?;
+        Some(Tail { log_id, folder, segment, file: file.clone(), bytes: start..self.active.published().size })
     }
 
     fn files_to_sync(&self, unsynced: &Unsynced) -> Vec<Arc<dyn File>> {

@@ -88,8 +88,8 @@ impl AtomicOffset {
 /// The way in which a read returns bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// A slice of the file's map, for bytes below the high watermark. Slices of a few bytes are copied instead, and so is everything where
-    /// a disk has no maps; such a copy has at most `loaded_bytes`, or one batch.
+    /// A slice of the file's map, for bytes below the high watermark. Slices of a few bytes and the last small batches are copied
+    /// instead. So is everything where a disk has no maps; such a copy has at most `loaded_bytes`, or one batch.
     ///
     /// Only the kernel may read the slice, as it does when the slice is written to a socket: the process would be killed by a page that the
     /// disk cannot read.
@@ -328,6 +328,13 @@ impl LogReader {
             return Ok(Some(Read::nothing(request.from)));
         }
         let bound = bound.min(published.end_offset);
+        // Older batches come from the file, so that its damage is found.
+        if self.is_fresh(request.from)
+            && let Some(recent) = &*segment.recent.lock()
+            && let Some(read) = recent.read(&ReadRequest { up_to: bound, ..*request })
+        {
+            return Ok(Some(read));
+        }
         let file = segment.file(disk, &environment.segment_cache)?;
         let map = match request.access {
             Access::Copy => None,

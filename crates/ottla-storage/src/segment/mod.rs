@@ -12,6 +12,7 @@ pub(crate) mod cache;
 mod check;
 mod indexes;
 mod lookup;
+pub(crate) mod recent;
 mod times;
 
 use std::io::IoSlice;
@@ -25,6 +26,7 @@ use parking_lot::Mutex;
 
 use self::indexes::{Aborted, Indexes, TimeCheck, TxnCheck};
 pub(crate) use self::lookup::segments_from;
+use self::recent::RecentBatches;
 use crate::LogConfig;
 use crate::disk::{self, Disk, File, Map, Open, file_len, remove_if_there};
 use crate::error::Result;
@@ -53,6 +55,8 @@ pub(crate) struct Segment {
     /// True if the file has bytes that are not synced.
     is_dirty: AtomicBool,
     indexes: Mutex<Indexes>,
+    /// Only an active segment has them. A truncation continues in a new `Segment`, so they never outlive their bytes.
+    pub(crate) recent: Mutex<Option<RecentBatches>>,
     /// The offset below which all transactions had ended at the base offset, once a reader has looked that up.
     stable_at_base: OnceLock<Offset>,
 }
@@ -139,6 +143,7 @@ impl Segment {
             recently_used: AtomicBool::new(false),
             is_dirty: AtomicBool::new(false),
             indexes: Mutex::new(indexes),
+            recent: Mutex::default(),
             stable_at_base: OnceLock::new(),
         };
         segment.publish(published);

@@ -13,6 +13,8 @@ const UNSAFE: &[&str] = &[
 /// Files that may contain a `static`: the allocator, the task-local data of a node, the turns of batches that take much memory of the
 /// process, and the files behind its addresses.
 const STATICS: &[&str] = &[
+    // Thread-local, and empty outside of one call.
+    "crates/ottla-base/src/wakeups.rs",
     "crates/ottla/src/main.rs",
     "crates/ottla-net/src/tasks.rs",
     "crates/ottla-controller/src/raft",

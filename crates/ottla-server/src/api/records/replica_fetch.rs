@@ -16,7 +16,7 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, BrokerId, Lane, Offset, PartitionIndex};
+use ottla_base::{BrokerEpoch, BrokerId, Lane, Offset, PartitionIndex, wakeups};
 use ottla_metadata::AclOperation;
 use ottla_net::{ConnectionInfo, offload, timer};
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
@@ -72,7 +72,7 @@ pub(crate) fn handle(broker: &Arc<Broker>, call: &Call<'_>, request: FetchReques
         // The next request waits for this one, so that the responses in memory are few.
         return Outcome::LaterAlone(Box::pin(fetch.respond_on_worker(queries)));
     }
-    fetch.read(queries);
+    wakeups::batch(|| fetch.read(queries));
     let wait_max = fetch.wait_max;
     if wait_max.is_zero() || !fetch.news.is_empty() {
         return Outcome::Done(fetch.response());

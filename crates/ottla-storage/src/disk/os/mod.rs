@@ -15,7 +15,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustix::fs::{FallocateFlags, FlockOperation, Timespec, Timestamps, UTIME_NOW};
+use rustix::fs::{FallocateFlags, FlockOperation, OFlags, Timespec, Timestamps, UTIME_NOW};
 use rustix::io::Errno;
 
 pub(super) use map::Mirror;
@@ -201,6 +201,16 @@ struct OsFile {
     path: Box<Path>,
 }
 
+impl OsFile {
+    /// Turns `O_DIRECT` on or off. Returns true if that has changed it.
+    fn set_direct(&self, is_direct: bool) -> bool {
+        rustix::fs::fcntl_getfl(&self.file).is_ok_and(|flags| {
+            flags.contains(OFlags::DIRECT) != is_direct
+                && rustix::fs::fcntl_setfl(&self.file, flags ^ OFlags::DIRECT).is_ok()
+        })
+    }
+}
+
 impl File for OsFile {
     fn len(&self) -> Result<u64> {
         Ok(call("stat", &self.path, || self.file.metadata())?.len())
@@ -237,12 +247,18 @@ impl File for OsFile {
             let slices = &left[..left.len().min(SLICES_MAX)];
             let written = call("write", &self.path, || match rustix::io::pwritev(&self.file, slices, position) {
                 Ok(0) => Err(Errno::NOSPC),
+                // The device or the file system needs another alignment, so the write is repeated through the page cache.
+                Err(Errno::INVAL) if self.set_direct(false) => Err(Errno::INTR),
                 written => written,
             })?;
             position += written as u64;
             IoSlice::advance_slices(&mut left, written);
         }
         Ok(())
+    }
+
+    fn bypass_cache(&self) {
+        self.set_direct(true);
     }
 
     fn set_len(&self, len: u64) -> Result<()> {

@@ -215,3 +215,12 @@ fn one_sync_does_not_serve_a_directory_with_a_link_to_another_file_system() {
     assert!(links_to_other_file_system(data.path()).expect("it is there"));
     assert!(!OsDisk.file_system(data.path()).expect("it is there").can_sync());
 }
+
+#[test]
+fn a_file_that_bypasses_the_cache_takes_unaligned_writes_too() {
+    let folder = folder();
+    let file = file_with(&folder, b"one");
+    file.bypass_cache();
+    file.write_all_at(&[IoSlice::new(b" two")], 3).expect("it falls back to the page cache");
+    assert_eq!(fs::read(folder.path().join("a")).expect("it is there"), b"one two");
+}

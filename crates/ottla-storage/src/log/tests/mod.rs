@@ -14,6 +14,7 @@ mod indexes;
 mod journal;
 mod model;
 mod reading;
+mod recent;
 mod recovering;
 mod repairing;
 mod retaining;

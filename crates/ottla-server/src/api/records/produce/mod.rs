@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use ottla_base::{Lane, PartitionIndex};
+use ottla_base::{Lane, PartitionIndex, wakeups};
 use ottla_metadata::AclOperation;
 use ottla_net::{ConnectionInfo, MemoryPermit, offload, timer};
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -167,7 +167,7 @@ impl ProduceProgress {
     /// Appends the batches, on a worker those that take long, and responds.
     fn finish(mut self, broker: &Arc<Broker>, connection: &ConnectionInfo) -> Outcome<ProduceResponse> {
         let turn_ends_at = broker.clock().now() + TURN_MAX;
-        if self.append(broker, || broker.clock().now() >= turn_ends_at) {
+        if wakeups::batch(|| self.append(broker, || broker.clock().now() >= turn_ends_at)) {
             return self.respond(connection);
         }
         let (broker, connection) = (broker.clone(), connection.clone());

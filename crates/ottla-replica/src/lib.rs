@@ -46,6 +46,7 @@ mod unsynced;
 pub use assignment::{AckLevel, AssignedReplica, Assignment};
 pub use config::{PartitionConfig, QueueConfig};
 pub use error::Error;
+pub use follower::deferred_report::DeferredReport;
 pub use follower::{Divergence, FetchPosition, Fetched};
 pub use future_replica::{CopyStep, FutureReplica, Switch};
 pub use leader::replication::{FollowerFetch, ReplicaProgress, ReplicaRead};

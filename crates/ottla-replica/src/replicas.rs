@@ -13,7 +13,8 @@ use crate::{Partition, Throttles, Traffic};
 /// The partitions that this node has. A lookup copies no name, and holds the lock only while it searches.
 #[derive(Debug, Default)]
 pub struct Replicas {
-    topics: RwLock<BTreeMap<TopicName, BTreeMap<PartitionIndex, Arc<Partition>>>>,
+    /// Each topic's partitions by number, up to the last that this node has.
+    topics: RwLock<BTreeMap<TopicName, Vec<Option<Arc<Partition>>>>>,
     /// The traffic of partitions that were removed. Changed and read while `topics` is locked.
     removed_traffic: Mutex<Traffic>,
     /// The time of the last Fetch of any follower, in milliseconds since the clock's start, plus one. Zero if there was none.
@@ -31,13 +32,16 @@ impl Replicas {
 
     /// The partition, if this node has it.
     pub fn get(&self, topic: &str, partition: PartitionIndex) -> Option<Arc<Partition>> {
-        self.topics.read().get(topic)?.get(&partition).cloned()
+        self.topics.read().get(topic)?.get(slot_of(partition)?)?.clone()
     }
 
     /// Adds a partition. Panics if there is one of the same name.
     pub fn insert(&self, partition: Arc<Partition>) {
         let TopicPartition { topic, partition: index } = partition.topic_partition().clone();
-        let replaced = self.topics.write().entry(topic).or_default().insert(index, partition);
+        let (slot, mut topics) = (slot_of(index).expect("partitions are numbered from 0"), self.topics.write());
+        let partitions = topics.entry(topic).or_default();
+        partitions.resize(partitions.len().max(slot + 1), None);
+        let replaced = partitions[slot].replace(partition);
         assert!(replaced.is_none(), "a partition is closed before another of its name is opened");
     }
 
@@ -45,7 +49,8 @@ impl Replicas {
     pub fn remove(&self, topic_partition: &TopicPartition) -> Option<Arc<Partition>> {
         let mut topics = self.topics.write();
         let partitions = topics.get_mut(&topic_partition.topic)?;
-        let removed = partitions.remove(&topic_partition.partition);
+        let removed = partitions.get_mut(slot_of(topic_partition.partition)?)?.take();
+        while partitions.pop_if(|last| last.is_none()).is_some() {}
         if partitions.is_empty() {
             topics.remove(&topic_partition.topic);
         }
@@ -59,7 +64,7 @@ impl Replicas {
     pub fn traffic(&self) -> Traffic {
         let topics = self.topics.read();
         let mut traffic = *self.removed_traffic.lock();
-        topics.values().flat_map(BTreeMap::values).for_each(|partition| traffic += partition.traffic());
+        topics.values().flatten().flatten().for_each(|partition| traffic += partition.traffic());
         traffic
     }
 
@@ -96,6 +101,10 @@ impl Replicas {
 
     /// All partitions, by name and number.
     pub fn all(&self) -> Vec<Arc<Partition>> {
-        self.topics.read().values().flat_map(|partitions| partitions.values().cloned()).collect()
+        self.topics.read().values().flatten().flatten().cloned().collect()
     }
+}
+
+fn slot_of(partition: PartitionIndex) -> Option<usize> {
+    usize::try_from(partition.0).ok()
 }

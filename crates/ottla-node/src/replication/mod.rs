@@ -92,6 +92,7 @@ impl ReplicationService {
             images: quorum.images(),
             throttles: storage.replicas.throttles().clone(),
             has_several_disks: storage.directories.data().len() > 1,
+            serves_consumers: settings.replica_selector_class.is_some(),
             lost_leaders: self.lost_leaders.clone(),
             transport: self.transport.clone(),
             threads: self.threads.clone(),

@@ -9,12 +9,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
-use ottla_base::{Lane, Timestamp};
+use ottla_base::{Lane, Timestamp, wakeups};
 use ottla_net::timer::{self, Instant};
 use ottla_net::{CallError, Client, ClientOptions, TaskScope, offload};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{FetchResponse, StrBytes};
-use ottla_replica::{Error, FetchPosition, Partition};
+use ottla_replica::{DeferredReport, Error, FetchPosition, Partition};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -27,11 +27,21 @@ const CONNECTING_MAX: Duration = Duration::from_secs(1);
 /// The time for a response. On a slow network they become small enough for it.
 const RESPONSE_MAX: Duration = Duration::from_secs(10);
 
-/// The longest time that one response keeps the thread, which serves clients too. Workers append the rest.
+/// The longest time that one response keeps the thread, which serves clients too. A worker appends the rest.
 const TURN_MAX: Duration = Duration::from_millis(5);
 
 /// The most bytes of one partition that the thread appends itself, which takes about as long.
 const INLINE_BYTES_MAX: usize = 4 << 20;
+
+/// The longest time that the next request waits for the sync of a response. It then tells the leader what is durable, which saves half of
+/// the messages: a progress report and its answer.
+const SYNC_WAIT_MAX: Duration = Duration::from_millis(3);
+
+/// The time for which no request waits after a sync that took longer.
+const SLOW_SYNC_PAUSE: Duration = Duration::from_millis(100);
+
+/// The largest response for whose sync the next request waits. Bulk data is fetched while the disk writes.
+const SYNC_WAIT_BYTES_MAX: usize = 256 << 10;
 
 /// The bytes that take as much CPU as the work for one partition in a response.
 const WORK_BYTES: usize = 16 << 10;
@@ -133,7 +143,7 @@ impl Fetcher {
 
     /// Sends requests and hands out the work that follows, until a request fails, and returns why. A response sets `failures` to zero.
     async fn converse(self: &Arc<Fetcher>, client: &Client, failures: &mut u32) -> String {
-        let mut calls = FuturesOrdered::new();
+        let (mut calls, mut defers_from) = (FuturesOrdered::new(), timer::now());
         loop {
             let allowance = self.follower.throttles.follower.allowance(self.follower.clock.now());
             let next = self.schedule.lock().next(allowance, timer::now());
@@ -154,7 +164,11 @@ impl Fetcher {
                     Ok((number, response)) => {
                         *failures = 0;
                         self.follower.lost_leaders.send_if_modified(|lost| lost.remove(&self.leader.broker_id).is_some());
-                        self.on_response(number, response);
+                        let may_defer = calls.is_empty() && timer::now() >= defers_from;
+                        let deferred = wakeups::batch(|| self.on_response(number, response, may_defer));
+                        if !self.wait_for_sync(deferred).await {
+                            defers_from = timer::now() + SLOW_SYNC_PAUSE;
+                        }
                     }
                     Err(error) => return error.to_string(),
                 },
@@ -178,7 +192,22 @@ impl Fetcher {
         async move { Ok((number, client.call(VERSION, &request, RESPONSE_MAX).await?)) }
     }
 
-    fn on_response(self: &Arc<Fetcher>, number: u64, response: FetchResponse) {
+    /// Waits a moment for the records of `deferred` to become durable. Returns false if that was not enough.
+    async fn wait_for_sync(&self, deferred: Vec<(Key, DeferredReport)>) -> bool {
+        // They are on one disk, so the last ones are synced last.
+        let Some(synced) = deferred.iter().rev().find_map(|(_, report)| report.wait_for_sync()) else { return true };
+        let is_synced = timer::timeout(SYNC_WAIT_MAX, synced).await.is_ok();
+        deferred.into_iter().filter(|(key, _)| self.contains(*key)).for_each(|(_, report)| report.leave_to_fetch());
+        is_synced
+    }
+
+    /// Returns the reports that are left to the next request.
+    fn on_response(
+        self: &Arc<Fetcher>,
+        number: u64,
+        response: FetchResponse,
+        may_defer: bool,
+    ) -> Vec<(Key, DeferredReport)> {
         let (session_id, answers) = (response.session_id, answers(response));
         let consequences = self.schedule.lock().on_response(number, session_id, answers, timer::now());
         self.follower.throttles.follower.charge(consequences.throttled_bytes);
@@ -195,37 +224,56 @@ impl Fetcher {
         self.load.fetch_add(response_bytes + consequences.work.len() * WORK_BYTES, Ordering::Relaxed);
         let mut reached = timer::now();
         let (now, turn_ends_at) = (self.follower.clock.wall(), reached + TURN_MAX);
+        let mut defers_reports = may_defer && response_bytes <= SYNC_WAIT_BYTES_MAX && !self.follower.serves_consumers;
+        let (mut deferred, mut overdue) = (Vec::new(), Vec::new());
         for work in consequences.work {
             let Work { partition, position, answer, .. } = &work;
             let is_quick = !self.follower.has_several_disks
-                && reached < turn_ends_at
                 && answer.bytes() <= INLINE_BYTES_MAX
                 && matches!(answer, PartitionResponse::Fetched(fetched) if partition.takes_at_once(position, fetched, now));
-            if is_quick {
+            if !is_quick {
+                self.scope.spawn(self.clone().carry_out_on_worker(vec![work], response_bytes, now));
+            } else if reached >= turn_ends_at {
+                overdue.push(work);
+            } else {
+                let partition = partition.clone();
                 let applied = carry_out(work, now);
+                match (defers_reports && applied.is_ok).then(|| partition.defer_report()).flatten() {
+                    Some(report) => deferred.push((applied.key, report)),
+                    // With `write.caching=true`, a producer waits for the next request itself.
+                    None => defers_reports = false,
+                }
                 reached = timer::now();
                 self.schedule.lock().on_applied(applied, reached);
-            } else {
-                self.scope.spawn(self.clone().carry_out_on_worker(work, response_bytes, now));
             }
         }
+        if !overdue.is_empty() {
+            self.scope.spawn(self.clone().carry_out_on_worker(overdue, response_bytes, now));
+        }
+        // The next request may have to wait for the workers, and reports must not.
+        defers_reports &= !self.schedule.lock().has_jobs();
+        if defers_reports { deferred } else { Vec::new() }
     }
 
     /// A task of its own, because the connection may end before a slow disk has done the work.
     async fn carry_out_on_worker(
         self: Arc<Fetcher>,
-        mut work: Work<Arc<Partition>>,
+        mut works: Vec<Work<Arc<Partition>>>,
         response_bytes: usize,
         now: Timestamp,
     ) {
-        if let PartitionResponse::Fetched(fetched) = &mut work.answer
-            && fetched.records.len() <= response_bytes / 2
-        {
+        if works.iter().map(|work| work.answer.bytes()).sum::<usize>() <= response_bytes / 2 {
             // A small slice would keep the whole response in memory for as long as one partition's disk is slow.
-            fetched.records = Bytes::copy_from_slice(&fetched.records);
+            for work in &mut works {
+                if let PartitionResponse::Fetched(fetched) = &mut work.answer {
+                    fetched.records = Bytes::copy_from_slice(&fetched.records);
+                }
+            }
         }
-        let applied = offload(&*self.follower.workers, Lane::Replication, move || carry_out(work, now)).await;
-        self.schedule.lock().on_applied(applied, timer::now());
+        let job = move || Vec::from_iter(works.into_iter().map(|work| carry_out(work, now)));
+        for applied in offload(&*self.follower.workers, Lane::Replication, job).await {
+            self.schedule.lock().on_applied(applied, timer::now());
+        }
         self.changed.notify_one();
     }
 }

@@ -91,6 +91,8 @@ pub struct Follower {
     pub workers: Arc<dyn Workers>,
     /// True if the node has several log directories. Workers then do all appends, so that a disk that hangs holds up no other.
     pub has_several_disks: bool,
+    /// True if consumers may be sent here (`replica.selector.class`). They need the high watermarks with which leaders answer reports.
+    pub serves_consumers: bool,
     /// The time of appends.
     pub clock: Arc<dyn Clock>,
 }

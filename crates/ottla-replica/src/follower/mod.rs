@@ -10,6 +10,7 @@
 //! A response is for the [`FetchPosition`] that its request named. If the log has moved on since, the response is late or a repetition, and
 //! changes nothing.
 
+pub(crate) mod deferred_report;
 pub(crate) mod initial_copy;
 
 use std::sync::Arc;
@@ -72,11 +73,20 @@ pub(crate) struct Following {
     /// True if a Fetch in this epoch has shown that the log does not diverge from the leader's.
     is_aligned: bool,
     durable_offset: OffsetWatch,
+    /// Durable offsets up to this one move `deferred_offset` instead, because a Fetch tells them to the leader.
+    deferred_up_to: Offset,
+    deferred_offset: OffsetWatch,
 }
 
 impl Following {
     pub(crate) fn new(leader_epoch: LeaderEpoch, durable_offset: Offset) -> Following {
-        Following { leader_epoch, is_aligned: false, durable_offset: OffsetWatch::new(durable_offset) }
+        Following {
+            leader_epoch,
+            is_aligned: false,
+            durable_offset: OffsetWatch::new(durable_offset),
+            deferred_up_to: Offset::ZERO,
+            deferred_offset: OffsetWatch::new(Offset::ZERO),
+        }
     }
 
     pub(crate) fn leader_epoch(&self) -> LeaderEpoch {
@@ -85,6 +95,16 @@ impl Following {
 
     pub(crate) fn durable_offset(&self) -> &OffsetWatch {
         &self.durable_offset
+    }
+
+    /// The watch that is to learn of `durable_offset`.
+    pub(crate) fn watch_for(&self, durable_offset: Offset) -> &OffsetWatch {
+        if durable_offset <= self.deferred_up_to { &self.deferred_offset } else { &self.durable_offset }
+    }
+
+    /// Ends the deferral of reports for the records from `offset` on.
+    fn report_from(&mut self, offset: Offset) {
+        self.deferred_up_to = self.deferred_up_to.min(offset);
     }
 }
 
@@ -149,7 +169,8 @@ impl Partition {
     }
 
     /// The current position, and a wait until more of its records are durable, the log is cut, or the leader epoch ends. The leader should
-    /// then hear of it at once. `None` if this node does not follow in `leader_epoch`.
+    /// then hear of it at once, unless the report is [deferred](Partition::defer_report). `None` if this node does not follow in
+    /// `leader_epoch`.
     pub fn watch_durable_offset(&self, leader_epoch: LeaderEpoch) -> Option<(FetchPosition, Wait)> {
         let state = self.lock();
         let ReplicaRole::Follow(following) = &state.replica_role else { return None };
@@ -190,6 +211,7 @@ impl Partition {
         let records = if room.is_ok() { fetched.records } else { Bytes::new() };
         let Some((log, following)) = state.following_from(position) else { return Ok(()) };
         following.is_aligned = true;
+        following.report_from(position.offset);
         if position.offset < log.log_end_offset() {
             self.withdraw_last_stable_offset();
         }
@@ -278,6 +300,7 @@ impl Partition {
         let result = cut(log);
         let (start, durable_offset) = (log.log_start_offset(), durable_and_whole(log));
         std::mem::replace(&mut following.durable_offset, OffsetWatch::new(durable_offset)).interrupt();
+        following.deferred_offset = OffsetWatch::new(durable_offset);
         self.bound_high_watermark(&mut state);
         state.high_watermark = state.high_watermark.max(start);
         self.publish_progress(state);

@@ -13,10 +13,11 @@
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use ottla_base::{LeaderEpoch, Offset, OffsetWatch, PartitionEpoch, Timestamp, TopicId, TopicPartition, Wait};
+use ottla_base::{LeaderEpoch, Offset, OffsetWatch, PartitionEpoch, Timestamp, TopicId, TopicPartition, Wait, wakeups};
 use ottla_records::{Origin, Rules, Validated, ValidationError, validate};
 use ottla_storage::{DirectoryFailure, Flushable, Log, LogDirectory, LogReader};
 use parking_lot::{Mutex, MutexGuard};
@@ -34,6 +35,9 @@ use crate::{AckLevel, Assignment, Error, PartitionConfig, ReadResult};
 
 /// The bytes that can be decoded within a few milliseconds.
 const SHORT_EFFORT_MAX: usize = 4 << 20;
+
+/// The wait for a partition's lock after which its holder is taken to wait for the disk. Other partitions' wake-ups must not.
+const LOCK_PATIENCE: Duration = Duration::from_millis(1);
 
 /// The acknowledgement that a producer requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -485,7 +489,10 @@ impl Partition {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
+        self.state.try_lock_for(LOCK_PATIENCE).unwrap_or_else(|| {
+            wakeups::flush();
+            self.state.lock()
+        })
     }
 
     /// Takes the lock if it is free.
@@ -507,7 +514,10 @@ impl Partition {
                 self.unsynced.set_follows_own_disk(leader.follows_own_disk());
                 (leader.log_end().cloned(), end)
             }
-            ReplicaRole::Follow(following) => (Some(following.durable_offset().clone()), durable_and_whole(log)),
+            ReplicaRole::Follow(following) => {
+                let durable = durable_and_whole(log);
+                (Some(following.watch_for(durable).clone()), durable)
+            }
             ReplicaRole::None => return *high_watermark,
         };
         let high_watermark = *high_watermark;

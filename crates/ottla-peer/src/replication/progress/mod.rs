@@ -1,7 +1,8 @@
 //! Reports of what has become durable on a follower, to its leaders at once.
 //!
 //! Each Fetch says the same, but the one that follows the records is parked at the leader until there are more. Without a report, a
-//! producer that waits for `acks=all` would wait as long. So a report only saves time, and a lost one does no harm.
+//! producer that waits for `acks=all` would wait as long. So a report only saves time, and a lost one does no harm. If the sync is
+//! quick, the fetcher holds that Fetch back instead, and there is no report (`fetcher.rs`).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +11,7 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use ottla_base::{BrokerEpoch, BrokerId, Clock, LeaderEpoch, Offset, PartitionIndex, TopicId, Workers};
+use ottla_base::{BrokerEpoch, BrokerId, Clock, LeaderEpoch, Offset, PartitionIndex, TopicId, Workers, wakeups};
 use ottla_metadata::Image;
 use ottla_net::TaskScope;
 use ottla_protocol::is_follower_proof;
@@ -182,7 +183,7 @@ impl Leading {
             let progress = ReplicaProgress { broker_id, broker_epoch, leader_epoch, generation, durable_offset };
             partition.on_replica_progress(&progress, now).ok()
         };
-        progress.iter().map(note).collect()
+        wakeups::batch(|| progress.iter().map(note).collect())
     }
 }
 

@@ -190,6 +190,36 @@ fn a_leader_hears_at_once_what_is_durable_and_the_follower_what_is_committed() {
     }
 }
 
+#[test]
+fn a_sync_is_reported_unless_a_fetch_tells_of_it() {
+    simulate(1, async {
+        let network = SimNetwork::new(SimOptions::default(), Arc::new(SeededEntropy::new(1)));
+        let clock = SimClock::new();
+        let [leader, follower] = [LEADER, FOLLOWER].map(|broker_id| boot(&network, broker_id, &clock));
+        assign(&leader, LEADER, &clock);
+        assign(&follower, FOLLOWER, &clock);
+        for (is_quick, is_fetched) in [(true, true), (true, true), (false, true), (true, false), (true, true)] {
+            let (_, report) = follower.partition.watch_durable_offset(LeaderEpoch(1)).expect("it follows");
+            append(&leader, &clock);
+            fetch(&leader, &follower, &clock);
+            let deferred = follower.partition.defer_report().expect("the record waits for its sync");
+            if is_quick {
+                follower.workers.run_all();
+            }
+            assert_eq!(deferred.wait_for_sync().expect("it follows").now_or_never().is_some(), is_quick);
+            if is_fetched {
+                deferred.leave_to_fetch()
+            } else {
+                drop(deferred)
+            }
+            fetch(&leader, &follower, &clock);
+            follower.workers.run_all();
+            assert_eq!(leader.partition.high_watermark() == leader.partition.log().log_end_offset(), is_quick);
+            assert_eq!(report.now_or_never().is_none(), is_quick && is_fetched);
+        }
+    });
+}
+
 /// Clients reach the listener that takes the reports, and must not move the high watermark.
 #[test]
 fn only_a_broker_that_knows_the_secret_reports_progress() {

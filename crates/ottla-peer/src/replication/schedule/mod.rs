@@ -239,6 +239,11 @@ impl<P: Replica> Schedule<P> {
         self.turns.len()
     }
 
+    /// True while some [`Work`] has no result.
+    pub(super) fn has_jobs(&self) -> bool {
+        self.jobs > 0
+    }
+
     /// Decides on the next request. `allowance` is for the partitions that are behind and throttled.
     pub(super) fn next(&mut self, allowance: Allowance, now: Instant) -> Next {
         let wait = match self.flight {

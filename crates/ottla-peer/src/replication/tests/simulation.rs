@@ -285,6 +285,7 @@ impl World {
                 images: watch::Sender::new(Arc::new(Image::empty())).subscribe(),
                 throttles: Arc::default(),
                 has_several_disks: broker_id.0 == 0,
+                serves_consumers: false,
                 lost_leaders: watch::Sender::default(),
                 transport,
                 threads: Arc::new([scope.clone(), scope]),

@@ -49,6 +49,16 @@ impl Partition {
         self.append_validated(&validated, RequiredAcks::InSyncReplicas, admission, true, now)
     }
 
+    /// True if [`Partition::append_entries`] of `len` bytes is expected to wait neither for a sync nor for a lock, so that it needs no
+    /// worker.
+    pub fn takes_entries_at_once(&self, len: usize, now: Timestamp) -> bool {
+        self.try_lock().is_some_and(|mut state| {
+            !state.is_switching
+                && state.leader().is_some_and(|leader| leader.append_times.is_known())
+                && state.log.has_room_without_roll(len, now)
+        })
+    }
+
     /// Copies about `bytes_max` of the batches within `offsets`, at least one, and returns their aborted transactions. `offsets` may reach
     /// beyond the high watermark, but not into an open transaction. Blocks. Errors: those of [`Partition::read`].
     pub fn read_entries(&self, offsets: Range<Offset>, bytes_max: usize) -> Result<(Read, Vec<AbortedTxn>), Error> {

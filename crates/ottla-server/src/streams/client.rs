@@ -225,7 +225,16 @@ impl StreamClient {
             }
         };
         let work = Work { commands: commands[before.len()..].to_vec(), protocol, is_atomic };
-        let mut done = route::run(&self.broker, id, work).await?;
+        let mut done = match route::run(&self.broker, id, work).await {
+            // Whatever they did is gone with the stream, so they may as well come after its deletion.
+            Err(Fault::Unknown)
+                if commands.iter().all(|command| command.group().is_some())
+                    && keys::is_deleted(&self.broker, id.0).await =>
+            {
+                return Err(Fault::Unavailable);
+            }
+            done => done?,
+        };
         done.outcomes.splice(..0, before.drain(..));
         Ok(done)
     }

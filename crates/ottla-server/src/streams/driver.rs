@@ -1,6 +1,6 @@
 //! The task of one [`LedStream`]: it loads the stream, and then serves its clients in *rounds*.
 //!
-//! A round runs all waiting commands on a worker, waits until the entries that they have added are committed, writes their changes to
+//! A round runs all waiting commands, waits until the entries that they have added are committed, writes their changes to
 //! `__queue_state`, and replies. So stored state never names an entry that may be lost, and the commands that arrive during one round's
 //! syncs share those of the next. Nothing is rolled back: if a round fails, the task ends, and the next command loads the stream again.
 
@@ -15,7 +15,7 @@ use ottla_net::timer::Instant;
 use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_replica::AppendResult;
-use ottla_stream::{Job, LoadError, Log, Outcome, Stream};
+use ottla_stream::{Command, Job, LoadError, Log, Outcome, Stream};
 
 use super::errors;
 use super::led::{Done, Fault, LedStream, Submitted};
@@ -36,6 +36,12 @@ const TRIM_PAUSE: Duration = Duration::from_secs(1);
 
 /// A stream that has had no round for this time, or for twice as long at most, gives back its cache.
 const REST: Duration = Duration::from_secs(5);
+
+/// The most bytes of arguments in a round that runs without a worker.
+const LIGHT_BYTES_MAX: usize = 64 << 10;
+
+/// A bound on the growth of arguments in their records. JSON can make a value six times as long.
+const GROWTH_MAX: usize = 8;
 
 struct Driver {
     broker: Arc<Broker>,
@@ -180,7 +186,7 @@ impl Driver {
         if trims {
             self.next_trim_at = timer::now() + TRIM_PAUSE;
         }
-        let (broker, led) = (self.broker.clone(), self.led.clone());
+        let (broker, led, is_light) = (self.broker.clone(), self.led.clone(), !trims && self.is_light(&work));
         let job = move || {
             let mut stream = stream;
             if trims {
@@ -190,7 +196,8 @@ impl Driver {
             let round = Round::run(&broker, &led, &mut stream, work);
             (stream.take_changes(), stream, round)
         };
-        let (changes, stream, round) = offload(&**self.broker.workers(), Lane::ColdRead, job).await;
+        let (changes, stream, round) =
+            if is_light { job() } else { offload(&**self.broker.workers(), Lane::ColdRead, job).await };
         match &round.last_append {
             Some(appended) => acknowledged(&self.led.partition, appended).await.ok()?,
             // What it has read may be another leader's log, and it has changed nothing.
@@ -205,6 +212,15 @@ impl Driver {
         }
         self.led.put_back(round.reply());
         Some(stream)
+    }
+
+    /// True if `work` only writes a little to the page cache, which takes less than the way to a worker and back.
+    fn is_light(&self, work: &[Submitted]) -> bool {
+        let commands = || work.iter().flat_map(|submitted| &submitted.work.commands);
+        let bytes: usize = commands().flat_map(Command::args).map(|argument| argument.len() + 1).sum();
+        bytes <= LIGHT_BYTES_MAX
+            && commands().all(Command::reads_no_entries)
+            && self.led.partition.takes_entries_at_once(bytes * GROWTH_MAX, self.broker.clock().wall())
     }
 
     /// Returns `None` if a later load has voided the token.

@@ -106,6 +106,12 @@ impl Key {
     }
 }
 
+/// Returns true if the topic is known to be deleted. Its leader may have learnt that before this broker.
+pub(super) async fn is_deleted(broker: &Broker, topic_id: TopicId) -> bool {
+    Box::pin(broker.controller.catch_up(CATCH_UP_MAX)).await;
+    broker.image().topics.by_id(topic_id).is_none()
+}
+
 /// The keys of the streams in `topic`.
 pub(super) fn keys_of(topic: &Topic) -> impl Iterator<Item = Bytes> {
     let (name, is_whole) = (topic.name.as_str(), topic.partitions.len() == 1);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_base::{BrokerId, LeaderEpoch, PartitionIndex, Timestamp};
+use ottla_metadata::{DeleteTopics, TopicReference};
 use ottla_net::timer;
 use ottla_protocol::messages::ProduceRequest;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -203,4 +204,23 @@ fn a_read_with_block_0_waits_for_ever() {
         story.call("XADD s 1-1 a b").await;
         assert_eq!(story.syncing(read).await.unwrap(), "*1 *2 $3 1-1 *2 $1 a $1 b");
     });
+}
+
+#[test]
+fn a_read_of_new_entries_whose_outcome_is_unknown_is_repeated_only_if_its_stream_is_deleted() {
+    for is_deleted in [false, true] {
+        run(async {
+            let story = Story::begin().await;
+            story.call("XADD s 1-1 a b").await;
+            let mut read = pin!(story.send("XREADGROUP GROUP g c STREAMS s >"));
+            assert_eq!(after_syncs(&[], &mut read).await, None);
+            if is_deleted {
+                let topics = vec![TopicReference::Id(story.stream.partition.topic_id())];
+                story.broker.decide(DeleteTopics { topics }).await;
+            }
+            story.stream.lead(LeaderEpoch(1));
+            let is_missing = story.syncing(read).await.map(|reply| reply.starts_with("-NOGROUP"));
+            assert_eq!(is_missing, if is_deleted { Ok(true) } else { Err(UnknownOutcome) });
+        });
+    }
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use self::op::{GroupOp, Op};
+use self::op::{GroupOp, NewId, Op};
 pub use self::parse::parse;
 pub use self::table::{COMMANDS, CommandInfo};
 use crate::error::shown;
@@ -141,11 +141,19 @@ impl Command {
         matches!(self.op, Op::Add(op::Add { creates_stream: true, .. }) | Op::CreateGroup { creates_stream: true, .. })
     }
 
-    /// Returns true if the command may run again when its outcome is unknown: it changes nothing, or it is XREADGROUP without NOACK, whose
-    /// entries stay pending.
+    /// Returns true if the command never reads the log: it is XACK, or `XADD *` without trimming.
+    pub fn reads_no_entries(&self) -> bool {
+        match &self.op {
+            Op::Add(add) => add.id == NewId::Auto && add.trim.is_none(),
+            op => matches!(op, Op::Group(GroupOp::Ack(_))),
+        }
+    }
+
+    /// Returns true if the command may run again when its outcome is unknown: it changes nothing, or it reads a consumer's pending entries.
+    /// A second read of new entries would hide from the client that the first has delivered some.
     pub fn may_repeat(&self) -> bool {
         match &self.op {
-            Op::Group(GroupOp::Read(read)) => !read.as_ref().is_ok_and(|read| read.is_noack),
+            Op::Group(GroupOp::Read(read)) => !read.as_ref().is_ok_and(|read| read.history_after.is_none()),
             Op::Group(GroupOp::Probe) => true,
             _ => matches!(self.kind(), Kind::Read | Kind::Describe),
         }

@@ -242,8 +242,8 @@ fn the_stored_state_of_all_groups_has_one_limit() {
 }
 
 #[test]
-fn a_read_without_acknowledgements_is_not_repeated() {
-    assert!(command("XREADGROUP GROUP g c STREAMS s >").may_repeat());
-    assert!(!command("XREADGROUP GROUP g c NOACK STREAMS s >").may_repeat());
+fn a_read_of_new_entries_is_not_repeated() {
+    assert!(command("XREADGROUP GROUP g c STREAMS s 0").may_repeat());
+    assert!(!command("XREADGROUP GROUP g c STREAMS s >").may_repeat());
     assert!(!command("XREADGROUP GROUP g c NOACK STREAMS s >").may_repeat());
 }

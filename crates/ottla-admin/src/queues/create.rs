@@ -105,6 +105,9 @@ impl Admin {
     /// Errors: [`queues::Error::NotShareGroup`], and the rejection of a name or a value.
     pub async fn create_queue(&self, queue: &NewQueue) -> Result<CreatedQueue> {
         let NewQueue { name, partitions, replication_factor, .. } = queue;
+        if name.topic.starts_with("__") {
+            return Err(queues::Error::InternalTopic(name.topic.clone()).into());
+        }
         let listings = self.list_groups().await?;
         let listing = listings.iter().find(|listing| listing.group == name.group);
         if listing.is_some_and(|listing| !listing.is_share_group()) {
@@ -124,6 +127,9 @@ impl Admin {
         let configs = self.describe_configs(&group).await?;
         let dead_letter_topic = (queue.dead_letter_topic.clone().or(QueueSettings::read(&configs).dead_letter_topic))
             .unwrap_or_else(|| format!("{PREFIX_DEFAULT}{}", name.group));
+        if dead_letter_topic == name.topic {
+            return Err(queues::Error::OwnDeadLetterTopic(dead_letter_topic).into());
+        }
         let jobs = [("queue.headers", "true"), ("retention.until.finished", "true")];
         let jobs = new_topic(&name.topic, partitions.unwrap_or(1), &jobs);
         let letters = [("errors.deadletterqueue.group.enable", "true"), ("retention.ms", "-1")];

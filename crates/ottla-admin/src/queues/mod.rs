@@ -53,6 +53,12 @@ pub enum Error {
     /// The group's id belongs to a group of another type.
     #[error("group {0} exists, and is not a share group")]
     NotShareGroup(String),
+    /// The topic belongs to the brokers.
+    #[error("topic {0} cannot be a queue: names that begin with __ are for internal topics")]
+    InternalTopic(String),
+    /// The queue's dead letters would be its own jobs.
+    #[error("topic {0} cannot be its own dead-letter topic")]
+    OwnDeadLetterTopic(String),
     /// A job has a delay or a unique id, which its topic would ignore.
     #[error("topic {0} ignores delays and unique ids, because it does not have queue.headers=true")]
     HeadersIgnored(String),

@@ -28,6 +28,17 @@ impl Queue {
         (count + SKIPPED_ENTRIES_MAX, count + if self.is_skipping_keys { SKIPPED_ENTRIES_MAX } else { 1 })
     }
 
+    /// The delayed records that the offset cursor has skipped since the load, less those that the time cursor has reached. The due index's
+    /// count of skipped records changes by as much, unless the log loses some.
+    pub fn skipped_balance(&self) -> i64 {
+        self.skipped_balance
+    }
+
+    /// Counts skipped records that the log has lost.
+    pub fn on_skipped_lost(&mut self, count: u64) {
+        self.totals.lost += count;
+    }
+
     /// Takes in up to `count` records below `end`. `index` has the lookahead and the cursors for which it was made.
     pub(super) fn take_in(&mut self, count: u64, end: Offset, index: Option<(Cursors, &Lookahead)>, now: Now) {
         let mut room = count.min(self.policy.open_max.saturating_sub(self.counts().total()));
@@ -74,6 +85,7 @@ impl Queue {
         let state = match mark {
             Mark::Due(at) if (DueKey { at, offset }) > self.head.cursors.time => {
                 self.next_due = Some(self.next_due.map_or(at, |next| next.min(at)));
+                self.skipped_balance += 1;
                 return false;
             }
             Mark::Due(at) => State::due_at(at, now),
@@ -100,7 +112,9 @@ impl Queue {
             }
             self.head.cursors.time = *key;
             let record = key.offset..key.offset + 1;
-            if self.skipped_offsets().contains(&key.offset) && self.open.within(record.clone()).next().is_none() {
+            let was_skipped = self.skipped_offsets().contains(&key.offset);
+            self.skipped_balance -= i64::from(was_skipped);
+            if was_skipped && self.open.within(record.clone()).next().is_none() {
                 self.open.insert(record, UNDELIVERED);
                 *room -= 1;
             }

@@ -60,6 +60,7 @@ pub struct Queue {
     next_due: Option<Timestamp>,
     /// True if the time cursor has used up its last lookahead and had room left, as among the records from before the floor.
     is_skipping_keys: bool,
+    skipped_balance: i64,
     rate: Rate,
     totals: QueueTotals,
 }
@@ -82,6 +83,7 @@ impl Queue {
             policy,
             next_due: head.obeys_headers.then_some(DueKey::MIN.at),
             is_skipping_keys: false,
+            skipped_balance: 0,
             rate: Rate::new(now.monotonic),
             totals: QueueTotals::default(),
         };

@@ -262,3 +262,12 @@ fn the_stored_bytes_do_not_change() {
     let page = "010000000000000000776f726b657273 0a0d1001180120012a016130b0ea010a08080110021801200310c0843d";
     assert_eq!(stored, [head, page]);
 }
+
+#[test]
+fn waiting_fetches_share_the_records_and_the_locks_evenly() {
+    let mut leader = Leader::new(Policy { obeys_headers: false, locks_max: 60, ..POLICY }, 1000);
+    let now = leader.now;
+    let shares = [(10, 5), (10, 3), (1, 4), (1000, 4)]
+        .map(|(end, fetches)| leader.queue().fair_share(Offset(end), fetches, now));
+    assert_eq!(shares, [2, 4, 1, 15]);
+}

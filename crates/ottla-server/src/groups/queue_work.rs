@@ -6,10 +6,10 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use ottla_base::{Offset, PartitionIndex, TopicId};
+use ottla_base::{Lane, Offset, PartitionIndex, TopicId};
 use ottla_coordinator::{QueueChange, QueueWork};
 use ottla_metadata::Image;
-use ottla_net::timer;
+use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{COMMANDS_MAX, QueueAction, QueueCommand, QueueResult};
 use parking_lot::Mutex;
@@ -24,6 +24,9 @@ use crate::queues::run_commands;
 /// The pause after commands that have failed. It doubles with each further attempt, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// The least time between two searches for added partitions, each of which visits all topics.
+const SEARCH_PAUSE: Duration = Duration::from_millis(100);
 
 /// The longest time that a request waits for changes to queues. The requests have no timeout of their own, and clients give up after 30 s.
 pub(crate) const CHANGE_WAIT_MAX: Duration = Duration::from_secs(20);
@@ -53,10 +56,32 @@ impl QueueTasks {
 
 /// Does the work that the share groups of `broker` have for leaders, each group at its own pace. Never returns.
 pub async fn tend_queues(broker: Arc<Broker>) {
+    tokio::join!(run_tasks(&broker), follow_added_partitions(&broker));
+}
+
+/// Has the shards look for work whenever a topic has got more partitions. Returns when the node stops.
+async fn follow_added_partitions(broker: &Arc<Broker>) {
+    let mut images = broker.cluster.published().clone();
+    let mut known = images.get();
+    while images.changed().await {
+        let before = std::mem::replace(&mut known, images.get());
+        // A topic may have been created and extended between two images.
+        let count_before = |topic_id| before.topics.by_id(topic_id).map_or(1, |topic| topic.partitions.len());
+        if known.topics.iter().any(|topic| topic.partitions.len() > count_before(topic.topic_id)) {
+            let shards = broker.coordinators.groups.all();
+            // A shard that is loading looks for work when it is done.
+            let find = move || shards.iter().for_each(|shard| _ = shard.execute(|shard, _| shard.find_queue_work()));
+            offload(&**broker.workers(), Lane::Groups, find).await;
+        }
+        timer::sleep(SEARCH_PAUSE).await;
+    }
+}
+
+async fn run_tasks(broker: &Arc<Broker>) {
     let tasks = &broker.coordinators.groups.shared().queue_tasks;
     let mut under_way = FuturesUnordered::new();
     loop {
-        under_way.extend(tasks.take().into_iter().map(|(group_id, leadership)| tend(&broker, group_id, leadership)));
+        under_way.extend(tasks.take().into_iter().map(|(group_id, leadership)| tend(broker, group_id, leadership)));
         tokio::select! {
             biased;
             () = tasks.added.notified() => {}

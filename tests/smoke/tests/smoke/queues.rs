@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader};
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use testkit::{Broker, CommandOutput, OttlaCli, wait};
+use testkit::{Broker, CommandOutput, Launcher, OttlaCli, Page, wait};
 
 /// Prints its job, and fails or rejects those that ask for it.
 const COMMAND: &str = r#"job=$(cat); echo "$job $OTTLA_JOB_ID $OTTLA_JOB_ATTEMPT $OTTLA_JOB_HEADER_FROM"
@@ -16,7 +16,7 @@ struct Queue {
 
 impl Queue {
     fn create() -> Result<Queue> {
-        let queue = Queue { broker: Broker::start_default()? };
+        let queue = Queue { broker: Launcher::default().admin()?.start()? };
         assert_eq!(queue.json("queue create mail --attempts 2 --backoff 10ms")?["created"], true);
         Ok(queue)
     }
@@ -146,5 +146,68 @@ fn an_interrupted_worker_finishes_its_job_and_takes_no_other() -> Result<()> {
     assert_eq!((code, stdout.as_str()), (Some(0), "first job\n"));
     assert_eq!(notes.last().as_deref(), Some("ottla: stopped: 1 accepted, 0 released, 0 rejected"));
     queue.await_counts([1, 0, 0, 0]);
+    Ok(())
+}
+
+#[test]
+fn a_group_without_workers_gets_the_jobs_of_added_partitions() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("topic alter mail --partitions 2", "")?;
+    queue.run("produce mail --partition 1", "job\n")?;
+    queue.await_counts([1, 0, 0, 0]);
+    Ok(())
+}
+
+#[test]
+fn delayed_jobs_that_are_deleted_count_as_lost() -> Result<()> {
+    let queue = Queue::create()?;
+    let await_metric = |end: &str| {
+        wait::until(end, || {
+            Page::get(queue.broker.admin_address(), "/metrics")
+                .ok()?
+                .body
+                .lines()
+                .any(|line| line.ends_with(end))
+                .then_some(())
+        });
+    };
+    queue.run("queue add mail a b c --delay 1d", "")?;
+    queue.run("queue add mail now", "")?;
+    queue.work("--exit", "true")?;
+    await_metric(r#"result="accepted"} 1"#);
+    queue.run("topic delete-records mail --before 2 --yes", "")?;
+    await_metric(r#"fate="lost"} 2"#);
+    Ok(())
+}
+
+#[test]
+fn topics_are_worked_off_in_the_order_of_their_priorities() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("queue create urgent --group mail", "")?;
+    queue.run("config alter --group mail --set share.topic.priorities=urgent,mail", "")?;
+    queue.run("queue add mail d e f", "")?;
+    queue.run("queue add urgent a b c", "")?;
+    assert_eq!(queue.work("urgent --group mail --exit", "cat")?, ["abcdef"]);
+    Ok(())
+}
+
+#[test]
+fn a_worker_whose_output_is_closed_spares_the_other_jobs() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("queue add mail a b c", "")?;
+    let (_, unread) = std::io::pipe()?;
+    let mut worker = std::process::Command::new(testkit::binary());
+    let output = worker.args(queue.work_arguments("--exit", "yes")).stdout(unread).output()?;
+    assert!(!output.status.success() && String::from_utf8(output.stderr)?.contains("is closed"));
+    queue.await_counts([3, 0, 0, 0]);
+    Ok(())
+}
+
+#[test]
+fn neither_an_internal_topic_nor_its_own_dead_letter_topic_becomes_a_queue() -> Result<()> {
+    let queue = Queue::create()?;
+    for (arguments, reason) in [("__consumer_offsets", "internal topics"), ("dlq.mail --group mail", "its own")] {
+        assert!(queue.run(&format!("queue create {arguments}"), "").unwrap_err().to_string().contains(reason));
+    }
     Ok(())
 }

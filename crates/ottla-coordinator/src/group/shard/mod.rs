@@ -67,18 +67,15 @@ impl<W: PartitionWriter> GroupShard<W> {
         let (journal, report) = Journal::load(writer, leader_epoch, &mut groups)?;
         let now = now();
         groups.on_loaded(Context { config: &config, now });
-        let (mut deadlines, mut queue_work) = (Deadlines::default(), GroupsWithWork::default());
+        let (mut deadlines, queue_work) = (Deadlines::default(), GroupsWithWork::default());
         for (group_id, group) in groups.iter() {
             deadlines.set(group_id, group.next_deadline());
-            if group.share.as_ref().is_some_and(|share| share.deleting_topics().next().is_some()) {
-                queue_work.request(group_id);
-            }
         }
         let next_expiry = now.monotonic + config.offsets_retention_check_interval;
-        Ok((
-            GroupShard { journal, config, entropy, groups, deadlines, queue_work, next_expiry, next_ticket: 0 },
-            report,
-        ))
+        let mut shard =
+            GroupShard { journal, config, entropy, groups, deadlines, queue_work, next_expiry, next_ticket: 0 };
+        let _ = shard.find_queue_work();
+        Ok((shard, report))
     }
 
     /// The number of groups.

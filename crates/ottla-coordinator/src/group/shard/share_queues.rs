@@ -11,7 +11,7 @@ use ottla_base::TopicId;
 use super::members::check_group_id;
 use super::{GroupShard, Outcome};
 use crate::record::STRING_LEN_MAX;
-use crate::{Error, Now, PartitionWriter, QueueWork};
+use crate::{Error, Now, PartitionWriter, QueueChange, QueueWork};
 
 /// The groups that have work for the leaders of their queues.
 #[derive(Debug, Default)]
@@ -108,6 +108,19 @@ impl<W: PartitionWriter> GroupShard<W> {
         if self.share_group(group_id).is_ok_and(|group| group.deleting_topics().next().is_some()) {
             self.queue_work.request(group_id);
         }
+    }
+
+    /// Asks for a task for each group that has work after a change of the metadata. A group without members needs queues in added
+    /// partitions too, or their jobs would be neither counted nor kept.
+    pub fn find_queue_work(&mut self) -> Outcome<()> {
+        let mut topics = None;
+        for (group_id, share) in self.groups.iter().filter_map(|(id, group)| Some((id, group.share.as_ref()?))) {
+            let work = share.queue_work(&**topics.get_or_insert_with(|| self.config.cluster.topics()));
+            if share.deleting_topics().next().is_some() || work.iter().any(|work| work.change == QueueChange::Create) {
+                self.queue_work.request(group_id);
+            }
+        }
+        self.outcome((), Vec::new())
     }
 
     /// The groups that need a task. There may be some after the load, and after any operation.

@@ -14,6 +14,7 @@ use anyhow::{Context as _, ensure};
 use ottla_admin::text::size;
 use ottla_base::{Clock as _, SystemClock};
 use ottla_client::{AcknowledgeType, AcquiredRecord, ClusterClient, Producer, ProducerOptions, ProducerRecord};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{Access, FileType, access, stat};
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -127,6 +128,13 @@ impl Drop for Running {
             let _ = kill_process_group(Pid::from_child(&self.0), Signal::KILL);
         }
     }
+}
+
+/// Returns true if nobody reads this process's standard output or standard error any more, which commands inherit.
+pub(super) fn is_output_closed() -> bool {
+    let (stdout, stderr) = (io::stdout(), io::stderr());
+    let mut outputs = [PollFd::new(&stdout, PollFlags::empty()), PollFd::new(&stderr, PollFlags::empty())];
+    matches!(poll(&mut outputs, Some(&Timespec::default())), Ok(1..))
 }
 
 /// Checks that `program` can be run, before a job pays for a misspelt name with an attempt.

@@ -16,7 +16,7 @@ use tokio::task::{JoinError, JoinSet};
 
 use super::Work;
 use super::environment::job_id;
-use super::runner::{Runner, Verdict};
+use super::runner::{Runner, Verdict, is_output_closed};
 use crate::cli::connect::Session;
 use crate::cli::terminal::output::note;
 
@@ -186,6 +186,10 @@ impl<'a> Worker<'a> {
             self.fail(error);
             Verdict { kind: AcknowledgeType::Release, failure: Some("its command did not start".to_owned()) }
         });
+        // So would one whose commands cannot print.
+        if verdict.failure.is_some() && is_output_closed() {
+            self.fail(anyhow::anyhow!("a command has failed, and its standard output or standard error is closed"));
+        }
         self.jobs.get_mut(&id).expect("a job stays until its command has ended").verdict = Some(verdict);
     }
 

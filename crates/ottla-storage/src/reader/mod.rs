@@ -347,6 +347,7 @@ impl LogReader {
         window.require(search_from..search_from + (LOOKUP_CHUNK + window.loaded_bytes(bytes_possible)) as u64)?;
         let searched = search_from..search_from + (LOOKUP_CHUNK + bytes_possible) as u64;
         let extent = if !self.is_checked() || self.is_fresh(request.from) {
+            window.prefetch(searched);
             self.extent(segment, &file, published, &mut window, &request)?
         } else if let Some(extent) = self.verified_extent(segment, &file, published, &mut window, &request, searched)? {
             extent

@@ -24,6 +24,9 @@ const LOAD_CHUNK: usize = 256 * 1024;
 /// The unit in which a disk fails to read.
 const PAGE_BYTES: u64 = 4096;
 
+/// The most bytes that [`Window::prefetch`] waits for.
+const PREFETCHED_BYTES_MAX: u64 = 8 << 20;
+
 /// The file of a segment as one read sees it.
 pub(super) struct Window<'a> {
     file: &'a Arc<dyn File>,
@@ -92,6 +95,19 @@ impl<'a> Window<'a> {
             self.resident.end = end;
         }
         true
+    }
+
+    /// Loads `range` in order, if the read may wait and begins a response. The search for its last batch would otherwise jump ahead of the
+    /// kernel's readahead, which halves the rate from the disk. An error is left to the reads that follow.
+    pub(super) fn prefetch(&self, range: Range<u64>) {
+        let range = range.start..range.end.min(self.size);
+        let is_worthwhile = (MAPPED_BYTES_MIN as u64..=PREFETCHED_BYTES_MAX).contains(&(range.end - range.start));
+        if is_worthwhile
+            && self.map.is_some()
+            && matches!(self.access, Access::Map { may_block: true, loaded_bytes: 1.. })
+        {
+            self.file.prefetch(range);
+        }
     }
 
     /// Checks that the read may look at all of `bytes` bytes: it may wait, or they are among those that must be in memory.

@@ -49,9 +49,12 @@ impl Partition {
         self.append_validated(&validated, RequiredAcks::InSyncReplicas, admission, true, now)
     }
 
-    /// True if [`Partition::append_entries`] of `len` bytes is expected to wait neither for a sync nor for a lock, so that it needs no
-    /// worker.
+    /// True if [`Partition::append_entries`] of `len` bytes is expected neither to compress them, nor to wait for a sync or a lock, so that
+    /// it needs no worker.
     pub fn takes_entries_at_once(&self, len: usize, now: Timestamp) -> bool {
+        if self.config().rules.compression.is_some() {
+            return false;
+        }
         self.try_lock().is_some_and(|mut state| {
             !state.is_switching
                 && state.leader().is_some_and(|leader| leader.append_times.is_known())

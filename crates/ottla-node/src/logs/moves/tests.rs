@@ -9,9 +9,9 @@ use ottla_records::{BatchBuilder, Compression, Rules, batches};
 use ottla_replica::{
     AckLevel, AppendResult, AssignedReplica, Assignment, CopyStep, PartitionConfig, ProduceOptions, RequiredAcks,
 };
-use ottla_storage::disk::ensure_dir;
 use ottla_storage::disk::sim::judge::Judge;
 use ottla_storage::disk::sim::{SimDisk, SimOptions};
+use ottla_storage::disk::{Disk as _, ensure_dir};
 use ottla_storage::{
     Access, Checkpoint, Compaction, CompactionConfig, CompactionOptions, CompactionStep, Condition, LogConfig,
     QUORUM_FOLDER, ReadRequest,
@@ -42,14 +42,17 @@ impl Story {
     fn start_with(disk: &Arc<SimDisk>, log_dirs: &str) -> Story {
         let syncs = Arc::new(HandWorkers::default());
         let environment = Environment { workers: syncs.clone(), ..crate::testing::environment(disk) };
-        let settings = [format!("log.dirs={log_dirs}"), "metadata.log.dir=/b".to_owned()];
+        let settings =
+            [format!("log.dirs={log_dirs}"), "metadata.log.dir=/b".to_owned(), "log.journal.bytes=65536".to_owned()];
         let settings = ottla_settings::load(None, &settings).unwrap().broker;
         let directories = LogDirectories::open(&environment.disk, &settings, &*environment.entropy).unwrap();
         ensure_dir(&**disk, &directories.metadata().path().join(QUORUM_FOLDER)).unwrap();
         directories.adopt_cluster("cluster").unwrap();
         let logs = NodeLogs::new(&directories, &environment, &settings);
         for logs in logs.all() {
-            logs.directory().folders().unwrap().live.iter().for_each(|name| logs.recover(name).unwrap());
+            let live = logs.directory().folders().unwrap().live;
+            logs.start_journal(&live);
+            live.iter().for_each(|name| logs.recover(name).unwrap());
         }
         let name = TopicPartition::new(TopicName::new("t").unwrap(), PartitionIndex(0));
         let log = LogConfig { segment_bytes: 260, ..LogConfig::default() };
@@ -193,6 +196,9 @@ fn no_crash_during_a_move_loses_records_or_brings_deleted_ones_back() {
         },
     );
     assert_eq!(story.acknowledged(), Offset(18));
+    for journal in ["/a/journal-0", "/b/journal-0"] {
+        assert!(disk.entry(journal.as_ref()).unwrap().is_some(), "{journal} was not used");
+    }
     verdict.assert_kept(200);
 }
 

@@ -4,26 +4,37 @@ use std::collections::BTreeSet;
 
 use anyhow::Result;
 use rustix::process::Signal;
-use testkit::OttlaCli;
+use testkit::{Kafka, KafkaTools, OttlaCli};
 
 use super::postgres::Postgres;
 use super::records;
-use super::relay::{Relay, node};
+use super::relay::{QUICK, Relay, node};
 
 const INSERT: &str = "INSERT INTO outbox (event_type, key, payload) VALUES ('t', 'k', '1')";
 const AGE: &str = "oldest_unpublished_age_seconds";
 
 #[test]
 fn a_standby_takes_over_from_a_relay_that_hangs_dies_or_stops() -> Result<()> {
-    let (postgres, broker) = (Postgres::with_outbox()?, node().setting("auto.create.topics.enable", false).start()?);
-    let bootstrap = broker.bootstrap();
+    let broker = node().setting("auto.create.topics.enable", false).start()?;
+    standbys_take_over(&broker.bootstrap())
+}
+
+#[test]
+fn relays_publish_to_apache_kafka_in_the_same_way() -> Result<()> {
+    let quick = QUICK.map(|(name, value)| format!("{name}={value}\n")).concat();
+    let kafka = Kafka::start_small_cluster(&KafkaTools::get()?, 1, &format!("{quick}auto.create.topics.enable=false"))?;
+    standbys_take_over(&kafka[0].address().to_string())
+}
+
+fn standbys_take_over(bootstrap: &str) -> Result<()> {
+    let postgres = Postgres::with_outbox()?;
     postgres.sql("ALTER TABLE outbox DROP created_at")?;
     let standby = |url: &str| -> Result<Relay> {
-        let relay = Relay::start(url, &bootstrap, &["--session-timeout", "4s"])?;
+        let relay = Relay::start(url, bootstrap, &["--session-timeout", "4s"])?;
         relay.wait_for("standing by");
         Ok(relay)
     };
-    let first = Relay::start(&postgres.url(), &bootstrap, &["--session-timeout", "4s"])?;
+    let first = Relay::start(&postgres.url(), bootstrap, &["--session-timeout", "4s"])?;
     first.wait_for("publishing the table");
     // By another address, it is still the same table.
     let second = standby(&format!("postgres://postgres@:{}?host={}", postgres.port, postgres.directory().display()))?;
@@ -33,7 +44,7 @@ fn a_standby_takes_over_from_a_relay_that_hangs_dies_or_stops() -> Result<()> {
     second.wait_for_metric(AGE, |age| age >= 1.0);
     assert_eq!((first.metric("active")?, second.metric("active")?), (1.0, 0.0));
     first.signal(Signal::STOP)?;
-    OttlaCli::new(&bootstrap).run(&["topic", "create", "t"], b"")?;
+    OttlaCli::new(bootstrap).run(&["topic", "create", "t"], b"")?;
     postgres.sql(INSERT)?;
     postgres.wait_until_published();
     first.signal(Signal::CONT)?;
@@ -52,7 +63,7 @@ fn a_standby_takes_over_from_a_relay_that_hangs_dies_or_stops() -> Result<()> {
     first.end(0)?;
     postgres.sql(INSERT)?;
     third.wait_for_metric("published_rows_total", |rows| rows == 1.0);
-    assert_eq!(records::ids(&bootstrap, "t")?, "1 2 3 4 5");
+    assert_eq!(records::ids(bootstrap, "t")?, "1 2 3 4 5");
     Ok(())
 }
 

@@ -226,15 +226,19 @@ fn one_node() -> Vec<Case> {
         sustained(site, 100),
     ]);
     cases.extend(OFFERED.into_iter().filter(|rate| *rate != RATE).map(offered));
+    cases.extend([perf_test(site, 100, Some(RATE)).quick(Quick::Once), groups(50).quick(Quick::Once)]);
+    for acks in [Acks::Cached, Acks::Synced] {
+        cases.push(like_for_like(site, acks).quick(Quick::Once));
+        cases.extend([offered(20_000), catch_up(Source::Disk), groups(10)].map(|case| case.with_acks(acks)));
+    }
+    let tls = |acks| replay("tls", "1 MB batches over TLS", site, acks, Replay { is_tls: true, ..BULK });
     cases.extend([
-        perf_test(site, 100, Some(RATE)).quick(Quick::Once),
-        groups(50).quick(Quick::Once),
-        like_for_like(site, Acks::Cached).quick(Quick::Once),
-        like_for_like(site, Acks::Synced).quick(Quick::Once),
         catch_up(Source::Cache).quick(Quick::Once),
         catch_up(Source::Disk).quick(Quick::Once),
         fetch("tls", "4 MB fetches over TLS", site, Fetch { is_tls: true, ..FOUR_MB }).quick(Quick::Once),
-        replay("tls", "1 MB batches over TLS", site, Acks::Cached, Replay { is_tls: true, ..BULK }).quick(Quick::Once),
+        tls(Acks::Cached).quick(Quick::Once),
+        tls(Acks::Synced),
+        tls(Acks::Defaults),
     ]);
     cases.extend(hot_path::CASES.iter().map(hot));
     cases.extend([
@@ -389,6 +393,12 @@ impl Case {
 
     fn quick(self, quick: Quick) -> Case {
         Case { quick, ..self }
+    }
+
+    /// The same case, like for like.
+    fn with_acks(self, acks: Acks) -> Case {
+        let (name, title) = (format!("{}-{}", self.name, acks.name()), format!("{}, {}", self.title, acks.title()));
+        Case { name, title, acks, quick: Quick::Never, ..self }
     }
 
     pub(super) fn applies_to(&self, subject: Subject) -> bool {

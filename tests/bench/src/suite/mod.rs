@@ -37,8 +37,8 @@ const ROUNDS: usize = 3;
 const SECONDS: f64 = 8.0;
 const QUICK_SECONDS: f64 = 1.5;
 
-/// The length of a sustained window: three cycles of the journal, each of 64 MiB or 25 s at the standard rate.
-const SUSTAINED_SECONDS: f64 = 80.0;
+/// The length of a sustained window: three cycles of the journal, each of 128 MiB or 40 s at the standard rate.
+const SUSTAINED_SECONDS: f64 = 120.0;
 
 /// The options of the suite.
 #[derive(Debug, clap::Args)]
@@ -56,7 +56,7 @@ pub(crate) struct Options {
     /// Measured rounds [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
     rounds: Option<u8>,
-    /// Length of a window; a case with a fixed volume moves 128 MB for each second [default: 8; sustained: 80; quick: 1.5]
+    /// Length of a window; a case with a fixed volume moves 128 MB for each second [default: 8; sustained: 120; quick: 1.5]
     #[arg(long)]
     seconds: Option<f64>,
     /// Seconds of load for each node of a new Kafka cluster [default: 90; quick: 25]

@@ -30,6 +30,7 @@ mod manual_codec;
 pub mod messages;
 mod metered;
 pub mod queue;
+pub mod redrive;
 pub mod report;
 mod resource_type;
 pub mod share;

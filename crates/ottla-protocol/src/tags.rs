@@ -47,6 +47,8 @@ registry! {
     STREAM_CALL = 10_003 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// The proof that a request about queues, or a Produce of dead letters, comes from a broker: [`prove`](crate::queue::prove).
     QUEUE_PROOF = 10_002 in ShareAcknowledgeRequest, ProduceRequest;
+    /// An empty field that asks to set only the offsets that the group lacks. The group may then have members.
+    ONLY_MISSING_OFFSETS = 10_000 in AlterShareGroupOffsetsRequest;
 
     // These are never on the wire. In a decoded message they hold Kafka's fields of versions that are newer than the codec.
 

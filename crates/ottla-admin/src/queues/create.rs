@@ -208,7 +208,7 @@ impl Admin {
     /// Sets the group's start in the partitions in which it has none, so that their jobs are counted and kept before the first worker
     /// comes. Returns the number of these partitions.
     async fn begin_queue(&self, name: &QueueName, topic: &Topic) -> Result<usize> {
-        // Only the leaders know the queues that workers without a membership have begun, and a start would reset those.
+        // Only the leaders know the queues that workers without a membership have begun.
         let actions = topic.partition_numbers().into_iter().map(|partition| (partition, QueueAction::Describe));
         let replies = self.run_commands(&name.group, topic, actions.collect()).await?.into_iter();
         let partitions: Vec<i32> =
@@ -219,11 +219,8 @@ impl Admin {
         let starts = self.list_offsets(&name.topic, &partitions, OffsetSpec::Earliest).await?.into_iter();
         let starts: ByPartition<i64> =
             starts.map(|(index, start)| (TopicPartition::new(&name.topic, index), start)).collect();
-        match self.alter_share_offsets(&name.group, &starts).await {
-            // The members of a group begin in each partition by themselves.
-            Ok(()) | Err(Error::ActiveGroup(_)) => Ok(partitions.len()),
-            Err(error) => Err(error),
-        }
+        self.begin_share_offsets(&name.group, &starts).await?;
+        Ok(partitions.len())
     }
 }
 

@@ -6,11 +6,11 @@ use std::ops::Range;
 use std::str::FromStr;
 
 use futures_util::future::try_join3;
+use ottla_protocol::redrive::Place;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::QueueName;
-use super::place::Place;
 use crate::offsets::OffsetSpec;
 use crate::records::{Cursor, Isolation, Query, ReadLimits, Record};
 use crate::{Admin, Error, Result};

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use bytes::Bytes;
 use ottla_client::{group_id, topic_name};
 use ottla_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
@@ -12,7 +13,7 @@ use ottla_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest,
 };
 use ottla_protocol::share::Lag;
-use ottla_protocol::{ApiKey, ErrorCode};
+use ottla_protocol::{ApiKey, ErrorCode, tags};
 
 use crate::partition::by_topic;
 use crate::{Admin, ByPartition, Error, Rejection, Result, TopicPartition};
@@ -70,21 +71,18 @@ impl Admin {
     /// Makes `group` begin anew at `offsets`, and creates it if necessary. Errors: [`Error::ActiveGroup`], or else the first rejection;
     /// other partitions may have been reset.
     pub async fn alter_share_offsets(&self, group: &str, offsets: &ByPartition<i64>) -> Result<()> {
-        let topic = |(topic, indexes): (String, Vec<i32>)| {
-            let partition = |index| {
-                let offset = offsets[&TopicPartition::new(&topic, index)];
-                AlterShareGroupOffsetsRequestPartition::default().with_partition_index(index).with_start_offset(offset)
-            };
-            let partitions = indexes.into_iter().map(partition).collect();
-            AlterShareGroupOffsetsRequestTopic::default()
-                .with_topic_name(topic_name(&topic))
-                .with_partitions(partitions)
-        };
-        let request = AlterShareGroupOffsetsRequest::default()
-            .with_group_id(group_id(group))
-            .with_topics(by_topic(offsets.keys()).into_iter().map(topic).collect());
+        self.send_alteration(group, &alteration(group, offsets)).await
+    }
+
+    /// Makes `group` begin at `offsets` in those partitions in which it has not begun, even if it has members.
+    pub(super) async fn begin_share_offsets(&self, group: &str, offsets: &ByPartition<i64>) -> Result<()> {
+        let request = alteration(group, offsets).with_unknown_tagged_field(tags::ONLY_MISSING_OFFSETS, Bytes::new());
+        self.send_alteration(group, &request).await
+    }
+
+    async fn send_alteration(&self, group: &str, request: &AlterShareGroupOffsetsRequest) -> Result<()> {
         self.retrying(|| async {
-            let response = self.connect_to_group_coordinator(group).await?.call(CHANGE_VERSIONS, &request).await?;
+            let response = self.connect_to_group_coordinator(group).await?.call(CHANGE_VERSIONS, request).await?;
             Rejection::check(response.error_code, response.error_message.as_ref())?;
             for partition in response.responses.iter().flat_map(|topic| &topic.partitions) {
                 // The caller has just seen the topic, so a coordinator that does not know it is only behind.
@@ -124,6 +122,20 @@ impl Admin {
             _ => of_group(error, group),
         })
     }
+}
+
+fn alteration(group: &str, offsets: &ByPartition<i64>) -> AlterShareGroupOffsetsRequest {
+    let topic = |(topic, indexes): (String, Vec<i32>)| {
+        let partition = |index| {
+            let offset = offsets[&TopicPartition::new(&topic, index)];
+            AlterShareGroupOffsetsRequestPartition::default().with_partition_index(index).with_start_offset(offset)
+        };
+        let partitions = indexes.into_iter().map(partition).collect();
+        AlterShareGroupOffsetsRequestTopic::default().with_topic_name(topic_name(&topic)).with_partitions(partitions)
+    };
+    AlterShareGroupOffsetsRequest::default()
+        .with_group_id(group_id(group))
+        .with_topics(by_topic(offsets.keys()).into_iter().map(topic).collect())
 }
 
 fn of_group(error: Error, group: &str) -> Error {

@@ -95,7 +95,9 @@ impl Admin {
         let is_dead = |letters: &Letters| letters.log.contains(&id.offset) && !letters.place.contains(id.offset);
         let Letters { log, mut place } = letters.filter(is_dead).ok_or_else(unknown)?;
         place.advance(log.start);
-        place.insert(id.offset)?;
+        if !place.insert(id.offset) {
+            return Err(queues::Error::TooManySingleRedrives.into());
+        }
         let record = self.reader(&topic, limits).whole_record(id.partition, id.offset).await.map_err(about(&topic))?;
         let mut redriven = Redriven::default();
         self.redrive(group, vec![Letter::of_group(record, group).ok_or_else(unknown)?], now, &mut redriven).await?;

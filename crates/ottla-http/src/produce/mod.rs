@@ -199,10 +199,15 @@ impl<'a> Round<'a> {
         let mut suspects = Vec::new();
         for DeliveryFailure { error, batches, .. } in report.failures {
             let is_invalid = matches!(error.code(), Some(ErrorCode::InvalidRecord | ErrorCode::InvalidTimestamp));
+            let is_queue_full = error.code() == Some(ErrorCode::PolicyViolation);
             let is_harmless =
                 matches!(error.code(), Some(ErrorCode::MessageTooLarge | ErrorCode::TopicAuthorizationFailed));
             self.is_producer_sound &= is_invalid || is_harmless;
-            let error = Error::from(error);
+            let mut error = Error::from(error);
+            if is_queue_full {
+                // After a 400, a client would drop a job that it only has to send later.
+                error = Error::new(StatusCode::TOO_MANY_REQUESTS, error.message);
+            }
             for batch in batches {
                 let indexes = Vec::from_iter(batch.record_ids.iter().map(|id| *id as usize));
                 let is_shared = indexes.iter().any(|index| self.records[*index].0 != self.records[indexes[0]].0);

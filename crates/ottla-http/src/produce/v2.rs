@@ -159,7 +159,7 @@ impl From<Result<Written>> for RecordOutcome {
             Err(error) => {
                 let error_code = match error.status {
                     StatusCode::FORBIDDEN => error.error_code,
-                    StatusCode::SERVICE_UNAVAILABLE => RETRIABLE_KAFKA_ERROR,
+                    StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS => RETRIABLE_KAFKA_ERROR,
                     _ => KAFKA_ERROR,
                 };
                 RecordOutcome {

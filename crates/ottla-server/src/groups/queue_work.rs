@@ -69,7 +69,8 @@ async fn follow_added_partitions(broker: &Arc<Broker>) {
         let count_before = |topic_id| before.topics.by_id(topic_id).map_or(1, |topic| topic.partitions.len());
         if known.topics.iter().any(|topic| topic.partitions.len() > count_before(topic.topic_id)) {
             let shards = broker.coordinators.groups.all();
-            // A shard that is loading looks for work when it is done.
+            // A shard that is loading may have searched an older image.
+            join_all(shards.iter().map(|shard| shard.loaded())).await;
             let find = move || shards.iter().for_each(|shard| _ = shard.execute(|shard, _| shard.find_queue_work()));
             offload(&**broker.workers(), Lane::Groups, find).await;
         }

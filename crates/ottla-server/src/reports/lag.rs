@@ -11,6 +11,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
 use ottla_base::{Lane, Timestamp};
 use ottla_coordinator::{GroupProgress, PartitionProgress};
 use ottla_net::offload;
@@ -19,7 +20,7 @@ use ottla_protocol::report::{GroupReport, Lag, Position, Probe, TopicLag};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use super::positions;
+use super::{dead_jobs, positions};
 use crate::Broker;
 
 /// A measurement of all groups that took longer than this is reused for [`REUSE_FACTOR`] times its duration, up to [`REUSE_MAX`].
@@ -35,6 +36,8 @@ const RECENT_MS: i64 = 60_000;
 pub struct Lags {
     /// The groups, sorted by id.
     pub groups: Vec<GroupReport>,
+    /// The number of dead jobs of each share group, sorted by id; empty in the measurement of a single group.
+    pub dead_jobs: Vec<(String, u64)>,
     /// False if a shard was left out.
     pub(super) is_complete: bool,
     pub(super) offset_count: usize,
@@ -70,7 +73,8 @@ pub(super) async fn of_all(broker: &Arc<Broker>) -> Arc<Lags> {
         return lags.clone();
     }
     let began_at = timer::now();
-    let lags = Arc::new(measure(broker, None).await);
+    let (lags, dead_jobs) = join(measure(broker, None), dead_jobs::count(broker)).await;
+    let lags = Arc::new(Lags { dead_jobs, ..lags });
     let took = timer::now() - began_at;
     let until = if took > CHEAP_MAX { began_at + took + (took * REUSE_FACTOR).min(REUSE_MAX) } else { began_at };
     *last.lock() = Some((lags.clone(), until));
@@ -94,7 +98,7 @@ pub(super) async fn measure(broker: &Arc<Broker>, group_id: Option<String>) -> L
     offload(&**broker.workers(), Lane::Reports, move || {
         let mut groups = Vec::from_iter(groups.iter().map(|it| report(it, &mut positions, now, with_partitions)));
         groups.sort_by(|one, other| one.group.cmp(&other.group));
-        Lags { groups, is_complete, offset_count }
+        Lags { groups, dead_jobs: Vec::new(), is_complete, offset_count }
     })
     .await
 }

@@ -2,11 +2,12 @@
 //! it.
 //!
 //! - `lag.rs`: measures the lag of the groups that this node coordinates, from the positions of their offsets.
-//! - `positions.rs`: looks those up in this node's logs, or asks the leaders.
+//! - `positions.rs`: looks those up in this node's logs, or asks the leaders. `dead_jobs.rs`: counts dead jobs in the same way.
 //! - `history.rs`: keeps samples of traffic and lag in bounded rings. `topics.rs`: the sizes and rates of topics.
 //!
 //! A client sees the topics and groups that it may describe. History and clients need DESCRIBE on the cluster.
 
+mod dead_jobs;
 mod history;
 mod lag;
 mod positions;

@@ -162,8 +162,8 @@ fn a_node_exports_what_the_queries_use_and_passes_the_lint() {
     cli.run(&["queue", "create", "mail"], b"").expect("the queue is created");
     let metrics = wait::until("the group's lag and the queue are exported", || {
         let page = Page::get(broker.admin_address(), "/metrics").expect("the node responds");
-        Some(page.body)
-            .filter(|body| body.contains("\nottla_group_lag_seconds{") && body.contains("\nottla_queue_jobs{"))
+        let series = ["\nottla_group_lag_seconds{", "\nottla_queue_jobs{", "\nottla_queue_dead_jobs{"];
+        Some(page.body).filter(|body| series.iter().all(|series| body.contains(series)))
     });
     promtool(&["check", "metrics"], &metrics);
 

@@ -16,7 +16,8 @@ struct Queue {
 
 impl Queue {
     fn create() -> Result<Queue> {
-        let queue = Queue { broker: Launcher::default().admin()?.start()? };
+        let launcher = Launcher::default().setting("group.share.min.record.lock.duration.ms", 1000);
+        let queue = Queue { broker: launcher.admin()?.start()? };
         assert_eq!(queue.json("queue create mail --attempts 2 --backoff 10ms")?["created"], true);
         Ok(queue)
     }
@@ -44,6 +45,14 @@ impl Queue {
         let mut lines: Vec<String> = output.lines().map(|line| line.trim_end().to_owned()).collect();
         lines.sort();
         Ok(lines)
+    }
+
+    /// Waits for a line of `/metrics` that ends in `end`.
+    fn await_metric(&self, end: &str) {
+        wait::until(end, || {
+            let page = Page::get(self.broker.admin_address(), "/metrics").ok()?;
+            page.body.lines().any(|line| line.ends_with(end)).then_some(())
+        });
     }
 
     /// Waits until the numbers of waiting, active, delayed and dead jobs are `expected`.
@@ -78,6 +87,7 @@ fn jobs_are_worked_off_retried_given_up_and_redriven() -> Result<()> {
         ]
     );
     queue.await_counts([0, 0, 1, 2]);
+    queue.await_metric(r#"ottla_queue_dead_jobs{group="mail"} 2"#);
 
     let dead = queue.json("queue describe mail --dead")?;
     let failed = dead.as_array().unwrap().iter().find(|job| job["record"]["value"] == "fail").unwrap();
@@ -85,6 +95,7 @@ fn jobs_are_worked_off_retried_given_up_and_redriven() -> Result<()> {
     let one = format!("queue redrive mail --letter 0:{}", failed["letter"]["offset"]);
     assert_eq!(queue.run(&one, "")?, "sent 1 dead job back to queue mail\n");
     assert!(queue.run(&one, "").unwrap_err().to_string().contains("it may have been redriven"));
+    queue.await_metric(r#"ottla_queue_dead_jobs{group="mail"} 1"#);
     assert_eq!(queue.work("--exit", "cat; echo \" $OTTLA_JOB_ATTEMPT\"")?, ["fail 1"]);
 
     assert!(queue.run("queue purge mail", "").unwrap_err().to_string().contains("add --yes"));
@@ -159,24 +170,46 @@ fn a_group_without_workers_gets_the_jobs_of_added_partitions() -> Result<()> {
 }
 
 #[test]
+fn a_busy_worker_renews_its_lock_and_its_group_can_get_another_topic() -> Result<()> {
+    let (queue, gate) = (Queue::create()?, tempfile::tempdir()?);
+    queue.run("queue create mail --lock 9s", "")?;
+    queue.run("queue add mail slow", "")?;
+    let command = format!("while [ -d {} ]; do sleep 0.05; done; cat", gate.path().display());
+    let worker = OttlaCli::offline().spawn(&queue.work_arguments("--exit", &command))?;
+    let end_of_lock = || queue.json("queue describe mail --open").ok()?[0]["until"].as_i64();
+    let first_end = wait::until("the job is held", end_of_lock);
+
+    queue.run("queue create more --group mail", "")?;
+    queue.run("queue add more a b", "")?;
+    queue.await_metric(r#"{group="mail",topic="more",partition="0",state="waiting"} 2"#);
+
+    wait::until("the lock is renewed", || end_of_lock().filter(|end| *end > first_end + 500));
+    gate.close()?;
+    assert_eq!(worker.end()?.stdout, "slow");
+    Ok(())
+}
+
+#[test]
+fn a_job_waits_for_its_deleted_dead_letter_topic() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("topic delete dlq.mail", "")?;
+    queue.run("queue add mail reject", "")?;
+    queue.work("--exit", COMMAND)?;
+    queue.await_metric(r#"state="dying"} 1"#);
+    queue.run("queue create mail", "")?;
+    queue.await_counts([0, 0, 0, 1]);
+    Ok(())
+}
+
+#[test]
 fn delayed_jobs_that_are_deleted_count_as_lost() -> Result<()> {
     let queue = Queue::create()?;
-    let await_metric = |end: &str| {
-        wait::until(end, || {
-            Page::get(queue.broker.admin_address(), "/metrics")
-                .ok()?
-                .body
-                .lines()
-                .any(|line| line.ends_with(end))
-                .then_some(())
-        });
-    };
     queue.run("queue add mail a b c --delay 1d", "")?;
     queue.run("queue add mail now", "")?;
     queue.work("--exit", "true")?;
-    await_metric(r#"result="accepted"} 1"#);
+    queue.await_metric(r#"result="accepted"} 1"#);
     queue.run("topic delete-records mail --before 2 --yes", "")?;
-    await_metric(r#"fate="lost"} 2"#);
+    queue.await_metric(r#"fate="lost"} 2"#);
     Ok(())
 }
 

@@ -47,11 +47,19 @@ impl<W: PartitionWriter> GroupShard<W> {
     /// group if it does not exist. Errors: `EmptyGroupId`, `FieldTooLong`, `OtherGroupType`, `NonEmptyGroup`, `DeletingQueues`,
     /// `MemberMemoryFull`, `Append`.
     pub fn admit_queue_reset(&mut self, group_id: &str, names: &[String], now: Now) -> Outcome<Result<(), Error>> {
-        let result = self.try_admit_reset(group_id, names, now);
+        if self.share_group(group_id).is_ok_and(|group| !group.is_empty()) {
+            return self.outcome(Err(Error::NonEmptyGroup), Vec::new());
+        }
+        self.admit_new_queues(group_id, names, now)
+    }
+
+    /// Like [`GroupShard::admit_queue_reset`], for a caller that only creates missing queues. That disturbs no member.
+    pub fn admit_new_queues(&mut self, group_id: &str, names: &[String], now: Now) -> Outcome<Result<(), Error>> {
+        let result = self.try_admit_queues(group_id, names, now);
         self.outcome(result, Vec::new())
     }
 
-    fn try_admit_reset(&mut self, group_id: &str, names: &[String], now: Now) -> Result<(), Error> {
+    fn try_admit_queues(&mut self, group_id: &str, names: &[String], now: Now) -> Result<(), Error> {
         check_group_id(group_id)?;
         if group_id.len() > STRING_LEN_MAX {
             return Err(Error::FieldTooLong { field: "the group id" });
@@ -59,9 +67,6 @@ impl<W: PartitionWriter> GroupShard<W> {
         let topics = self.config.cluster.topics();
         if let Ok(group) = self.share_group(group_id) {
             let named = BTreeSet::from_iter(names.iter().filter_map(|name| Some(topics.find(name)?.0)));
-            if !group.is_empty() {
-                return Err(Error::NonEmptyGroup);
-            }
             if group.deleting_topics().any(|topic_id| named.contains(&topic_id)) {
                 return Err(Error::DeletingQueues);
             }

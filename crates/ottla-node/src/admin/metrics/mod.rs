@@ -50,6 +50,7 @@ pub(super) async fn render(node: &NodeView) -> String {
     replication::write(&mut text, node);
     groups::write(&mut text, node, &lags.groups);
     queues::write(&mut text, node.server.queues.statuses(), node.context.environment.clock.wall());
+    queues::write_dead_jobs(&mut text, &lags.dead_jobs);
     redis::write(&mut text, &node.redis.counts);
     transactions::write(&mut text, node.server.transaction_metrics());
     quotas::write(&mut text, node);

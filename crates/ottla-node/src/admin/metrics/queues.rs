@@ -92,6 +92,15 @@ pub(super) fn write(text: &mut Exposition, mut queues: Vec<(String, TopicPartiti
     }
 }
 
+pub(super) fn write_dead_jobs(text: &mut Exposition, groups: &[(String, u64)]) {
+    let help =
+        format!("Dead letters that were neither redriven nor purged. For the first {SERIES_MAX} groups by name.");
+    let mut family = text.family("ottla_queue_dead_jobs", Kind::Gauge, &help);
+    for (group, count) in groups.iter().take(SERIES_MAX) {
+        family.sample(&[("group", group)], count);
+    }
+}
+
 /// Always has the first attempt, so that a rate begins at 0.
 fn by_attempt(attempts: &[u64]) -> Samples {
     let (single, later) = attempts.split_at(attempts.len().min(ATTEMPTS.len() - 1));

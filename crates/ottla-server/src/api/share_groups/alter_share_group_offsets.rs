@@ -2,19 +2,21 @@
 //!
 //! Version 0. The coordinator records the topics, and then has the leaders replace the queues. At offset -1 the group has no queue, and
 //! begins where `share.auto.offset.reset` says. Of repeated topics and partitions the first counts.
+//!
+//! With [`tags::ONLY_MISSING_OFFSETS`], which `ottla queue create` sends, existing queues stay as they are.
 
 use std::sync::Arc;
 
 use ottla_base::{Offset, PartitionIndex};
 use ottla_coordinator::GroupState;
 use ottla_metadata::{AclOperation, Image};
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic as RequestedTopic;
 use ottla_protocol::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponsePartition as Partition, AlterShareGroupOffsetsResponseTopic as Topic,
 };
 use ottla_protocol::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
 use ottla_protocol::queue::{QueueAction, QueueCommand};
+use ottla_protocol::{ErrorCode, tags};
 use ottla_security::acl::{Resource, Rights};
 
 use super::refusals::result_of;
@@ -44,6 +46,7 @@ struct Plan {
     commands: Vec<QueueCommand>,
     /// The names of the topics that have commands.
     names: Vec<String>,
+    only_missing: bool,
 }
 
 fn handle(
@@ -54,14 +57,19 @@ fn handle(
     if let Err(failure) = check_group(&broker.image(), &request.group_id) {
         return Outcome::Done(refusal(failure));
     }
-    let (group_id, image, mut plan) = (request.group_id.to_string(), broker.image(), Plan::default());
+    let only_missing = request.unknown_tagged_fields.contains_key(&tags::ONLY_MISSING_OFFSETS);
+    let (group_id, image) = (request.group_id.to_string(), broker.image());
+    let mut plan = Plan { only_missing, ..Plan::default() };
     for topic in wire::distinct_by(&request.topics, |topic| topic.topic_name.clone()) {
         plan.add(&group_id, topic, &image, &call.rights);
     }
     if plan.commands.is_empty() {
         return Outcome::Done(AlterShareGroupOffsetsResponse::default().with_responses(plan.topics));
     }
-    let query = Query::on_group(broker, &group_id, |shard, now| shard.admit_queue_reset(&group_id, &plan.names, now));
+    let query = Query::on_group(broker, &group_id, |shard, now| match only_missing {
+        true => shard.admit_new_queues(&group_id, &plan.names, now),
+        false => shard.admit_queue_reset(&group_id, &plan.names, now),
+    });
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::later(async move {
         let _memory = memory;
@@ -84,7 +92,7 @@ impl Plan {
             let partition = PartitionIndex(requested.partition_index);
             let command = found.clone().and_then(|topic| {
                 topic.partition(partition).ok_or_else(Failure::unknown_topic)?;
-                let (group_id, action) = (group_id.to_owned(), action(requested.start_offset)?);
+                let (group_id, action) = (group_id.to_owned(), action(requested.start_offset, self.only_missing)?);
                 Ok(QueueCommand { group_id, topic_id: topic.topic_id, partition, action })
             });
             let result = Partition::default().with_partition_index(partition.0);
@@ -100,7 +108,12 @@ impl Plan {
     }
 
     async fn carry_out(mut self, broker: &Arc<Broker>, group_id: &str) -> AlterShareGroupOffsetsResponse {
-        let results = command_leaders(broker, self.commands, CHANGE_WAIT_MAX, || is_empty(broker, group_id)).await;
+        let is_wanted = || match state_of(broker, group_id) {
+            Some(GroupState::Empty) => true,
+            Some(GroupState::Dead) | None => false,
+            Some(_) => self.only_missing,
+        };
+        let results = command_leaders(broker, self.commands, CHANGE_WAIT_MAX, is_wanted).await;
         let commanded = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|it| it.error_code == 0);
         for (partition, result) in commanded.zip(results) {
             partition.error_code = result.err().unwrap_or_default();
@@ -109,19 +122,21 @@ impl Plan {
     }
 }
 
-fn action(start_offset: i64) -> Result<QueueAction, Failure> {
+fn action(start_offset: i64, only_missing: bool) -> Result<QueueAction, Failure> {
     match start_offset {
+        0.. if only_missing => Ok(QueueAction::Create(Offset(start_offset))),
+        _ if only_missing => Err(Failure::new(ErrorCode::InvalidRequest, "the start offset is negative")),
         0.. => Ok(QueueAction::Reset(Offset(start_offset))),
         -1 => Ok(QueueAction::Delete),
         _ => Err(Failure::new(ErrorCode::InvalidRequest, "the start offset is below -1")),
     }
 }
 
-/// Returns true if this node still coordinates the group, and that has neither got a member nor been deleted.
-fn is_empty(broker: &Broker, group_id: &str) -> bool {
+/// The state of the group, if it exists and this node still coordinates it.
+fn state_of(broker: &Broker, group_id: &str) -> Option<GroupState> {
     let shard = broker.coordinators.groups.of_key(&broker.cluster, group_id);
     let described = shard.and_then(|shard| shard.execute(|shard, _| shard.describe_share_group(group_id)));
-    described.is_ok_and(|described| described.into_inner().is_ok_and(|group| group.state == GroupState::Empty))
+    Some(described.ok()?.into_inner().ok()?.state)
 }
 
 fn refusal(failure: Failure) -> AlterShareGroupOffsetsResponse {

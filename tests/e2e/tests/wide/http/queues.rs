@@ -26,7 +26,22 @@ fn a_worker_needs_only_http() -> Result<()> {
     a_job_comes_again_when_its_lock_ends(&node)?;
     mistakes_are_named_and_change_nothing(&node)?;
     a_waiting_worker_does_not_revive_a_deleted_queue(&node)?;
+    a_full_queue_asks_for_a_retry(&node)?;
     takes_are_bounded(&node)
+}
+
+fn a_full_queue_asks_for_a_retry(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "full", "--lock 1h")?;
+    ottla(&node.bootstrap(), "config alter --topic full --set retention.bytes=1")?;
+    let add = || queue.client.call("POST", "/api/v1/topics/full/records", "job").expect("the node responds");
+    let rejection = wait::until("the queue is full", || Some(add()).filter(|page| page.status != 200));
+    assert_fails(&rejection, 429, "retry when the workers have caught up");
+    let page =
+        queue.client.header("Content-Type", V2_JSON).call("POST", "/topics/full", r#"{"records": [{"value": 1}]}"#)?;
+    assert_eq!(page.json()?["offsets"][0]["error_code"], 50003);
+    ottla(&node.bootstrap(), "queue purge full --yes")?;
+    wait::until("the queue has room", || (add().status == 200).then_some(()));
+    Ok(())
 }
 
 fn a_job_is_retried_given_up_redriven_and_accepted(node: &Broker) -> Result<()> {

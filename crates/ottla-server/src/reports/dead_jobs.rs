@@ -1,0 +1,53 @@
+//! Counts the dead jobs of share groups. A group is counted by the node that coordinates its [`Place`]s, so by one node only.
+
+use std::sync::Arc;
+
+use ottla_base::{Lane, PartitionIndex, TopicPartition};
+use ottla_metadata::Image;
+use ottla_net::offload;
+use ottla_protocol::redrive::{Place, place_group};
+use ottla_protocol::report::Probe;
+
+use super::positions;
+use crate::Broker;
+use crate::queues::settings_of;
+
+/// The number of dead jobs of each group, sorted by id. A group is left out while a position in its dead-letter topic is unknown.
+pub(super) async fn count(broker: &Arc<Broker>) -> Vec<(String, u64)> {
+    let (image, reading) = (broker.image(), broker.clone());
+    if image.group_configs.is_empty() {
+        return Vec::new();
+    }
+    let groups: Vec<_> = offload(&**broker.workers(), Lane::Reports, move || {
+        image.group_configs.keys().filter_map(|id| Some((id.clone(), places(&reading, &image, id)?))).collect()
+    })
+    .await;
+    let probes = groups.iter().flat_map(|(_, places)| places).map(|(name, place)| Probe {
+        topic: name.topic.to_string(),
+        partition: name.partition.0,
+        committed: place.offset(),
+        processed: None,
+    });
+    let probes = Vec::from_iter(probes);
+    let mut positions = positions::in_cluster(broker, probes).await.into_iter();
+    let mut counts = Vec::new();
+    for (group_id, places) in groups {
+        let logs = Vec::from_iter(positions.by_ref().take(places.len()));
+        let left = places.iter().zip(logs).map(|((_, place), log)| log.map(|it| place.count_left(&(it.start..it.end))));
+        counts.extend(left.sum::<Option<u64>>().map(|count| (group_id, count)));
+    }
+    counts
+}
+
+/// The place of a group in each partition of its dead-letter topic; `None` if it has no such topic, or another node has the places.
+fn places(broker: &Broker, image: &Image, group_id: &str) -> Option<Vec<(TopicPartition, Place)>> {
+    let topic = image.topics.by_name(&settings_of(broker, group_id).dead_letter_topic?)?;
+    let names =
+        (0..).take(topic.partitions.len()).map(|index| TopicPartition::new(topic.name.clone(), PartitionIndex(index)));
+    let offsets = broker.coordinators.committed_offsets(&place_group(group_id), &Vec::from_iter(names), image)?;
+    let places = offsets.into_iter().map(|fetched| {
+        let committed = fetched.committed.filter(|it| it.topic_id.is_none_or(|id| id == topic.topic_id));
+        (fetched.topic_partition, committed.map(|it| Place::read(it.offset.0, &it.metadata)).unwrap_or_default())
+    });
+    Some(places.collect())
+}

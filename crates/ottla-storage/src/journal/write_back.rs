@@ -16,8 +16,11 @@ use crate::disk::{self, Disk, FileSystem, sync_each, sync_together};
 use crate::formats::file_names::{self, LOG};
 use crate::{DirectoryFailure, DirectoryHealth, LogDirectory};
 
-/// The number of segments that one job syncs while the syncs keep pace.
+/// The most segments that one job syncs while the syncs keep pace.
 const BATCH: usize = 16;
+
+/// The number of jobs over which few segments are spread. Each has megabytes to write, and a flush would wait behind a whole batch of them.
+const JOBS_MIN: usize = 128;
 
 /// The share of the current file that is filled when the last sync is due.
 const DUE_AT: f64 = 0.85;
@@ -70,12 +73,12 @@ impl WriteBack {
     pub(super) fn next_job(self: &Arc<Self>, filled: f64) -> Option<Job> {
         let mut state = self.state.lock();
         let left = state.unsynced.len();
-        let is_due = (state.total - left) as f64 <= state.total as f64 * filled / DUE_AT;
-        if left == 0 || state.is_running || !is_due {
+        let count = due_count(state.total, left, filled);
+        if count == 0 || state.is_running {
             return None;
         }
         state.is_running = true;
-        let kept = if filled >= LATE_AT { 0 } else { left.saturating_sub(BATCH) };
+        let kept = left - count;
         let (this, paths) = (self.clone(), state.unsynced[kept..].to_vec());
         Some(Box::new(move || {
             let synced = this.sync(&paths);
@@ -113,5 +116,27 @@ impl WriteBack {
         state.unsynced.truncate(kept.unwrap_or(usize::MAX));
         drop(state);
         self.health.notify_listeners();
+    }
+}
+
+/// The number of segments to sync next, if `left` of `total` are unsynced and the share `filled` of the current file is written.
+fn due_count(total: usize, left: usize, filled: f64) -> usize {
+    let due = (total as f64 * filled / DUE_AT) as usize + 1;
+    match due.saturating_sub(total - left) {
+        0 => 0,
+        _ if filled >= LATE_AT => left,
+        behind => behind.max(total / JOBS_MIN).min(BATCH).min(left),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_segments_are_synced_one_by_one_unless_they_fall_behind() {
+        assert_eq!([10, 100, 1_000, 10_000].map(|total| due_count(total, total, 0.0)), [1, 1, 7, BATCH]);
+        assert_eq!([0.0, 0.01, 0.05, 0.5, LATE_AT].map(|filled| due_count(100, 99, filled)), [0, 1, 5, BATCH, 99]);
+        assert_eq!(due_count(100, 0, 1.0), 0);
     }
 }

@@ -100,7 +100,7 @@ fn only_a_journal_that_counts_keeps_older_versions_from_starting() {
 fn segments_are_synced_a_few_at_a_time_while_the_other_file_fills() {
     let disk = new_disk();
     let node = start(&disk, 40);
-    let jobs: Vec<_> = (0..256)
+    let jobs: Vec<_> = (0..254)
         .filter(|_| {
             write(&node, 1);
             let has_job = node.workers.write_back.jobs_waiting() > 0;
@@ -108,8 +108,9 @@ fn segments_are_synced_a_few_at_a_time_while_the_other_file_fills() {
             has_job
         })
         .collect();
-    // A file takes 127 groups of one page, and a job syncs 16 segments.
-    assert_eq!(jobs, [127, 170, 214, 254]);
+    // A file takes 127 groups of one page, and a job syncs one segment.
+    assert_eq!((jobs[0], jobs.len()), (127, 40));
+    assert!(jobs.windows(2).all(|pair| (2..=3).contains(&(pair[1] - pair[0]))), "{jobs:?}");
 }
 
 #[test]
@@ -120,11 +121,14 @@ fn a_full_journal_leaves_the_syncs_to_the_segments() {
     assert_eq!((node.workers.write_back.jobs_waiting(), node.log(1).durable_offset()), (1, Offset(300)));
     assert_eq!(len_of(&after_total_loss(&disk), SEGMENT_0), len_of(&disk, SEGMENT_0));
 
-    node.workers.write_back.run_all();
-    write(&node, 1);
+    // The job that has waited syncs one segment, and the next one the rest.
+    for _ in 0..2 {
+        node.workers.write_back.run_all();
+        write(&node, 1);
+    }
     let after = after_total_loss(&disk);
     assert!(len_of(&after, SEGMENT_0) < len_of(&disk, SEGMENT_0), "the journal is in use again");
-    assert_eq!(read_all(&start(&after, 2).log(0).reader()), numbers(0..301));
+    assert_eq!(read_all(&start(&after, 2).log(0).reader()), numbers(0..302));
 }
 
 #[test]

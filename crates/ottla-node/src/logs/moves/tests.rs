@@ -181,13 +181,20 @@ fn no_crash_during_a_move_loses_records_or_brings_deleted_ones_back() {
         story.acknowledged(),
         |_, promises| {
             let promise = |acknowledged| promises.update(|promised| *promised = acknowledged);
+            // A flush that follows a roll or a move syncs the segments, so it takes three to reach the journal.
+            let write_through_journal = || {
+                for _ in 0..3 {
+                    story.write(1);
+                    promise(story.acknowledged());
+                }
+            };
+            write_through_journal();
             for directory in [1, 0] {
                 story.copy_to(directory);
                 story.write(1);
                 story.finish();
                 promise(story.partition.high_watermark());
-                story.write(1);
-                promise(story.acknowledged());
+                write_through_journal();
             }
         },
         |disk, acknowledged| {
@@ -195,7 +202,7 @@ fn no_crash_during_a_move_loses_records_or_brings_deleted_ones_back() {
             Ok(())
         },
     );
-    assert_eq!(story.acknowledged(), Offset(18));
+    assert_eq!(story.acknowledged(), Offset(32));
     for journal in ["/a/journal-0", "/b/journal-0"] {
         assert!(disk.entry(journal.as_ref()).unwrap().is_some(), "{journal} was not used");
     }

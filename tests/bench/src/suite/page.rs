@@ -247,7 +247,7 @@ mod tests {
         let expected = "| case | | CPU, cores | MB/s | rounds |\n|---|---|--:|--:|--:|\n\
                         | from disk (`catch-up-disk`) | Ottla | 0.5 | – | 1 × 8 s |\n\
                         |  | Kafka | – | – | **failed** |\n\n\
-                        Not measured: `catch-up-cache`.\n";
+                        Not measured: `catch-up-disk-cached`, `catch-up-disk-synced`, `catch-up-cache`.\n";
         assert_eq!(table(&results, Table::CatchUp, &[Metric::Cores, Metric::MbPerS]), expected);
     }
 }

@@ -25,6 +25,10 @@ pub(super) struct Faults {
     pub(super) next_set_len: bool,
     /// The number of an I/O that fails.
     pub(super) io: Option<u64>,
+    /// The number of a read that fails.
+    pub(super) read: Option<u64>,
+    /// Files whose write-back has failed. They leave the page cache with their last descriptor.
+    pub(super) unwritten: BTreeSet<Inode>,
     pub(super) is_read_only: bool,
     unreadable: Vec<(Inode, Range<u64>)>,
     /// Files that lost pages in a sync of the file system and whose own next sync must report it (Linux: `mapping->wb_err`).
@@ -45,5 +49,6 @@ impl Faults {
     pub(super) fn forget(&mut self, file: Inode) {
         self.unreadable.retain(|(inode, _)| *inode != file);
         self.unreported.remove(&file);
+        self.unwritten.remove(&file);
     }
 }

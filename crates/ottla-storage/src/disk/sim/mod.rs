@@ -118,6 +118,24 @@ impl SimDisk {
         self.state.lock().faults.io = Some(io);
     }
 
+    /// The number of reads of files so far, whether they succeeded or not.
+    pub fn read_count(&self) -> u64 {
+        self.state.lock().read_count
+    }
+
+    /// Has the read with this number (the first is 0) fail with EIO. A retry succeeds.
+    pub fn fail_read_at(&self, read: u64) {
+        self.state.lock().faults.read = Some(read);
+    }
+
+    /// Has the kernel fail to write back the dirty pages of the file at `path`, now. Returns false if it has none.
+    ///
+    /// While the file is open, programs read the new bytes, and its next sync reports the error. As soon as it has no
+    /// descriptor, its inode is evicted: the old bytes are back, and only a sync of the file system reports the error.
+    pub fn fail_write_back(&self, path: &Path) -> Result<bool> {
+        self.run("stat", path, |state| state.fail_write_back(path))
+    }
+
     /// Cuts the power just before the I/O with this number (the first is 0). [`SimDisk::crash`] then returns the remaining data.
     pub fn lose_power_at(&self, io: u64) {
         self.state.lock().lose_power_at(io);

@@ -32,6 +32,7 @@ pub(super) struct State {
     has_power: bool,
     lose_power_at: Option<u64>,
     io_count: u64,
+    pub(super) read_count: u64,
     hook: Option<Box<dyn FnMut(CrashPoint) + Send>>,
     pub(super) before_read: Option<Box<dyn FnOnce() + Send>>,
     pub(super) faults: Faults,
@@ -74,6 +75,7 @@ impl State {
             has_power: true,
             lose_power_at: None,
             io_count: 0,
+            read_count: 0,
             hook: None,
             before_read: None,
             faults: Faults::default(),
@@ -137,6 +139,7 @@ impl State {
         next.locks.clear();
         next.mirrors.clear();
         next.hook = None;
+        next.faults.unwritten.clone().into_iter().for_each(|file| next.evict_if_unwritten(file));
         next
     }
 
@@ -231,6 +234,7 @@ impl State {
             if self.orphans.remove(&file) {
                 self.free(file);
             }
+            self.evict_if_unwritten(file);
         }
     }
 
@@ -307,9 +311,11 @@ impl State {
         self.sweep_at = SWEEP_MIN.max(2 * self.durable.nodes.len());
     }
 
-    pub(super) fn read(&self, file: Inode, buffer: &mut [u8], position: u64) -> Result<usize> {
+    pub(super) fn read(&mut self, file: Inode, buffer: &mut [u8], position: u64) -> Result<usize> {
+        let fails = self.faults.read == Some(self.read_count);
+        self.read_count += 1;
         let contents = self.contents(file)?;
-        if self.faults.is_unreadable(file, &(position..position.saturating_add(buffer.len() as u64))) {
+        if fails || self.faults.is_unreadable(file, &(position..position.saturating_add(buffer.len() as u64))) {
             return Err(Errno::IO.into());
         }
         Ok(contents.read(buffer, position))
@@ -472,6 +478,39 @@ impl State {
         }
         self.faults.drops += u64::from(fault.is_some());
         if fault.is_some() { Err(Errno::IO.into()) } else { Ok(()) }
+    }
+
+    pub(super) fn fail_write_back(&mut self, path: &Path) -> Result<bool> {
+        let file = self.live()?.find(path)?;
+        let Some(effects) = self.effects.get_mut(&file).filter(|effects| effects.iter().any(Effect::is_page)) else {
+            return Ok(false);
+        };
+        effects.retain(|effect| !effect.is_page());
+        self.faults.drops += 1;
+        self.faults.unreported.insert(file);
+        self.faults.unwritten.insert(file);
+        if !self.handles.contains_key(&file) {
+            self.evict_if_unwritten(file);
+        }
+        Ok(true)
+    }
+
+    /// Forgets a failed write-back of `file`, and the pages that it has left only in memory.
+    fn evict_if_unwritten(&mut self, file: Inode) {
+        if !self.faults.unwritten.remove(&file) {
+            return;
+        }
+        self.faults.unreported.remove(&file);
+        let mut written = self.durable.clone();
+        self.effects.get(&file).into_iter().flatten().for_each(|effect| effect.apply(&mut written, Fate::Kept));
+        let written = written.contents(file).expect("a live file is in the durable tree");
+        let contents = self.live.contents_mut(file).expect("a freed file has no faults");
+        for (index, page) in &mut contents.pages {
+            *page = Page::overlay(written.pages.get(index), 0, &[]);
+            if let Some(mirror) = self.mirrors.get(&file) {
+                mirror.write(page.bytes(), index * PAGE_SIZE as u64);
+            }
+        }
     }
 
     pub(super) fn fail_reads(&mut self, path: &Path, bytes: Range<u64>) -> std::result::Result<(), Errno> {

@@ -146,6 +146,35 @@ fn dropped_pages_are_reported_once_to_each_handle() {
 }
 
 #[test]
+fn a_failed_write_back_is_reported_only_while_the_file_stays_open() {
+    for stays_open in [true, false] {
+        let disk = disk(SimOptions::default());
+        let path = Path::new("/data/a");
+        let file_system = disk.file_system(Path::new("/data")).unwrap();
+        let first = file(&disk, "/data/a");
+        write(&*first, b"old", 0).unwrap();
+        first.sync_data().unwrap();
+        assert_eq!(disk.fail_write_back(path), Ok(false));
+        write(&*first, b"new", 3).unwrap();
+        assert_eq!(disk.fail_write_back(path), Ok(true));
+        let _kept = stays_open.then_some(first);
+
+        assert_eq!(disk.open(path, Open::Write).unwrap().sync_data().is_err(), stays_open);
+        assert_eq!(read(&disk, "/data/a").unwrap(), if stays_open { b"oldnew" } else { b"old\0\0\0" });
+        assert!(file_system.sync().is_err());
+        assert_eq!(read(&disk.kill(), "/data/a").unwrap(), b"old\0\0\0");
+    }
+}
+
+#[test]
+fn a_chosen_read_fails_once() {
+    let disk = disk(SimOptions::default());
+    let file = file(&disk, "/data/a");
+    disk.fail_read_at(disk.read_count() + 1);
+    assert_eq!([(); 3].map(|()| file.read_at(&mut [0], 0).is_ok()), [true, false, true]);
+}
+
+#[test]
 fn a_failed_sync_may_keep_everything_dirty() {
     let disk = disk(SimOptions::default());
     let file = file(&disk, "/data/a");

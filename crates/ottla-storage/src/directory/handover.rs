@@ -21,7 +21,6 @@ use crate::directory::SMALL_FILE_LEN_MAX;
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::error::Result;
 use crate::formats::partition_metadata;
-use crate::formats::partition_metadata::PartitionMetadata;
 use crate::{LogDirectory, read_topic_id};
 
 const MARK: &str = "copy-of";
@@ -81,9 +80,9 @@ fn settle(
     }
     let source = read_file(disk, &folder.join(MARK), SMALL_FILE_LEN_MAX)?.unwrap_or_default();
     let is_source_gone = !directories.iter().any(|other| other.id().to_string().as_bytes() == source);
-    if let Some(topic_id) = topic_id.filter(|_| is_source_gone) {
+    if is_source_gone {
         // The original may have taken more records.
-        partition_metadata::write(disk, &folder, PartitionMetadata { topic_id, is_lacking: true })?;
+        partition_metadata::mark_suspect(disk, &folder)?;
     }
     Ok(directory.confirm_copy(partition)?)
 }

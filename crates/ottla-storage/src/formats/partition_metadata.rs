@@ -1,14 +1,15 @@
 //! The file `partition.metadata`: the topic id of a partition's folder. It keeps a topic that was deleted and created again under the same
 //! name from being given the old topic's records (KIP-516).
 //!
-//! Source: Kafka `PartitionMetadata`. Format, version 0, text: `version: 0` and `topic_id: <22 base64 characters>`. While the replica lacks
-//! records, a third line says `lacking: true`. Kafka reads the first two only.
+//! Source: Kafka `PartitionMetadata`. Format, version 0, text: `version: 0` and `topic_id: <22 base64 characters>`.
+//! While the log is in doubt, a third line says `lacking: true` or `suspect: true`. Kafka reads the first two only.
 
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 
 use ottla_base::{TopicId, Uuid};
 
+use crate::Condition;
 use crate::disk::{self, Disk, Open, atomic_write};
 use crate::error::{Error, Result};
 
@@ -17,13 +18,14 @@ pub(crate) const FILE_NAME: &str = "partition.metadata";
 
 const LEN_MAX: u64 = 4096;
 const LACKING: &str = "\nlacking: true";
+const SUSPECT: &str = "\nsuspect: true";
 
 /// The content of the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PartitionMetadata {
     pub(crate) topic_id: TopicId,
-    /// True if the replica has lost records, and was not in sync since.
-    pub(crate) is_lacking: bool,
+    /// The worst condition that the log has had since the replica was last in sync.
+    pub(crate) condition: Condition,
 }
 
 /// Reads the topic id of the partition in `directory`; `None` if there is no file, or if a crash came before its first sync.
@@ -59,17 +61,39 @@ pub(crate) fn create(disk: &dyn Disk, directory: &Path, metadata: PartitionMetad
     Ok(path)
 }
 
-/// Removes the mark of a lacking replica from the file in `directory`, and returns the file's path. This is durable after the next flush
+/// Notes durably that the log in `directory`, which is not open, may have lost acknowledged records. It then opens as
+/// [`Condition::Lacking`]. Errors: `Disk`.
+pub fn mark_suspect(disk: &dyn Disk, directory: &Path) -> Result<()> {
+    mark(disk, directory, Condition::Lacking)
+}
+
+/// Writes `condition` durably, unless the file has a worse one. A log without a valid file is in doubt anyway.
+pub(crate) fn mark(disk: &dyn Disk, directory: &Path, condition: Condition) -> Result<()> {
+    match read(disk, directory) {
+        Ok(Some(found)) if found.condition < condition => {
+            write(disk, directory, PartitionMetadata { condition, ..found })
+        }
+        Ok(_) | Err(Error::InvalidFile { .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Removes the mark of a log in doubt from the file in `directory`, and returns the file's path. This is durable after the next flush
 /// that syncs it.
 pub(crate) fn remove_mark(disk: &dyn Disk, directory: &Path, topic_id: TopicId) -> disk::Result<PathBuf> {
     let path = directory.join(FILE_NAME);
-    let unmarked = to_text(PartitionMetadata { topic_id, is_lacking: false });
+    let unmarked = to_text(PartitionMetadata { topic_id, condition: Condition::Sound });
     disk.open(&path, Open::Write)?.set_len(unmarked.len() as u64)?;
     Ok(path)
 }
 
-fn to_text(PartitionMetadata { topic_id, is_lacking }: PartitionMetadata) -> String {
-    format!("version: 0\ntopic_id: {}{}", topic_id.0, if is_lacking { LACKING } else { "" })
+fn to_text(PartitionMetadata { topic_id, condition }: PartitionMetadata) -> String {
+    let mark = match condition {
+        Condition::Sound => "",
+        Condition::Suspect => SUSPECT,
+        Condition::Lacking => LACKING,
+    };
+    format!("version: 0\ntopic_id: {}{mark}", topic_id.0)
 }
 
 fn parse(text: &str) -> Result<PartitionMetadata, String> {
@@ -85,7 +109,13 @@ fn parse(text: &str) -> Result<PartitionMetadata, String> {
     if id == Uuid::ZERO {
         return Err("the topic id is zero".to_owned());
     }
-    Ok(PartitionMetadata { topic_id: TopicId(id), is_lacking: text.contains(LACKING) })
+    // A corrupt mark is still a mark.
+    let condition = match text.trim_end().lines().nth(2) {
+        None => Condition::Sound,
+        Some(mark) if mark == SUSPECT.trim_start() => Condition::Suspect,
+        Some(_) => Condition::Lacking,
+    };
+    Ok(PartitionMetadata { topic_id: TopicId(id), condition })
 }
 
 #[cfg(test)]
@@ -95,8 +125,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_written_file_reads_back(id in prop::array::uniform16(1..=255_u8), is_lacking: bool) {
-            let metadata = PartitionMetadata { topic_id: TopicId(Uuid(id)), is_lacking };
+        fn a_written_file_reads_back(id in prop::array::uniform16(1..=255_u8), mark in 0..3_usize) {
+            let condition = [Condition::Sound, Condition::Suspect, Condition::Lacking][mark];
+            let metadata = PartitionMetadata { topic_id: TopicId(Uuid(id)), condition };
             prop_assert_eq!(parse(&to_text(metadata)), Ok(metadata));
         }
     }
@@ -106,7 +137,7 @@ mod tests {
         let text = "version: 0\ntopic_id: AQAAAAAAAAAAAAAAAAAAAg\n";
         let metadata = parse(text).unwrap();
         let id = metadata.topic_id.0.0;
-        assert_eq!((id[0], id[15], metadata.is_lacking), (1, 2, false));
+        assert_eq!((id[0], id[15], metadata.condition), (1, 2, Condition::Sound));
         assert_eq!(to_text(metadata), text.trim_end());
     }
 

@@ -1,6 +1,6 @@
 //! The condition of a replica's log after a start, from which the controller decides who may lead.
 //!
-//! A log that lacks records says so in `partition.metadata`, until the replica is in sync again: otherwise a second start would find a
+//! A log in doubt says so in `partition.metadata`, until the replica is in sync again: otherwise a second start would find a
 //! sound, shorter log. The mark of a new log is written with the topic's id, so that a crash leaves both or neither.
 
 use ottla_base::{Offset, Timestamp};
@@ -11,14 +11,17 @@ use crate::formats::partition_metadata;
 use crate::formats::partition_metadata::PartitionMetadata;
 use crate::recovery::RecoveryReport;
 
-/// The condition of a replica's log after a start.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The condition of a replica's log after a start, from best to worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Condition {
     /// The log has everything that was durable, and no sign of a loss above that.
+    #[default]
     Sound,
-    /// A damaged batch, with whole ones behind it, was cut off above the recovery point, or the journal was damaged.
+    /// The log shows what either a crash or a loss leaves behind, such as a corrupt batch above the recovery point with
+    /// intact ones behind it.
     Suspect,
-    /// Durable records are missing: the log was created anew, has gaps, or cannot be read to its end.
+    /// Durable records are missing, or may be: the log was recreated, has gaps, cannot be read to its end, is an
+    /// outdated copy, or had a corrupt journal.
     Lacking,
 }
 
@@ -75,19 +78,25 @@ impl Log {
         self.first_gap = None;
         self.condition = Condition::Sound;
         let was_copying = self.forget_copy_epoch()?;
-        let Some(topic_id) = self.topic_id.filter(|_| self.is_marked_lacking) else { return Ok(was_copying) };
+        let Some(topic_id) = self.topic_id.filter(|_| self.marked != Condition::Sound) else { return Ok(was_copying) };
         let path = partition_metadata::remove_mark(self.disk(), &self.directory, topic_id)?;
         self.dirty_files.add_file(path);
-        self.is_marked_lacking = false;
+        self.marked = Condition::Sound;
         Ok(true)
     }
 
-    /// Marks a lacking log durably, before a truncation after which nothing else would tell that it is one.
-    pub(super) fn mark_if_lacking(&mut self) -> Result<()> {
-        let is_unmarked = self.condition == Condition::Lacking && !self.is_marked_lacking;
-        if let Some(topic_id) = self.topic_id.filter(|_| is_unmarked) {
-            partition_metadata::write(self.disk(), &self.directory, PartitionMetadata { topic_id, is_lacking: true })?;
-            self.is_marked_lacking = true;
+    /// Puts the log in doubt, durably, for a reason that its own files do not show. Errors: `Disk`.
+    pub fn mark(&mut self, condition: Condition) -> Result<()> {
+        self.condition = self.condition.max(condition);
+        self.persist_condition()
+    }
+
+    /// Makes the condition durable, before a step that removes its evidence.
+    pub(super) fn persist_condition(&mut self) -> Result<()> {
+        let condition = self.condition;
+        if let Some(topic_id) = self.topic_id.filter(|_| self.marked < condition) {
+            partition_metadata::write(self.disk(), &self.directory, PartitionMetadata { topic_id, condition })?;
+            self.marked = condition;
         }
         Ok(())
     }

@@ -134,8 +134,8 @@ pub struct Log {
     /// The offset of the first missing record that has others behind it.
     first_gap: Option<Offset>,
     condition: Condition,
-    /// True if `partition.metadata` says that the log lacks records.
-    is_marked_lacking: bool,
+    /// The condition in `partition.metadata`.
+    marked: Condition,
 }
 
 /// Damage below the recovery point, in records that had been durable.
@@ -196,8 +196,9 @@ impl Log {
         let is_older = has_records || options.topic_id.is_none();
         let is_empty = restored.log_start_offset == restored.end_offset;
         let has_lost_all = is_older && (is_new || (stored.is_none() && is_empty));
-        let is_lacking = has_lost_all || stored.is_some_and(|stored| stored.is_lacking);
-        let created = options.topic_id.map(|topic_id| PartitionMetadata { topic_id, is_lacking });
+        let marked = stored.map_or(Condition::Sound, |stored| stored.condition.max(recovered.marked));
+        let condition = Condition::of(&recovered, has_lost_all).max(marked);
+        let created = options.topic_id.map(|topic_id| PartitionMetadata { topic_id, condition });
         match created.filter(|_| stored.is_none()) {
             Some(metadata) if is_new => {
                 restored.dirty_files.add_file(partition_metadata::create(disk, &directory, metadata)?);
@@ -253,8 +254,8 @@ impl Log {
             copy_epoch,
             rot: recovered.rot.map(|at| Rot { at, recovery_point }),
             first_gap: recovered.missing.first().map(|gap| gap.start),
-            condition: Condition::of(&recovered, is_lacking),
-            is_marked_lacking: stored.or(created).is_some_and(|metadata| metadata.is_lacking),
+            condition,
+            marked: if stored.is_none() && created.is_some() { condition } else { marked },
         };
         if recovered.cut.is_some() || is_new || !log.journaling.admits(log.active.base_offset()) {
             log.leave_journal()?;
@@ -262,7 +263,7 @@ impl Log {
         log.forget_compaction_above(log.active.base_offset())?;
         log.producers.expire(options.now, log.config.producer_id_expiration_ms);
         if is_new {
-            log.mark_if_lacking()?;
+            log.persist_condition()?;
         }
         log.check_invariants();
         Ok((log, recovered))
@@ -283,11 +284,13 @@ impl Log {
         self.topic_id
     }
 
-    /// Writes `topic_id` to `partition.metadata`, durably. For a log whose file is missing.
+    /// Writes `topic_id` to `partition.metadata`, durably. For a log whose file is missing, perhaps with a mark in it.
     pub fn assign_topic_id(&mut self, topic_id: TopicId) -> Result<()> {
-        let is_lacking = self.condition == Condition::Lacking;
-        partition_metadata::write(self.disk(), &self.directory, PartitionMetadata { topic_id, is_lacking })?;
-        (self.topic_id, self.is_marked_lacking) = (Some(topic_id), is_lacking);
+        self.condition = Condition::Lacking;
+        let metadata = PartitionMetadata { topic_id, condition: self.condition };
+        partition_metadata::write(self.disk(), &self.directory, metadata)?;
+        self.topic_id = Some(topic_id);
+        self.marked = self.condition;
         Ok(())
     }
 

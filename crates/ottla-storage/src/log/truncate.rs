@@ -61,7 +61,7 @@ impl Log {
         let last = &segments[kept - 1];
         let cut = self.find_cut_point(last, offset)?;
         self.leave_journal()?;
-        self.mark_if_lacking()?;
+        self.persist_condition()?;
         self.void_recovery_point(cut.end_offset)?;
         self.forget_compaction_above(last.base_offset())?;
         self.truncations += 1;
@@ -105,7 +105,7 @@ impl Log {
     pub fn truncate_fully_and_start_at(&mut self, offset: Offset, now: Timestamp) -> Result<()> {
         let segments = self.segments();
         self.leave_journal()?;
-        self.mark_if_lacking()?;
+        self.persist_condition()?;
         // A crash can bring back any of the removed files, so there may be gaps between the remaining segments. The void recovery point
         // makes recovery treat none of them as durable.
         self.void_recovery_point(offset.min(segments[0].base_offset()))?;

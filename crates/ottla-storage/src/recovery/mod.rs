@@ -32,7 +32,6 @@ use std::sync::Arc;
 
 use ottla_base::Offset;
 
-use crate::LogConfig;
 use crate::clean::compaction;
 use crate::disk::file_copy::rewrite;
 use crate::disk::{self, Disk, atomic_write, remove_if_there};
@@ -40,11 +39,13 @@ use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
 use crate::formats::file_names;
 use crate::formats::file_names::{CUT, EPOCHS, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TRUNCATION, TXN_INDEX};
+use crate::formats::partition_metadata;
 use crate::log::epochs::LeaderEpochs;
 use crate::log::{DirtyFiles, LogOpenOptions};
 use crate::producers::Producers;
 use crate::producers::snapshot_file;
 use crate::segment::{Published, Segment, segments_from};
+use crate::{Condition, LogConfig};
 
 use folder::Folder;
 use replay::{Fault, Replay};
@@ -62,6 +63,8 @@ pub struct RecoveryReport {
     pub cut: Option<Cut>,
     /// The first unreadable offset below the recovery point. Nothing was cut off; the log ends there and refuses appends.
     pub rot: Option<Offset>,
+    /// The condition that recovery wrote to `partition.metadata` before it removed the evidence.
+    pub(crate) marked: Condition,
 }
 
 /// Damaged bytes at a log's end that recovery cut off.
@@ -111,7 +114,9 @@ pub(crate) fn restore(
     let truncated_to = read_truncation(recovery.disk(), directory)?;
     let recovery_point = truncated_to.map_or(options.recovery_point, |offset| offset.min(options.recovery_point));
     if folder.segments.is_empty() {
+        partition_metadata::mark(recovery.disk(), directory, Condition::Lacking)?;
         let (restored, mut recovered) = recovery.create(options)?;
+        recovered.marked = Condition::Lacking;
         // If the truncation file exists, a crash has interrupted a truncation that removed the segments on purpose.
         if truncated_to.is_none() && restored.log_start_offset < recovery_point {
             recovered.missing.push(restored.log_start_offset..recovery_point);
@@ -125,7 +130,14 @@ pub(crate) fn restore(
         let missing = recovery.find_missing(&restored.segments);
         return Ok((restored, RecoveryReport { missing, ..RecoveryReport::default() }));
     }
+    // No crash explains files that differ from those of a clean shutdown, and the recovery point may be lost too.
+    let marked = if options.was_clean { Condition::Lacking } else { Condition::Sound };
+    if options.was_clean {
+        partition_metadata::mark(recovery.disk(), directory, marked)?;
+    }
     let (mut restored, mut recovered) = recovery.after_unclean_stop(&folder, options, recovery_point)?;
+    let is_suspect = recovered.cut.as_ref().is_some_and(|cut| cut.suspect);
+    recovered.marked = marked.max(if is_suspect { Condition::Suspect } else { Condition::Sound });
     restored.truncated_to = truncated_to;
     recovered.missing = recovery.find_missing(&restored.segments);
     Ok((restored, recovered))
@@ -218,7 +230,8 @@ impl Recovery<'_> {
         let Some(end_offset) = self.find_end(segments.last().expect("a directory with segments"))? else {
             return Ok(None);
         };
-        if recovery_point > Offset::ZERO && end_offset != recovery_point {
+        let is_shorter = folder.snapshots.last().is_some_and(|snapshot| *snapshot > end_offset);
+        if is_shorter || (recovery_point > Offset::ZERO && end_offset != recovery_point) {
             // Files are missing or were shortened, or the last header is damaged.
             return Ok(None);
         }
@@ -319,7 +332,7 @@ impl Recovery<'_> {
         let mut missing = Vec::new();
         for pair in segments.windows(2) {
             let (segment, next) = (&pair[0], pair[1].base_offset());
-            match self.find_end_offset(segment) {
+            match self.find_end_offset(segment).or_else(|_| self.find_end_offset(segment)) {
                 Ok(end) if end < next => missing.push(end..next),
                 Ok(_) => {}
                 Err(error) => tracing::error!(code = "disk-read-failed", %error, "failed to read the end of a segment"),
@@ -422,6 +435,9 @@ impl Recovery<'_> {
             let file = segment.file(self.disk(), &self.environment.segment_cache)?;
             suspect |= salvage::has_whole_batch(&*file, 0..segment.published().size, fault.offset)?;
             segment.close_handles();
+        }
+        if suspect {
+            partition_metadata::mark(self.disk(), self.directory, Condition::Suspect)?;
         }
         let kept_in =
             salvage::put_aside(self.disk(), self.directory, &*file, tail.clone(), fault.offset, cut_segments)?;

@@ -82,3 +82,21 @@ fn a_log_with_a_gap_continues_there_and_goes_on_lacking_records() {
         assert_eq!(read_all(&log.reader()), numbers(0..bases[1] + 5));
     }
 }
+
+#[test]
+fn doubt_outlives_the_truncation_of_its_evidence() {
+    for (was_clean, expected) in [(false, Condition::Suspect), (true, Condition::Lacking)] {
+        let fixture = Fixture::new();
+        let (mut log, _) = fixture.open_with(of_topic(&fixture));
+        append_numbers(&mut log, 5);
+        log.close().unwrap();
+        // The magic byte of the first batch.
+        fixture.disk.rot(&fixture.path("00000000000000000000.log"), 16, 1).unwrap();
+        let fixture = fixture.after_kill();
+        let (log, _) = fixture.open_with(LogOpenOptions { was_clean, ..fixture.open_options(0) });
+        assert_eq!((log.condition(), log.log_end_offset()), (expected, Offset(0)));
+
+        let (log, recovered) = fixture.after_power_cut(1).recover(0);
+        assert_eq!((log.condition(), recovered.cut), (expected, None));
+    }
+}

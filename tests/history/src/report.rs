@@ -31,7 +31,7 @@ impl fmt::Display for Shortfall {
 }
 
 /// The result of the checker.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Report {
     /// The reasons why the run proves nothing; empty if it does prove something.
     pub shortfalls: Vec<Shortfall>,

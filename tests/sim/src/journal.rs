@@ -128,6 +128,9 @@ pub struct RunLog {
     pub writers: BTreeMap<Value, (PartitionId, Key)>,
     /// Everything that nodes have told clients about partitions.
     pub(crate) partition_states: BTreeSet<PartitionState>,
+    /// The offset and value of each record that was acknowledged with acks=all, and that compaction must keep.
+    pub(crate) acknowledged: BTreeMap<PartitionId, BTreeSet<(i64, Value)>>,
+    is_released_from_promises: bool,
     keys: BTreeMap<(PartitionId, usize), Key>,
     next_value: u64,
     next_process: u32,
@@ -172,8 +175,26 @@ impl Journal {
         self.log.lock().trace.push(line);
     }
 
-    /// Records a violation, also in the trace.
+    /// Records a violation, also in the trace, unless the cluster was released from its promises.
     pub fn violation(&self, what: fmt::Arguments<'_>) {
+        match self.with_log(|log| log.is_released_from_promises) {
+            true => self.trace(format_args!("excused: {what}")),
+            false => self.firm_violation(what),
+        }
+    }
+
+    /// Notes that faults may have destroyed all copies of records. Clients may then see offsets and sequences go back.
+    pub(crate) fn release_from_promises(&self) {
+        self.log.lock().is_released_from_promises = true;
+    }
+
+    /// Records that a record was acknowledged with acks=all.
+    pub(crate) fn acknowledge(&self, partition: PartitionId, offset: i64, value: Value) {
+        self.log.lock().acknowledged.entry(partition).or_default().insert((offset, value));
+    }
+
+    /// Records a violation that no fault excuses.
+    pub(crate) fn firm_violation(&self, what: fmt::Arguments<'_>) {
         self.trace(format_args!("VIOLATION: {what}"));
         self.log.lock().violations.push(format!("at {:?}: {what}", self.elapsed()));
     }

@@ -7,6 +7,7 @@
 //!   behaviour that they must show after the last fault, and their history.
 //! - `transaction_options.rs`, `transaction_run.rs`: the same for transactions. `queue_options.rs`, `queue_run.rs`: for queues.
 //! - `power_cut.rs`: the options and the fault of worlds in which all nodes lose their power at once.
+//! - `storage/`: the faults and the verdict of worlds whose files are corrupted, lost and replaced by older copies.
 //! - `journal.rs`: the recorded events. `invariants/`: the properties that must hold. `verdict.rs`: the history for the checker of
 //!   `tests/history`. `stored.rs`: reads the replicas from the disks after the end.
 //! - `run.rs`: the run of one seed. `seeds.rs`: the runs of many seeds, each with a limit of real time.
@@ -30,6 +31,7 @@ mod queue_options;
 mod queue_run;
 mod run;
 mod seeds;
+mod storage;
 mod stored;
 mod transaction_options;
 mod transaction_run;
@@ -51,6 +53,7 @@ pub use options::{Options, ProducerPlan, Promise, TopicPlan};
 pub use queue_options::{JobProducerPlan, QueuesPlan, ShareGroupPlan, WorkerPlan};
 pub use run::{Kind, Outcome, Workload, record_panics, run};
 pub use seeds::{Summary, first_difference, run_guarded, run_seeds};
+pub use storage::{Reach, StoragePlan};
 pub use stored::read_replica;
 pub use transaction_options::{ApplicationPlan, TransactionsPlan};
 pub use workers::SimWorkers;

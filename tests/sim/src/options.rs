@@ -14,6 +14,7 @@ use crate::group_options::GroupsPlan;
 use crate::nemesis::Fault;
 use crate::node::NodeOptions;
 use crate::queue_options::QueuesPlan;
+use crate::storage::StoragePlan;
 use crate::transaction_options::TransactionsPlan;
 
 /// The capacity of a disk without faults.
@@ -46,6 +47,8 @@ pub struct Options {
     pub transactions: Option<TransactionsPlan>,
     /// The queues, in a world that has them.
     pub queues: Option<QueuesPlan>,
+    /// The storage faults, in a world that has them in place of `faults`.
+    pub storage: Option<StoragePlan>,
     /// The kinds of faults that may occur, without duplicates.
     pub faults: Vec<Fault>,
     /// The duration of the phase with faults.
@@ -63,6 +66,8 @@ pub enum Promise {
     Cached,
     /// Like `Durable`, but only until retention or DeleteRecords deletes the records.
     Trimmed,
+    /// The last record of each key is kept. Such a topic has its own producer, and is not in the history.
+    Compacted,
 }
 
 /// A topic that exists during the whole run.
@@ -116,10 +121,21 @@ impl Options {
             groups: None,
             transactions: None,
             queues: None,
+            storage: None,
             faults: Vec::new(),
             fault_duration: Duration::ZERO,
             fault_pause_max: Duration::ZERO,
         }
+    }
+
+    /// True if the last node is the only controller, and no broker.
+    pub(crate) fn has_own_controller(&self) -> bool {
+        self.storage.is_some_and(|plan| plan.has_own_controller)
+    }
+
+    /// The number of brokers, which are the first nodes.
+    pub(crate) fn brokers(&self) -> usize {
+        usize::from(self.nodes) - usize::from(self.has_own_controller())
     }
 
     /// Draws the options of a run with `nodes` nodes from `entropy`.
@@ -191,6 +207,7 @@ impl Options {
             groups: None,
             transactions: None,
             queues: None,
+            storage: None,
             faults,
             fault_duration: Duration::from_secs(60),
             fault_pause_max: Duration::from_millis(one_of(&[1000, 3000, 8000])),

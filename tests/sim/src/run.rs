@@ -20,16 +20,19 @@ use ottla_base::SeededEntropy;
 use ottla_net::timer;
 use tokio::sync::watch;
 
-use crate::client::{Admin, ClientContext, Consumer, MisbehavingClient, Operator, Phase, Producer, drain, topics};
+use crate::client::{
+    Admin, ClientContext, Consumer, MisbehavingClient, Operator, Phase, Producer, drain, keyed, topics,
+};
 use crate::climate::Climate;
 use crate::group_finale::Finale;
 use crate::group_run::GroupRun;
 use crate::invariants::{Monitor, PartitionContents, epochs, leaders, offsets, promised_records};
 use crate::journal::{PartitionId, trace_hash};
-use crate::nemesis::{Nemesis, has_fault};
+use crate::nemesis::{Nemesis, fault_count};
 use crate::node::SimNode;
 use crate::options::{Options, Promise};
 use crate::queue_run::QueueRun;
+use crate::storage::StorageRun;
 use crate::transaction_run::TransactionRun;
 use crate::world::{World, simulate};
 use crate::{power_cut, stored, verdict};
@@ -99,6 +102,12 @@ pub enum Kind {
     PowerCut,
     /// All nodes lose their power under load, and one never returns.
     PowerCutWithLoss,
+    /// Records, retention and compaction, while files are corrupted, lost and replaced. It needs three nodes or more.
+    StorageRecords,
+    /// The same, while partitions move between nodes and disks.
+    StorageMoves,
+    /// Transactions and compaction under the same faults.
+    StorageTransactions,
 }
 
 /// The kind and size of a world.
@@ -116,14 +125,18 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
     simulate(seed, || async move {
         let entropy = SeededEntropy::new(seed);
         let mut options = match workload.kind {
-            Kind::Records => Options::draw(&entropy, workload.nodes),
-            Kind::Moves => Operator::draw_options(&entropy, workload.nodes),
+            Kind::Records | Kind::StorageRecords => Options::draw(&entropy, workload.nodes),
+            Kind::Moves | Kind::StorageMoves => Operator::draw_options(&entropy, workload.nodes),
             Kind::Groups => Options::draw_with_groups(&entropy, workload.nodes),
-            Kind::Transactions => Options::draw_with_transactions(&entropy, workload.nodes),
+            Kind::Transactions | Kind::StorageTransactions => Options::draw_with_transactions(&entropy, workload.nodes),
             Kind::Queues => Options::draw_with_queues(&entropy, workload.nodes),
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
-        Climate::draw(seed, &entropy).apply(&mut options);
+        if matches!(workload.kind, Kind::StorageRecords | Kind::StorageMoves | Kind::StorageTransactions) {
+            options.add_storage_faults(seed, &entropy);
+        } else {
+            Climate::draw(seed, &entropy).apply(&mut options);
+        }
         let mut world = World::new(options, entropy, prints);
         world.journal.trace(format_args!("seed {seed}: {:?}", world.options));
         let monitor = Monitor::new(world.journal.clone());
@@ -131,7 +144,8 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
         let transactions =
             world.options.transactions.clone().map(|plan| TransactionRun::new(&world, plan, monitor.clone()));
         let queues = world.options.queues.clone().map(|plan| QueueRun::new(&world, plan, monitor.clone()));
-        let mut run = Run { kind: workload.kind, monitor, groups, transactions, queues, drains: Vec::new() };
+        let storage = world.options.storage.map(|plan| StorageRun::new(&world, plan, monitor.clone(), prints));
+        let mut run = Run { kind: workload.kind, monitor, groups, transactions, queues, storage, drains: Vec::new() };
         let report = run.execute(&mut world).await;
         let committed = run.groups.map_or(0, |groups| groups.ledger.counts().0);
         outcome(seed, &world, report, committed)
@@ -144,6 +158,7 @@ struct Run {
     groups: Option<GroupRun>,
     transactions: Option<TransactionRun>,
     queues: Option<QueueRun>,
+    storage: Option<StorageRun>,
     /// The start time and the contents of each drain.
     drains: Vec<(Duration, BTreeMap<PartitionId, PartitionContents>)>,
 }
@@ -167,6 +182,14 @@ impl Run {
             Kind::PowerCut | Kind::PowerCutWithLoss => {
                 Box::pin(power_cut::inject(world, &mut nemesis, self.kind)).await
             }
+            Kind::StorageRecords | Kind::StorageMoves | Kind::StorageTransactions => {
+                let storage = self.storage.as_mut().expect("the options have storage faults");
+                if !Box::pin(storage.inject(world)).await {
+                    world.clients.abort();
+                    world.clients.ended().await;
+                    return Some(Box::pin(storage.judge(world)).await);
+                }
+            }
         }
         Box::pin(nemesis.heal(world)).await;
         phase.send_replace(Phase::Healed);
@@ -180,6 +203,9 @@ impl Run {
         }
         world.clients.abort();
         world.clients.ended().await;
+        if let Some(storage) = &self.storage {
+            Box::pin(storage.judge(world)).await;
+        }
         if let Some(groups) = &self.groups {
             Box::pin(Finale::new(groups, world, &mut nemesis).run()).await;
             groups.judge(world);
@@ -260,7 +286,16 @@ impl Run {
             ));
             clients.push((format!("misbehaving-{number}"), client.address(), world.clients.spawn(client.run())));
         }
-        if self.kind == Kind::Moves {
+        if let Some(topic) = world.options.topics.iter().position(|topic| topic.promise == Promise::Compacted) {
+            let context = ClientContext::new(world, "keyed".to_owned(), &self.monitor, phase.subscribe());
+            let partition = PartitionId { topic, partition: 0 };
+            clients.push((
+                context.name.clone(),
+                context.address(),
+                world.clients.spawn(keyed::produce(context, partition)),
+            ));
+        }
+        if matches!(self.kind, Kind::Moves | Kind::StorageMoves) {
             let name = "operator".to_owned();
             let operator = Operator::new(ClientContext::new(world, name.clone(), &self.monitor, phase.subscribe()));
             clients.push((name, operator.address(), world.clients.spawn(operator.run())));
@@ -333,7 +368,7 @@ impl Run {
         for what in world.journal.with_log(|log| leaders::check(&log.partition_states)) {
             world.journal.violation(format_args!("{what}"));
         }
-        if !has_fault(&world.journal) {
+        if fault_count(&world.journal) == 0 {
             world.journal.violation(format_args!("the run proves nothing: no fault was injected"));
         }
         let is_promised = |promise: Promise| promise != Promise::Cached;
@@ -363,7 +398,7 @@ fn judge_disks(world: &World, stopped: &[usize], ends: impl Iterator<Item = (Par
 
 fn outcome(seed: u64, world: &World, report: Option<Report>, committed: usize) -> Outcome {
     for panic in PANICS.take() {
-        world.journal.violation(format_args!("{panic}"));
+        world.journal.firm_violation(format_args!("{panic}"));
     }
     let (measures, excused) = report.map(|report| (report.measures, report.excused.len())).unwrap_or_default();
     let Measures { acknowledged, polled, transactions, faults, .. } = measures;

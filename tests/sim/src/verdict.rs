@@ -68,7 +68,7 @@ impl Terms<'_> {
         }
         let is_dark_since = self.log.power_cuts.iter().any(|cut| (begun..=self.until).contains(cut));
         let is_kept = match promise {
-            Promise::Durable | Promise::Trimmed => acks == -1 || !is_dark_since,
+            Promise::Durable | Promise::Trimmed | Promise::Compacted => acks == -1 || !is_dark_since,
             Promise::Cached => !is_dark_since && Some(sent.key) == self.log.last_key(sent.partition, self.until),
         };
         let offset = sent.offset.filter(|_| is_kept)?;

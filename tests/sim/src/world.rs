@@ -15,7 +15,7 @@ use crate::client::Connection;
 use crate::client::cluster::ClusterClient;
 use crate::clock::SimClock;
 use crate::journal::Journal;
-use crate::node::{CONTROLLER_PORT, SimNode};
+use crate::node::{CONTROLLER_PORT, PORT, SimNode};
 use crate::options::Options;
 
 /// Nodes on simulated machines, with their network and clients.
@@ -54,7 +54,18 @@ impl World {
             let address = IpAddr::from(Ipv4Addr::new(10, 0, 0, number));
             let mut node = options.node.clone();
             node.settings.push(format!("node.id={number}"));
-            if options.nodes > 1 {
+            if options.has_own_controller() {
+                let last = options.nodes;
+                let (role, listener) = match number == last {
+                    true => ("controller", format!("CONTROLLER://{address}:{CONTROLLER_PORT}")),
+                    false => ("broker", format!("PLAINTEXT://{address}:{PORT}")),
+                };
+                node.settings.extend([
+                    format!("process.roles={role}"),
+                    format!("listeners={listener}"),
+                    format!("controller.quorum.voters={last}@10.0.0.{last}:{CONTROLLER_PORT}"),
+                ]);
+            } else if options.nodes > 1 {
                 let voters: Vec<_> =
                     (1..=options.nodes).map(|number| format!("{number}@10.0.0.{number}:{CONTROLLER_PORT}")).collect();
                 node.settings.push(format!("controller.quorum.voters={}", voters.join(",")));
@@ -78,12 +89,12 @@ impl World {
         Connection::new(host, self.nodes[0].address(), self.clients.clone(), self.entropy.fork())
     }
 
-    /// Creates a client of all nodes on a host of its own, without connecting.
+    /// Creates a client of all brokers on a host of its own, without connecting.
     pub(crate) fn cluster_client(&mut self) -> ClusterClient {
         let host = self.client_host();
         let connect =
             |node: &SimNode| Connection::new(host.clone(), node.address(), self.clients.clone(), self.entropy.fork());
-        ClusterClient::new(self.journal.clone(), self.nodes.iter().map(connect).collect())
+        ClusterClient::new(self.journal.clone(), self.nodes[..self.options.brokers()].iter().map(connect).collect())
     }
 
     fn client_host(&mut self) -> SimTransport {

@@ -66,7 +66,7 @@ impl Consumer {
             let partition = partitions.swap_remove(self.context.entropy.below(partitions.len() as u64) as usize);
             let known = self.context.monitor.high_watermark(partition).unwrap_or(0);
             let from_start = match self.context.journal.promise(partition) {
-                Promise::Durable => self.context.entropy.one_in(2),
+                Promise::Durable | Promise::Compacted => self.context.entropy.one_in(2),
                 Promise::Cached => true,
                 // Retention may have deleted any other offset.
                 Promise::Trimmed => false,

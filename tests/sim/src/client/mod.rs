@@ -7,12 +7,14 @@ mod connection;
 mod consumer;
 pub(crate) mod drain;
 pub(crate) mod group;
+pub(crate) mod keyed;
 pub(crate) mod messages;
 mod misbehaving;
 mod operator;
 mod producer;
 pub(crate) mod queue;
 mod reading;
+pub(crate) mod survey;
 pub(crate) mod topics;
 pub(crate) mod transaction;
 mod value;
@@ -33,15 +35,16 @@ pub use reading::{BatchView, View, views};
 pub(crate) use admin::Admin;
 pub(crate) use consumer::Consumer;
 pub(crate) use misbehaving::MisbehavingClient;
-pub(crate) use operator::Operator;
+pub(crate) use operator::{Operator, PRUNED};
 pub(crate) use producer::Producer;
+pub(crate) use reading::batch_view;
 
 use cluster::{ClusterClient, Leadership};
 
 use crate::SimClock;
 use crate::invariants::Monitor;
 use crate::journal::{Journal, PartitionId};
-use crate::options::TopicPlan;
+use crate::options::{Promise, TopicPlan};
 use crate::world::World;
 
 /// The phases of a run.
@@ -118,8 +121,13 @@ impl ClientContext {
         *self.phase.borrow() == Phase::Healed
     }
 
-    /// Every partition of every topic.
+    /// The partitions that are in the history.
     pub(crate) fn partitions(&self) -> Vec<PartitionId> {
+        self.all_partitions().into_iter().filter(|it| self.topics[it.topic].promise != Promise::Compacted).collect()
+    }
+
+    /// Every partition of every topic.
+    pub(crate) fn all_partitions(&self) -> Vec<PartitionId> {
         let of_topic = |(topic, plan): (usize, &TopicPlan)| {
             (0..plan.partitions).map(move |partition| PartitionId { topic, partition })
         };

@@ -30,7 +30,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 const TIMEOUT_MS: i32 = 5000;
 
 /// The topic whose records are deleted. It has no retention.
-const PRUNED: &str = "pruned";
+pub(crate) const PRUNED: &str = "pruned";
 
 const REPLICAS: usize = 3;
 const DIRECTORIES: [&str; 2] = ["/data", "/more"];
@@ -98,7 +98,7 @@ impl Operator {
 
     /// Moves any partition to `replicas`, or cancels its move. Returns true if that was accepted.
     async fn reassign(&mut self, replicas: Option<Vec<BrokerId>>) -> bool {
-        let partition = self.draw(self.context.partitions());
+        let partition = self.draw(self.context.all_partitions());
         let target =
             ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(replicas.clone());
         let topic = ReassignableTopic::default().with_name(topic_name(self.context.topic_of(partition)));
@@ -119,7 +119,7 @@ impl Operator {
 
     /// Has any node move its replica of any partition to one of its disks.
     async fn relocate(&mut self) {
-        let (partition, path) = (self.draw(self.context.partitions()), self.draw(DIRECTORIES.to_vec()));
+        let (partition, path) = (self.draw(self.context.all_partitions()), self.draw(DIRECTORIES.to_vec()));
         let node = self.context.entropy.below(self.context.cluster.nodes().len() as u64) as usize;
         let topic = AlterReplicaLogDirTopic::default()
             .with_name(topic_name(self.context.topic_of(partition)))

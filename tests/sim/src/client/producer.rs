@@ -268,6 +268,11 @@ impl Producer {
                 _ if batch.acknowledged => {}
                 BatchOutcome::Acknowledged(base_offset) => {
                     batch.acknowledge(base_offset);
+                    if self.plan.acks == -1 {
+                        for (offset, sent) in (base_offset..).zip(&batch.sent) {
+                            self.context.journal.acknowledge(batch.partition, offset, sent.value);
+                        }
+                    }
                     if let Some(identity) = &mut self.identity {
                         identity.acknowledged_in.insert(batch.partition);
                     }

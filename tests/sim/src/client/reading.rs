@@ -116,7 +116,7 @@ fn view(data: &PartitionData) -> View {
     view
 }
 
-fn batch_view(batch: &Batch) -> Result<BatchView, String> {
+pub(crate) fn batch_view(batch: &Batch) -> Result<BatchView, String> {
     let header = batch.header();
     let (marker, records) = match header.attributes.is_control() {
         true => (Some(EndTxnMarker::of(batch).map_err(|error| error.to_string())?.result), Vec::new()),

@@ -3,7 +3,7 @@
 /// The DeleteRecords of a partition without retention.
 #[derive(Debug, Default)]
 pub(crate) struct Deletion {
-    requested: i64,
+    pub(super) requested: i64,
     confirmed: i64,
 }
 

@@ -9,6 +9,7 @@
 //! | acknowledged records and records that were read are in the log | [`promised_records`] | at the end |
 //! | replicas are equal on disk below the high watermark, and so are their leader epochs | [`history::replicas`] | at the end |
 //! | the log start is where DeleteRecords has put it | [`deletions`] | each drain |
+//! | no automatic step destroys the last copy of a record | `storage/survival.rs` | after storage faults |
 //! | a producer id is assigned once | [`producer_ids`] | each InitProducerId |
 //!
 //! [`crate::client`]'s `Admin` checks that the data of a deleted topic do not come back, and the producers check that a promised sequence
@@ -123,6 +124,11 @@ impl Monitor {
     /// Has `note` record a step of a DeleteRecords.
     pub(crate) fn with_deletion(&self, partition: PartitionId, note: impl FnOnce(&mut Deletion)) {
         note(self.seen.lock().deletions.entry(partition).or_default());
+    }
+
+    /// The highest offset that a DeleteRecords has named; 0 without one.
+    pub(crate) fn requested_log_start(&self, partition: PartitionId) -> i64 {
+        self.seen.lock().deletions.get(&partition).map_or(0, |deletion| deletion.requested)
     }
 
     /// Checks the log start of `partition` after the last DeleteRecords.

@@ -464,7 +464,7 @@ impl Nemesis {
 }
 
 /// The next event of any node.
-async fn next_event(nodes: &mut [SimNode]) -> (usize, NodeEvent) {
+pub(crate) async fn next_event(nodes: &mut [SimNode]) -> (usize, NodeEvent) {
     let events =
         nodes.iter_mut().enumerate().map(|(index, node)| Box::pin(async move { (index, node.next_event().await) }));
     select_all(events).await.0
@@ -477,7 +477,9 @@ fn heal_link(network: &SimNetwork, one: IpAddr, other: IpAddr) {
     }
 }
 
-/// True if the journal contains a fault. A run without one proves nothing.
-pub(crate) fn has_fault(journal: &Journal) -> bool {
-    journal.with_log(|log| log.entries.iter().any(|entry| matches!(entry.event, crate::journal::Event::Fault(_))))
+/// The number of faults in the journal. A run without one proves nothing.
+pub(crate) fn fault_count(journal: &Journal) -> usize {
+    journal.with_log(|log| {
+        log.entries.iter().filter(|entry| matches!(entry.event, crate::journal::Event::Fault(_))).count()
+    })
 }

@@ -137,6 +137,34 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 50,
     },
     Proof {
+        name: "world-storage-records",
+        shows: "On three simulated brokers whose files are corrupted, shortened, removed and replaced by older copies, \
+                damage to one broker heals. After damage to several, no automatic step destroys the last copy of an \
+                acknowledged record: it is served, or its partition reports why not. A case is one seed.",
+        method: Method::World { name: "storage_records" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-storage-moves",
+        shows: "The promises of `world-storage-records` hold on four brokers while partitions move between brokers \
+                and disks, and records are deleted. A case is one seed.",
+        method: Method::World { name: "storage_moves" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-storage-transactions",
+        shows: "The promises of `world-storage-records` hold for transactional records, and transactions stay atomic \
+                after damage to one broker. A case is one seed.",
+        method: Method::World { name: "storage_transactions" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
         name: "world-queues",
         shows: "On three simulated nodes with faults and workers that stall and die, every job is accepted or has a dead letter. None is \
                 delivered early, to two workers at once or after its confirmed end, and delivery counts only rise. A case is one seed.",

@@ -220,7 +220,11 @@ impl Producer {
                         open.remove(&answer.index);
                         let batch = batches.iter_mut().filter(|batch| batch.partition == answer.index);
                         let sends = batch.flat_map(|batch| &mut batch.sends);
-                        (answer.base_offset..).zip(sends).for_each(|(offset, send)| send.offset = Some(Offset(offset)));
+                        let partition = PartitionId { topic: 0, partition: answer.index };
+                        for (offset, send) in (answer.base_offset..).zip(sends) {
+                            send.offset = Some(Offset(offset));
+                            self.context.journal.acknowledge(partition, offset, send.value);
+                        }
                     }
                     code if is_retriable(code) => {}
                     // The coordinator may have aborted a transaction that timed out (KIP-588).

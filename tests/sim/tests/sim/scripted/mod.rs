@@ -5,6 +5,7 @@
 mod climate;
 mod cluster;
 mod disks;
+mod last_copies;
 mod leaders;
 mod newcomers;
 mod recovery;

@@ -264,6 +264,7 @@ impl Metadata {
             isr: isr.iter().map(member).collect(),
             recovery_state: LeaderRecoveryState::Recovered,
             make_durable: false,
+            successor: None,
         };
         let UnfenceBroker { broker_id, broker_epoch, .. } = unfencing(&self.image, leader.0);
         let altered = self.submit(&AlterPartition { broker_id, broker_epoch, partitions: vec![alteration] });

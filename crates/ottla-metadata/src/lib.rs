@@ -40,7 +40,7 @@ pub use decide::{
     RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport, ReportReplicas,
     ResignReplicas, Resignation, ResourceChange, SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference,
     UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures, effective_min_isr,
-    internal_replication_factor,
+    internal_replication_factor, unclean_election,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{

@@ -109,7 +109,12 @@ impl Cluster {
 
     /// Unfences the broker, which has lost the records of the replicas in `lacking`.
     pub(crate) fn unfence(&mut self, broker_id: i32, lacking: Vec<(TopicId, PartitionIndex)>) {
-        let report = |(topic_id, partition)| ReplicaReport::lacking(topic_id, partition);
+        let report = |(topic_id, partition)| {
+            let leader_epoch =
+                self.image.partition(topic_id, partition).map_or(LeaderEpoch::NONE, |it| it.leader_epoch);
+            let condition = ReplicaCondition::Lacking;
+            ReplicaReport { topic_id, partition, leader_epoch, position: LogPosition::NONE, condition }
+        };
         self.unfence_with(broker_id, lacking.into_iter().map(report).collect());
     }
 
@@ -170,6 +175,7 @@ impl Cluster {
                 isr: isr.iter().map(member).collect(),
                 recovery_state: LeaderRecoveryState::Recovered,
                 make_durable: false,
+                successor: None,
             }],
         }
     }

@@ -29,6 +29,8 @@ pub struct Assignment {
     pub min_in_sync_replicas: usize,
     /// The step after which a record counts on a replica, from the partition's `durable_acks` flag.
     pub ack_level: AckLevel,
+    /// `unclean.leader.election.enable`: the operator accepts that followers truncate acknowledged records.
+    pub allows_unclean_election: bool,
 }
 
 /// One replica of an [`Assignment`].

@@ -86,31 +86,40 @@ impl Partition {
         self.repair_count.load(Ordering::SeqCst)
     }
 
-    /// About `bytes_max` bytes of committed batches from `from` on, for the repair of another replica. Empty if there are none. Blocks.
+    /// About `bytes_max` bytes of batches from `from` on, for the repair of another replica, which checks that they are
+    /// its own. Empty if there are none. Blocks.
     pub fn read_for_repair(&self, from: Offset, bytes_max: usize) -> Bytes {
-        let up_to = self.high_watermark();
-        let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
-        self.log()
-            .read(request)
-            .map_err(|error| self.on_read_error(from, error))
-            .map(|read| read.bytes)
-            .unwrap_or_default()
+        let request =
+            ReadRequest { from, up_to: Offset::MAX, bytes_max, at_least_one_batch: true, access: Access::Copy };
+        match self.log().read(request).map_err(|error| self.on_read_error(from, error)) {
+            Ok(read) if !read.bytes.is_empty() => read.bytes,
+            // The re-replication of this replica may be stuck at the very batch that its leader asks for.
+            _ => self.read_set_aside(from, bytes_max).unwrap_or_default(),
+        }
+    }
+
+    /// Notes that the damage could not be repaired in place, although the partition has a leader in `leader_epoch`.
+    pub fn on_repair_failed(&self, leader_epoch: LeaderEpoch) {
+        self.unrepaired_in.store(leader_epoch.0, Ordering::SeqCst);
     }
 
     /// Gives up damaged records and all later ones, so that they are fetched anew. In `leader_epoch`, another replica must lead, and this
     /// one must be in neither ISR nor ELR.
     ///
-    /// Does nothing once the replica has a role in that epoch: the leader may then know of the records, and count on them.
+    /// Does nothing once the replica has a role in that epoch: the leader may then know of the records, and count on them. Nor
+    /// does it before a repair in place has failed.
     pub fn give_up_damaged(&self, leader_epoch: LeaderEpoch) {
         let mut state = self.lock();
+        let has_repair_failed = self.unrepaired_in.load(Ordering::SeqCst) == state.leader_epoch().0;
         if state.leader_epoch() < leader_epoch
+            && (has_repair_failed || self.log().has_damaged_epochs())
             && let Some(from) = state.log.give_up_damaged()
         {
             tracing::warn!(
                 code = "replica-repair",
                 partition = %self.topic_partition(),
                 offset = from.0,
-                "discarded corrupt records; re-replicating them from the leader"
+                "cannot repair corrupt records in place; re-replicating them from the leader"
             );
         }
     }

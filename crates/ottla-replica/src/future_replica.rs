@@ -18,7 +18,7 @@ use ottla_storage::disk::sync_each;
 use ottla_storage::{Access, Condition, FutureLog, Log, LogDirectory, LogReader, ReadRequest};
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::follower::{append, truncate};
+use crate::follower::{append, diverging_offset};
 use crate::leader::replication::find_divergence;
 use crate::log_dir_binding::LogDirBinding;
 use crate::partition::State;
@@ -239,7 +239,9 @@ impl LogCopy {
                     self.generation = generation;
                     return Ok(Some(offsets));
                 }
-                Ok(Some(divergence)) if is_usable => truncate(copy, end, divergence, now)?,
+                Ok(Some(divergence)) if is_usable => {
+                    copy.truncate_to(copy.independent_end(diverging_offset(copy, end, divergence)), now)?;
+                }
                 _ => copy.truncate_fully_and_start_at(offsets.start, now)?,
             }
         }

@@ -11,7 +11,7 @@
 //! - `log_dir_binding.rs`: the log directory that a partition is in. `future_replica.rs`: its move to another one.
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
 //! - `leader/`: the decisions on high watermark and ISR, without I/O, and serving the fetches of followers.
-//! - `follower/`: appending and truncating as a follower.
+//! - `follower/`: appending and truncating as a follower. `set_aside.rs`: the records that it has truncated.
 //! - `fault.rs`: a replica with a full disk or a damaged log. `throttle.rs`: the rate at which replicas catch up.
 //! - `replicas.rs`: [`Replicas`], the partitions that this node has. `traffic.rs`: counts of the bytes and records appended and read.
 //!
@@ -35,6 +35,7 @@ mod queue;
 mod read;
 mod replicas;
 mod role;
+mod set_aside;
 mod stream;
 #[cfg(test)]
 mod tests;

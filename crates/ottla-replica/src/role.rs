@@ -28,6 +28,7 @@ impl Partition {
         }
         state.partition_epoch = assignment.partition_epoch;
         state.assigned_ack_level = assignment.ack_level;
+        state.allows_unclean_election = assignment.allows_unclean_election;
         let is_new_epoch = match &mut state.replica_role {
             ReplicaRole::Lead(leader) if leader.assignment().leader_epoch == assignment.leader_epoch => {
                 leader.assign(assignment.clone(), now);
@@ -66,7 +67,8 @@ impl Partition {
     /// partition has no leader.
     pub fn report(&self) -> ReplicaReport {
         let state = self.lock();
-        let end_offset = state.log.whole_up_to();
+        // Records behind a gap count: if a shorter log led, they would be truncated.
+        let end_offset = state.log.log_end_offset();
         let last_epoch = state.epoch_before(end_offset);
         ReplicaReport {
             topic_id: self.topic_id(),
@@ -82,12 +84,24 @@ impl Partition {
         }
     }
 
+    /// Notes that the log is from before an unclean shutdown, and may have lost its end without a trace.
+    pub fn on_unclean_shutdown(&self) {
+        self.lock().may_be_outdated = true;
+    }
+
     /// Begins a leader epoch, as leader or as follower.
     fn take_role(&self, state: &mut State, assignment: &Assignment, now: Instant) {
         state.log.invalidate_flushes();
+        state.may_be_outdated &= match &state.replica_role {
+            ReplicaRole::Lead(leader) => state.high_watermark <= leader.epoch_start(),
+            ReplicaRole::Follow(following) => !following.has_caught_up(),
+            ReplicaRole::None => true,
+        };
         let (replica_role, role) = if assignment.leader == Some(assignment.broker_id) {
             state.log.assign_epoch(assignment.leader_epoch);
-            let leader = Leader::new(assignment.clone(), state.log.log_start_offset()..state.log.log_end_offset(), now);
+            let mut leader =
+                Leader::new(assignment.clone(), state.log.log_start_offset()..state.log.log_end_offset(), now);
+            leader.handover = state.may_be_outdated.then(Box::default);
             (ReplicaRole::Lead(leader), Role::Leader(assignment.leader_epoch))
         } else {
             state.log.forget_unused_epochs();

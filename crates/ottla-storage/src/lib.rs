@@ -3,6 +3,7 @@
 //! - `log/`: [`Log`], one partition's log: append, truncate, close. `reader/`: reads it without its lock.
 //! - `segment/`, `index/`, `producers/`: the parts of a log. `formats/`: Kafka's small files, and the names of files.
 //! - `recovery/`: opens a log after a crash. `clean/`: retention and compaction.
+//! - `set_aside/`: [`SetAside`], the records that a truncation has taken out of a log.
 //! - [`directory`]: one entry of `log.dirs`, with its lock, health and disk space. [`flush`]: makes its writes durable.
 //! - `journal/`: [`Journal`], with which one sync serves small appends to many logs.
 //! - `due/`: [`DueIndex`], the delayed records of a log that is read as a queue.
@@ -28,6 +29,7 @@ mod producers;
 mod reader;
 mod recovery;
 mod segment;
+mod set_aside;
 
 pub use clean::{Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Reason, SwapError};
 pub use config::{CompactionConfig, LogConfig};
@@ -55,3 +57,4 @@ pub use log::{AppendInfo, Comparison, Condition, FutureLog, Log, LogOpenOptions,
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadRequest, RecordLocation, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};
+pub use set_aside::{Replacement, SetAside, SetAsideReason, Verification};

@@ -11,7 +11,7 @@ use ottla_base::{Instant, PartitionIndex, TopicId};
 use ottla_metadata::{AddMissingReplicas, ElectLeaders, ElectionReason, Image, Partition, RECORDS_PER_REQUEST_MAX};
 
 /// The time that a partition without a leader waits for a sound replica from when another one could lead. Afterwards the best of those that
-/// are there leads.
+/// are there leads, if the topic's settings accept a loss.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The largest number of leaderships that return at once: clients have to find each new leader. Source: Kafka

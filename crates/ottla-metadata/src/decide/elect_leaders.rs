@@ -14,9 +14,8 @@ use crate::{Error, Partition, Record, Topic};
 pub enum ElectionReason {
     /// The first replica of the assignment shall lead, if it is in sync. Leaders are then spread as the placement intended.
     Preferred,
-    /// A partition without a leader has waited long enough for a sound in-sync replica. Of those that have everything that was
-    /// acknowledged, the one with the highest log position leads. If there is none, the last leader must be back, and the highest of all
-    /// that are back leads.
+    /// A partition without a leader has waited long enough for its absent replicas. If its topic allows unclean
+    /// elections, or has cached acks and its last leader is back, the replica with the highest log position leads.
     Overdue,
     /// A partition without a leader shall have one, even if records are lost.
     Unclean,
@@ -94,7 +93,7 @@ impl ElectionReason {
     ) -> Result<Record, Error> {
         let mut change = Change::of(context, topic, index, partition);
         match self {
-            ElectionReason::Preferred => change.prefer_first_replica(),
+            ElectionReason::Preferred => change.prefer(partition.replicas.first().copied()),
             ElectionReason::Overdue => change.set_patience(ElectionWait::Over),
             ElectionReason::Unclean => change.set_patience(ElectionWait::Unclean),
         }

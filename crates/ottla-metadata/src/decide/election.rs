@@ -10,12 +10,13 @@
 //!
 //! 1. the current leader, or else another sound member of the ISR,
 //! 2. a sound member of the ELR,
-//! 3. the [candidate](Partition::candidates) with the highest [`LogPosition`], once no better one can be expected ([`ElectionWait`]).
+//! 3. the [candidate](Partition::candidates) with the highest [`LogPosition`], once all replicas have reported theirs:
+//!    an absent one may hold more. [`ElectionWait`] has the exceptions.
 //!
 //! Source: Kafka `PartitionChangeBuilder`, KIP-966. Unlike in Kafka, an ISR loses its last member only if that one's data is missing or in
 //! doubt, and a replica without everything that was acknowledged is chosen by its log, not by its place in the assignment.
 
-use ottla_base::{BrokerId, DirectoryId, PartitionIndex};
+use ottla_base::{BrokerId, DirectoryId, LeaderEpoch, PartitionIndex};
 
 use super::Context;
 use super::settings::{effective_min_isr, unclean_election};
@@ -26,9 +27,10 @@ use crate::{
 /// The replicas for which a partition without a sound member waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ElectionWait {
-    /// All that may have what was acknowledged.
+    /// All whose brokers are registered.
     All,
-    /// None: they have had their time. Without any member of ISR and ELR, the last leader must be there.
+    /// They have had their time. That ends the wait only for topics whose settings accept a loss: with unclean
+    /// elections, and with cached acks once the last leader is back.
     Over,
     /// None: an operator prefers any leader to lost records.
     Unclean,
@@ -49,7 +51,7 @@ pub(super) struct Change<'a> {
     /// Has lost records, so that it is not even worth waiting for.
     lacking: Option<BrokerId>,
     election_wait: ElectionWait,
-    prefers_first: bool,
+    preferred: Option<BrokerId>,
 }
 
 /// The leader and the ISR after an election. `is_clean` is true if the leader has everything that was acknowledged.
@@ -63,8 +65,8 @@ impl<'a> Change<'a> {
     pub(super) fn of(context: &Context<'a>, topic: &'a Topic, index: PartitionIndex, old: &'a Partition) -> Self {
         let (leaving, removed, lacking) = (None, None, None);
         let (defaults, new) = (context.defaults, old.clone());
-        let (election_wait, prefers_first) = (ElectionWait::All, false);
-        Change { defaults, topic, index, old, new, leaving, removed, lacking, election_wait, prefers_first }
+        let (election_wait, preferred) = (ElectionWait::All, None);
+        Change { defaults, topic, index, old, new, leaving, removed, lacking, election_wait, preferred }
     }
 
     /// Sets the ISR.
@@ -87,7 +89,6 @@ impl<'a> Change<'a> {
     pub(super) fn lose_records(&mut self, broker_id: BrokerId) {
         self.remove_from_isr_and_elr(broker_id);
         self.lacking = Some(broker_id);
-        self.add_candidate(broker_id, LogPosition::NONE);
     }
 
     /// Makes a replica a candidate, in case that the partition finds no sound leader. As long as it is one, it does not count as sound. A
@@ -104,9 +105,9 @@ impl<'a> Change<'a> {
         self.election_wait = election_wait;
     }
 
-    /// Elects the first replica of the assignment, if it is in the ISR.
-    pub(super) fn prefer_first_replica(&mut self) {
-        self.prefers_first = true;
+    /// Elects `broker_id`, if it is in the ISR.
+    pub(super) fn prefer(&mut self, broker_id: Option<BrokerId>) {
+        self.preferred = broker_id;
     }
 
     /// Records that the leader has recovered from its unclean election.
@@ -143,7 +144,9 @@ impl<'a> Change<'a> {
         self.complete_reassignment(after);
         match self.elect(after) {
             Some(Leadership { leader, isr, is_clean }) => {
-                self.new.elr = if is_clean { self.eligible(after, &isr) } else { Vec::new() };
+                // The candidates are forgotten here, and a suspect one would pass for sound in the ELR.
+                let eligible = self.eligible(after, &isr).into_iter();
+                self.new.elr = eligible.filter(|id| is_clean && self.is_sound(*id)).collect();
                 self.new.candidates.clear();
                 self.new.last_known_elr.clear();
                 if !is_clean {
@@ -212,7 +215,7 @@ impl<'a> Change<'a> {
         let able: Vec<BrokerId> = new.replicas.iter().copied().filter(|id| may_join(after, new, *id)).collect();
         let first_of = |set: &[BrokerId]| able.iter().copied().find(|id| set.contains(id) && self.is_sound(*id));
         let current = new.leader.filter(|id| new.isr.contains(id) && is_active(after, new, *id));
-        let preferred = first_of(&new.isr).filter(|id| self.prefers_first && new.replicas.first() == Some(id));
+        let preferred = first_of(self.preferred.as_slice()).filter(|id| new.isr.contains(id));
         // A leader that is about to stop goes on only if nobody can take over.
         let settled = current.filter(|id| able.contains(id));
         if let Some(leader) = preferred.or(settled).or_else(|| first_of(&new.isr)).or(current) {
@@ -226,38 +229,45 @@ impl<'a> Change<'a> {
         self.elect_candidate(after, &able, &complete)
     }
 
-    /// Elects the replica with the highest position in its log. `complete` are those that have everything that was acknowledged.
+    /// Elects by what the replicas hold. `complete` are the members of ISR and ELR, each of which is absent or suspect.
     fn elect_candidate(&self, after: &Image, able: &[BrokerId], complete: &[BrokerId]) -> Option<Leadership> {
-        let position = |id: &BrokerId| self.new.candidates.iter().find(|c| c.broker_id == *id).map(|c| c.position);
-        let are_back = |set: &[BrokerId]| set.iter().all(|id| able.contains(id) && position(id).is_some());
-        // Of equal logs, the one that comes first in the assignment is the last here and wins.
-        let highest = |among: &[BrokerId]| {
-            // A log of unknown length is better than one that has lost records.
-            let rank = |id: &&BrokerId| (position(id) != Some(LogPosition::NONE), position(id));
-            able.iter().rev().filter(|id| among.contains(id)).max_by_key(rank).copied()
-        };
-        // Level 1 has no candidates, so that there is nothing to wait for.
-        let is_over = self.election_wait == ElectionWait::Over || after.metadata_level() < 2;
-        if (is_over || are_back(complete))
-            && let Some(leader) = highest(complete)
-        {
-            return Some(Leadership { leader, isr: vec![leader], is_clean: true });
-        }
+        let are_back = |set: &[BrokerId]| set.iter().all(|id| able.contains(id) && self.position(*id).is_some());
         // Nobody waits for a broker that has left for good.
         let is_registered = |id: &BrokerId| after.brokers.get(*id).is_some();
         let expected: Vec<BrokerId> = self.new.replicas.iter().copied().filter(is_registered).collect();
+        let are_all_back = are_back(&expected);
+        let is_best_back = are_all_back && (complete.is_empty() || complete.iter().any(is_registered));
+        // Level 1 has no candidates, so that there is nothing to wait for.
+        let is_over = self.election_wait == ElectionWait::Over || after.metadata_level() < 2;
         let last_leader = self.last_known();
-        let is_lost = complete.is_empty()
-            && (are_back(&expected) || (is_over && !last_leader.is_empty() && are_back(&last_leader)));
+        let is_last_leader_back = is_over && !last_leader.is_empty() && are_back(&last_leader);
         let may_lose =
-            unclean_election(after, self.defaults, self.topic) && (are_back(&expected) || (is_over && are_back(able)));
-        let known: Vec<BrokerId> = able.iter().copied().filter(|id| position(id).is_some()).collect();
-        let leader = match self.election_wait {
-            ElectionWait::Unclean => highest(able),
-            ElectionWait::All | ElectionWait::Over if is_lost || may_lose => highest(&known),
-            ElectionWait::All | ElectionWait::Over => None,
-        };
-        leader.map(|leader| Leadership { leader, isr: vec![leader], is_clean: false })
+            unclean_election(after, self.defaults, self.topic) && (are_all_back || (is_over && are_back(able)));
+        let is_forced = self.election_wait == ElectionWait::Unclean;
+        if !(is_best_back || is_last_leader_back || may_lose || is_forced) {
+            return None;
+        }
+        let candidates: Vec<_> = able.iter().copied().filter(|id| is_forced || self.position(*id).is_some()).collect();
+        let leader = self.longest_log(&candidates, complete)?;
+        Some(Leadership { leader, isr: vec![leader], is_clean: are_all_back && complete.contains(&leader) })
+    }
+
+    /// The one of `candidates` that holds the most. Of equal logs, the first.
+    fn longest_log(&self, candidates: &[BrokerId], complete: &[BrokerId]) -> Option<BrokerId> {
+        // A log of unknown length is better than an empty one.
+        let rank =
+            |id: &BrokerId| (self.position(*id) != Some(LogPosition::NONE), self.position(*id), complete.contains(id));
+        // A replica that was out of sync may end in a later epoch in which nothing was acknowledged. So it beats a
+        // suspect member only with a longer log of the same epoch.
+        let member = complete.iter().filter(|id| candidates.contains(id)).filter_map(|id| self.position(*id)).max();
+        let epoch = member.map(|member| member.leader_epoch).filter(|epoch| *epoch != LeaderEpoch::NONE);
+        let is_comparable = |id: &BrokerId| epoch.is_none() || self.position(*id).map(|own| own.leader_epoch) == epoch;
+        candidates.iter().copied().rev().filter(is_comparable).max_by_key(rank)
+    }
+
+    fn position(&self, broker_id: BrokerId) -> Option<LogPosition> {
+        let candidate = self.new.candidates.iter().find(|candidate| candidate.broker_id == broker_id)?;
+        Some(candidate.position).filter(|position| *position != LogPosition::UNKNOWN)
     }
 
     /// Returns true if a replica is no candidate, so that its place in ISR and ELR means what it says.

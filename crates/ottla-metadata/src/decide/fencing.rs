@@ -35,7 +35,7 @@ pub struct ReportReplicas {
     /// The epoch of the broker's registration.
     pub broker_epoch: BrokerEpoch,
     /// The replicas. Where the partition has a leader, or had another one since the report, only [lacking](ReplicaCondition::Lacking)
-    /// followers count.
+    /// replicas count.
     pub replicas: Vec<ReplicaReport>,
 }
 
@@ -65,12 +65,6 @@ impl ReplicaReport {
     ) -> ReplicaReport {
         ReplicaReport { topic_id, partition, leader_epoch, position, condition: ReplicaCondition::Sound }
     }
-
-    /// A replica that has lost its records, which counts in every epoch.
-    pub fn lacking(topic_id: TopicId, partition: PartitionIndex) -> ReplicaReport {
-        let (position, condition) = (LogPosition::NONE, ReplicaCondition::Lacking);
-        ReplicaReport { topic_id, partition, leader_epoch: LeaderEpoch::NONE, position, condition }
-    }
 }
 
 /// The condition of a replica's log after a start.
@@ -78,8 +72,7 @@ impl ReplicaReport {
 pub enum ReplicaCondition {
     /// The log has everything that was acknowledged while the replica was in sync.
     Sound,
-    /// A damaged batch, with good ones behind it, was cut off above the durable offset. Under durable acks the log still has everything
-    /// that was acknowledged, but a sound replica is better.
+    /// The log probably has that too, but it is corrupt somewhere, or shows what either a crash or a loss leaves behind.
     Suspect,
     /// Records are missing: the log was created anew, or has gaps or damage below the durable offset.
     Lacking,
@@ -159,14 +152,16 @@ impl Decide for ReportReplicas {
         let reports = Reports::new(&self.replicas);
         let records =
             change_partitions_of(context, context.image, self.broker_id, |topic, index, partition, change| {
-                let counts = |report: &&ReplicaReport| match report.condition {
-                    ReplicaCondition::Lacking => partition.leader != Some(self.broker_id),
-                    ReplicaCondition::Sound | ReplicaCondition::Suspect => {
-                        partition.leader.is_none() && report.leader_epoch == partition.leader_epoch
-                    }
+                let Some(report) = reports.get(topic.topic_id, index) else { return };
+                let is_current = report.leader_epoch == partition.leader_epoch;
+                let counts = match report.condition {
+                    // An earlier report of the leader is the one with which it was elected.
+                    ReplicaCondition::Lacking => is_current || partition.leader != Some(self.broker_id),
+                    ReplicaCondition::Sound | ReplicaCondition::Suspect => is_current && partition.leader.is_none(),
                 };
-                if let Some(report) = reports.get(topic.topic_id, index).filter(counts) {
-                    take_back(partition, self.broker_id, Some(report.position), report.condition, change);
+                if counts {
+                    let position = is_current.then_some(report.position);
+                    take_back(partition, self.broker_id, position, report.condition, change);
                 }
             });
         Decision { records, response: Ok(()) }
@@ -208,15 +203,18 @@ fn take_back(
     match condition {
         ReplicaCondition::Sound if has_all => {}
         ReplicaCondition::Sound => add_candidate(position),
-        // It has everything that was acknowledged, but a sound one goes first.
+        // It probably has everything that was acknowledged, but a sound one goes first.
         ReplicaCondition::Suspect if has_all && partition.durable_acks => {
-            add_candidate(position.or(Some(LogPosition::NONE)));
+            add_candidate(position.or(Some(LogPosition::UNKNOWN)));
         }
         ReplicaCondition::Suspect => {
             add_candidate(position);
             change.remove_from_isr_and_elr(broker_id);
         }
-        ReplicaCondition::Lacking => change.lose_records(broker_id),
+        ReplicaCondition::Lacking => {
+            add_candidate(position);
+            change.lose_records(broker_id);
+        }
     }
 }
 

@@ -39,6 +39,9 @@ pub struct PartitionAlteration {
     /// refused while the partition has eligible leader replicas. False changes nothing; acks become cached only by the settings, in the
     /// entry that changes them.
     pub make_durable: bool,
+    /// The member of the new ISR that is to lead instead, because it has records that the leader may have lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub successor: Option<BrokerId>,
 }
 
 /// A member of a proposed ISR.
@@ -92,6 +95,7 @@ impl AlterPartition {
         let mut change = Change::of(context, topic, index, partition);
         let in_isr = |id: &&BrokerId| alteration.isr.iter().any(|member| member.broker_id == **id);
         change.set_isr(partition.replicas.iter().filter(in_isr).copied().collect());
+        change.prefer(alteration.successor);
         if alteration.make_durable {
             change.set_durable_acks(true);
         }

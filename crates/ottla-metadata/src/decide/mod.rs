@@ -51,7 +51,7 @@ pub use quotas::{AlterClientQuotas, QuotaAlteration};
 pub use reassignments::{AlterPartitionReassignments, Reassignment};
 pub use recovery::RecoverQuorum;
 pub use resignations::{ReplicaFault, ResignReplicas, Resignation};
-pub use settings::{Defaults, effective_min_isr, internal_replication_factor};
+pub use settings::{Defaults, effective_min_isr, internal_replication_factor, unclean_election};
 pub use successors::{ReplaceController, SettleVote};
 pub use tokens::{CreateDelegationToken, RemoveExpiredTokens, SetTokenExpiry};
 pub use topics::{CreateTopics, CreatedTopic, DeleteTopics, DeletedTopic, NewTopic, TopicReference};

@@ -63,7 +63,7 @@ pub(super) fn write_caching(image: &Image, defaults: &Defaults, topic_configs: &
 }
 
 /// True if a replica without everything that was acknowledged may lead the topic when no other can.
-pub(super) fn unclean_election(image: &Image, defaults: &Defaults, topic: &Topic) -> bool {
+pub fn unclean_election(image: &Image, defaults: &Defaults, topic: &Topic) -> bool {
     resolve(image, defaults, &topic.configs, &UNCLEAN_ELECTION).unwrap_or(false)
 }
 

@@ -217,8 +217,11 @@ pub struct LogPosition {
 }
 
 impl LogPosition {
-    /// The position of an empty log, and of one whose records cannot be relied on.
+    /// The position of an empty log.
     pub const NONE: LogPosition = LogPosition { leader_epoch: LeaderEpoch::NONE, end_offset: Offset::ZERO };
+
+    /// The position of a candidate whose report was outdated. An election waits for its next one.
+    pub const UNKNOWN: LogPosition = LogPosition { leader_epoch: LeaderEpoch::NONE, end_offset: Offset(-1) };
 }
 
 /// A replica that is back, while its partition has no leader because no sound in-sync replica is.

@@ -72,6 +72,11 @@ impl Checkpoints {
         offsets.and_then(|offsets| offsets.get(topic_partition)).copied().unwrap_or(Offset::ZERO)
     }
 
+    /// Returns true if the checkpoint has an entry for the partition.
+    pub(crate) fn contains(&self, checkpoint: Checkpoint, topic_partition: &TopicPartition) -> bool {
+        self.files.lock().get(&checkpoint).is_some_and(|file| file.offsets.contains_key(topic_partition))
+    }
+
     /// Writes the offsets that `gather` returns, durably, if they differ from those in the file. Returns true if they did. `gather` must
     /// return the offsets at the time of the call.
     pub(crate) fn replace(

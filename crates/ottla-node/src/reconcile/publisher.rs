@@ -11,7 +11,8 @@ use std::time::Duration;
 use ottla_base::{BrokerEpoch, BrokerId, DirectoryId, Lane, PartitionIndex, TopicId, TopicPartition, Workers};
 use ottla_controller::Answer;
 use ottla_metadata::{
-    AssignDirectories, Image, Partition as PartitionImage, ReplicaCondition, ReplicaReport, ReportReplicas, Topic,
+    AssignDirectories, Image, LeaderRecoveryState, Partition as PartitionImage, ReplicaCondition, ReplicaReport,
+    ReportReplicas, Topic,
 };
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, PartitionConfig};
@@ -19,7 +20,7 @@ use ottla_server::{Coordinators, PublishedImage, Unserved, dynamic_configs};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::replica_store::{RemovedReplica, ReplicaStore, no_space};
+use super::replica_store::{Expected, RemovedReplica, ReplicaStore, no_space};
 use super::roles::{Roles, may_change_roles};
 use crate::lifecycle::NodeContext;
 use crate::logs::{PlacementError, Storage};
@@ -42,6 +43,8 @@ pub(crate) struct MetadataPublisher {
     unserved: Arc<Unserved>,
     /// Reports of replicas that have not been sent to the controller yet.
     pending_reports: Mutex<Vec<ReplicaReport>>,
+    /// Replicas from before the restart that could not be opened at first, so that the controller takes them for sound.
+    unreported: Mutex<BTreeSet<(TopicId, PartitionIndex)>>,
 }
 
 /// A partition that is assigned to this node.
@@ -76,6 +79,7 @@ impl MetadataPublisher {
             unopened: Mutex::default(),
             unserved: storage.unserved.clone(),
             pending_reports: Mutex::default(),
+            unreported: Mutex::default(),
         })
     }
 
@@ -312,11 +316,22 @@ impl MetadataPublisher {
     /// Opens or creates the replicas of partitions, and gives them their roles once they are durable.
     fn open(&self, image: &Image, missing: Vec<(Assigned<'_>, PartitionConfig)>) {
         let mut opened = Vec::new();
+        let is_startup = self.published.borrow().brokers.get(self.broker_id()).is_none();
         for (assigned, config) in missing {
             let Assigned { topic, partition, name } = &assigned;
-            let directory = partition.directory_of(self.broker_id()).expect("a replica has its directory");
-            let others_have_it = partition.isr.iter().chain(&partition.elr).any(|id| *id != self.broker_id());
-            match self.store.open(name, topic.topic_id, &config, directory, others_have_it) {
+            let key = (topic.topic_id, name.partition);
+            let expected = Expected {
+                directory: partition.directory_of(self.broker_id()).expect("a replica has its directory"),
+                is_replicated: partition.replicas.len() > 1,
+                others_have_it: partition.isr.iter().chain(&partition.elr).any(|id| *id != self.broker_id()),
+                is_old: is_startup || self.unreported.lock().contains(&key),
+                has_durable_acks: partition.durable_acks,
+            };
+            let outcome = self.store.open(name, topic.topic_id, &config, expected);
+            if is_startup && outcome.is_err() {
+                self.unreported.lock().insert(key);
+            }
+            match outcome {
                 Ok((replica, is_new)) => {
                     self.unopened.lock().remove(name);
                     if partition.replicas.len() > 1 {
@@ -353,11 +368,29 @@ impl MetadataPublisher {
     }
 
     fn take_role(&self, replica: &Arc<Partition>, image: &Image, Assigned { topic, partition, .. }: &Assigned<'_>) {
+        let key = (topic.topic_id, replica.topic_partition().partition);
+        if self.unreported.lock().contains(&key) {
+            if let Some(report) = self.late_report(replica, partition) {
+                return self.pending_reports.lock().push(report);
+            }
+            self.unreported.lock().remove(&key);
+        }
         self.roles.take(replica, image, topic, partition);
         self.store.replicas.request_isr_check(replica);
         if partition.replicas.len() > 1 {
             self.pending_reports.lock().extend(needed_report(replica, partition));
         }
+    }
+
+    /// The report of a log that was opened late and is in doubt, while the controller still counts on it. It gets no role
+    /// until then: it might lead, or take its place in the ISR for the end of the doubt.
+    fn late_report(&self, replica: &Partition, partition: &PartitionImage) -> Option<ReplicaReport> {
+        let report = replica.report();
+        let is_member = partition.isr.iter().chain(&partition.elr).any(|id| *id == self.broker_id());
+        let is_trusted = is_member && partition.recovery_state == LeaderRecoveryState::Recovered;
+        let is_due = is_trusted && partition.replicas.len() > 1 && report.condition != ReplicaCondition::Sound;
+        let condition = ReplicaCondition::Lacking;
+        is_due.then_some(ReplicaReport { leader_epoch: partition.leader_epoch, condition, ..report })
     }
 
     /// The state of the replicas that the controller has to know before this node may lead them: those that have lost records, and those of

@@ -8,7 +8,7 @@ use ottla_base::{Clock, DirectoryId, PartitionIndex, TopicId, TopicPartition};
 use ottla_metadata::Topic;
 use ottla_replica::{Partition, PartitionConfig, Replicas};
 use ottla_settings::{LiveSettings, TopicSettings};
-use ottla_storage::{Checkpoint, RecoveryReport, ReplaceError, disk};
+use ottla_storage::{Checkpoint, Condition, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
 use super::partition_config::partition_config;
@@ -24,6 +24,18 @@ pub(super) struct ReplicaStore {
     pub(super) clock: Arc<dyn Clock>,
     /// Replicas that were created in another log directory than the metadata says, and are not reported to the controller yet.
     pub(super) misplaced: Mutex<Vec<(TopicId, PartitionIndex, DirectoryId)>>,
+}
+
+/// The metadata with which a replica's log is compared when it is opened.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Expected {
+    pub(super) directory: DirectoryId,
+    pub(super) is_replicated: bool,
+    /// True if another broker is in the ISR or the ELR.
+    pub(super) others_have_it: bool,
+    /// True if the replica is from before the restart, so that it may have had records.
+    pub(super) is_old: bool,
+    pub(super) has_durable_acks: bool,
 }
 
 /// A replica that is no longer assigned to this node.
@@ -53,9 +65,9 @@ impl ReplicaStore {
         name: &TopicPartition,
         topic_id: TopicId,
         config: &PartitionConfig,
-        assigned: DirectoryId,
-        others_have_it: bool,
+        expected: Expected,
     ) -> anyhow::Result<(Arc<Partition>, bool)> {
+        let Expected { directory: assigned, others_have_it, .. } = expected;
         self.logs.resolve_duplicates(name, topic_id, assigned)?;
         let logs = match self.logs.place(name, topic_id, assigned) {
             Err(error @ PlacementError::NotInLogDirs(_)) if others_have_it => {
@@ -68,7 +80,13 @@ impl ReplicaStore {
             }
             placed => placed?,
         };
-        let claimed = logs.claim(name, topic_id, &config.log).inspect_err(|error| {
+        let claimed = logs.claim(name, topic_id, &config.log).and_then(|mut found| {
+            if expected.is_replicated {
+                self.mark_doubts(logs, name, &mut found, expected).inspect_err(|_| logs.leave_unopened(name))?;
+            }
+            Ok(found)
+        });
+        let claimed = claimed.inspect_err(|error| {
             if let Some(cause) = no_space(error) {
                 logs.directory().health().report_full_disk(cause, self.clock.wall());
             }
@@ -88,8 +106,36 @@ impl ReplicaStore {
         let high_watermark = logs.checkpoints().get(Checkpoint::HighWatermark, name);
         let replica =
             Partition::new(name.clone(), topic_id, log, config.clone(), high_watermark, logs.durability(name));
+        if expected.is_old && directory.clean_shutdown().is_none() {
+            replica.on_unclean_shutdown();
+        }
         self.replicas.insert(replica.clone());
         Ok((replica, recovered.created))
+    }
+
+    /// Puts a log in doubt, durably, if it may not be the one that was in sync.
+    fn mark_doubts(
+        &self,
+        logs: &DirectoryLogs,
+        name: &TopicPartition,
+        RecoveredLog { log, recovered }: &mut RecoveredLog,
+        expected: Expected,
+    ) -> ottla_storage::Result<()> {
+        if recovered.created {
+            return log.mark(if expected.is_old { Condition::Lacking } else { Condition::Sound });
+        }
+        if recovered.starts_late && logs.checkpoints().contains(Checkpoint::LogStartOffset, name) {
+            recovered.missing.extend(log.restore_log_start()?);
+        }
+        if expected.has_durable_acks && log.log_end_offset() < logs.checkpoints().get(Checkpoint::HighWatermark, name) {
+            log.mark(Condition::Lacking)?;
+        }
+        if logs.directory().id() != expected.directory {
+            // If the assigned directory is here without the log, the log was probably moved out of it.
+            let was_moved = self.logs.all().iter().any(|logs| logs.directory().id() == expected.directory);
+            log.mark(if was_moved { Condition::Suspect } else { Condition::Lacking })?;
+        }
+        Ok(())
     }
 
     /// Removes replicas that have been stopped. Their directories are renamed now, so that topics of the same names can be created. They

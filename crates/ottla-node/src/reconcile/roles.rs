@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId};
-use ottla_metadata::{Defaults, Image, Partition as PartitionImage, Topic, effective_min_isr};
+use ottla_metadata::{Defaults, Image, Partition as PartitionImage, Topic, effective_min_isr, unclean_election};
 use ottla_replica::{AckLevel, AssignedReplica, Assignment, Partition};
 use ottla_server::Coordinators;
 
@@ -79,6 +79,7 @@ fn assignment(
         replicas: partition.replicas.iter().zip(&partition.directories).map(replica).collect(),
         min_in_sync_replicas: effective_min_isr(image, defaults, topic, partition),
         ack_level: if partition.durable_acks { AckLevel::Durable } else { AckLevel::Appended },
+        allows_unclean_election: unclean_election(image, defaults, topic),
     }
 }
 

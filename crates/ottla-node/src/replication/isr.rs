@@ -104,7 +104,12 @@ impl IsrProposer {
             let name = partition.topic_partition();
             if let Some(Ok(())) = result {
                 let isr: Vec<_> = change.isr.iter().map(|(broker_id, _)| broker_id.0).collect();
-                tracing::info!(partition = %name, ?isr, "updated ISR");
+                match change.successor {
+                    Some(BrokerId(to)) => {
+                        tracing::info!(partition = %name, to, "handing leadership to a follower with a longer log")
+                    }
+                    None => tracing::info!(partition = %name, ?isr, "updated ISR"),
+                }
             } else {
                 // The metadata has changed meanwhile, and the next proposal is based on that.
                 tracing::debug!(partition = %name, ?result, "controller rejected ISR change");
@@ -127,5 +132,6 @@ fn alteration(partition: &Partition, change: &IsrChange) -> PartitionAlteration 
         isr: change.isr.iter().map(member).collect(),
         recovery_state: LeaderRecoveryState::Recovered,
         make_durable: change.make_durable,
+        successor: change.successor,
     }
 }

@@ -9,6 +9,7 @@ mod isr;
 mod repair_queue;
 mod replica_monitor;
 mod scrub;
+mod set_aside;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

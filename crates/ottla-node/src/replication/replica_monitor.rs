@@ -7,9 +7,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, BrokerId, PartitionIndex, TopicId};
+use ottla_base::{BrokerEpoch, BrokerId, PartitionEpoch, PartitionIndex, TopicId};
 use ottla_controller::Answer;
-use ottla_metadata::{ReplicaFault, ResignReplicas, Resignation};
+use ottla_metadata::{Image, ReplicaFault, ResignReplicas, Resignation};
 use ottla_net::timer;
 use ottla_peer::Repairs;
 use ottla_replica::{Partition, Replicas};
@@ -19,6 +19,7 @@ use tokio::sync::Notify;
 use super::ReplicationService;
 use super::repair_queue::RepairQueue;
 use super::scrub::Scrub;
+use super::set_aside::SetAsideVerifier;
 use crate::lifecycle::NodeContext;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
@@ -41,9 +42,11 @@ pub(crate) struct ReplicaMonitor {
     publisher: Arc<MetadataPublisher>,
     quorum: Quorum,
     repairs: Option<Repairs>,
-    repair_queue: Mutex<RepairQueue<Key>>,
+    /// Each change of a partition may have brought an intact replica, so it gets another attempt.
+    repair_queue: Mutex<RepairQueue<(Key, PartitionEpoch)>>,
     repair_is_due: Notify,
     scrub: Scrub,
+    set_aside: SetAsideVerifier,
 }
 
 impl ReplicaMonitor {
@@ -65,6 +68,11 @@ impl ReplicaMonitor {
             repairs: replication.repairs(context, quorum, broker_epoch),
             repair_queue: Mutex::new(RepairQueue::new()),
             repair_is_due: Notify::new(),
+            set_aside: SetAsideVerifier {
+                replicas: storage.replicas.clone(),
+                directories: storage.directories.data().to_vec(),
+                workers: context.environment.workers.clone(),
+            },
             scrub: Scrub {
                 replicas: storage.replicas.clone(),
                 directory: storage.directories.metadata().clone(),
@@ -81,6 +89,7 @@ impl ReplicaMonitor {
                 self.resign_faulty_replicas(),
                 self.repair_corrupt_replicas(),
                 self.age_records(),
+                self.set_aside.run(),
                 self.scrub.run()
             );
         }
@@ -115,7 +124,7 @@ impl ReplicaMonitor {
                 self.repair_is_due.notified().await;
                 continue;
             };
-            let is_repaired = self.repair(key).await.is_some();
+            let is_repaired = self.repair(key.0).await.is_some();
             self.repair_queue.lock().on_attempt(key, is_repaired, timer::now());
         }
     }
@@ -123,22 +132,29 @@ impl ReplicaMonitor {
     /// Tries the other replicas, those in the ISR first. `None` if that has failed.
     async fn repair(&self, (topic_id, index): Key) -> Option<()> {
         let image = self.publisher.published().borrow().clone();
-        let (partition, topic) = (image.partition(topic_id, index)?, image.topics.by_id(topic_id)?);
-        let replica = self.replicas.get(topic.name.as_str(), index).filter(|found| found.topic_id() == topic_id)?;
+        let partition = image.partition(topic_id, index)?;
+        let replica = self.replica(&image, (topic_id, index))?;
         let mut sources: Vec<_> = partition.replicas.iter().copied().filter(|id| *id != self.broker_id).collect();
         sources.sort_by_key(|id| !partition.isr.contains(id));
         self.repairs.as_ref()?.repair(&replica, &image, &sources).await.then_some(())
     }
 
+    fn replica(&self, image: &Image, (topic_id, index): Key) -> Option<Arc<Partition>> {
+        let topic = image.topics.by_id(topic_id)?;
+        self.replicas.get(topic.name.as_str(), index).filter(|found| found.topic_id() == topic_id)
+    }
+
     /// The faults for which replicas are to leave the ISR now. Queues the repairs of corrupt ones.
-    fn faults(&self) -> Vec<(Key, ReplicaFault)> {
+    fn faults(&self, image: &Image) -> Vec<(Key, ReplicaFault)> {
         let faults = self.replicas.all().into_iter().filter_map(|replica| Some((replica.take_fault()?, key(&replica))));
         let (corrupt, others): (Vec<_>, Vec<_>) = faults.partition(|(fault, _)| *fault == ReplicaFault::Damaged);
         if !corrupt.is_empty() {
             self.repair_is_due.notify_one();
         }
-        let unrepaired = self.repair_queue.lock().update(corrupt.into_iter().map(|(_, key)| key), timer::now());
-        let unrepaired = unrepaired.into_iter().map(|key| (key, ReplicaFault::Damaged));
+        let with_epoch = |key: Key| Some((key, image.partition(key.0, key.1)?.partition_epoch));
+        let corrupt = corrupt.into_iter().filter_map(|(_, key)| with_epoch(key));
+        let unrepaired = self.repair_queue.lock().update(corrupt, timer::now());
+        let unrepaired = unrepaired.into_iter().map(|(key, _)| (key, ReplicaFault::Damaged));
         others.into_iter().map(|(fault, key)| (key, fault)).chain(unrepaired).collect()
     }
 
@@ -147,11 +163,14 @@ impl ReplicaMonitor {
         let unopened = self.publisher.unopened().into_iter().map(|key| (key, ReplicaFault::Unwritable));
         let resignation = |((topic_id, partition), fault): (Key, ReplicaFault)| {
             let known = image.partition(topic_id, partition)?;
-            let has_successor = known.isr.iter().any(|id| *id != self.broker_id);
+            let has_successor = known.leader.is_some() && known.isr.iter().any(|id| *id != self.broker_id);
             let is_due = has_successor && (fault == ReplicaFault::Damaged || known.isr.contains(&self.broker_id));
+            if is_due && fault == ReplicaFault::Damaged {
+                self.replica(&image, (topic_id, partition))?.on_repair_failed(known.leader_epoch);
+            }
             is_due.then_some(Resignation { topic_id, partition, leader_epoch: known.leader_epoch, fault })
         };
-        self.faults().into_iter().chain(unopened).filter_map(resignation).collect()
+        self.faults(&image).into_iter().chain(unopened).filter_map(resignation).collect()
     }
 
     async fn age_records(&self) {

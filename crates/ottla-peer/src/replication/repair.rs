@@ -1,6 +1,6 @@
 //! [`Repairs`]: gets sound copies of corrupt batches from the other replicas, and serves such requests.
 //!
-//! Any replica answers, leader or not, with committed records. The log checks that they are its own (`ottla_storage::Repair`).
+//! Any replica answers, leader or not. The log checks that the batches are its own (`ottla_storage::Repair`).
 
 use std::sync::Arc;
 use std::time::Duration;

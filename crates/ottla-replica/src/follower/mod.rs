@@ -12,15 +12,17 @@
 
 pub(crate) mod deferred_report;
 pub(crate) mod initial_copy;
+mod truncation;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, Timestamp, Wait};
-use ottla_storage::Log;
+use ottla_storage::{Log, SetAsideReason};
 
 use crate::follower::initial_copy::Preparation;
+use crate::follower::truncation::Truncation;
 use crate::partition::{ReplicaRole, State};
 use crate::{Error, Partition};
 
@@ -72,6 +74,8 @@ pub(crate) struct Following {
     leader_epoch: LeaderEpoch,
     /// True if a Fetch in this epoch has shown that the log does not diverge from the leader's.
     is_aligned: bool,
+    /// True if the log has reached the leader's high watermark since it was last truncated.
+    has_caught_up: bool,
     durable_offset: OffsetWatch,
     /// Durable offsets up to this one move `deferred_offset` instead, because a Fetch tells them to the leader.
     deferred_up_to: Offset,
@@ -83,6 +87,7 @@ impl Following {
         Following {
             leader_epoch,
             is_aligned: false,
+            has_caught_up: false,
             durable_offset: OffsetWatch::new(durable_offset),
             deferred_up_to: Offset::ZERO,
             deferred_offset: OffsetWatch::new(Offset::ZERO),
@@ -91,6 +96,10 @@ impl Following {
 
     pub(crate) fn leader_epoch(&self) -> LeaderEpoch {
         self.leader_epoch
+    }
+
+    pub(crate) fn has_caught_up(&self) -> bool {
+        self.has_caught_up
     }
 
     pub(crate) fn durable_offset(&self) -> &OffsetWatch {
@@ -150,7 +159,10 @@ impl State {
     /// below are those of the leader. Returns true if it has moved.
     fn learn_high_watermark(&mut self, high_watermark: Offset) -> bool {
         let before = self.high_watermark;
-        if matches!(&self.replica_role, ReplicaRole::Follow(following) if following.is_aligned) {
+        if let ReplicaRole::Follow(following) = &mut self.replica_role
+            && following.is_aligned
+        {
+            following.has_caught_up |= self.log.fetch_offset() >= high_watermark;
             self.high_watermark = self.high_watermark.max(high_watermark.min(self.log.log_end_offset()));
         }
         self.high_watermark > before
@@ -206,7 +218,7 @@ impl Partition {
         let preparation = state.preparation(position, &fetched);
         if preparation == Preparation::BeginAnew {
             drop((state, folder));
-            return self.restart_at(position, fetched.log_start_offset, now);
+            return self.cut(position, Truncation::Restart(fetched.log_start_offset), SetAsideReason::Refetched, now);
         }
         let records = if room.is_ok() { fetched.records } else { Bytes::new() };
         let Some((log, following)) = state.following_from(position) else { return Ok(()) };
@@ -216,7 +228,12 @@ impl Partition {
             self.withdraw_last_stable_offset();
         }
         let has_records = !records.is_empty();
-        let appended = log.truncate_to_whole(now).and_then(|()| {
+        let truncated = match log.is_whole() {
+            true => Ok(()),
+            false => self.truncate(&mut state, Truncation::To(position.offset), SetAsideReason::Refetched, now),
+        };
+        let appended = truncated.and_then(|()| {
+            let log = &mut state.log;
             if let Preparation::NoteEpoch(epoch) = preparation {
                 log.set_copy_epoch(epoch)?;
             }
@@ -273,39 +290,6 @@ impl Partition {
             self.publish_progress(state);
         }
     }
-
-    /// Cuts off the records that the leader does not have, durably. Blocks for the disk, and holds the partition's lock meanwhile.
-    ///
-    /// If the leader's epoch is unknown here, the cut is at the end of the epoch before it, and the next Fetch finds the rest. Source:
-    /// Kafka `AbstractFetcherThread.getOffsetTruncationState`. Errors: `Deleted`, `DirectoryOffline`, `Log`.
-    pub fn truncate_for(&self, position: &FetchPosition, divergence: Divergence, now: Timestamp) -> Result<(), Error> {
-        self.cut(position, |log| truncate(log, position.offset, divergence, now))
-    }
-
-    /// Removes all records and continues at the leader's log start, durably, because the leader has no records at `position`. Blocks like
-    /// [`Partition::truncate_for`]. Errors: `Deleted`, `DirectoryOffline`, `Log`.
-    pub fn restart_at(&self, position: &FetchPosition, leader_log_start: Offset, now: Timestamp) -> Result<(), Error> {
-        self.cut(position, |log| log.truncate_fully_and_start_at(leader_log_start, now))
-    }
-
-    fn cut(
-        &self,
-        position: &FetchPosition,
-        cut: impl FnOnce(&mut Log) -> ottla_storage::Result<()>,
-    ) -> Result<(), Error> {
-        let _folder = self.lock_folder()?;
-        let mut state = self.lock();
-        let Some((log, following)) = state.following_from(position) else { return Ok(()) };
-        self.withdraw_last_stable_offset();
-        let result = cut(log);
-        let (start, durable_offset) = (log.log_start_offset(), durable_and_whole(log));
-        std::mem::replace(&mut following.durable_offset, OffsetWatch::new(durable_offset)).interrupt();
-        following.deferred_offset = OffsetWatch::new(durable_offset);
-        self.bound_high_watermark(&mut state);
-        state.high_watermark = state.high_watermark.max(start);
-        self.publish_progress(state);
-        result.map_err(|error| self.on_log_error(error))
-    }
 }
 
 /// The end of the durable records that a follower may report. Those behind a gap do not count.
@@ -313,15 +297,10 @@ pub(crate) fn durable_and_whole(log: &Log) -> Offset {
     log.durable_offset().min(log.fetch_offset())
 }
 
-/// Cuts off the records behind `divergence` from a log that ends at `end`.
-pub(crate) fn truncate(
-    log: &mut Log,
-    end: Offset,
-    divergence: Divergence,
-    now: Timestamp,
-) -> ottla_storage::Result<()> {
+/// The offset from which on a log that ends at `end` differs from its leader's.
+pub(crate) fn diverging_offset(log: &Log, end: Offset, divergence: Divergence) -> Offset {
     let own_end = log.end_offset_for_epoch(divergence.epoch).map_or(end, |(_, end)| end);
-    log.truncate_to(log.independent_end(own_end.min(divergence.end_offset)), now).map(|_| ())
+    own_end.min(divergence.end_offset)
 }
 
 /// Appends fetched batches. An empty log may have to begin earlier than it does: the leader's log start can lie within a batch, and batches

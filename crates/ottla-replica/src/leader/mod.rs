@@ -10,6 +10,7 @@
 //! The leader has no access to the log: [`crate::Partition`], its owner, reports the progress of the local log to it.
 
 pub(crate) mod follower_state;
+mod handover;
 pub(crate) mod replication;
 
 use std::cmp::Reverse;
@@ -51,6 +52,8 @@ pub struct IsrChange {
     pub isr: Vec<(BrokerId, BrokerEpoch)>,
     /// True if the metadata may promise durable acks from now on: all that was ever acknowledged is on the disks of all members.
     pub make_durable: bool,
+    /// The member that is to lead instead: see `handover.rs`.
+    pub successor: Option<BrokerId>,
 }
 
 /// The leader of one partition in one leader epoch.
@@ -75,6 +78,8 @@ pub(crate) struct Leader {
     pub(crate) transactions: Transactions,
     /// The bounds on the next batch's time, in a LogAppendTime topic.
     pub(crate) append_times: Box<AppendTimes>,
+    /// Present while the log may be outdated, and no record of this epoch is acknowledged.
+    pub(crate) handover: Option<Box<handover::Handover>>,
 }
 
 impl Leader {
@@ -92,6 +97,7 @@ impl Leader {
             low_watermark: OffsetWatch::new(Offset::ZERO),
             transactions: Transactions::default(),
             append_times: Box::default(),
+            handover: None,
         };
         leader.assign_followers(now);
         leader
@@ -289,6 +295,9 @@ impl Leader {
         if self.proposed_at.is_some_and(|since| now.since(since) < PROPOSAL_AGE_MAX) {
             return None;
         }
+        if let Some(handover) = self.propose_successor(high_watermark, now) {
+            return Some(handover);
+        }
         let deleted = self.low_watermark.get().max(self.first_log_start);
         let belongs = |follower: &FollowerState| {
             let has_deleted =
@@ -316,12 +325,12 @@ impl Leader {
         }
         self.proposed_at = Some(now);
         let Assignment { leader_epoch, partition_epoch, .. } = self.assignment;
-        Some(IsrChange { leader_epoch, partition_epoch, isr, make_durable })
+        Some(IsrChange { leader_epoch, partition_epoch, isr, make_durable, successor: None })
     }
 
     /// See [`FollowerState::is_steady`].
     pub(crate) fn is_isr_steady(&self, lag_time_max: Duration, now: Instant) -> bool {
-        self.followers.iter().all(|follower| follower.is_steady(lag_time_max, now))
+        !self.may_hand_over() && self.followers.iter().all(|follower| follower.is_steady(lag_time_max, now))
     }
 
     /// Lets another ISR be proposed. The high watermark goes on waiting for the proposed members until the metadata moves on, because this

@@ -76,6 +76,12 @@ impl Partition {
             return Err(Error::OffsetOutOfRange { requested: position.offset, log_start: log_start_offset, end });
         }
         if let Some(divergence) = find_divergence(log, position.offset, position.last_epoch)? {
+            let last_epoch = state.epoch_before(epoch_start);
+            let high_watermark = state.high_watermark;
+            let leader = state.leader().ok_or(Error::NotLeader)?;
+            if leader.defers_to((broker_id, broker_epoch), &position, last_epoch, high_watermark, now) {
+                return Err(Error::NotLeader);
+            }
             return Ok(ReplicaRead::Diverging(divergence));
         }
         let leader = state.leader().ok_or(Error::NotLeader)?;

@@ -12,14 +12,14 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, PartitionEpoch, Timestamp, TopicId, TopicPartition, Wait, wakeups};
 use ottla_records::{Origin, Rules, Validated, ValidationError, validate};
-use ottla_storage::{DirectoryFailure, Flushable, Log, LogDirectory, LogReader};
+use ottla_storage::{DirectoryFailure, Flushable, Log, LogDirectory, LogReader, SetAside};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::follower::{Following, durable_and_whole};
@@ -112,6 +112,10 @@ pub struct Partition {
     /// True if damaged records were found in the log and reported to the operator.
     pub(crate) has_reported_damage: AtomicBool,
     pub(crate) repair_count: AtomicU32,
+    /// The leader epoch in which a repair in place has last failed.
+    pub(crate) unrepaired_in: AtomicI32,
+    /// The set-aside records that are not verified yet.
+    pub(crate) set_aside: Mutex<Vec<SetAside>>,
     /// True if an append has found no room since the last [`Partition::take_fault`].
     pub(crate) lacked_room: AtomicBool,
     /// True from an append that has found no room until the disk has some again.
@@ -130,6 +134,12 @@ pub(crate) struct State {
     pub(crate) replica_role: ReplicaRole,
     /// The first offset that does not count yet on every in-sync replica, as far as this replica knows.
     pub(crate) high_watermark: Offset,
+    /// The checkpointed high watermark, which is above the log's end if that has lost records.
+    pub(crate) checkpointed_high_watermark: Offset,
+    /// True from a start after a crash until another replica has confirmed that the log is not outdated.
+    pub(crate) may_be_outdated: bool,
+    /// `unclean.leader.election.enable`.
+    pub(crate) allows_unclean_election: bool,
     /// The partition epoch of the metadata in force.
     pub(crate) partition_epoch: PartitionEpoch,
     /// The ack level in the metadata.
@@ -179,6 +189,7 @@ impl Partition {
         high_watermark: Offset,
         durability: Durability,
     ) -> Arc<Partition> {
+        let checkpointed_high_watermark = high_watermark;
         let high_watermark = high_watermark.min(log.durable_offset()).max(log.log_start_offset());
         Arc::new_cyclic(|this| Partition {
             topic_partition,
@@ -197,6 +208,8 @@ impl Partition {
             queue: QueueSupport::default(),
             has_reported_damage: AtomicBool::new(false),
             repair_count: AtomicU32::new(0),
+            unrepaired_in: AtomicI32::new(i32::MIN),
+            set_aside: Mutex::default(),
             lacked_room: AtomicBool::new(false),
             awaits_room: AtomicBool::new(false),
             is_spare: AtomicBool::new(false),
@@ -208,6 +221,9 @@ impl Partition {
                 is_switching: false,
                 refused: None,
                 high_watermark,
+                checkpointed_high_watermark,
+                may_be_outdated: false,
+                allows_unclean_election: false,
                 partition_epoch: PartitionEpoch(0),
                 assigned_ack_level: AckLevel::Durable,
                 ack_level: AckLevel::Durable,
@@ -402,6 +418,7 @@ impl Partition {
         }
         let log_start_offset = log.log_start_offset();
         if acks == RequiredAcks::Leader {
+            leader.handover = None;
             self.unsynced.on_leader_acknowledgement(appended.end_offset());
         }
         self.publish_progress(state);

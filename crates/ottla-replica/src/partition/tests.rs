@@ -87,6 +87,7 @@ fn leadership(epoch: i32, ack_level: AckLevel) -> Assignment {
         replicas: vec![replica(1)],
         min_in_sync_replicas: 1,
         ack_level,
+        allows_unclean_election: false,
     }
 }
 

@@ -198,6 +198,7 @@ impl Controller {
             isr: change.isr.iter().map(|(id, epoch)| IsrMember { broker_id: *id, broker_epoch: *epoch }).collect(),
             recovery_state: LeaderRecoveryState::Recovered,
             make_durable: change.make_durable,
+            successor: change.successor,
         };
         let alter = AlterPartition { broker_id, broker_epoch, partitions: vec![alteration] };
         let altered = self.submit(|context| alter.decide(context));
@@ -225,6 +226,7 @@ impl Controller {
             replicas: partition.replicas.iter().map(replica).collect(),
             min_in_sync_replicas: self.min_insync_replicas.min(partition.replicas.len()),
             ack_level: if partition.durable_acks { AckLevel::Durable } else { AckLevel::Appended },
+            allows_unclean_election: false,
         })
     }
 }

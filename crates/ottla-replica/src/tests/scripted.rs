@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, PartitionEpoch, ProducerEpoch, ProducerId, Timestamp};
 use ottla_records::{BatchBuilder, EndTxnMarker, TransactionResult, batches};
@@ -43,6 +44,7 @@ impl Script {
             replicas: (0..3).map(replica).collect(),
             min_in_sync_replicas: 1,
             ack_level: AckLevel::Durable,
+            allows_unclean_election: false,
         };
         let mut script = Script { nodes: (0..3).map(|id| Node::new(BrokerId(id))).collect(), config, assignment };
         (0..3).for_each(|at| script.start(at));
@@ -111,6 +113,10 @@ impl Script {
 
     /// Has a follower fetch one batch, or do what else its leader says.
     fn fetch(&self, at: usize) {
+        self.try_fetch(at).unwrap();
+    }
+
+    fn try_fetch(&self, at: usize) -> Result<(), Error> {
         let Running { partition, workers, broker_epoch, .. } = self.running(at);
         let (broker_id, position) = (self.nodes[at].broker_id, partition.fetch_position().unwrap());
         let fetch =
@@ -121,8 +127,8 @@ impl Script {
             Err(Error::OffsetOutOfRange { log_start, .. }) => partition.restart_at(&position, log_start, NOW),
             Err(error) => Err(error),
         };
-        applied.unwrap();
         workers.run_all();
+        applied
     }
 
     fn catch_up(&self, at: usize) {
@@ -276,4 +282,39 @@ fn a_restarted_follower_hides_a_transaction_before_it_truncates_its_marker() {
     script.fetch(0);
     assert_eq!((during_truncation.load(Ordering::SeqCst), script.partition(0).log().log_end_offset().0), (0, 1));
     assert_eq!(script.partition(0).last_stable_offset().0, 0);
+}
+
+/// Broker 1 leads after a crash, and lacks a record that broker 0 has acknowledged.
+fn outdated_leader() -> Script {
+    let mut script = Script::new(config(false), &[0]);
+    script.append("a=1").unwrap();
+    script.fetch(1);
+    script.append("b=1").unwrap();
+    script.restart(1);
+    script.partition(1).on_unclean_shutdown();
+    script.elect(1, &[1]);
+    script
+}
+
+#[test]
+fn a_leader_that_has_crashed_hands_over_to_a_longer_log_and_acknowledges_nothing_more() {
+    let script = outdated_leader();
+    assert!(matches!(script.try_fetch(0), Err(Error::NotLeader)));
+    let change = script.partition(1).isr_change(Duration::MAX, Instant::default()).unwrap();
+    assert_eq!((change.successor, change.isr.len()), (Some(BrokerId(0)), 2));
+    script.append("c=1").unwrap();
+    assert_eq!((script.partition(1).high_watermark().0, script.keys(0).as_str()), (1, "ab"));
+}
+
+#[test]
+fn a_follower_sets_acknowledged_records_aside_if_it_is_too_late_for_a_handover() {
+    for allows_unclean_election in [false, true] {
+        let mut script = outdated_leader();
+        script.assignment.allows_unclean_election = allows_unclean_election;
+        script.apply(0);
+        script.append("c=1").unwrap();
+        script.catch_up(0);
+        assert_eq!(script.keys(0), "ac");
+        assert_eq!(script.partition(0).has_set_aside(), !allows_unclean_election);
+    }
 }

@@ -92,6 +92,7 @@ impl LedPartition {
             replicas: vec![replica],
             min_in_sync_replicas: 1,
             ack_level: AckLevel::Durable,
+            allows_unclean_election: false,
         };
         self.partition.apply_role(&assignment, Instant::default());
     }

@@ -16,6 +16,7 @@ use crate::formats::file_names::{DELETED, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDE
 use crate::log::Log;
 use crate::producers::snapshot_file;
 use crate::segment::Segment;
+use crate::set_aside::cut_files;
 
 /// The files of segments that were taken out of their log. Until [`Deletion::rename`] has run, a crash brings the segments back.
 #[derive(Debug)]
@@ -99,6 +100,7 @@ impl Deletion {
         // scratch, and only the snapshot still has the producers' state from the deleted segments.
         snapshot_file::sync(&*self.disk, &self.directory, self.kept_from)?;
         self.disk.sync_dir(&self.directory)?;
+        cut_files::remove_below(&*self.disk, &self.directory, self.kept_from)?;
         for files in &self.segments {
             for file in files {
                 self.rename_if_there(file)?;

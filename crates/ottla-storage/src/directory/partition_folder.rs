@@ -4,12 +4,13 @@
 //! |---|---|
 //! | `topic-3` | partition 3 of `topic` |
 //! | `topic-3.<32 hex digits>-delete` | a deleted partition, removed when its last reader is done |
-//! | `topic-3.<32 hex digits>-stray` | a partition that the metadata does not know, kept for the operator |
+//! | `topic-3.<32 hex digits>-stray` | a partition that the metadata does not know, or set-aside records |
 //! | `topic-3.<32 hex digits>-future` | the copy of a partition that is moving here from another directory |
 //!
 //! Source: Kafka `LocalLog.logDeleteDirName`, `logStrayDirName`, `parseTopicPartitionName`.
 
 use std::fmt::Write;
+use std::path::{Path, PathBuf};
 
 use ottla_base::{Entropy, PartitionIndex, TopicName, TopicPartition};
 
@@ -68,12 +69,19 @@ impl PartitionFolder {
         aside_name(partition, STRAY_SUFFIX, entropy)
     }
 
+    /// The path of a stray directory while it is being written or deleted. A start removes it.
+    pub(crate) fn deleted_stray(stray: &Path) -> PathBuf {
+        // The suffix is one character longer, and the name may have the greatest length already.
+        let id = stray.extension().unwrap_or_default().to_string_lossy().replace(STRAY_SUFFIX, DELETE_SUFFIX);
+        stray.with_extension(String::from_iter(id.chars().skip(1)))
+    }
+
     /// Returns a new, unique name for the copy of a partition that moves.
     pub(crate) fn future_name(partition: &TopicPartition, entropy: &dyn Entropy) -> String {
         aside_name(partition, FUTURE_SUFFIX, entropy)
     }
 
-    /// The partition's number in the name of such a copy. The topic's name may be shortened there.
+    /// The partition's number in the name of such a copy, or of a stray. The topic's name may be shortened there.
     pub fn future_index(name: &str) -> Option<PartitionIndex> {
         let (partition, _id) = name.rsplit_once('.')?;
         partition.rsplit_once('-')?.1.parse().ok().map(PartitionIndex)

@@ -18,6 +18,18 @@ pub(crate) fn copy_to_new_file(disk: &dyn Disk, from: &dyn File, range: Range<u6
     to.sync_data()
 }
 
+/// Like [`copy_to_new_file`], but appends to the file if there is one.
+pub(crate) fn append_to_file(disk: &dyn Disk, from: &dyn File, range: Range<u64>, path: &Path) -> disk::Result<()> {
+    let to = disk.open(path, Open::CreateIfMissing)?;
+    let len = to.len()?;
+    let start = range.start;
+    let write = |bytes: &[u8], position| to.write_all_at(&[IoSlice::new(bytes)], len + position - start);
+    // A partial copy would keep a full disk full.
+    each_chunk(from, range, write)
+        .inspect_err(|_| _ = if len == 0 { disk.remove_file(path) } else { to.set_len(len) })?;
+    to.sync_data()
+}
+
 /// Rewrites the bytes of `range` with the same content. That marks them as dirty, so that the next sync writes them to the disk even if an
 /// earlier sync failed.
 pub(crate) fn rewrite(file: &dyn File, range: Range<u64>) -> disk::Result<()> {

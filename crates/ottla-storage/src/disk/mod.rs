@@ -89,6 +89,12 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// they are not.
     fn rename(&self, from: &Path, to: &Path) -> Result<()>;
 
+    /// Gives a file a second name, which is durable after a sync of its folder. Returns false if that has failed, as it
+    /// does between file systems; the caller then copies the file.
+    fn hard_link(&self, _from: &Path, _to: &Path) -> bool {
+        false
+    }
+
     /// Removes a file's name. Open handles keep working; the disk space is freed when the last one is closed.
     fn remove_file(&self, path: &Path) -> Result<()>;
 

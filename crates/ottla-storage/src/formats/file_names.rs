@@ -13,7 +13,7 @@ pub(crate) const SNAPSHOT: &str = ".snapshot";
 pub(crate) const CLEANED: &str = ".log.cleaned";
 /// An empty file that exists until the indexes of its segment have been rebuilt.
 pub(crate) const REBUILDING: &str = ".rebuilding";
-/// Bytes that recovery cut off the end of a log. The offset in the name is the one at which they began.
+/// Bytes that were cut off the end of a log. The offset in the name is the one at which they began.
 pub(crate) const CUT: &str = ".cut";
 /// Appended to the full name of a file that waits for its removal.
 pub(crate) const DELETED: &str = ".deleted";

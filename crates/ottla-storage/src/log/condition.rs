@@ -3,6 +3,10 @@
 //! A log in doubt says so in `partition.metadata`, until the replica is in sync again: otherwise a second start would find a
 //! sound, shorter log. The mark of a new log is written with the topic's id, so that a crash leaves both or neither.
 
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
 use ottla_base::{Offset, Timestamp};
 
 use super::Log;
@@ -10,6 +14,7 @@ use crate::error::Result;
 use crate::formats::partition_metadata;
 use crate::formats::partition_metadata::PartitionMetadata;
 use crate::recovery::RecoveryReport;
+use crate::segment::{Published, Segment};
 
 /// The condition of a replica's log after a start, from best to worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,6 +54,31 @@ impl Log {
         }
     }
 
+    /// True if the log has no gap, and can be read to its end.
+    pub fn is_whole(&self) -> bool {
+        self.first_gap.is_none() && self.rot.is_none()
+    }
+
+    /// Makes a log that [starts late](RecoveryReport::starts_late) begin with a gap, durably. Otherwise the other
+    /// replicas would follow its log start offset once it leads, and delete the last copies. Returns the missing
+    /// offsets. Errors: `Disk`.
+    pub fn restore_log_start(&mut self) -> Result<Option<Range<Offset>>> {
+        let segments = self.segments();
+        let missing = self.checkpointed_log_start_max..segments[0].base_offset();
+        self.mark(Condition::Lacking)?;
+        if missing.is_empty() || i32::try_from(missing.end - missing.start).is_err() {
+            return Ok(None);
+        }
+        let empty = Segment::create(self.disk(), self.directory.clone(), missing.start)?;
+        empty.publish(Published { end_offset: missing.end, size: 0 });
+        self.disk().sync_dir(&self.directory)?;
+        self.publish_segments([&[Arc::new(empty)], &segments[..]].concat());
+        self.shared.log_start_offset.set(missing.start);
+        self.first_gap = Some(missing.start);
+        self.check_invariants();
+        Ok(Some(missing))
+    }
+
     /// The end of the records that are all there: the log end offset, or the first gap. A segment with rot does not count at all, because
     /// the damage may be in a header before the one at which it has shown.
     pub fn whole_up_to(&self) -> Offset {
@@ -59,14 +89,14 @@ impl Log {
     /// The offset from which on a follower needs its leader's records. A compacted log that is not whole needs all: it may have values
     /// whose tombstones were in the lost part, and which the leader has removed since.
     pub fn fetch_offset(&self) -> Offset {
-        let begins_anew = self.config.compaction.is_some() && (self.first_gap.is_some() || self.rot.is_some());
+        let begins_anew = self.config.compaction.is_some() && !self.is_whole();
         if begins_anew { self.segments()[0].base_offset() } else { self.whole_up_to() }
     }
 
     /// Removes the records from [`Log::fetch_offset`] on and makes a log with rot writable again, durably, so that a follower can
     /// fetch them. Does nothing if the log is whole. Errors: those of [`Log::truncate_to`].
     pub fn truncate_to_whole(&mut self, now: Timestamp) -> Result<()> {
-        if self.first_gap.is_some() || self.rot.is_some() {
+        if !self.is_whole() {
             self.truncate_to(self.fetch_offset(), now)?;
         }
         Ok(())
@@ -74,7 +104,15 @@ impl Log {
 
     /// Notes that the replica is in sync, so that it lacks nothing any more. The next flush makes that durable. Returns true if there is
     /// anything to flush. Errors: `Disk`.
+    ///
+    /// A log that is not whole was the best in an election. It counts as damaged, so that it is re-replicated once
+    /// another replica has caught up, which may have the missing records.
     pub fn on_in_sync(&mut self) -> Result<bool> {
+        if !self.is_whole() && self.reader().is_checked() {
+            let checks = &self.shared.checks;
+            checks.damaged_from.lower_to(self.whole_up_to());
+            checks.copies_skip_gaps.store(self.config.compaction.is_none(), Ordering::SeqCst);
+        }
         self.first_gap = None;
         self.condition = Condition::Sound;
         let was_copying = self.forget_copy_epoch()?;

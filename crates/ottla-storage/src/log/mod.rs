@@ -12,6 +12,7 @@
 //! - `append.rs`: appending and rolling. `durability.rs`: the files to sync, and the durable offset. `closing.rs`: a clean stop.
 //! - `truncate.rs`: removing records at the end. `clean/retention.rs`: deleting segments at the beginning. `recovery.rs`: opening a log.
 //! - `condition.rs`: lost records. `damage.rs`: damaged ones, which another replica has whole. `repair.rs`: overwriting those in place.
+//! - `preserve.rs`: keeping the records that a follower truncates.
 //! - `compact.rs`: the log's part in compaction. `outline.rs`: the facts with which derived data is compared.
 //! - `future.rs`: the copy of a log that moves to another directory. `copy_epoch.rs`: the mark of a log that a follower still fills.
 //! - `start_checkpoint.rs`: a checkpointed log start that is above that of the log. `journaling.rs`: the log's part in the journal.
@@ -27,6 +28,7 @@ pub(crate) mod epochs;
 mod future;
 mod journaling;
 mod outline;
+mod preserve;
 mod repair;
 mod start_checkpoint;
 #[cfg(test)]

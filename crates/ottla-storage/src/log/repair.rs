@@ -71,8 +71,7 @@ impl LogReader {
     /// Errors: `Disk`.
     pub fn begin_repair(&self) -> Result<Option<Repair>> {
         let (shared, generation) = (&self.shared, self.generation());
-        let has_damaged_epochs = shared.checks.has_damaged_epochs.load(Ordering::SeqCst);
-        let Some(damaged_from) = self.damaged_from().filter(|_| !has_damaged_epochs) else { return Ok(None) };
+        let Some(damaged_from) = self.damaged_from().filter(|_| !self.has_damaged_epochs()) else { return Ok(None) };
         let (disk, segments) = (&*shared.environment.disk, shared.segments.load_full());
         let segments = segments_from(&segments, damaged_from);
         let segment = segments[0].clone();

@@ -24,11 +24,11 @@ use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 use crate::segment::{Published, Segment};
 
 /// The point at which the log is truncated.
-struct CutPoint {
+pub(super) struct CutPoint {
     /// The log end offset afterwards.
-    end_offset: Offset,
+    pub(super) end_offset: Offset,
     /// The size of the last remaining segment afterwards, in bytes.
-    position: u64,
+    pub(super) position: u64,
 }
 
 /// The state that readers saw before a truncation.
@@ -153,7 +153,7 @@ impl Log {
         Ok(())
     }
 
-    fn find_cut_point(&self, last: &Arc<Segment>, offset: Offset) -> Result<CutPoint> {
+    pub(super) fn find_cut_point(&self, last: &Arc<Segment>, offset: Offset) -> Result<CutPoint> {
         if offset == last.base_offset() {
             // The first batch may be unreadable.
             return Ok(CutPoint { end_offset: offset, position: 0 });

@@ -18,7 +18,7 @@ use ottla_base::Offset;
 use parking_lot::Mutex;
 
 use super::verified::VerifiedRanges;
-use super::{AtomicOffset, Extent, LogReader, ReadRequest, Shared};
+use super::{Access, AtomicOffset, Extent, LogReader, ReadRequest, Shared};
 use crate::disk::File;
 use crate::error::{Error, Result};
 use crate::log::epochs::LeaderEpochs;
@@ -43,6 +43,9 @@ pub(crate) struct Checks {
     pub(crate) damaged_from: AtomicOffset,
     /// True if that damage includes leader epochs that contradict their batches, which no repair in place mends.
     pub(crate) has_damaged_epochs: AtomicBool,
+    /// True if followers may fetch past missing segments, so that the partition gets an ISR again. In a compacted log
+    /// they could not tell the gap from compaction, and would delete their set-aside copies.
+    pub(crate) copies_skip_gaps: AtomicBool,
     /// Held while damage is noted, and while a repair clears it: a read from before the repair must not note it again.
     pub(crate) noting: Mutex<()>,
 }
@@ -64,6 +67,7 @@ impl Checks {
             epochs: ArcSwap::from_pointee(epochs),
             damaged_from: AtomicOffset::new(Offset::MAX),
             has_damaged_epochs: AtomicBool::new(false),
+            copies_skip_gaps: AtomicBool::new(false),
             noting: Mutex::default(),
         }
     }
@@ -100,6 +104,17 @@ impl LogReader {
         let checks = &self.shared.checks;
         let aged = offsets.start..offsets.end.min(checks.fresh_from.get());
         self.damaged_from().is_none() && checks.verified.lock().covers(aged)
+    }
+
+    /// True if a read must not skip a gap, because another replica may be about to fill it.
+    pub(super) fn stops_at_gaps(&self, access: Access) -> bool {
+        let may_skip = access == Access::Copy && self.shared.checks.copies_skip_gaps.load(Ordering::SeqCst);
+        self.damaged_from().is_some() && self.is_checked() && !may_skip
+    }
+
+    /// True if the leader epochs contradict the batches, which no repair in place mends.
+    pub fn has_damaged_epochs(&self) -> bool {
+        self.shared.checks.has_damaged_epochs.load(Ordering::SeqCst)
     }
 
     /// The offset from which on damage was found. `None` if there is none, or if the damaged records have been deleted or given up.

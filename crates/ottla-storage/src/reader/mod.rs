@@ -356,6 +356,9 @@ impl LogReader {
             checked::sound_extent(&self.shared, segment, &file, &request)?
         };
         let (first, (bytes, end)) = match extent {
+            Extent::Absent if self.stops_at_gaps(request.access) => {
+                return Err(Error::CorruptBatch { offset: request.from });
+            }
             Extent::Absent => return Ok(None),
             Extent::Empty => return Ok(Some(Read::nothing(request.from))),
             Extent::Batches { first, end, bytes: Some(bytes) } => (first, (bytes, end)),

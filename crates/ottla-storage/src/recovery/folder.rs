@@ -17,6 +17,8 @@ pub(super) struct Folder {
     pub(super) segments: Vec<Offset>,
     /// The offsets of the producer snapshots.
     pub(super) snapshots: Vec<Offset>,
+    /// True if it had segments that retention has marked for deletion.
+    pub(super) has_deleted_segments: bool,
 }
 
 impl Folder {
@@ -27,7 +29,8 @@ impl Folder {
     pub(super) fn read(disk: &dyn Disk, directory: &Path) -> Result<Folder> {
         let entries = disk.list(directory)?;
         let of = |suffix| entries.iter().filter_map(move |entry| offset_of(&entry.name, suffix));
-        let folder = Folder { segments: of(LOG).collect(), snapshots: of(SNAPSHOT).collect() };
+        let has_deleted_segments = entries.iter().any(|entry| entry.name.ends_with(DELETED));
+        let folder = Folder { segments: of(LOG).collect(), snapshots: of(SNAPSHOT).collect(), has_deleted_segments };
         if let Some(pair) = folder.segments.windows(2).find(|pair| u32::try_from(pair[1] - pair[0]).is_err()) {
             let problem = format!("it cannot follow the segment at {}", pair[0]);
             return Err(Error::invalid_file(&file_names::path(directory, pair[1], LOG), problem));

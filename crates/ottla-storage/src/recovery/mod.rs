@@ -24,7 +24,7 @@
 mod folder;
 mod indexes;
 mod replay;
-mod salvage;
+pub(crate) mod salvage;
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -63,6 +63,9 @@ pub struct RecoveryReport {
     pub cut: Option<Cut>,
     /// The first unreadable offset below the recovery point. Nothing was cut off; the log ends there and refuses appends.
     pub rot: Option<Offset>,
+    /// True if the first segment begins above the checkpointed log start offset, and nothing shows that retention has
+    /// deleted those before it.
+    pub starts_late: bool,
     /// The condition that recovery wrote to `partition.metadata` before it removed the evidence.
     pub(crate) marked: Condition,
 }
@@ -123,12 +126,14 @@ pub(crate) fn restore(
         }
         return Ok((restored, recovered));
     }
+    let starts_late =
+        folder.segments[0] > options.log_start_offset && (options.was_clean || !folder.has_deleted_segments);
     if options.was_clean
         && let Some(mut restored) = recovery.after_clean_stop(&folder, options, recovery_point)?
     {
         restored.truncated_to = truncated_to;
         let missing = recovery.find_missing(&restored.segments);
-        return Ok((restored, RecoveryReport { missing, ..RecoveryReport::default() }));
+        return Ok((restored, RecoveryReport { missing, starts_late, ..RecoveryReport::default() }));
     }
     // No crash explains files that differ from those of a clean shutdown, and the recovery point may be lost too.
     let marked = if options.was_clean { Condition::Lacking } else { Condition::Sound };
@@ -139,6 +144,7 @@ pub(crate) fn restore(
     let is_suspect = recovered.cut.as_ref().is_some_and(|cut| cut.suspect);
     recovered.marked = marked.max(if is_suspect { Condition::Suspect } else { Condition::Sound });
     restored.truncated_to = truncated_to;
+    recovered.starts_late = starts_late;
     recovered.missing = recovery.find_missing(&restored.segments);
     Ok((restored, recovered))
 }
@@ -439,8 +445,17 @@ impl Recovery<'_> {
         if suspect {
             partition_metadata::mark(self.disk(), self.directory, Condition::Suspect)?;
         }
-        let kept_in =
-            salvage::put_aside(self.disk(), self.directory, &*file, tail.clone(), fault.offset, cut_segments)?;
+        // The metadata log has no topic. It must open on a full disk, so that topics can be deleted.
+        let may_drop = !suspect || partition_metadata::read(self.disk(), self.directory)?.is_none();
+        let kept_in = salvage::put_aside(
+            self.disk(),
+            self.directory,
+            &*file,
+            tail.clone(),
+            fault.offset,
+            cut_segments,
+            may_drop,
+        )?;
         // The cut must be durable before the next append, so that the old bytes cannot come back behind new ones.
         file.set_len(tail.start)?;
         file.sync_data()?;

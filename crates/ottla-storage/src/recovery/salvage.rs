@@ -8,13 +8,11 @@ use ottla_base::Offset;
 use ottla_records::{Batch, HEADER_LEN, Header};
 
 use super::{CUT, LOG};
-use crate::disk::file_copy::copy_to_new_file;
-use crate::disk::{self, Disk, File};
+use crate::disk::{self, Disk, File, Open};
 use crate::error::Result;
-use crate::formats::file_names;
-use crate::formats::file_names::offset_of;
 use crate::segment::Segment;
 use crate::segment::batch_walk::read_range;
+use crate::set_aside::cut_files;
 
 /// Bytes that are read at once.
 const WINDOW: u64 = 1 << 20;
@@ -25,6 +23,11 @@ const CHECKED_TIMES_MAX: u64 = 4;
 /// Returns true if `range` of the file contains a whole batch, at any position, with a valid CRC and a base offset of at least `from`. Also
 /// returns true if [`CHECKED_TIMES_MAX`] is reached before that is known.
 pub(super) fn has_whole_batch(file: &dyn File, range: Range<u64>, from: Offset) -> Result<bool> {
+    Ok(find_whole_batch(file, range, from)?.is_some())
+}
+
+/// The position at which [`has_whole_batch`] has found a batch, or has reached its limit.
+pub(crate) fn find_whole_batch(file: &dyn File, range: Range<u64>, from: Offset) -> Result<Option<u64>> {
     let mut start = range.start;
     let mut checkable = CHECKED_TIMES_MAX * (range.end - range.start);
     while start + HEADER_LEN as u64 <= range.end {
@@ -36,10 +39,10 @@ pub(super) fn has_whole_batch(file: &dyn File, range: Range<u64>, from: Offset) 
             let Some(header) = header.filter(|header| position + header.size_in_bytes() as u64 <= range.end) else {
                 continue;
             };
-            let Some(rest) = checkable.checked_sub(header.size_in_bytes() as u64) else { return Ok(true) };
+            let Some(rest) = checkable.checked_sub(header.size_in_bytes() as u64) else { return Ok(Some(position)) };
             checkable = rest;
             if is_whole(file, position, &header)? {
-                return Ok(true);
+                return Ok(Some(position));
             }
         }
         if end == range.end {
@@ -48,7 +51,7 @@ pub(super) fn has_whole_batch(file: &dyn File, range: Range<u64>, from: Offset) 
         // The next window starts with the bytes that were too short for a header in this one.
         start = end - HEADER_LEN as u64 + 1;
     }
-    Ok(false)
+    Ok(None)
 }
 
 /// Parses the header at the beginning of `bytes`; `None` if it cannot be a batch's. The magic byte rules out nearly all positions.
@@ -63,9 +66,9 @@ fn is_whole(file: &dyn File, position: u64, header: &Header) -> Result<bool> {
     Ok(Batch::parse(bytes).is_ok_and(|batch| batch.crc_is_valid()))
 }
 
-/// Saves the bytes that are cut off: copies `tail` of the last segment's file to a new file, and renames the files of the segments behind
-/// it. Removes the files that an earlier recovery saved. Returns the first file; `None` if the disk had no room for it, or `tail` was all
-/// zeros and no segment followed.
+/// Saves the bytes that are cut off: copies `tail` of the last segment's file, and renames the files of the segments
+/// behind it. Returns the first file; `None` if `tail` was all zeros and no segment followed, or if the disk is full
+/// and `may_drop` allows that.
 pub(super) fn put_aside(
     disk: &dyn Disk,
     directory: &Path,
@@ -73,24 +76,25 @@ pub(super) fn put_aside(
     tail: Range<u64>,
     at: Offset,
     cut_segments: &[Arc<Segment>],
+    may_drop: bool,
 ) -> Result<Option<PathBuf>> {
-    for entry in disk.list(directory)? {
-        if offset_of(&entry.name, CUT).is_some() {
-            disk.remove_file(&directory.join(&entry.name))?;
-        }
-    }
     let mut kept = Vec::new();
     if !is_zero(file, tail.clone())? {
-        let path = file_names::path(directory, at, CUT);
-        match copy_to_new_file(disk, file, tail, &path) {
-            Ok(()) => kept.push(path),
-            Err(error) if error.is_no_space() => disk.remove_file(&path)?,
+        match cut_files::save(disk, directory, at, file, tail) {
+            Ok(path) => kept.push(path),
+            Err(error) if error.is_no_space() && may_drop => {}
             Err(error) => return Err(error.into()),
         }
     }
     for segment in cut_segments {
         let path = segment.path(CUT);
-        disk.rename(&segment.path(LOG), &path)?;
+        if disk.entry(&path)?.is_none() {
+            disk.rename(&segment.path(LOG), &path)?;
+        } else {
+            let file = disk.open(&segment.path(LOG), Open::Read)?;
+            cut_files::save(disk, directory, segment.base_offset(), &*file, 0..file.len()?)?;
+            disk.remove_file(&segment.path(LOG))?;
+        }
         kept.push(path);
         for suffix in [super::OFFSET_INDEX, super::TIME_INDEX, super::TXN_INDEX] {
             disk::remove_if_there(disk, &segment.path(suffix))?;

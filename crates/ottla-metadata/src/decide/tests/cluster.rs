@@ -220,7 +220,7 @@ fn sound_replica_is_preferred_to_suspect_ones() {
 }
 
 #[test]
-fn highest_suspect_leads_if_no_sound_replica_returns() {
+fn highest_suspect_leads_once_no_absent_replica_may_hold_more() {
     let mut cluster = Cluster::of(3);
     cluster.create_on("t", &[0, 1, 2], &MIN_ISR_2);
     restart_all(&mut cluster, 3);
@@ -228,12 +228,9 @@ fn highest_suspect_leads_if_no_sound_replica_returns() {
     cluster.unfence_with(1, vec![cluster.report("t", 1, 80, ReplicaCondition::Suspect)]);
     assert_eq!(cluster.partition("t").leader, None);
     assert_eq!(cluster.through_snapshot(), cluster.image, "the next active controller knows the candidates");
-    elect(&mut cluster, ElectionReason::Overdue, "t").expect("they have everything that was acknowledged");
-    assert_eq!(
-        roles(cluster.partition("t")),
-        (Some(1), vec![1], vec![0, 2]),
-        "the last epoch counts before the offset"
-    );
+    assert_eq!(elect(&mut cluster, ElectionReason::Overdue, "t"), Err(Error::EligibleLeadersNotAvailable));
+    cluster.unfence_with(2, vec![cluster.report("t", 2, 99, ReplicaCondition::Lacking)]);
+    assert_eq!(roles(cluster.partition("t")), (Some(1), vec![1], vec![]), "the last epoch counts before the offset");
     assert_eq!(cluster.partition("t").recovery_state, LeaderRecoveryState::Recovered);
     assert_eq!(elect(&mut cluster, ElectionReason::Overdue, "t"), Err(Error::ElectionNotNeeded));
 }
@@ -246,6 +243,50 @@ fn suspects_do_not_wait_when_all_are_back() {
     cluster.unfence_with(0, vec![cluster.report("t", 0, 7, ReplicaCondition::Suspect)]);
     cluster.unfence_with(1, vec![cluster.report("t", 0, 7, ReplicaCondition::Suspect)]);
     assert_eq!(cluster.partition("t").leader, Some(BrokerId(0)), "of equal ones the first of the assignment");
+}
+
+#[test]
+fn longest_log_leads_among_replicas_in_doubt() {
+    for shorter in [ReplicaCondition::Suspect, ReplicaCondition::Lacking] {
+        let mut cluster = Cluster::of(2);
+        cluster.create_on("t", &[0, 1], &MIN_ISR_2);
+        restart_all(&mut cluster, 2);
+        cluster.unfence_with(0, vec![cluster.report("t", 0, 1, shorter)]);
+        cluster.unfence_with(1, vec![cluster.report("t", 0, 1000, ReplicaCondition::Lacking)]);
+        assert_eq!(roles(cluster.partition("t")), (Some(1), vec![1], vec![]));
+    }
+}
+
+#[test]
+fn suspect_replica_is_not_eligible_beside_a_sound_leader() {
+    let mut cluster = Cluster::of(2);
+    cluster.create_on("t", &[0, 1], &MIN_ISR_2);
+    restart_all(&mut cluster, 2);
+    cluster.unfence(1, Vec::new());
+    cluster.unfence_with(0, vec![cluster.report("t", 0, 5, ReplicaCondition::Suspect)]);
+    cluster.fence(1);
+    assert_eq!(roles(cluster.partition("t")), (None, vec![1], vec![]));
+}
+
+#[test]
+fn leader_that_opens_its_log_late_and_lacks_records_is_replaced() {
+    let mut cluster = Cluster::of(2);
+    cluster.create_on("t", &[0, 1], &MIN_ISR_2);
+    let replicas = vec![cluster.report("t", 0, 3, ReplicaCondition::Lacking)];
+    let report = ReportReplicas { broker_id: BrokerId(0), broker_epoch: cluster.broker_epoch(0), replicas };
+    cluster.submit(&report).expect("it is registered");
+    assert_eq!(roles(cluster.partition("t")), (Some(1), vec![1], vec![]));
+}
+
+#[test]
+fn leader_hands_over_to_the_successor_that_it_adds_to_the_isr() {
+    let mut cluster = Cluster::of(3);
+    cluster.create_on("t", &[0, 1, 2], &MIN_ISR_2);
+    cluster.alter(&cluster.isr_change("t", &[0, 1])).expect("broker 2 is behind");
+    let mut handover = cluster.isr_change("t", &[0, 1, 2]);
+    handover.partitions[0].successor = Some(BrokerId(2));
+    cluster.alter(&handover).expect("it may join");
+    assert_eq!(roles(cluster.partition("t")), (Some(2), vec![0, 1, 2], vec![]));
 }
 
 #[test]
@@ -272,7 +313,8 @@ fn follower_that_loses_its_records_is_not_elected() {
     cluster.unfence(1, Vec::new());
     assert_eq!(roles(cluster.partition("t")), (Some(0), vec![0], vec![1]));
     for broker_id in [0, 1] {
-        let replicas = vec![cluster.report("t", 0, 0, ReplicaCondition::Lacking)];
+        let lacking = cluster.report("t", 0, 0, ReplicaCondition::Lacking);
+        let replicas = vec![ReplicaReport { leader_epoch: LeaderEpoch::NONE, ..lacking }];
         let broker_epoch = cluster.broker_epoch(broker_id);
         let report = ReportReplicas { broker_id: BrokerId(broker_id), broker_epoch, replicas };
         cluster.submit(&report).expect("it is registered");

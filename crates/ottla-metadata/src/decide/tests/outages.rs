@@ -46,7 +46,9 @@ fn power_cut_after_which_one_of_three_nodes_never_returns() {
                 }
                 if cluster.partition("t").leader.is_none() {
                     assert_eq!(condition, ReplicaCondition::Suspect, "sound replicas do not wait");
-                    elect(&mut cluster, ElectionReason::Overdue, "t").expect("it has waited long enough");
+                    elect(&mut cluster, ElectionReason::Overdue, "t").expect_err("the third may hold more");
+                    elect(&mut cluster, ElectionReason::Unclean, "t").expect("an operator ends the wait");
+                    continue;
                 }
                 let leader = cluster.partition("t").leader.expect("two of three are there");
                 assert_ne!(leader, BrokerId(lost));

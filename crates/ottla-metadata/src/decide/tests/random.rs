@@ -197,6 +197,7 @@ impl History {
             isr: partition.replicas.iter().filter(is_member).map(member).collect(),
             recovery_state: if recovered { LeaderRecoveryState::Recovered } else { partition.recovery_state },
             make_durable: durable,
+            successor: None,
         };
         let broker_epoch = self.cluster.broker_epoch(leader.0);
         self.submit(&AlterPartition { broker_id: leader, broker_epoch, partitions: vec![alteration] });

@@ -13,7 +13,7 @@ use ottla_base::{BrokerId, DirectoryId, Entropy, Lane, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::Disk;
-use ottla_storage::{LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, settle_moves};
+use ottla_storage::{LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, mark_suspect, settle_moves};
 use tokio::sync::{oneshot, watch};
 
 /// The disk space that is reserved on each disk for when it is full, in bytes.
@@ -78,7 +78,8 @@ impl LogDirectories {
             check_metadata_log(&**disk, &locked, metadata_at, cluster_id, may_be_missing)?;
         }
 
-        let opened = open_all(locked, cluster_id.as_deref(), entropy)?;
+        let has_votes = settings.node.process_roles.controller && !settings.is_sole_voter();
+        let opened = open_all(locked, cluster_id.as_deref(), has_votes.then_some(metadata_path), entropy)?;
         let mut data: Vec<_> = opened.into_iter().map(Arc::new).collect();
         let metadata = data[metadata_at].clone();
         data.truncate(data_paths.len());
@@ -166,6 +167,7 @@ impl LogDirectories {
 fn open_all(
     locked: Vec<LockedDirectory>,
     cluster_id: Option<&str>,
+    votes_path: Option<&Path>,
     entropy: &dyn Entropy,
 ) -> anyhow::Result<Vec<LogDirectory>> {
     let mut opened = Vec::new();
@@ -174,7 +176,17 @@ fn open_all(
             opened.push(locked.open(cluster_id, entropy)?);
         }
         let start_counter = opened.iter().map(LogDirectory::start_counter).max().unwrap_or_default();
-        opened.iter().try_for_each(|directory| directory.raise_start_counter(start_counter))?;
+        for directory in &opened {
+            // A crash while the counters are raised leaves a difference of one step.
+            let is_outdated = !directory.is_new() && start_counter - directory.start_counter() > COUNT_STEP;
+            if is_outdated {
+                mark_outdated(directory)?;
+            }
+            // The cluster must go on rejecting an outdated copy of a controller's votes.
+            if !is_outdated || votes_path != Some(directory.path()) {
+                directory.raise_start_counter(start_counter)?;
+            }
+        }
         anyhow::Ok(())
     };
     let begun = open();
@@ -191,6 +203,19 @@ fn open_all(
         }
     }
     begun.map(|()| opened)
+}
+
+/// Puts all logs in doubt of a directory that has missed a run of the node: it was absent, or is an old copy.
+fn mark_outdated(directory: &LogDirectory) -> anyhow::Result<()> {
+    tracing::warn!(
+        code = "log-dir-outdated",
+        directory = %directory.path().display(),
+        "log directory is older than the others; its replicas count as out of sync"
+    );
+    for partition in directory.folders()?.live {
+        mark_suspect(&**directory.disk(), &directory.partition_path(&partition))?;
+    }
+    Ok(())
 }
 
 /// The id of the cluster that the directories belong to; `None` if all are new. Errors: they belong to different clusters.

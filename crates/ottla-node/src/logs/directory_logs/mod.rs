@@ -153,7 +153,7 @@ impl DirectoryLogs {
     }
 
     /// Closes a log that the start has found. It counts as one that could not be opened, so that its directory stays as it is.
-    pub(super) fn leave_unopened(&self, topic_partition: &TopicPartition) {
+    pub(crate) fn leave_unopened(&self, topic_partition: &TopicPartition) {
         self.checkpoints.set_unopened(topic_partition, true);
         self.unclaimed.lock().remove(topic_partition);
     }

@@ -121,6 +121,7 @@ fn assign(broker: &Broker, broker_id: i32, clock: &SimClock) {
         replicas: [LEADER, FOLLOWER].map(replica).into(),
         min_in_sync_replicas: 2,
         ack_level: AckLevel::Durable,
+        allows_unclean_election: false,
     };
     broker.partition.apply_role(&assignment, clock.now());
 }

@@ -329,6 +329,7 @@ impl World {
                 replicas: (0..BROKERS).map(replica).collect(),
                 min_in_sync_replicas: 1,
                 ack_level: AckLevel::Durable,
+                allows_unclean_election: false,
             };
             let Broker { partitions, replication, .. } = &self.brokers[broker];
             partitions[index].apply_role(&assignment, self.clock.now());

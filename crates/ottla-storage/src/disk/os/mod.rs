@@ -91,6 +91,10 @@ impl Disk for OsDisk {
         call("rename", from, || fs::rename(from, to))
     }
 
+    fn hard_link(&self, from: &Path, to: &Path) -> bool {
+        fs::hard_link(from, to).is_ok()
+    }
+
     fn remove_file(&self, path: &Path) -> Result<()> {
         call("remove", path, || fs::remove_file(path))
     }

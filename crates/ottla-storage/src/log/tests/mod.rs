@@ -13,6 +13,7 @@ mod flushing;
 mod indexes;
 mod journal;
 mod model;
+mod preserving;
 mod reading;
 mod recent;
 mod recovering;

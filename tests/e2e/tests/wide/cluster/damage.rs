@@ -222,7 +222,10 @@ fn corrupt_batches_are_replaced_in_place_and_the_leader_stays() {
         read_from(&mut cluster, id, topic, &sound);
         cluster.node(id).wait_for_log("replaced corrupt batches");
         assert!(stored(&mut cluster, id, topic) == Some(sound.clone()), "node {id} has other bytes");
-        assert!(!cluster.node(id).stderr().contains("discarded corrupt records"), "node {id} has copied its log");
+        assert!(
+            !cluster.node(id).stderr().contains("cannot repair corrupt records in place"),
+            "node {id} has copied its log"
+        );
     }
     assert_eq!(cluster.leader(topic, 0), leader);
 }

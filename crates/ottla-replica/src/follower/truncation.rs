@@ -1,0 +1,106 @@
+//! A follower's truncations. All go through [`Partition::truncate`], which keeps the records that it removes.
+
+use ottla_base::{Offset, OffsetWatch, Timestamp};
+use ottla_storage::{Log, SetAsideReason};
+
+use super::{diverging_offset, durable_and_whole};
+use crate::partition::{ReplicaRole, State};
+use crate::{Divergence, Error, FetchPosition, Partition};
+
+/// The records to remove.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Truncation {
+    /// Those from this offset on.
+    To(Offset),
+    /// All. The log continues at the leader's log start offset.
+    Restart(Offset),
+}
+
+impl Partition {
+    /// Cuts off the records that the leader does not have, durably. Blocks for the disk, and holds the partition's lock
+    /// meanwhile.
+    ///
+    /// If the leader's epoch is unknown here, the cut is at the end of the epoch before it, and the next Fetch finds
+    /// the rest. Source: Kafka `AbstractFetcherThread.getOffsetTruncationState`. Errors: `Deleted`, `DirectoryOffline`,
+    /// `Log`.
+    pub fn truncate_for(&self, position: &FetchPosition, divergence: Divergence, now: Timestamp) -> Result<(), Error> {
+        let offset = self.with_log(|log| diverging_offset(log, position.offset, divergence));
+        self.cut(position, Truncation::To(offset), SetAsideReason::Diverged, now)
+    }
+
+    /// Removes all records and continues at the leader's log start, durably, because the leader has no records at
+    /// `position`. Blocks like [`Partition::truncate_for`]. Errors: `Deleted`, `DirectoryOffline`, `Log`.
+    pub fn restart_at(&self, position: &FetchPosition, leader_log_start: Offset, now: Timestamp) -> Result<(), Error> {
+        let is_whole = self.with_log(|log| log.is_whole());
+        let reason = if is_whole { SetAsideReason::Diverged } else { SetAsideReason::Refetched };
+        self.cut(position, Truncation::Restart(leader_log_start), reason, now)
+    }
+
+    /// Truncates the log if it still ends at `position`.
+    pub(super) fn cut(
+        &self,
+        position: &FetchPosition,
+        truncation: Truncation,
+        reason: SetAsideReason,
+        now: Timestamp,
+    ) -> Result<(), Error> {
+        let _folder = self.lock_folder()?;
+        let mut state = self.lock();
+        if state.following_from(position).is_none() {
+            return Ok(());
+        }
+        self.withdraw_last_stable_offset();
+        let result = self.truncate(&mut state, truncation, reason, now);
+        let durable_offset = durable_and_whole(&state.log);
+        if let ReplicaRole::Follow(following) = &mut state.replica_role {
+            std::mem::replace(&mut following.durable_offset, OffsetWatch::new(durable_offset)).interrupt();
+            following.deferred_offset = OffsetWatch::new(durable_offset);
+            following.has_caught_up = false;
+        }
+        self.bound_high_watermark(&mut state);
+        state.high_watermark = state.high_watermark.max(state.log.log_start_offset());
+        self.publish_progress(state);
+        result.map_err(|error| self.on_log_error(error))
+    }
+
+    pub(super) fn truncate(
+        &self,
+        state: &mut State,
+        truncation: Truncation,
+        reason: SetAsideReason,
+        now: Timestamp,
+    ) -> ottla_storage::Result<()> {
+        let from = match truncation {
+            Truncation::To(offset) => state.log.independent_end(offset),
+            Truncation::Restart(offset) => offset,
+        };
+        let truncate = |log: &mut Log| match truncation {
+            Truncation::To(_) => log.truncate_to(from, now).map(drop),
+            Truncation::Restart(_) => log.truncate_fully_and_start_at(from, now),
+        };
+        let has_diverged = reason == SetAsideReason::Diverged;
+        if has_diverged && state.allows_unclean_election {
+            return truncate(&mut state.log);
+        }
+        let high_watermark = state.high_watermark.max(state.checkpointed_high_watermark);
+        let aside = state.log.preserving(from, high_watermark, reason, truncate)?;
+        state.checkpointed_high_watermark = Offset::ZERO;
+        let Some(aside) = aside else { return Ok(()) };
+        let partition = self.topic_partition();
+        let path = aside.path().display();
+        if has_diverged && from < high_watermark {
+            tracing::error!(
+                code = "records-set-aside",
+                %partition,
+                offset = from.0,
+                high_watermark = high_watermark.0,
+                %path,
+                "the leader lacks acknowledged records of this replica; set them aside and truncated the log"
+            );
+        } else {
+            tracing::info!(%partition, offset = from.0, %path, "set records aside until they are re-replicated");
+        }
+        self.add_set_aside(aside);
+        Ok(())
+    }
+}

@@ -1,0 +1,133 @@
+//! Keeps the records that a follower truncates, whatever its leader says. This is the last defence against a wrong
+//! election: the follower may have the only copy. `set_aside/mod.rs` describes the files.
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use ottla_base::Offset;
+
+use super::{Condition, Log};
+use crate::disk::file_copy::append_to_file;
+use crate::disk::{self, Open, atomic_write, file_len, remove_tree};
+use crate::error::{Error, Result};
+use crate::formats::file_names::{self, CUT, LOG};
+use crate::formats::partition_metadata::{self, PartitionMetadata};
+use crate::segment::segments_from;
+use crate::set_aside::{REASON, UNVERIFIED};
+use crate::{PartitionFolder, SetAside, SetAsideReason};
+
+/// The part of a segment's file that a truncation removes.
+struct Removed {
+    path: PathBuf,
+    base_offset: Offset,
+    bytes: Range<u64>,
+}
+
+impl Log {
+    /// Saves the records from `from` on, durably, and then runs `truncate`, which removes them. Returns their directory
+    /// if some are below `high_watermark` or the log is not whole; otherwise they go to `.cut` files.
+    ///
+    /// Errors: those of [`Log::truncate_to`].
+    pub fn preserving(
+        &mut self,
+        from: Offset,
+        high_watermark: Offset,
+        reason: SetAsideReason,
+        truncate: impl FnOnce(&mut Log) -> Result<()>,
+    ) -> Result<Option<SetAside>> {
+        let from = from.max(self.log_start_offset());
+        let removed = self.files_from(from)?;
+        if removed.is_empty() {
+            return truncate(self).map(|()| None);
+        }
+        if from >= high_watermark && self.is_whole() {
+            return match self.save(&removed, &self.directory, CUT) {
+                Err(error) if !error.is_no_space() => Err(error.into()),
+                // A follower on a full disk has to get rid of an unacknowledged end all the same.
+                _ => truncate(self).map(|()| None),
+            };
+        }
+        let aside = self.set_aside(&removed, high_watermark, reason)?;
+        match truncate(self) {
+            // The records are still in the log, and each retry would leave another directory.
+            Err(error @ (Error::Disk(_) | Error::CorruptBatch { .. })) if self.has_files(&removed) => {
+                aside.delete().and(Err(error))
+            }
+            truncated => truncated.map(|()| Some(aside)),
+        }
+    }
+
+    /// The bytes from the batch with `from` on. They include those behind corruption, which are no part of the log.
+    fn files_from(&self, from: Offset) -> Result<Vec<Removed>> {
+        let mut removed = Vec::new();
+        if from >= self.log_end_offset() && self.rot.is_none() {
+            return Ok(removed);
+        }
+        let segments = self.segments();
+        let first = &segments_from(&segments, from)[0];
+        // If the batch cannot be found, the whole segment is saved.
+        let cut = self.find_cut_point(first, from).ok();
+        for entry in self.disk().list(&self.directory)? {
+            let (base_offset, start) = match (file_names::offset_of(&entry.name, LOG), &cut) {
+                (Some(offset), Some(cut)) if offset == first.base_offset() => (cut.end_offset, cut.position),
+                (Some(offset), _) if offset >= first.base_offset() => (offset, 0),
+                _ => continue,
+            };
+            let path = self.directory.join(entry.name);
+            let bytes = start..file_len(self.disk(), &path)?.unwrap_or(0);
+            removed.extend((!bytes.is_empty()).then_some(Removed { path, base_offset, bytes }));
+        }
+        Ok(removed)
+    }
+
+    fn has_files(&self, removed: &[Removed]) -> bool {
+        removed.iter().all(|part| file_len(self.disk(), &part.path) == Ok(Some(part.bytes.end)))
+    }
+
+    fn set_aside(&self, removed: &[Removed], high_watermark: Offset, reason: SetAsideReason) -> Result<SetAside> {
+        let name = self.directory.file_name().and_then(|name| PartitionFolder::parse(name.to_str()?));
+        let (Some(parent), Some(PartitionFolder::Live(partition))) = (self.directory.parent(), name) else {
+            return Err(Error::invalid_file(&self.directory, "it is not the directory of a partition"));
+        };
+        let disk = self.disk();
+        let path = parent.join(PartitionFolder::stray_name(&partition, &*self.environment.entropy));
+        let unfinished = PartitionFolder::deleted_stray(&path);
+        let write = || {
+            disk.create_dir(&unfinished)?;
+            if let Some(topic_id) = self.topic_id {
+                let condition = Condition::Lacking;
+                partition_metadata::write(disk, &unfinished, PartitionMetadata { topic_id, condition })?;
+            }
+            atomic_write(disk, &unfinished.join(REASON), format!("{reason}\n").as_bytes())?;
+            // In a compacted log, a record that the leader never had looks like one that it has removed.
+            if reason == SetAsideReason::Refetched || self.config.compaction.is_none() {
+                atomic_write(disk, &unfinished.join(UNVERIFIED), format!("{high_watermark}\n").as_bytes())?;
+            }
+            self.save(removed, &unfinished, LOG)?;
+            disk.rename(&unfinished, &path)?;
+            disk.sync_dir(parent).map_err(Error::Sync)
+        };
+        write().inspect_err(|_| _ = remove_tree(disk, &unfinished))?;
+        Ok(SetAside::new(self.environment.disk.clone(), path, high_watermark))
+    }
+
+    /// Saves `removed` in `directory`, durably. Whole segments of a stray directory are linked, which takes neither
+    /// time nor disk space. A `.cut` file is not, because it may be appended to.
+    fn save(&self, removed: &[Removed], directory: &Path, suffix: &str) -> disk::Result<()> {
+        let disk = self.disk();
+        for (index, Removed { path, base_offset, bytes }) in removed.iter().enumerate() {
+            let file = disk.open(path, Open::Write)?;
+            let saved = file_names::path(directory, *base_offset, suffix);
+            if bytes.start > 0 || suffix == CUT || !disk.hard_link(path, &saved) {
+                append_to_file(disk, &*file, bytes.clone(), &saved)?;
+                continue;
+            }
+            file.sync_data()?;
+            if index == 0 {
+                // As for a reader's map, the truncation must replace the file instead of shortening it.
+                self.shared.mapped_end.set(Offset::MAX);
+            }
+        }
+        disk.sync_dir(directory)
+    }
+}

@@ -1,0 +1,128 @@
+//! [`SetAside`]: acknowledged records that a truncation has taken out of a log, in a stray directory beside it.
+//!
+//! | file | content |
+//! |---|---|
+//! | `<offset>.log` | a segment, or its end from that offset on |
+//! | `partition.metadata` | the topic id |
+//! | `reason` | one line for the operator |
+//! | `unverified` | the replica's high watermark, as text; without this file only an operator deletes anything |
+//!
+//! `log/preserve.rs` writes the directory, and `verify.rs` deletes the files whose records are in the log again.
+//! `cut_files.rs` keeps the records that were not known to be acknowledged.
+
+pub(crate) mod cut_files;
+mod verify;
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ottla_base::Offset;
+
+use crate::disk::{self, Disk, File, Open};
+use crate::error::Result;
+use crate::formats::file_names::{self, LOG};
+use crate::recovery::salvage::find_whole_batch;
+use crate::segment::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
+
+pub use verify::{Replacement, Verification};
+
+pub(crate) const REASON: &str = "reason";
+pub(crate) const UNVERIFIED: &str = "unverified";
+
+/// The reason for which a follower truncates its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SetAsideReason {
+    /// The leader does not have the records.
+    Diverged,
+    /// The follower fetches the records again, because its log is corrupt or has missed tombstones.
+    Refetched,
+}
+
+impl fmt::Display for SetAsideReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            SetAsideReason::Diverged => "acknowledged records that the leader does not have",
+            SetAsideReason::Refetched => "records of a corrupt or incomplete replica that are not re-replicated yet",
+        })
+    }
+}
+
+/// A directory of set-aside records, and the progress of their comparison with the log.
+#[derive(Clone, Debug)]
+pub struct SetAside {
+    disk: Arc<dyn Disk>,
+    path: PathBuf,
+    /// The records below this offset were acknowledged.
+    high_watermark: Offset,
+    cursor: verify::Cursor,
+}
+
+impl SetAside {
+    pub(crate) fn new(disk: Arc<dyn Disk>, path: PathBuf, high_watermark: Offset) -> SetAside {
+        SetAside { disk, path, high_watermark, cursor: verify::Cursor::default() }
+    }
+
+    /// Opens the stray directory at `path`. `None` if it is left to the operator. Errors: `Disk`.
+    pub fn open(disk: &Arc<dyn Disk>, path: &Path) -> Result<Option<SetAside>> {
+        let bytes = disk::read_file(&**disk, &path.join(UNVERIFIED), 32)?;
+        let high_watermark = bytes.and_then(|bytes| str::from_utf8(&bytes).ok()?.strip_suffix('\n')?.parse().ok());
+        Ok(high_watermark.map(|offset| SetAside::new(disk.clone(), path.to_owned(), Offset(offset))))
+    }
+
+    /// The directory.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// About `bytes_max` bytes of intact batches from `from` on. Blocks. Errors: `Disk`.
+    pub fn read(&self, from: Offset, bytes_max: usize) -> Result<Bytes> {
+        let mut bytes = Vec::new();
+        if let Some(base_offset) = self.files()?.into_iter().rfind(|base_offset| *base_offset <= from) {
+            let mut batches = self.batches(base_offset, 0)?;
+            while bytes.len() < bytes_max
+                && let Some(batch) = batches.next()?
+            {
+                if batch.header.last_offset() >= from {
+                    bytes.extend_from_slice(batches.walk.read(&batch)?);
+                }
+            }
+        }
+        Ok(bytes.into())
+    }
+
+    /// The offsets in the names of the files with records, ascending.
+    fn files(&self) -> Result<Vec<Offset>> {
+        Ok(self.disk.list(&self.path)?.iter().filter_map(|entry| file_names::offset_of(&entry.name, LOG)).collect())
+    }
+
+    fn batches(&self, base_offset: Offset, position: u64) -> Result<IntactBatches> {
+        let file = self.disk.open(&file_names::path(&self.path, base_offset, LOG), Open::Read)?;
+        let len = file.len()?;
+        Ok(IntactBatches { walk: BatchWalk::new(file.clone(), position, len, SCAN_CHUNK), file, len, base_offset })
+    }
+}
+
+/// The batches of a file that have a valid CRC, whatever lies between them.
+struct IntactBatches {
+    file: Arc<dyn File>,
+    len: u64,
+    base_offset: Offset,
+    walk: BatchWalk,
+}
+
+impl IntactBatches {
+    fn next(&mut self) -> Result<Option<LocatedBatch>> {
+        loop {
+            let position = self.walk.position();
+            match self.walk.next()? {
+                None => return Ok(None),
+                Some(Ok(batch)) if self.walk.has_valid_crc(&batch)? => return Ok(Some(batch)),
+                Some(_) => {}
+            }
+            let next = find_whole_batch(&*self.file, position + 1..self.len, self.base_offset)?;
+            self.walk = BatchWalk::new(self.file.clone(), next.unwrap_or(self.len), self.len, SCAN_CHUNK);
+        }
+    }
+}

@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 
 use openraft::raft::AppendEntriesRequest;
 use ottla_base::Lane;
-use ottla_storage::disk::{self, Disk, atomic_write, remove_tree};
+use ottla_storage::disk::{self, Disk, atomic_write};
 
 use crate::raft::encoding::Malformed;
 use crate::raft::job;
@@ -76,9 +76,12 @@ fn failed(options: &Options, error: impl ToString) -> StartError {
 fn set_aside(disk: &Arc<dyn Disk>, directory: &Path) -> Result<(), ReadError> {
     for entry in disk.list(directory)?.iter().filter(|entry| entry.name == LOG_FOLDER || entry.name == snapshot::FILE) {
         let path = directory.join(&entry.name);
-        let aside = path.with_extension("damaged");
-        if entry.is_dir {
-            remove_tree(&**disk, &aside)?;
+        let mut aside = path.with_extension("damaged");
+        let mut number = 1;
+        // Earlier ones stay too: the voter may not have caught up since.
+        while disk.entry(&aside)?.is_some() {
+            number += 1;
+            aside = path.with_extension(format!("{number}.damaged"));
         }
         disk.rename(&path, &aside)?;
     }

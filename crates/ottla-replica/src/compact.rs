@@ -1,5 +1,5 @@
 //! Compaction of a partition. Each replica compacts its own log, and only records below its high watermark. It rests while the
-//! replica moves to another directory.
+//! replica moves to another directory, because the move has the log's [token](ottla_storage::FileToken).
 
 use std::sync::Arc;
 
@@ -34,9 +34,6 @@ impl Partition {
         }
         let mut state = self.lock();
         self.replica_epoch()?;
-        if self.future().is_some() {
-            return Ok(None);
-        }
         let high_watermark = state.high_watermark;
         Ok(state.log.plan_compaction(high_watermark, options)?)
     }
@@ -47,7 +44,7 @@ impl Partition {
         let step = compaction.next_step();
         // A partition that is deleted has no role either.
         let _folder = (step == CompactionStep::Swap).then(|| self.lock_folder());
-        if self.replica_epoch().is_err() || self.future().is_some() {
+        if self.replica_epoch().is_err() {
             compaction.abandon();
             return Ok(());
         }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwapOption;
 use ottla_base::{Offset, Timestamp};
 use ottla_storage::disk::sync_each;
-use ottla_storage::{Access, Condition, FutureLog, Log, LogDirectory, LogReader, ReadRequest};
+use ottla_storage::{Access, Condition, FileToken, FutureLog, Log, LogDirectory, LogReader, ReadRequest};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::follower::{append, diverging_offset};
@@ -40,6 +40,8 @@ pub(crate) struct Moving {
 
 struct LogCopy {
     future: FutureLog,
+    /// Keeps compactions away from the original.
+    token: FileToken,
     /// The last generation of the original in which the copy was found not to diverge from it.
     generation: u64,
     unsynced_bytes: usize,
@@ -94,15 +96,16 @@ impl Partition {
         let (name, config) = ((self.topic_partition(), self.topic_id()), self.config().log.clone());
         let mut future = FutureLog::create(self.log(), name, config, directory.clone(), now)?;
         self.discard(&mut copy);
-        // A swap of compacted segments ends first, and the next one sees the move.
+        // A swap of compacted segments ends first, and the next one finds its token revoked.
         let _folder = self.lock_folder();
+        let token = self.lock().log.seize_token();
         let published = FutureReplica { directory: directory.clone(), log: future.log().reader() };
         self.moving.published.store(Some(Arc::new(published)));
-        *copy = Some(LogCopy { future, generation: self.log().generation(), unsynced_bytes: 0 });
+        *copy = Some(LogCopy { future, token, generation: self.log().generation(), unsynced_bytes: 0 });
         Ok(())
     }
 
-    /// Ends the move, if there is one, and removes the copy.
+    /// Ends the move, if there is one, and removes the copy. If the original may have lost records, the copy is set aside.
     pub fn cancel_move(&self) {
         self.discard(&mut self.moving.copy.lock());
     }
@@ -176,13 +179,38 @@ impl Partition {
         self.moving.published.store(None);
         // The next start finds the copy in a directory that is offline.
         let copy = copy.take().filter(|copy| copy.future.directory().health().failure().is_none());
-        if let Some(Err(error)) = copy.map(|copy| copy.future.discard()) {
+        if let Some(Err(error)) = copy.map(|copy| self.dispose_of(copy.future)) {
             tracing::error!(
                 code = "delete-failed",
                 partition = %self.topic_partition(),
                 %error,
                 "failed to remove the future replica of a cancelled move"
             );
+        }
+    }
+
+    fn dispose_of(&self, mut future: FutureLog) -> ottla_storage::Result<()> {
+        let copied = future.log().log_start_offset()..future.log().log_end_offset();
+        if copied.is_empty() || !self.may_have_lost_below(copied.end) {
+            return Ok(future.discard()?);
+        }
+        let aside = future.set_aside()?;
+        tracing::warn!(
+            code = "replica-move-failed",
+            partition = %self.topic_partition(),
+            copy = %aside.display(),
+            "kept the copy of an unfinished move, because its original may have lost records"
+        );
+        Ok(())
+    }
+
+    /// True if records below `end` may be missing, corrupt or offline here, so that a copy of them must be kept.
+    pub fn may_have_lost_below(&self, end: Offset) -> bool {
+        match self.has_role() {
+            Err(error) => !matches!(error, Error::Deleted),
+            Ok(_) => {
+                self.log().damaged_from().is_some_and(|from| from < end) || !is_whole(&self.lock().log).unwrap_or(false)
+            }
         }
     }
 }
@@ -193,7 +221,7 @@ impl LogCopy {
         let from = self.future.log().log_end_offset();
         let request =
             ReadRequest { from, up_to: offsets.end, bytes_max, at_least_one_batch: true, access: Access::Copy };
-        let read = original.log().read(request);
+        let read = original.log().strict().read(request);
         if original.log().generation() != self.generation || original.log().log_start_offset() > from {
             return Ok(CopyStep::Behind(0));
         }
@@ -263,7 +291,7 @@ impl Switch<'_> {
         if !is_whole(&state.log)? {
             return Err(ottla_storage::Error::Rot { at: state.log.whole_up_to() }.into());
         }
-        state.log.continue_in(log);
+        state.log.continue_in(log, &self.copy().token);
         partition.binding.store(LogDirBinding::new(Arc::downgrade(partition), durability));
         partition.moving.published.store(None);
         drop(state);

@@ -55,7 +55,8 @@ impl Flushable for LogDirBinding {
     fn begin_flush(&self) -> Option<FlushPlan> {
         let partition = self.partition.upgrade()?;
         let mut state = partition.lock();
-        if !self.is_current(&partition) {
+        // The paths of a deleted partition may belong to a new one of the same name.
+        if !self.is_current(&partition) || partition.is_deleted() {
             return None;
         }
         if self.durability.flusher.journal().is_some_and(Journal::is_enabled) {

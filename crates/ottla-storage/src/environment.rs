@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 
 use crate::disk::Disk;
 use crate::journal::marker::LogId;
+use crate::log::token::FileTokens;
 use crate::segment::cache::SegmentCache;
 use crate::segment::recent::{RecentBatches, Ring};
 
@@ -20,6 +21,7 @@ pub struct LogEnvironment {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) segment_cache: SegmentCache,
+    pub(crate) file_tokens: FileTokens,
     rings: [Arc<Mutex<Ring>>; RINGS],
     /// The number of logs that were opened so far.
     openings: AtomicU64,
@@ -34,6 +36,7 @@ impl LogEnvironment {
             disk,
             entropy,
             segment_cache,
+            file_tokens: FileTokens::default(),
             rings: Default::default(),
             openings: AtomicU64::new(0),
         })

@@ -26,6 +26,7 @@ const GROUPS: Judge = Judge::World { name: "node_groups" };
 const TRANSACTIONS: Judge = Judge::World { name: "cluster_transactions" };
 const QUEUES: Judge = Judge::World { name: "node_queues" };
 const JOURNAL: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::crashes" };
+const JOURNAL_FAULTS: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::faults" };
 const REPLICATION: Judge = Judge::Unit { package: "ottla-replica", module: "tests" };
 
 /// The known bugs, by the names of their patches.
@@ -54,6 +55,9 @@ const PLANTED: &[(&str, Judge)] = &[
     ("journal-outlives-compaction", JOURNAL),
     ("journal-recycled-early", JOURNAL),
     ("journal-counts-as-segment-sync", JOURNAL),
+    ("journal-read-error", JOURNAL_FAULTS),
+    ("forgotten-write-error", JOURNAL_FAULTS),
+    ("move-during-compaction", Judge::Unit { package: "ottla-storage", module: "log::tests::compacting" }),
     ("join-by-log-end", REPLICATION),
     ("truncate-to-high-watermark", REPLICATION),
     ("flush-of-an-earlier-role", REPLICATION),

@@ -112,8 +112,8 @@ impl LogCleaner {
             let round: Vec<_> = partitions.iter().map(Arc::downgrade).collect();
             self.roll(partitions).await;
             for partition in round {
-                if let Some(partition) = partition.upgrade().filter(|_| self.is_on()) {
-                    self.record_outcome(&partition, self.compact(&partition).await);
+                if let Some(partition) = partition.upgrade().filter(|it| self.is_on() && it.is_in(logs.directory())) {
+                    self.record_outcome(&partition, self.compact(logs, &partition).await);
                 }
             }
         }
@@ -140,13 +140,17 @@ impl LogCleaner {
     }
 
     /// Compacts `partition` if that is due.
-    async fn compact(&self, partition: &Arc<Partition>) -> Result<(), Error> {
+    async fn compact(&self, logs: &DirectoryLogs, partition: &Arc<Partition>) -> Result<(), Error> {
         let (planner, options, began) = (partition.clone(), self.options(partition), timer::now());
         let planned = offload(&*self.workers, Lane::Background, move || planner.plan_compaction(options)).await?;
         let Some(compaction) = planned else { return Ok(()) };
         self.metrics.running.fetch_add(1, Ordering::Relaxed);
         let report = self.run(partition, compaction).await;
         self.metrics.running.fetch_sub(1, Ordering::Relaxed);
+        // Coordinators' logs are compacted all the time, and have no values of users.
+        if !stays_small(partition) {
+            logs.on_records_deleted();
+        }
         let CompactionReport { bytes_before, bytes_after, is_partial, .. } = report?;
         if bytes_before == 0 {
             return Ok(());

@@ -14,6 +14,7 @@ use ottla_settings::BrokerSettings;
 use ottla_storage::{Checkpoint, Deletion, LogDirectory, ReplaceError};
 
 use super::ClusterClock;
+use super::journal_eraser::erase_after_deletions;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, Removal, Storage};
 
@@ -115,6 +116,7 @@ impl Housekeeping {
         let housekeeping = this.clone();
         scope.spawn(this.clone().monitor_syncs(workers.clone()));
         let stopping = scope.stopping();
+        let erasures = erase_after_deletions(this.logs.clone(), workers.clone());
         let work = async move {
             let now = housekeeping.clock.now();
             let Intervals { recovery_point_checkpoint, high_watermark_checkpoint, .. } = housekeeping.intervals;
@@ -141,6 +143,7 @@ impl Housekeeping {
                 biased;
                 () = stopping => (),
                 () = work => (),
+                () = erasures => (),
             }
         });
         this

@@ -1,6 +1,7 @@
 //! The units that work on the logs in the background. They end with the node's task scope.
 //!
 //! - `housekeeping.rs`: [`Housekeeping`]: checkpoints, retention, and the check for overdue syncs.
+//! - `journal_eraser.rs`: removes deleted records from the journal.
 //! - `cleaner.rs`: [`LogCleaner`], which compacts logs.
 //! - `due_indexer.rs`: [`DueIndexer`], which indexes the delayed records of queues.
 //! - `mover.rs`: [`ReplicaMover`], which moves replicas between log directories.
@@ -10,6 +11,7 @@ mod cleaner;
 mod cluster_clock;
 mod due_indexer;
 mod housekeeping;
+mod journal_eraser;
 mod mover;
 
 pub(crate) use cleaner::{CleanerMetrics, LogCleaner};

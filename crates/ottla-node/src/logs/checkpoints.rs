@@ -11,7 +11,7 @@ use std::task::Wake;
 
 use ottla_base::{Offset, TopicPartition};
 use ottla_replica::Partition;
-use ottla_storage::{Checkpoint, LogDirectory, ReplaceError};
+use ottla_storage::{Checkpoint, CheckpointError, DirectoryFailure, LogDirectory, ReplaceError};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -52,11 +52,16 @@ impl Wake for LogStartSignal {
 }
 
 impl Checkpoints {
-    /// Reads the checkpoint files. A file that cannot be read only makes recovery take longer.
+    /// Reads the checkpoint files. A corrupt one is ignored. A failed read takes the directory offline, so that the file
+    /// is not overwritten; no log may be opened then.
     pub(crate) fn read(directory: Arc<LogDirectory>) -> Checkpoints {
         let read = |checkpoint| {
             let offsets = directory.read_checkpoint(checkpoint).unwrap_or_else(|error| {
-                tracing::warn!(code = "checkpoint-invalid", %error, "ignored invalid checkpoint");
+                if let CheckpointError::Disk(error) = error {
+                    directory.health().fail(DirectoryFailure::Disk(error));
+                } else {
+                    tracing::warn!(code = "checkpoint-invalid", %error, "ignored invalid checkpoint");
+                }
                 Offsets::new()
             });
             (checkpoint, CheckpointFile { offsets, is_in_doubt: false })

@@ -20,6 +20,10 @@ pub(super) async fn recover(logs: &NodeLogs, workers: &dyn Workers, at_once: usi
 }
 
 async fn recover_directory(logs: &Arc<DirectoryLogs>, workers: &dyn Workers, at_once: usize) -> anyhow::Result<()> {
+    if let Some(failure) = logs.directory().health().failure() {
+        // Without its checkpoints, recovery would take lost or corrupt records for a torn tail.
+        return Err(failure.into());
+    }
     let folders = logs.directory().folders()?;
     for folder in folders.to_delete {
         logs.removals().add(Instant::default(), Removal::Folder(folder));

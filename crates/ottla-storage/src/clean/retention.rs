@@ -226,13 +226,16 @@ impl Log {
         Ok(segments.len())
     }
 
-    /// The largest timestamp in the first of `segments`. If none of its records has a timestamp, that of the next segment is used, since
-    /// records that were appended earlier are not newer. `None` if no segment has a timestamp.
+    /// The largest timestamp in the first of `segments`. If its records have none, or some are corrupt or cannot be
+    /// read, the next segment counts too, since records that were appended earlier are not newer. `None` if no segment
+    /// settles it.
     fn newest_timestamp(&self, segments: &[Arc<Segment>]) -> Result<Option<Timestamp>> {
+        let mut newest = None;
         for segment in segments {
-            match segment.largest_timestamp(self.environment())? {
-                Some((timestamp, _)) if timestamp >= Timestamp(0) => return Ok(Some(timestamp)),
-                _ => {}
+            let largest = segment.largest_timestamp(self.environment())?.map(|(timestamp, _)| timestamp);
+            newest = newest.max(largest);
+            if largest >= Some(Timestamp(0)) && !segment.has_unknown_times() {
+                return Ok(newest);
             }
         }
         Ok(None)

@@ -12,7 +12,7 @@
 //!
 //! Format of `copy-of`, text: the id of the old directory.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ottla_base::{DirectoryId, Entropy, TopicPartition};
@@ -21,7 +21,7 @@ use crate::directory::SMALL_FILE_LEN_MAX;
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::error::Result;
 use crate::formats::partition_metadata;
-use crate::{LogDirectory, read_topic_id};
+use crate::{LogDirectory, PartitionFolder, read_topic_id};
 
 const MARK: &str = "copy-of";
 
@@ -31,11 +31,25 @@ pub(crate) fn mark(disk: &dyn Disk, folder: &Path, source: DirectoryId) -> disk:
 }
 
 /// True if the partition's `folder` is a copy that has not taken the place of its original for good.
-fn is_unconfirmed_copy(disk: &dyn Disk, folder: &Path) -> bool {
-    disk.entry(&folder.join(MARK)).is_ok_and(|entry| entry.is_some())
+fn is_unconfirmed_copy(disk: &dyn Disk, folder: &Path) -> disk::Result<bool> {
+    match disk::retry_read(|| disk.entry(&folder.join(MARK))) {
+        Err(error) if error.is_io() => Err(error),
+        // Other errors, such as a missing permission, keep this one log from being opened.
+        entry => Ok(entry.is_ok_and(|entry| entry.is_some())),
+    }
 }
 
 impl LogDirectory {
+    /// Turns the unfinished copy in `folder` into a stray directory, durably, and returns its new path.
+    pub fn set_copy_aside(&self, folder: &Path, entropy: &dyn Entropy) -> disk::Result<PathBuf> {
+        let name = folder.file_name().unwrap_or_default().to_string_lossy();
+        let aside = self.path().join(PartitionFolder::stray_name_of_copy(&name, entropy));
+        let reason = b"the copy of an unfinished move, whose original may have lost records\n";
+        self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join("reason"), reason))?;
+        self.disk().rename(folder, &aside)?;
+        self.sync_names().map(|()| aside)
+    }
+
     /// Makes the copy of `partition` an ordinary folder, durably. The original's deletion must be durable.
     pub fn confirm_copy(&self, partition: &TopicPartition) -> disk::Result<()> {
         let folder = self.partition_path(partition);
@@ -48,7 +62,7 @@ impl LogDirectory {
 pub fn settle_moves(directories: &[Arc<LogDirectory>], entropy: &dyn Entropy) -> Result<()> {
     for directory in directories {
         for partition in directory.folders()?.live {
-            if is_unconfirmed_copy(&**directory.disk(), &directory.partition_path(&partition)) {
+            if is_unconfirmed_copy(&**directory.disk(), &directory.partition_path(&partition))? {
                 settle(directories, directory, &partition, entropy)?;
             }
         }

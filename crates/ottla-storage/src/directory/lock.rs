@@ -85,7 +85,7 @@ fn read_identity(disk: &dyn Disk, path: &Path, node_id: BrokerId) -> Result<Opti
     };
     // The counter is looked for after the properties were read, because a first start writes the counter before the properties.
     if disk.entry(&path.join(START_COUNTER_FILE))?.is_none() {
-        if let Some(id) = journal::id_in_files(disk, path) {
+        if let Some(id) = journal::id_in_files(disk, path)? {
             return Err(OpenError::StartCounterLost { path: path.into(), journal: start_counter::journal_text(id) });
         }
         let MetaProperties { cluster_id, node_id, .. } = properties;

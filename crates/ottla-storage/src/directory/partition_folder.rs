@@ -81,6 +81,14 @@ impl PartitionFolder {
         aside_name(partition, FUTURE_SUFFIX, entropy)
     }
 
+    /// Returns the stray name for the copy called `name`, which may have the partition's own name already.
+    pub(crate) fn stray_name_of_copy(name: &str, entropy: &dyn Entropy) -> String {
+        if let Some(PartitionFolder::Live(partition)) = PartitionFolder::parse(name) {
+            return PartitionFolder::stray_name(&partition, entropy);
+        }
+        [name.trim_end_matches(FUTURE_SUFFIX), STRAY_SUFFIX].concat()
+    }
+
     /// The partition's number in the name of such a copy, or of a stray. The topic's name may be shortened there.
     pub fn future_index(name: &str) -> Option<PartitionIndex> {
         let (partition, _id) = name.rsplit_once('.')?;

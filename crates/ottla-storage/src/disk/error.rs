@@ -29,6 +29,8 @@ pub enum Cause {
         /// The length that the caller allows, in bytes.
         len_max: u64,
     },
+    /// The file does not have the bytes that were written to it.
+    Corrupt,
     /// The two names of a rename are in different folders.
     OtherFolder,
     /// The simulated machine has lost power, so that every operation fails.
@@ -64,6 +66,11 @@ impl Error {
     /// True if the file or some of its bytes are gone, unlike after a lack of memory or of a permission.
     pub(crate) fn is_loss(&self) -> bool {
         self.cause == Cause::UnexpectedEnd || self.is_os(Errno::IO) || self.is_not_found()
+    }
+
+    /// True if the device has failed to carry out the operation (EIO).
+    pub(crate) fn is_io(&self) -> bool {
+        self.is_os(Errno::IO)
     }
 
     fn is_os(&self, errno: Errno) -> bool {
@@ -117,6 +124,7 @@ impl fmt::Display for Cause {
             Cause::Os(errno) => io::Error::from_raw_os_error(*errno).fmt(f),
             Cause::UnexpectedEnd => f.write_str("the file ends too early"),
             Cause::TooLarge { len, len_max } => write!(f, "it has {len} bytes, more than the {len_max} that are read"),
+            Cause::Corrupt => f.write_str("it does not have the bytes that were written"),
             Cause::OtherFolder => f.write_str("the new name is in another directory"),
             Cause::PowerLost => f.write_str("the simulated power is gone"),
         }

@@ -46,7 +46,7 @@ fn each_chunk(
     let mut position = range.start;
     while position < range.end {
         let chunk = &mut buffer[..CHUNK.min(range.end - position) as usize];
-        file.read_exact_at(chunk, position)?;
+        disk::retry_read(|| file.read_exact_at(chunk, position))?;
         visit(chunk, position)?;
         position += chunk.len() as u64;
     }

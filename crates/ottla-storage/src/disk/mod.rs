@@ -11,7 +11,8 @@
 //! | a file's or folder's name (created, renamed, removed) | [`Disk::sync_dir`] of its parent folder, or [`sync_together`] |
 //!
 //! Until then a crash keeps or loses each page, length and name independently, in any order. If a sync fails, some of the data may be lost
-//! for good: the kernel may have dropped the dirty pages, so a later sync that succeeds proves nothing.
+//! for good: the kernel may have dropped the dirty pages, so a later sync that succeeds proves nothing. Nor does a sync of a file
+//! that was closed since the write: see `segment/read_back.rs`.
 
 mod atomic_write;
 mod error;
@@ -205,6 +206,11 @@ pub trait FileSystem: Send + Sync + fmt::Debug {
     /// that the file system's journal could not be written.
     fn sync(&self) -> Result<()>;
 
+    /// True if the files exist only in memory (tmpfs), so that syncs cost nothing and space costs memory.
+    fn is_in_memory(&self) -> bool {
+        false
+    }
+
     /// Returns the file system's free and total space.
     fn space(&self) -> Result<Space>;
 }
@@ -216,6 +222,14 @@ pub struct Space {
     pub free: u64,
     /// The size of the file system.
     pub total: u64,
+}
+
+/// Runs `read`, and once more if the device fails, as a network volume may for a moment.
+pub(crate) fn retry_read<T>(mut read: impl FnMut() -> Result<T>) -> Result<T> {
+    match read() {
+        Err(error) if error.is_io() => read(),
+        result => result,
+    }
 }
 
 /// Reads the whole file at `path`; `None` if there is none. Errors: [`Cause::TooLarge`] if it is longer than `len_max` bytes.
@@ -230,7 +244,7 @@ pub fn read_file(disk: &dyn Disk, path: &Path, len_max: u64) -> Result<Option<Ve
         return Err(Error::new("read", path, Cause::TooLarge { len, len_max }));
     }
     let mut bytes = vec![0; usize::try_from(len).expect("a file that is read whole fits into memory")];
-    file.read_exact_at(&mut bytes, 0)?;
+    retry_read(|| file.read_exact_at(&mut bytes, 0))?;
     Ok(Some(bytes))
 }
 

@@ -240,6 +240,10 @@ impl Shared {
         let began_at = self.clock.now();
         let synced = self.syncer.sync(&mut plans).map(|()| plans.iter().map(|plan| plan.ticket).collect());
         self.sync_times.record(self.clock.now().since(began_at));
+        if synced.as_ref().is_err_and(|error| !error.is_out_of_descriptors()) {
+            // At once, because an erasure of the journal would sync the same segment without seeing the error.
+            self.syncer.journal.get().into_iter().for_each(Journal::freeze);
+        }
         if let Some(job) = self.syncer.journal.get().filter(|_| synced.is_ok()).and_then(Journal::write_back) {
             self.workers.submit(Lane::WriteBack, job).expect("a journal has one write-back under way at most");
         }

@@ -237,6 +237,6 @@ pub(crate) fn read_entries<const N: usize, E: Entry<N>>(
     count: u32,
 ) -> disk::Result<Vec<E>> {
     let mut bytes = vec![0; count as usize * N];
-    file.read_exact_at(&mut bytes, u64::from(first) * N as u64)?;
+    disk::retry_read(|| file.read_exact_at(&mut bytes, u64::from(first) * N as u64))?;
     Ok(bytes.as_chunks().0.iter().map(|entry| E::decode(*entry)).collect())
 }

@@ -13,7 +13,7 @@ use ottla_base::Offset;
 
 use super::marker::LogId;
 use super::{JournalId, Tail};
-use crate::disk::{self, File};
+use crate::disk::{self, File, retry_read};
 
 /// The unit in which groups are aligned, in bytes.
 pub(super) const PAGE: u64 = 4096;
@@ -78,7 +78,7 @@ pub(super) fn read(
     buffer: &mut Vec<u8>,
 ) -> disk::Result<Option<Header>> {
     buffer.resize(HEADER_LEN, 0);
-    if file.read_at(buffer, position)? < HEADER_LEN {
+    if retry_read(|| file.read_at(buffer, position))? < HEADER_LEN {
         return Ok(None);
     }
     let mut fields = &buffer[..];
@@ -88,7 +88,8 @@ pub(super) fn read(
         return Ok(None);
     }
     buffer.resize(HEADER_LEN + entries_len, 0);
-    let is_complete = file.read_at(&mut buffer[HEADER_LEN..], position + HEADER_LEN as u64)? == entries_len;
+    let is_complete =
+        retry_read(|| file.read_at(&mut buffer[HEADER_LEN..], position + HEADER_LEN as u64))? == entries_len;
     Ok((is_complete && crc32c::crc32c(&buffer[CRC.end..]) == crc).then_some(header))
 }
 

@@ -5,7 +5,7 @@
 //!
 //! | change | marker |
 //! |---|---|
-//! | truncation | removed durably before the first byte is cut; the log then gets a new id |
+//! | truncation | renamed to a new id, durably, before the first byte is cut |
 //! | compaction | its offset is raised above the compacted segments before they are swapped |
 //! | deletion, or a move to another log directory | leaves with the folder; a new folder of the same name gets a new id |
 

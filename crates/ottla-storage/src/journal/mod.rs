@@ -10,6 +10,7 @@
 //! ```
 //!
 //! - `group.rs`: the format. `writer.rs`: the two files. `write_back.rs`: the syncs of segments. `replay.rs`: the start after a crash.
+//! - `scan.rs`, `targets.rs`, `runs.rs`: the groups, the partitions and the bytes of a replay.
 //! - `marker.rs`: ties entries to a log's folder, so that a replay never brings back what was truncated, compacted or deleted.
 //!
 //! The files are created at the first small flush and removed at a clean stop. They count only while the directory's start counter names
@@ -19,6 +20,9 @@
 mod group;
 pub(crate) mod marker;
 mod replay;
+mod runs;
+mod scan;
+mod targets;
 mod write_back;
 mod writer;
 
@@ -28,13 +32,14 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ottla_base::{Entropy, Instant, Job};
+use ottla_records::{CRC_COVERED_FROM, Header};
 use parking_lot::Mutex;
 
 use self::marker::LogId;
 use self::writer::Writer;
-use crate::disk::{self, Disk, File, Open, remove_if_there};
+use crate::disk::{self, Cause, Disk, File, Open, remove_if_there, retry_read};
 use crate::segment::Segment;
-use crate::{LogDirectory, ReplaceError};
+use crate::{DirectoryFailure, LogDirectory, ReplaceError};
 
 pub use replay::Replayed;
 
@@ -70,8 +75,34 @@ impl Tail {
     fn read(&self, buffer: &mut [u8]) -> disk::Result<()> {
         let position = self.bytes.start;
         let is_copied = self.segment.recent.lock().as_ref().is_some_and(|it| it.read_exact_at(buffer, position));
-        if is_copied { Ok(()) } else { self.file.read_exact_at(buffer, position) }
+        if is_copied {
+            return Ok(());
+        }
+        self.file.read_exact_at(buffer, position)?;
+        // After a lost write the file shows other bytes, for which the group's CRC would then vouch.
+        if are_intact(buffer) { Ok(()) } else { Err(disk::Error::new("read back", &self.folder, Cause::Corrupt)) }
     }
+}
+
+fn are_intact(mut batches: &[u8]) -> bool {
+    while let Ok(header) = Header::read(batches)
+        && let Some((batch, rest)) = batches.split_at_checked(header.size_in_bytes())
+        && batch.get(CRC_COVERED_FROM..).is_some_and(|covered| crc32c::crc32c(covered) == header.crc)
+    {
+        batches = rest;
+    }
+    batches.is_empty()
+}
+
+/// The state of an erasure, which removes all earlier entries from the journal's files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Erasure {
+    /// Call [`Journal::erase`] again.
+    Incomplete,
+    /// Call it again after a pause: segments are being synced, or disk space or file descriptors are lacking.
+    Blocked,
+    /// The entries are gone, or the directory is offline.
+    Done,
 }
 
 /// The journal of one log directory.
@@ -80,7 +111,7 @@ pub struct Journal {
     directory: Weak<LogDirectory>,
     bytes_max: u64,
     id: JournalId,
-    /// Taken by the directory's one flush, and by the shutdown, which has to wait for that flush anyway.
+    /// Taken by the directory's one flush, and by an erasure and the shutdown, which write to the same files.
     state: Mutex<State>,
 }
 
@@ -99,18 +130,24 @@ impl Journal {
             // It does no harm: a second replay would write the same bytes again.
             tracing::debug!(%error, "failed to remove the replayed journal");
         }
+        let bytes_max = if directory.file_system().is_in_memory() { 0 } else { bytes_max };
         let state = Mutex::new(State::Absent { retry_at: Instant::default() });
         Journal { directory: Arc::downgrade(directory), bytes_max, id: JournalId(entropy.next_u64()), state }
     }
 
-    /// False if the setting turns the journal off.
+    /// False if the setting turns the journal off, or if the directory is in memory, where syncs are free.
     pub fn is_enabled(&self) -> bool {
         self.bytes_max >= BYTES_MIN
     }
 
+    /// Ends all writes to the journal, and leaves its files as they are.
+    pub(crate) fn freeze(&self) {
+        *self.state.lock() = State::Closed;
+    }
+
     /// Removes the journal for good. The segments of all logs must be synced. Errors: the directory is offline or full, and keeps it.
     pub fn close(&self) -> Result<(), ReplaceError> {
-        *self.state.lock() = State::Closed;
+        self.freeze();
         self.directory.upgrade().map_or(Ok(()), |directory| Journal::discard(&directory))
     }
 
@@ -119,6 +156,34 @@ impl Journal {
         directory.set_journal_id(None)?;
         let remove = |path: &PathBuf| remove_if_there(&**directory.disk(), path);
         paths(directory.path()).iter().try_for_each(remove).map_err(ReplaceError::NotNow)
+    }
+
+    /// Begins to erase the entries that the journal has now, and takes the first step. Blocks.
+    pub fn begin_erasure(&self) -> Erasure {
+        if let State::Open(writer) = &mut *self.state.lock() {
+            writer.begin_erasure();
+        }
+        self.erase()
+    }
+
+    /// Takes the next step of an erasure: syncs a few segments, or empties a file. Flushes go on meanwhile. Blocks. An
+    /// error takes the directory offline.
+    pub fn erase(&self) -> Erasure {
+        let online = self.directory.upgrade().filter(|directory| directory.health().failure().is_none());
+        let mut state = self.state.lock();
+        let (Some(directory), State::Open(writer)) = (online, &mut *state) else { return Erasure::Done };
+        if let Some(write_back) = writer.write_back_before_erasure() {
+            drop(state);
+            return if write_back.hurry() { Erasure::Incomplete } else { Erasure::Blocked };
+        }
+        let erasure = writer.erase().unwrap_or_else(|error| {
+            // Under the lock, so that no flush is acknowledged behind a group that has failed.
+            directory.health().mark_failed(DirectoryFailure::SyncFailed(error));
+            Erasure::Done
+        });
+        drop(state);
+        directory.health().notify_listeners();
+        erasure
     }
 
     /// Makes `tails` durable. Returns false if the journal cannot take them now. Errors: a write or sync has failed, and the caller takes
@@ -164,11 +229,17 @@ impl Journal {
     }
 }
 
-/// The id of the journal whose files are in `directory`, whether it counts or not; `None` if there is none, or it cannot be read.
-pub(crate) fn id_in_files(disk: &dyn Disk, directory: &Path) -> Option<JournalId> {
-    let mut id = [0; 8];
-    disk.open(&paths(directory)[0], Open::Read).ok()?.read_exact_at(&mut id, 0).ok()?;
-    Some(JournalId(u64::from_be_bytes(id)))
+/// The id of the journal whose files are in `directory`, whether it counts or not; `None` if there is none.
+pub(crate) fn id_in_files(disk: &dyn Disk, directory: &Path) -> disk::Result<Option<JournalId>> {
+    for path in paths(directory) {
+        let mut id = [0; 8];
+        match retry_read(|| disk.open(&path, Open::Read)?.read_at(&mut id, 0)) {
+            Ok(8) => return Ok(Some(JournalId(u64::from_be_bytes(id)))),
+            Err(error) if !error.is_not_found() => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(None)
 }
 
 fn paths(directory: &Path) -> [PathBuf; 2] {

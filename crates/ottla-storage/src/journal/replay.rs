@@ -2,21 +2,24 @@
 //!
 //! It can be repeated at any time, because the markers admit only entries whose bytes still belong where they were. It overwrites bytes
 //! that look right too: pages that a failed sync has dropped look clean to the kernel.
+//!
+//! The journal may go only after a replay without errors. By then each partition that may lack records is durably
+//! suspect, entries that have lost their place are in a stray directory, and a corrupt journal's files are renamed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::IoSlice;
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
 
-use ottla_base::{Offset, TopicPartition};
+use ottla_base::{Offset, SeededEntropy, TopicPartition};
 
-use super::group::{self, Entry, Header, PAGE};
-use super::marker::{LogId, Marker};
-use super::{Journal, JournalId, paths};
+use super::marker::LogId;
+use super::runs::{Checksum, Overlap, Runs};
+use super::scan::{LocatedGroup, Scan};
+use super::targets::{Targets, was_deleted};
+use super::{Journal, JournalId, group, id_in_files, paths};
 use crate::disk::file_by_name::FileByName;
-use crate::disk::{self, File, Open, sync_together};
+use crate::disk::{self, Cause, Disk, File, Open, atomic_write, ensure_dir, sync_together};
 use crate::formats::file_names::{self, LOG};
-use crate::{DirectoryFailure, LogDirectory};
+use crate::{DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_suspect};
 
 /// The bytes that are collected before they are written. Each segment is then opened once for many entries.
 const COLLECTED_MAX: usize = 32 << 20;
@@ -28,151 +31,217 @@ pub struct Replayed {
     pub bytes: u64,
     /// True if a group that had been synced is damaged or missing. Any log of the directory may then lack acknowledged records.
     pub is_damaged: bool,
+    /// The stray directories with entries whose marker, segment or directory is missing.
+    pub set_aside: BTreeSet<PathBuf>,
     /// The partitions that may lack a part of the journal because of an error. Their logs must not be opened, and the journal must stay.
     pub failed: BTreeMap<TopicPartition, disk::Error>,
-}
-
-/// An intact group in one of the files.
-struct Found {
-    header: Header,
-    file: Arc<dyn File>,
-    position: u64,
+    /// The error that has ended the replay for all partitions. The journal must stay, even if there are none.
+    pub error: Option<disk::Error>,
 }
 
 impl Journal {
     /// Writes the journal that the previous run has left in `directory`, if any, into the segments of `partitions`, and syncs them. None of
     /// their logs may be open. A failed sync takes the directory offline.
     pub fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> Replayed {
-        let Some(id) = directory.journal_id() else { return Replayed::default() };
-        let mut replay = Replay::new(directory, partitions);
-        if let Err(error) = replay.run(id) {
-            replay.outcome.failed = partitions.iter().map(|partition| (partition.clone(), error.clone())).collect();
-        }
-        replay.outcome
+        replay(directory, partitions).unwrap_or_else(|error| Replayed {
+            failed: partitions.iter().map(|partition| (partition.clone(), error.clone())).collect(),
+            error: Some(error),
+            ..Replayed::default()
+        })
     }
 }
 
-/// Consecutive bytes of a segment, with the position of the first.
-type Run = (u64, Vec<u8>);
+fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Result<Replayed> {
+    let disk = &**directory.disk();
+    let named = directory.journal_id();
+    let mut scan = named.map_or(Ok(Scan::default()), |id| Scan::run(disk, directory.path(), id))?;
+    // A journal that the start counter does not name is either left over from its removal, or the counter is corrupt.
+    let in_files = if scan.groups.is_empty() { id_in_files(disk, directory.path())? } else { None };
+    let Some(id) = in_files.or(named) else { return Ok(Replayed::default()) };
+    if Some(id) != named {
+        scan.groups = Scan::run(disk, directory.path(), id)?.groups;
+    }
+    let targets = Targets::list(directory, partitions)?;
+    let mut replay = Replay {
+        directory,
+        disk,
+        id,
+        targets: &targets,
+        written: BTreeMap::new(),
+        suspects: BTreeSet::new(),
+        strays: BTreeMap::new(),
+        outcome: Replayed { is_damaged: scan.is_damaged, failed: targets.failed.clone(), ..Replayed::default() },
+    };
+    replay.place_groups(scan.groups)?;
+    replay.sync()?;
+    replay.mark_suspects(partitions);
+    if replay.outcome.is_damaged && replay.outcome.failed.is_empty() {
+        replay.keep_files()?;
+    }
+    Ok(replay.outcome)
+}
 
 struct Replay<'a> {
     directory: &'a LogDirectory,
-    /// The partitions that admit the entries of each log id, from a base offset on.
-    targets: BTreeMap<LogId, Vec<(&'a TopicPartition, Offset)>>,
-    /// The bytes that are still to be written to each segment.
-    collected: BTreeMap<(LogId, Offset), Vec<Run>>,
-    collected_bytes: usize,
-    written: BTreeSet<PathBuf>,
+    disk: &'a dyn Disk,
+    id: JournalId,
+    targets: &'a Targets,
+    written: BTreeMap<PathBuf, Vec<Checksum>>,
+    suspects: BTreeSet<&'a TopicPartition>,
+    /// The stray directory of each log of which something was set aside.
+    strays: BTreeMap<LogId, PathBuf>,
     outcome: Replayed,
 }
 
 impl<'a> Replay<'a> {
-    fn new(directory: &'a LogDirectory, partitions: &'a [TopicPartition]) -> Replay<'a> {
-        let (mut targets, mut outcome) = (BTreeMap::<_, Vec<_>>::new(), Replayed::default());
-        for partition in partitions {
-            match Marker::list(&**directory.disk(), &directory.partition_path(partition)) {
-                Ok(markers) => {
-                    markers.iter().for_each(|it| targets.entry(it.log_id).or_default().push((partition, it.from)))
-                }
-                Err(error) => _ = outcome.failed.insert(partition.clone(), error),
-            }
-        }
-        Replay { directory, targets, collected: BTreeMap::new(), collected_bytes: 0, written: BTreeSet::new(), outcome }
-    }
-
-    fn run(&mut self, id: JournalId) -> disk::Result<()> {
+    fn place_groups(&mut self, groups: Vec<LocatedGroup>) -> disk::Result<()> {
+        let mut collected = BTreeMap::<_, Runs>::new();
+        let mut collected_bytes = 0;
         let mut buffer = Vec::new();
-        for Found { header, file, position } in self.find_needed_groups(id)? {
-            if group::read(&*file, position, id, &mut buffer)? != Some(header) {
+        for LocatedGroup { header, file, position } in groups {
+            if group::read(&*file, position, self.id, &mut buffer)? != Some(header) {
                 self.outcome.is_damaged = true;
                 continue;
             }
-            group::entries(&buffer).for_each(|entry| self.collect(&entry));
-            if self.collected_bytes >= COLLECTED_MAX {
-                self.write_collected();
+            for entry in group::entries(&buffer) {
+                collected.entry((entry.log_id, entry.base_offset)).or_default().push(&entry);
+            }
+            collected_bytes += buffer.len();
+            if collected_bytes >= COLLECTED_MAX {
+                self.place(std::mem::take(&mut collected))?;
+                collected_bytes = 0;
             }
         }
-        self.write_collected();
-        self.sync()
+        self.place(collected)
     }
 
-    /// Returns the groups that the newest one calls needed, in order. A group is synced before the next is written, so only the newest can
-    /// be torn, and one that is missing before it is damage.
-    fn find_needed_groups(&mut self, id: JournalId) -> disk::Result<Vec<Found>> {
-        let mut groups = Vec::new();
-        for path in paths(self.directory.path()) {
-            match self.directory.disk().open(&path, Open::Read) {
-                Err(error) if error.is_not_found() => self.outcome.is_damaged = true,
-                file => self.scan(&file?, id, &mut groups)?,
-            }
-        }
-        // A write that has failed for lack of disk space can leave a second group with the same sequence number.
-        groups.sort_by_key(|found| found.header);
-        let Some(newest) = groups.last().map(|found| found.header) else { return Ok(groups) };
-        groups.retain(|found| found.header.sequence >= newest.first_needed);
-        let sequences: BTreeSet<_> = groups.iter().map(|found| found.header.sequence).collect();
-        self.outcome.is_damaged |= !sequences.into_iter().eq(newest.first_needed..=newest.sequence);
-        Ok(groups)
-    }
-
-    fn scan(&mut self, file: &Arc<dyn File>, id: JournalId, groups: &mut Vec<Found>) -> disk::Result<()> {
-        let (len, mut position, mut buffer) = (file.len()?, 0, Vec::new());
-        while position < len {
-            let read = group::read(&**file, position, id, &mut buffer);
-            self.outcome.is_damaged |= read.is_err();
-            if let Ok(Some(header)) = read {
-                groups.push(Found { header, file: file.clone(), position });
-                position += (buffer.len() as u64).next_multiple_of(PAGE);
-            } else {
-                position += PAGE;
+    fn place(&mut self, collected: BTreeMap<(LogId, Offset), Runs>) -> disk::Result<()> {
+        let is_named = self.directory.journal_id() == Some(self.id);
+        for (segment @ (log_id, base_offset), runs) in collected {
+            let Some(targets) = self.targets.marked.get(&log_id) else {
+                self.place_unmarked(segment, &runs)?;
+                continue;
+            };
+            for target in targets.iter().filter(|target| base_offset >= target.from) {
+                let may_overwrite = is_named && !target.is_ambiguous;
+                if let Err(error) = self.place_in(&target.partition, segment, &runs, may_overwrite) {
+                    self.outcome.failed.insert(target.partition.clone(), error);
+                }
             }
         }
         Ok(())
     }
 
-    fn collect(&mut self, entry: &Entry<'_>) {
-        let runs = self.collected.entry((entry.log_id, entry.base_offset)).or_default();
-        match runs.last_mut() {
-            Some((start, run)) if *start + run.len() as u64 == entry.position => run.extend_from_slice(entry.bytes),
-            _ => runs.push((entry.position, entry.bytes.to_vec())),
-        }
-        self.collected_bytes += entry.bytes.len();
+    /// Writes `runs` into their segment, or sets them aside.
+    fn place_in(
+        &mut self,
+        partition: &'a TopicPartition,
+        (log_id, base_offset): (LogId, Offset),
+        runs: &Runs,
+        may_overwrite: bool,
+    ) -> disk::Result<()> {
+        let folder = self.directory.partition_path(partition);
+        let path = file_names::path(&folder, base_offset, LOG);
+        let reason = match self.disk.entry(&path)? {
+            None if was_deleted(self.disk, &folder, base_offset)? => return Ok(()),
+            None => "the journal had records for a missing segment",
+            Some(_) if may_overwrite || runs.overlap(self.disk, &path)? == Overlap::Complete => {
+                return self.write(path, runs);
+            }
+            Some(_) => "the journal had records that may be outdated, and that the segment lacks",
+        };
+        self.suspects.insert(partition);
+        self.set_aside(partition, log_id, runs, reason)
     }
 
-    fn write_collected(&mut self) {
-        self.collected_bytes = 0;
-        for ((log_id, base_offset), runs) in std::mem::take(&mut self.collected) {
-            let targets = self.targets.get(&log_id).into_iter().flatten();
-            for (partition, _) in targets.filter(|(_, from)| base_offset >= *from) {
-                let path = file_names::path(&self.directory.partition_path(partition), base_offset, LOG);
-                let written = self.directory.ballast().with_room(|| {
-                    let file = self.directory.disk().open(&path, Open::Write)?;
-                    runs.iter().try_for_each(|(position, run)| file.write_all_at(&[IoSlice::new(run)], *position))
-                });
-                match written {
-                    Ok(()) => {
-                        self.outcome.bytes += runs.iter().map(|(_, run)| run.len() as u64).sum::<u64>();
-                        self.written.insert(path);
-                    }
-                    // Retention has deleted the segment.
-                    Err(error) if error.is_not_found() => {}
-                    Err(error) => _ = self.outcome.failed.insert((*partition).clone(), error),
+    /// Sets `runs` aside if their marker may have been lost. They change no segment, because their owner is a guess.
+    fn place_unmarked(&mut self, (log_id, base_offset): (LogId, Offset), runs: &Runs) -> disk::Result<()> {
+        let targets = self.targets;
+        let mut owner = None;
+        for partition in &targets.unmarked {
+            let path = file_names::path(&self.directory.partition_path(partition), base_offset, LOG);
+            match runs.overlap(self.disk, &path)? {
+                // The bytes may be only in the page cache.
+                Overlap::Complete => self.write(path, runs)?,
+                Overlap::Incomplete => {
+                    self.suspects.insert(partition);
+                    owner = Some(partition);
                 }
+                Overlap::Unrelated => {}
             }
         }
+        let reason = "the journal had records without a marker or directory; they may belong to another partition";
+        match (owner.or(targets.missing.first()), self.strays.get(&log_id)) {
+            (Some(partition), _) => self.set_aside(partition, log_id, runs, reason),
+            (None, Some(stray)) => runs.write_apart(self.disk, stray),
+            (None, None) => Ok(()),
+        }
+    }
+
+    fn write(&mut self, path: PathBuf, runs: &Runs) -> disk::Result<()> {
+        self.directory.ballast().with_room(|| runs.write_into(self.disk, &path))?;
+        self.outcome.bytes += runs.size_in_bytes();
+        self.written.entry(path).or_default().extend(runs.checksums());
+        Ok(())
+    }
+
+    fn set_aside(&mut self, partition: &TopicPartition, log_id: LogId, runs: &Runs, reason: &str) -> disk::Result<()> {
+        // A repeated replay arrives at the same name.
+        let name = PartitionFolder::stray_name(partition, &SeededEntropy::new(self.id.0 ^ log_id.0));
+        let stray = self.strays.entry(log_id).or_insert_with(|| self.directory.path().join(name));
+        self.directory.ballast().with_room(|| {
+            ensure_dir(self.disk, stray)?;
+            atomic_write(self.disk, &stray.join("reason"), format!("{reason}\n").as_bytes())?;
+            runs.write_apart(self.disk, stray)
+        })?;
+        self.outcome.set_aside.insert(stray.clone());
+        Ok(())
     }
 
     /// Syncs the segments, and the names that the replay has gone by: if only the process has crashed, a deletion may not be durable yet.
-    fn sync(&self) -> disk::Result<()> {
-        let disk = self.directory.disk();
-        let files: Vec<_> =
-            self.written.iter().map(|path| FileByName::open_when_used(disk.clone(), path.clone())).collect();
-        let folders = self.targets.values().flatten().map(|(partition, _)| self.directory.partition_path(partition));
+    fn sync(&mut self) -> disk::Result<()> {
+        let confirmed = |(path, checksums): (PathBuf, Vec<Checksum>)| {
+            let has_all =
+                move |file: &dyn File| checksums.iter().try_fold(true, |all, it| Ok(all && it.matches(file)?));
+            FileByName::with_read_back(self.directory.disk().clone(), path, has_all)
+        };
+        let files: Vec<_> = std::mem::take(&mut self.written).into_iter().map(confirmed).collect();
+        let folders = self.targets.marked.values().flatten().map(|it| self.directory.partition_path(&it.partition));
         let folders: Vec<_> = folders.chain([self.directory.path().to_owned()]).collect();
-        sync_together(&**disk, &**self.directory.file_system(), &files, &folders).inspect_err(|error| {
+        sync_together(self.disk, &**self.directory.file_system(), &files, &folders).inspect_err(|error| {
             if !error.is_out_of_descriptors() {
                 self.directory.health().fail(DirectoryFailure::SyncFailed(error.clone()));
             }
         })
     }
+
+    fn mark_suspects(&mut self, partitions: &'a [TopicPartition]) {
+        if self.outcome.is_damaged {
+            self.suspects.extend(partitions);
+        }
+        for partition in &self.suspects {
+            let folder = self.directory.partition_path(partition);
+            if let Err(error) = self.directory.ballast().with_room(|| mark(self.disk, &folder)) {
+                self.outcome.failed.insert((*partition).clone(), error);
+            }
+        }
+    }
+
+    /// Renames the files of a corrupt journal, durably. Its corrupt groups may still have intact batches.
+    fn keep_files(&self) -> disk::Result<()> {
+        for path in paths(self.directory.path()) {
+            let Some(len) = disk::file_len(self.disk, &path)?.filter(|len| *len > 0) else { continue };
+            // This frees the disk space that was reserved behind the end.
+            self.disk.open(&path, Open::Write)?.set_len(len)?;
+            self.disk.rename(&path, &path.with_extension(format!("{:016x}.damaged", self.id.0)))?;
+        }
+        self.directory.sync_names()
+    }
+}
+
+fn mark(disk: &dyn Disk, folder: &Path) -> disk::Result<()> {
+    mark_suspect(disk, folder).map_err(|error| match error {
+        Error::Disk(error) | Error::Sync(error) => error,
+        _ => disk::Error::new("read the topic id of", folder, Cause::Corrupt),
+    })
 }

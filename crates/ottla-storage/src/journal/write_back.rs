@@ -2,18 +2,21 @@
 //!
 //! The syncs keep pace with the file that is being written, a few at a time, so that no flush waits behind a burst of them. If they fall
 //! behind, one sync of the file system does the rest. They take no log's lock, and find each segment by its name.
+//! A segment that was closed meanwhile is read back (`segment/read_back.rs`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use ottla_base::{Job, Offset};
 use parking_lot::Mutex;
 
-use super::marker::LogId;
+use super::Tail;
+use super::marker::{LogId, Marker};
 use crate::disk::file_by_name::FileByName;
-use crate::disk::{self, Disk, FileSystem, sync_each, sync_together};
+use crate::disk::{self, Disk, File, FileSystem, sync_each, sync_together};
 use crate::formats::file_names::{self, LOG};
+use crate::segment::Segment;
 use crate::{DirectoryFailure, DirectoryHealth, LogDirectory};
 
 /// The most segments that one job syncs while the syncs keep pace.
@@ -28,8 +31,40 @@ const DUE_AT: f64 = 0.85;
 /// The share of the current file from which on the syncs are late.
 const LATE_AT: f64 = 0.92;
 
-/// Segments by log and base offset, each with its folder.
-pub(super) type Segments = BTreeMap<(LogId, Offset), Arc<Path>>;
+/// Segments by log and base offset.
+pub(super) type Segments = BTreeMap<(LogId, Offset), JournaledSegment>;
+
+/// A segment that has entries in the journal.
+#[derive(Clone, Debug)]
+pub(super) struct JournaledSegment {
+    log_id: LogId,
+    path: PathBuf,
+    /// Weak, so that the file of a deleted segment is closed.
+    segment: Weak<Segment>,
+}
+
+impl JournaledSegment {
+    pub(super) fn of(tail: &Tail) -> JournaledSegment {
+        let path = file_names::path(&tail.folder, tail.segment.base_offset(), LOG);
+        JournaledSegment { log_id: tail.log_id, path, segment: Arc::downgrade(&tail.segment) }
+    }
+
+    /// The file, in a form whose sync fails if one of the writes so far was lost.
+    fn file(&self, disk: &Arc<dyn Disk>) -> Arc<dyn File> {
+        let Some(segment) = self.segment.upgrade() else {
+            return FileByName::open_when_used(disk.clone(), self.path.clone());
+        };
+        let len = segment.published().size;
+        let log_id = self.log_id;
+        let disk = disk.clone();
+        FileByName::with_read_back(disk.clone(), self.path.clone(), move |_| {
+            let Err(error) = segment.confirm_sync(&*disk, len) else { return Ok(true) };
+            // Without its marker the entries are void, and the name may belong to another log by now.
+            let markers = Marker::list(&*disk, segment.directory())?;
+            if markers.iter().any(|marker| marker.log_id == log_id) { Err(error) } else { Ok(true) }
+        })
+    }
+}
 
 /// The syncs that must succeed before the journal's previous file is recycled.
 #[derive(Debug)]
@@ -45,7 +80,7 @@ pub(super) struct WriteBack {
 #[derive(Debug, Default)]
 struct State {
     /// The files that are not synced yet. A running job's are the last ones.
-    unsynced: Vec<PathBuf>,
+    unsynced: Vec<JournaledSegment>,
     total: usize,
     is_running: bool,
 }
@@ -59,8 +94,7 @@ impl WriteBack {
 
     /// Takes on the `segments` of a file that is full. Those of the file before it must be [done](WriteBack::is_done).
     pub(super) fn begin(&self, segments: Segments) {
-        let path = |((_, base_offset), folder): (_, Arc<Path>)| file_names::path(&folder, base_offset, LOG);
-        let unsynced: Vec<_> = segments.into_iter().map(path).collect();
+        let unsynced: Vec<_> = segments.into_values().collect();
         *self.state.lock() = State { total: unsynced.len(), unsynced, is_running: false };
     }
 
@@ -71,17 +105,31 @@ impl WriteBack {
 
     /// Returns the next job, if none is running and one is due now that the share `filled` of the current file is written.
     pub(super) fn next_job(self: &Arc<Self>, filled: f64) -> Option<Job> {
+        self.job(|total, left| due_count(total, left, filled))
+    }
+
+    /// Syncs the next few segments on the caller's thread. Returns false if that has failed, or a job is running.
+    pub(super) fn hurry(self: &Arc<Self>) -> bool {
+        let left = self.state.lock().unsynced.len();
+        if let Some(job) = self.job(|total, left| (total / JOBS_MIN).clamp(1, BATCH).min(left)) {
+            job()();
+        }
+        self.state.lock().unsynced.len() < left
+    }
+
+    /// Returns a job for as many segments as `count` makes of the numbers of all and of the unsynced ones.
+    fn job(self: &Arc<Self>, count: impl FnOnce(usize, usize) -> usize) -> Option<Job> {
         let mut state = self.state.lock();
         let left = state.unsynced.len();
-        let count = due_count(state.total, left, filled);
+        let count = count(state.total, left);
         if count == 0 || state.is_running {
             return None;
         }
         state.is_running = true;
         let kept = left - count;
-        let (this, paths) = (self.clone(), state.unsynced[kept..].to_vec());
+        let (this, segments) = (self.clone(), state.unsynced[kept..].to_vec());
         Some(Box::new(move || {
-            let synced = this.sync(&paths);
+            let synced = this.sync(&segments);
             if let Some(error) = synced.as_ref().err().filter(|error| !error.is_out_of_descriptors()) {
                 // At once, because a flush of the same segment would not see the error.
                 this.health.mark_failed(DirectoryFailure::SyncFailed(error.clone()));
@@ -90,18 +138,22 @@ impl WriteBack {
         }))
     }
 
-    fn sync(&self, paths: &[PathBuf]) -> disk::Result<()> {
-        let by_name = |path: &PathBuf| FileByName::open_when_used(self.disk.clone(), path.clone());
-        let files: Vec<_> = paths.iter().map(by_name).collect();
+    fn sync(&self, segments: &[JournaledSegment]) -> disk::Result<()> {
+        let files: Vec<_> = segments.iter().map(|segment| segment.file(&self.disk)).collect();
         if files.len() > BATCH {
+            let live = segments.iter().filter_map(|journaled| journaled.segment.upgrade());
+            let lens: Vec<_> = live.map(|segment| (segment.published().size, segment)).collect();
             sync_together(&*self.disk, &*self.file_system, &files, &[])?;
+            if self.file_system.can_sync() {
+                lens.into_iter().for_each(|(len, segment)| segment.on_synced(len));
+            }
         } else {
             disk::start_write_back(&files);
             sync_each(&*self.disk, &files, &[])?;
         }
         // A segment that is gone must stay gone: a crash would bring it back without the journaled bytes.
         let mut folders = BTreeSet::new();
-        for path in paths {
+        for JournaledSegment { path, .. } in segments {
             if self.disk.entry(path)?.is_none() {
                 folders.extend(path.parent().into_iter().chain([&*self.directory]).map(Path::to_owned));
             }

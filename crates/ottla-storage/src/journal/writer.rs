@@ -6,8 +6,8 @@ use std::sync::Arc;
 use ottla_base::Job;
 
 use super::group::{self, Header, PAGE};
-use super::write_back::{Segments, WriteBack};
-use super::{JournalId, Tail, paths};
+use super::write_back::{JournaledSegment, Segments, WriteBack};
+use super::{Erasure, JournalId, Tail, paths};
 use crate::LogDirectory;
 use crate::disk::{self, File, Open};
 
@@ -43,6 +43,8 @@ struct JournalFile {
     len: u64,
     /// The sequence number of its first group.
     first_sequence: u64,
+    /// True if it has bytes from before the beginning of an erasure.
+    needs_erasure: bool,
 }
 
 impl Writer {
@@ -55,7 +57,7 @@ impl Writer {
             match file.allocate(file_len_max) {
                 Err(error) if error.is_no_space() => Err(error),
                 // Not every file system can reserve space.
-                _ => Ok(JournalFile { len: file.len()?, file, first_sequence: 1 }),
+                _ => Ok(JournalFile { len: file.len()?, file, first_sequence: 1, needs_erasure: false }),
             }
         });
         let (current, previous) = (current?, previous?);
@@ -86,7 +88,9 @@ impl Writer {
             return Ok(false);
         }
         for tail in tails {
-            self.segments.entry((tail.log_id, tail.segment.base_offset())).or_insert_with(|| tail.folder.clone());
+            self.segments
+                .entry((tail.log_id, tail.segment.base_offset()))
+                .or_insert_with(|| JournaledSegment::of(tail));
         }
         Ok(true)
     }
@@ -97,13 +101,50 @@ impl Writer {
         self.write_back.next_job(filled)
     }
 
+    pub(super) fn begin_erasure(&mut self) {
+        for file in [&mut self.current, &mut self.previous] {
+            file.needs_erasure = file.len > 0;
+        }
+    }
+
+    /// The syncs that the next step of an erasure has to wait for, if any.
+    pub(super) fn write_back_before_erasure(&self) -> Option<Arc<WriteBack>> {
+        let is_erasing = self.current.needs_erasure || self.previous.needs_erasure;
+        (is_erasing && !self.write_back.is_done()).then(|| self.write_back.clone())
+    }
+
+    /// Empties the previous file, or makes the current file the previous one.
+    pub(super) fn erase(&mut self) -> disk::Result<Erasure> {
+        let has_advanced = match (self.previous.needs_erasure, self.current.needs_erasure) {
+            (true, _) => self.empty_previous()?,
+            (false, true) => self.recycle()?,
+            (false, false) => return Ok(Erasure::Done),
+        };
+        Ok(if has_advanced { Erasure::Incomplete } else { Erasure::Blocked })
+    }
+
+    /// Returns false if the file's groups are still needed, or the disk is full.
+    fn empty_previous(&mut self) -> disk::Result<bool> {
+        if !self.write_back.is_done() || !self.release_previous()? {
+            return Ok(false);
+        }
+        match self.previous.file.set_len(0) {
+            Err(error) if error.is_no_space() => return Ok(false),
+            emptied => emptied?,
+        }
+        // Without the reservation, flushes sync the segments once the disk is full.
+        _ = self.previous.file.allocate(self.file_len_max);
+        self.previous.len = 0;
+        self.previous.needs_erasure = false;
+        Ok(true)
+    }
+
     /// Continues at the beginning of the previous file. Returns false if its groups are still needed.
     fn recycle(&mut self) -> disk::Result<bool> {
         if !self.write_back.is_done() {
             return Ok(false);
         }
-        // A replay must know that those groups are not needed before it can find one of them overwritten.
-        if self.last.first_needed < self.current.first_sequence && !self.write(&[])? {
+        if !self.release_previous()? {
             return Ok(false);
         }
         std::mem::swap(&mut self.current, &mut self.previous);
@@ -111,6 +152,12 @@ impl Writer {
         (self.position, self.is_full) = (0, false);
         self.write_back.begin(std::mem::take(&mut self.segments));
         Ok(true)
+    }
+
+    /// Records that the previous file is no longer needed. A replay must know that before it can find one of its groups
+    /// gone. Returns false if the disk is full.
+    fn release_previous(&mut self) -> disk::Result<bool> {
+        Ok(self.last.first_needed >= self.current.first_sequence || self.write(&[])?)
     }
 
     /// Writes and syncs the next group. Returns false if a tail cannot be read, as after a truncation, or if the disk is full.

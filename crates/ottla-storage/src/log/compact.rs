@@ -54,13 +54,14 @@ impl Log {
         if offset < self.compacted.first_dirty { offset.min(self.segments()[0].base_offset()) } else { offset }
     }
 
-    /// Returns the compaction that is due, if there is one. The owner runs one at a time. Errors: `CorruptBatch`, `Disk`.
+    /// Returns the compaction that is due, unless a [token](crate::FileToken) of the log exists. Errors: `CorruptBatch`, `Disk`.
     pub fn plan_compaction(
         &mut self,
         high_watermark: Offset,
         options: CompactionOptions,
     ) -> Result<Option<Compaction>> {
         let Some(config) = self.config.compaction else { return Ok(None) };
+        let Some(token) = self.try_token() else { return Ok(None) };
         let mut segments = self.cleanable_segments(high_watermark, &config, options.now)?;
         segments.truncate(self.due_segment_count(&segments, &config, &options)?);
         let first_dirty = self.compacted.first_dirty.max(self.log_start_offset());
@@ -70,7 +71,7 @@ impl Log {
         let at_end =
             snapshot_file::read(self.disk(), &self.directory, end)?.map(|then| then.of_those_in(&self.producers));
         let filter = Filter::new(at_end.as_ref().unwrap_or(&self.producers), first_dirty, &config, &options);
-        Ok(Some(Compaction::new(self, self.environment.clone(), segments, first_dirty, filter, &options)))
+        Ok(Some(Compaction::new(self, token, segments, first_dirty, filter, &options)))
     }
 
     /// The closed and synced segments whose records are decided and old enough. They also lie below the checkpointed recovery point,
@@ -143,11 +144,6 @@ impl Log {
         self.config.compaction.is_some()
             && Arc::ptr_eq(&segments_from(&self.segments(), segment.base_offset())[0], segment)
             && segment.published().end_offset <= self.whole_up_to()
-    }
-
-    /// The number of truncations so far.
-    pub(crate) fn truncations(&self) -> u64 {
-        self.truncations
     }
 
     /// Puts `compacted` in the place of the segments that have its offsets.

@@ -47,13 +47,6 @@ impl Log {
         self.condition
     }
 
-    /// Makes a sound log [`Condition::Suspect`], because the journal that was replayed into it is damaged.
-    pub fn suspect(&mut self) {
-        if self.condition == Condition::Sound {
-            self.condition = Condition::Suspect;
-        }
-    }
-
     /// True if the log has no gap, and can be read to its end.
     pub fn is_whole(&self) -> bool {
         self.first_gap.is_none() && self.rot.is_none()

@@ -46,6 +46,8 @@ struct DirtySegment {
     indexes: bool,
     /// The position of the first byte that is not durable, if the file has only been appended to.
     appended_at: Option<u64>,
+    /// The segment's size when the flush under way began.
+    flushed_len: u64,
 }
 
 impl DirtyFiles {
@@ -128,7 +130,7 @@ impl DirtyFiles {
     }
 
     fn entry(&mut self, segment: &Arc<Segment>, appended_at: Option<u64>) -> &mut DirtySegment {
-        let new = || DirtySegment { segment: segment.clone(), indexes: false, appended_at };
+        let new = || DirtySegment { segment: segment.clone(), indexes: false, appended_at, flushed_len: 0 };
         self.unflushed.segments.entry(segment.base_offset()).or_insert_with(new)
     }
 }
@@ -171,7 +173,8 @@ impl Log {
         if self.dirty_files.unflushed.is_empty() {
             return None;
         }
-        let unsynced = std::mem::take(&mut self.dirty_files.unflushed);
+        let mut unsynced = std::mem::take(&mut self.dirty_files.unflushed);
+        unsynced.segments.values_mut().for_each(|dirty| dirty.flushed_len = dirty.segment.published().size);
         let ticket = FlushTicket { generation: self.generation(), up_to: self.log_end_offset(), is_journaled: false };
         let mut directories = if unsynced.names { vec![self.directory.to_path_buf()] } else { Vec::new() };
         if self.is_new {
@@ -197,14 +200,31 @@ impl Log {
         let mut files = Vec::with_capacity(1);
         for DirtySegment { segment, indexes, .. } in unsynced.segments.values() {
             if segment.is_dirty() {
-                files.push(segment.open_file().unwrap_or_else(|| by_name(segment.path(LOG))));
+                files.push(self.segment_to_sync(segment));
             }
             if *indexes {
                 files.extend([OFFSET_INDEX, TIME_INDEX, TXN_INDEX].map(|suffix| by_name(segment.path(suffix))));
             }
         }
-        files.extend(unsynced.files.iter().cloned().map(by_name));
+        let written_whole = |path| FileByName::written_whole(self.environment.disk.clone(), path);
+        files.extend(unsynced.files.iter().cloned().map(written_whole));
         files
+    }
+
+    /// The file of `segment`, in a form whose sync fails if one of its writes was lost.
+    fn segment_to_sync(&self, segment: &Arc<Segment>) -> Arc<dyn File> {
+        if let Some(file) = segment.open_file().filter(|_| !segment.needs_read_back()) {
+            return file;
+        }
+        let segment = segment.clone();
+        let len = segment.published().size;
+        let reader = self.reader();
+        let generation = self.generation();
+        FileByName::with_read_back(self.environment.disk.clone(), segment.path(LOG), move |_| {
+            let confirmed = segment.confirm_sync(&*reader.environment().disk, len);
+            // The flush of an older generation counts for nothing, and the name may belong to another log by now.
+            if reader.generation() == generation { confirmed.map(|()| true) } else { Ok(true) }
+        })
     }
 
     /// Reports that the flush of `ticket` has succeeded, and raises the durable offset. Returns true if the offset changed. The flush of an
@@ -223,6 +243,9 @@ impl Log {
             if !ticket.is_journaled && !self.dirty_files.unflushed.segments.contains_key(base_offset) {
                 dirty.segment.set_dirty(false);
             }
+        }
+        if !ticket.is_journaled {
+            synced.segments.values().for_each(|dirty| dirty.segment.on_synced(dirty.flushed_len));
         }
         let has_moved = ticket.up_to > self.durable_offset();
         if has_moved {

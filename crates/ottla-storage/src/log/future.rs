@@ -13,7 +13,7 @@ use crate::directory::handover;
 use crate::disk::{self, remove_tree};
 use crate::error::{Error, Result};
 use crate::producers::snapshot_file;
-use crate::{DirectoryFailure, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport};
+use crate::{DirectoryFailure, FileToken, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport};
 
 /// The copy of a log in another directory.
 #[derive(Debug)]
@@ -106,6 +106,12 @@ impl FutureLog {
         Ok(log)
     }
 
+    /// Keeps the copy as a stray directory, durably, because the original may have lost records. Returns its path.
+    pub fn set_aside(mut self) -> Result<PathBuf> {
+        self.log.sync_now()?;
+        Ok(self.directory.set_copy_aside(&self.folder, &*self.log.environment.entropy)?)
+    }
+
     /// Removes the copy, durably. If it cannot get rid of the partition's name, the directory goes offline, so the caller must not hold a
     /// partition's lock.
     pub fn discard(self) -> disk::Result<()> {
@@ -128,7 +134,8 @@ impl Log {
     }
 
     /// Goes on in the files of `copy`. The records are the same, and so is the generation. Readers keep their handles. Does no I/O.
-    pub fn continue_in(&mut self, copy: Log) {
+    pub fn continue_in(&mut self, copy: Log, token: &FileToken) {
+        assert_eq!(*token.directory(), self.directory, "the move has kept compactions away from this log");
         assert_eq!(copy.durable_offset(), self.log_end_offset(), "the copy has all records on disk");
         self.shared.segments.store(copy.segments());
         self.shared.durable_offset.set(copy.durable_offset());

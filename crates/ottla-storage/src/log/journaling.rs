@@ -59,20 +59,35 @@ impl Log {
 
     /// Syncs the segments and voids the log's entries in the journal, durably. Errors: `Sync`, `Disk`.
     pub(super) fn leave_journal(&mut self) -> Result<()> {
-        if self.journaling.marker.is_none() && self.journaling.void.is_empty() {
+        let has_marker = self.journaling.marker.is_some() || !self.journaling.void.is_empty();
+        let segments = self.segments();
+        for segment in segments.iter().filter(|it| self.is_unsynced(it) && (has_marker || it.needs_read_back())) {
+            segment.sync(&self.environment).map_err(Error::Sync)?;
+        }
+        if !has_marker {
             return Ok(());
         }
-        let segments = self.segments();
-        for segment in segments.iter().filter(|segment| self.is_unsynced(segment)) {
-            segment.file(self.disk(), &self.environment.segment_cache)?.sync_data().map_err(Error::Sync)?;
-        }
-        self.journaling.void.extend(self.journaling.marker.take());
+        self.renew_marker()?;
         self.journaling
             .void
             .iter()
             .try_for_each(|marker| remove_if_there(self.disk(), &marker.path(&self.directory)))?;
-        self.disk().sync_dir(&self.directory).map_err(Error::Sync)?;
+        self.disk().sync_dir(&self.directory).map_err(Error::Sync).inspect_err(|_| self.dirty_files.mark_folder())?;
         self.journaling.void.clear();
+        Ok(())
+    }
+
+    /// Gives the marker a new log id. It is not removed, so that a replay can take a missing marker for a fault.
+    fn renew_marker(&mut self) -> disk::Result<()> {
+        let Some(old) = self.journaling.marker else { return Ok(()) };
+        let new = Marker { log_id: LogId(self.environment.entropy.next_u64()), from: Offset::ZERO };
+        match self.disk().rename(&old.path(&self.directory), &new.path(&self.directory)) {
+            Ok(()) => self.journaling.marker = Some(new),
+            Err(error) if error.is_no_space() || error.is_not_found() => {
+                self.journaling.void.extend(self.journaling.marker.take());
+            }
+            Err(error) => return Err(error),
+        }
         Ok(())
     }
 

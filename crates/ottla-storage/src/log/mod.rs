@@ -16,6 +16,7 @@
 //! - `compact.rs`: the log's part in compaction. `outline.rs`: the facts with which derived data is compared.
 //! - `future.rs`: the copy of a log that moves to another directory. `copy_epoch.rs`: the mark of a log that a follower still fills.
 //! - `start_checkpoint.rs`: a checkpointed log start that is above that of the log. `journaling.rs`: the log's part in the journal.
+//! - `token.rs`: the one owner of the log's files.
 
 mod append;
 mod closing;
@@ -33,6 +34,7 @@ mod repair;
 mod start_checkpoint;
 #[cfg(test)]
 mod tests;
+pub(crate) mod token;
 mod truncate;
 
 use std::path::{Path, PathBuf};
@@ -129,8 +131,6 @@ pub struct Log {
     checkpointed: Offset,
     checkpointed_log_start_max: Offset,
     compacted: CleanerCheckpoint,
-    /// The number of truncations since the log was opened.
-    truncations: u64,
     copy_epoch: Option<LeaderEpoch>,
     rot: Option<Rot>,
     /// The offset of the first missing record that has others behind it.
@@ -252,7 +252,6 @@ impl Log {
             checkpointed: recovery_point.min(durable_offset),
             checkpointed_log_start_max: options.log_start_offset,
             compacted,
-            truncations: 0,
             copy_epoch,
             rot: recovered.rot.map(|at| Rot { at, recovery_point }),
             first_gap: recovered.missing.first().map(|gap| gap.start),

@@ -64,7 +64,7 @@ impl Log {
         self.persist_condition()?;
         self.void_recovery_point(cut.end_offset)?;
         self.forget_compaction_above(last.base_offset())?;
-        self.truncations += 1;
+        let _token = self.seize_token();
         let before = self.hide_from_readers(&segments[..kept], &cut);
         if self.shared.mapped_end.get() <= cut.end_offset {
             self.truncate_in_place(last, cut.position).map_err(half_removed)?;
@@ -110,6 +110,7 @@ impl Log {
         // makes recovery treat none of them as durable.
         self.void_recovery_point(offset.min(segments[0].base_offset()))?;
         self.forget_compaction_above(Offset::ZERO)?;
+        let _token = self.seize_token();
         self.start_anew(&segments, offset, now).map_err(half_removed)
     }
 

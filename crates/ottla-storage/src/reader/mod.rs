@@ -161,11 +161,18 @@ const JOINED_SEGMENTS_MAX: usize = 32;
 #[derive(Clone, Debug)]
 pub struct LogReader {
     pub(crate) shared: Arc<Shared>,
+    is_strict: bool,
 }
 
 impl LogReader {
     pub(crate) fn new(shared: Arc<Shared>) -> LogReader {
-        LogReader { shared }
+        LogReader { shared, is_strict: false }
+    }
+
+    /// Returns a handle that checks every batch that it reads from a file, for a copy that replaces the original. The
+    /// CRC alone would not do: a corrupt offset would make the copy skip records.
+    pub fn strict(&self) -> LogReader {
+        LogReader { shared: self.shared.clone(), is_strict: true }
     }
 
     pub(crate) fn environment(&self) -> &Arc<LogEnvironment> {
@@ -346,7 +353,9 @@ impl LogReader {
         let bytes_possible = request.bytes_max.min((published.size - search_from) as usize);
         window.require(search_from..search_from + (LOOKUP_CHUNK + window.loaded_bytes(bytes_possible)) as u64)?;
         let searched = search_from..search_from + (LOOKUP_CHUNK + bytes_possible) as u64;
-        let extent = if !self.is_checked() || self.is_fresh(request.from) {
+        let extent = if self.is_strict {
+            checked::sound_extent(&self.shared, segment, &file, &request)?
+        } else if !self.is_checked() || self.is_fresh(request.from) {
             window.prefetch(searched);
             self.extent(segment, &file, published, &mut window, &request)?
         } else if let Some(extent) = self.verified_extent(segment, &file, published, &mut window, &request, searched)? {

@@ -501,8 +501,9 @@ impl Recovery<'_> {
             let file = segment.file(self.disk(), &self.environment.segment_cache)?;
             let from = segment.find(self.disk(), &file, recovery_point)?;
             let Published { size, .. } = segment.published();
-            segment.set_dirty(true);
-            rewrite(&*file, from.map_or(size, |found| found.position)..size)?;
+            let position = from.map_or(size, |found| found.position);
+            segment.before_rewrite(position);
+            rewrite(&*file, position..size)?;
             dirty_files.add_segment(segment);
         }
         Ok(())

@@ -122,7 +122,7 @@ impl BatchWalk {
             let mut buffer = std::mem::take(&mut self.buffer);
             buffer.resize(ahead.max(len).min(available), 0);
             // After an error the walk holds no bytes, so that the next call reads them again.
-            self.file.read_exact_at(&mut buffer, self.position)?;
+            disk::retry_read(|| self.file.read_exact_at(&mut buffer, self.position))?;
             (self.buffer, self.buffer_position) = (buffer, self.position);
         }
         let start = (self.position - self.buffer_position) as usize;

@@ -12,6 +12,7 @@ pub(crate) mod cache;
 mod check;
 mod indexes;
 mod lookup;
+mod read_back;
 pub(crate) mod recent;
 mod times;
 
@@ -54,6 +55,10 @@ pub(crate) struct Segment {
     recently_used: AtomicBool,
     /// True if the file has bytes that are not synced.
     is_dirty: AtomicBool,
+    /// The end of the batches that are known to be on disk, in bytes.
+    synced_len: AtomicU64,
+    /// True if the search for the largest timestamp has met a batch that is corrupt or cannot be read.
+    has_unknown_times: AtomicBool,
     indexes: Mutex<Indexes>,
     /// Only an active segment has them. A truncation continues in a new `Segment`, so they never outlive their bytes.
     pub(crate) recent: Mutex<Option<RecentBatches>>,
@@ -65,6 +70,8 @@ pub(crate) struct Segment {
 #[derive(Debug, Default)]
 struct Handles {
     file: Option<Arc<dyn File>>,
+    /// The published size when the file was opened.
+    opened_at_len: u64,
     map: Option<Map>,
     /// True if the segment is in the cache's queue.
     is_queued: bool,
@@ -142,6 +149,8 @@ impl Segment {
             allocation: Allocation::default(),
             recently_used: AtomicBool::new(false),
             is_dirty: AtomicBool::new(false),
+            synced_len: AtomicU64::new(published.size),
+            has_unknown_times: AtomicBool::new(false),
             indexes: Mutex::new(indexes),
             recent: Mutex::default(),
             stable_at_base: OnceLock::new(),
@@ -196,6 +205,7 @@ impl Segment {
         }
         let file = cache.open(disk, &self.path(LOG))?;
         handles.file = Some(file.clone());
+        handles.opened_at_len = self.published().size;
         let is_new = !std::mem::replace(&mut handles.is_queued, true);
         drop(handles);
         if is_new {
@@ -236,9 +246,8 @@ impl Segment {
     /// segment that is still in use, only the cache may call this: after any other call the segment is still in the cache's queue, so its
     /// next opening could make the cache close it and wait for its own lock.
     ///
-    /// A dirty segment stays dirty, and the next flush opens its file again. A write-back error in between is not lost: Linux reports an
-    /// unseen error to the next process that opens the file (since 4.17), and syncfs reports all errors since its own descriptor was
-    /// opened.
+    /// A dirty segment stays dirty, and the next flush opens its file again. `read_back.rs` finds a write
+    /// that was lost in between.
     pub(crate) fn close_handles(&self) {
         let mut handles = self.handles.lock();
         *handles = Handles::default();

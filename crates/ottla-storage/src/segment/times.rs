@@ -3,6 +3,7 @@
 //! would skip some.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use ottla_base::{Offset, Timestamp};
 
@@ -50,6 +51,11 @@ impl Segment {
         Ok(largest.map(|entry| self.absolute(entry)))
     }
 
+    /// True if the segment may have newer records than [`Segment::largest_timestamp`] has found.
+    pub(crate) fn has_unknown_times(&self) -> bool {
+        self.has_unknown_times.load(Ordering::SeqCst)
+    }
+
     /// Has the largest timestamp determined anew, because it may come from headers that were corrupt.
     pub(crate) fn forget_largest_timestamp(&self) {
         let mut indexes = self.indexes.lock();
@@ -90,8 +96,10 @@ impl Segment {
         };
         let is_complete = match self.scan_times(disk, cache, end, budget, &mut largest) {
             Ok(is_complete) => is_complete,
-            // Batches that cannot be read do not count, so that retention gets rid of them in time.
-            Err(error) if error.needs_new_copy() => false,
+            Err(error) if error.needs_new_copy() => {
+                self.has_unknown_times.store(true, Ordering::SeqCst);
+                false
+            }
             Err(error) => return Err(error),
         };
         let mut indexes = self.indexes.lock();
@@ -116,10 +124,14 @@ impl Segment {
             Some(entry) => self.find(disk, &file, self.absolute(entry).1)?.filter(|found| self.confirms(found, entry)),
             None => None,
         };
+        // If the entry and its batch differ, either may be the corrupt one.
+        let checks_crcs = largest.is_some() && indexed.is_none();
+        let mut is_intact = true;
         *largest = largest.filter(|_| indexed.is_some());
         let chunk = if budget == usize::MAX { SCAN_CHUNK } else { LOOKUP_CHUNK };
         let mut walk = BatchWalk::new(file, indexed.map_or(0, |found| found.end_position()), end, chunk);
-        while let Some(Ok(LocatedBatch { header, .. })) = walk.next()? {
+        while let Some(Ok(batch @ LocatedBatch { header, .. })) = walk.next()? {
+            is_intact &= !checks_crcs || walk.has_valid_crc(&batch)?;
             let timestamp = header.max_record_timestamp().0;
             let entry =
                 self.relative(header.last_offset()).map(|relative_offset| TimeEntry { timestamp, relative_offset });
@@ -127,6 +139,7 @@ impl Segment {
             let Some(left) = budget.checked_sub(header.size_in_bytes().min(chunk)) else { return Ok(false) };
             budget = left;
         }
+        self.has_unknown_times.store(!is_intact || walk.position() < end, Ordering::SeqCst);
         Ok(true)
     }
 

@@ -14,7 +14,7 @@ const RETRY_PAUSE_FACTOR: u32 = 4;
 /// The outcome of the journal's replays so far: see [`Replayed`].
 #[derive(Debug, Default)]
 pub(super) struct ReplayState {
-    pub(super) is_damaged: bool,
+    error: Option<disk::Error>,
     failed: BTreeMap<TopicPartition, disk::Error>,
     /// `None` while a replay is running.
     retry_at: Option<Instant>,
@@ -30,19 +30,13 @@ impl DirectoryLogs {
             let took_ms = self.clock.now().since(began_at).as_millis();
             tracing::info!(%directory, bytes = replayed.bytes, took_ms, "replayed journal");
         }
-        if replayed.is_damaged {
-            tracing::error!(
-                code = "journal-corrupt",
-                %directory,
-                "journal is corrupt or missing after an unclean shutdown; acknowledged records may be lost on this broker"
-            );
-        }
-        match replayed.failed.first_key_value() {
+        let first_failed = replayed.failed.first_key_value();
+        match first_failed.map(|(_, error)| error).or(replayed.error.as_ref()) {
             None => self.flusher.use_journal(Journal::start(&self.directory, self.journal_bytes, &*self.entropy)),
-            Some((partition, error)) => tracing::error!(
+            Some(error) => tracing::error!(
                 code = "journal-replay-failed",
                 %directory,
-                %partition,
+                partition = first_failed.map(|(partition, _)| tracing::field::display(partition)),
                 partitions = replayed.failed.len(),
                 %error,
                 "failed to replay journal; keeping it, and syncing segments directly until the next restart"
@@ -65,16 +59,41 @@ impl DirectoryLogs {
     }
 
     fn on_replayed(&self, replayed: Replayed, began_at: Instant) {
+        if replayed.is_damaged {
+            tracing::error!(
+                code = "journal-corrupt",
+                directory = %self.directory.path().display(),
+                "journal is corrupt or missing after an unclean shutdown; acknowledged records may be lost on this broker"
+            );
+        }
+        for path in &replayed.set_aside {
+            tracing::error!(
+                code = "journal-records-set-aside",
+                path = %path.display(),
+                "set aside records of the journal that could not be matched to a segment"
+            );
+        }
         let (now, mut replay) = (self.clock.now(), self.replay.lock());
-        replay.is_damaged |= replayed.is_damaged;
+        replay.error = replayed.error;
         replay.failed = replayed.failed;
         replay.retry_at = Some(now + now.since(began_at) * RETRY_PAUSE_FACTOR);
+    }
+
+    /// Has the journal erased soon, because it may have copies of records that were just deleted.
+    pub(crate) fn on_records_deleted(&self) {
+        self.deletions.notify_one();
+    }
+
+    /// Waits until records were deleted since the last call.
+    pub(crate) async fn records_deleted(&self) {
+        self.deletions.notified().await;
     }
 
     /// Removes the journal, after all logs were closed. Errors: it is still needed, or the directory is offline or full.
     pub(crate) fn close_journal(&self) -> anyhow::Result<()> {
         let unreplayed = self.replay.lock().failed.len();
         ensure!(unreplayed == 0, "the journal could not be replayed into {unreplayed} partitions");
+        self.replay.lock().error.clone().map_or(Ok(()), Err)?;
         match self.flusher.journal() {
             Some(journal) => Ok(journal.close()?),
             None => Ok(Journal::discard(&self.directory)?),

@@ -19,6 +19,7 @@ use ottla_storage::{
     LogEnvironment, LogOpenOptions, RecoveryReport, read_topic_id,
 };
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use self::journal::ReplayState;
 use super::checkpoints::{Checkpoints, LogStartSignal};
@@ -53,6 +54,8 @@ pub(crate) struct DirectoryLogs {
     /// `log.journal.bytes`.
     journal_bytes: u64,
     replay: Mutex<ReplayState>,
+    /// Notified when records were deleted that the journal may still have.
+    deletions: Notify,
     /// True once every partition that existed before the restart has been claimed.
     has_started: AtomicBool,
 }
@@ -95,6 +98,7 @@ impl DirectoryLogs {
             claimed: Mutex::default(),
             journal_bytes: settings.storage.log_journal_bytes,
             replay: Mutex::default(),
+            deletions: Notify::new(),
             has_started: AtomicBool::new(false),
         }
     }
@@ -206,10 +210,7 @@ impl DirectoryLogs {
         let folder = self.directory.partition_path(topic_partition);
         let opened = self.finish_replay(topic_partition).and_then(|()| Log::open(&self.environment, &folder, options));
         self.checkpoints.set_unopened(topic_partition, opened.is_err());
-        let (mut log, recovered) = opened?;
-        if self.replay.lock().is_damaged {
-            log.suspect();
-        }
+        let (log, recovered) = opened?;
         self.unclaimed.lock().insert(topic_partition.clone(), RecoveredLog { log, recovered });
         Ok(())
     }
@@ -277,6 +278,16 @@ impl DirectoryLogs {
         Ok(folder)
     }
 
+    /// Keeps the unfinished copy in `folder` as a stray directory. After an error it stays as it is.
+    pub(super) fn set_copy_aside(&self, folder: &Path) {
+        let aside = self.directory.set_copy_aside(folder, &*self.entropy);
+        tracing::warn!(
+            code = "replica-move-failed",
+            copy = %aside.as_deref().unwrap_or(folder).display(),
+            "kept the copy of an unfinished move, because its original may have lost records"
+        );
+    }
+
     /// Makes the copy of a retired directory the partition's own, durably.
     pub(super) fn adopt(&self, partition: &Partition) -> disk::Result<()> {
         self.claimed.lock().insert(partition.topic_partition().clone(), partition.topic_id());
@@ -316,6 +327,7 @@ impl DirectoryLogs {
 
     /// Removes files at `due`, so that readers can finish, or at once if disk space is low. Blocks.
     pub(crate) fn remove(&self, removal: Removal, due: Instant) {
+        self.on_records_deleted();
         if self.is_low_on_space() {
             removal.run(&self.directory);
             self.restore_ballast();

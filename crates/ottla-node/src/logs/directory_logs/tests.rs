@@ -293,3 +293,15 @@ fn many_new_partitions_are_made_durable_together() {
         assert_eq!(read_topic_id(&*disk, &folder).unwrap(), Some(NEW));
     }
 }
+
+#[test]
+fn an_unreadable_checkpoint_is_neither_ignored_nor_overwritten() {
+    let disk = SimDisk::new(SimOptions::default());
+    let write = |offset| {
+        logs(&disk).checkpoints().replace(Checkpoint::RecoveryPoint, || [(partition(), Offset(offset))].into())
+    };
+    write(5).unwrap();
+    disk.fail_reads(&Path::new("/data").join(Checkpoint::RecoveryPoint.file_name()), 0..1).unwrap();
+    assert!(write(0).is_err());
+    assert_eq!(logs(&disk.crash(0)).checkpoints().get(Checkpoint::RecoveryPoint, &partition()), Offset(5));
+}

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use ottla_base::{Clock, DirectoryId};
+use ottla_base::{Clock, DirectoryId, Offset};
 use ottla_metadata::Image;
 use ottla_replica::{Error, Partition, Replicas};
 use ottla_storage::disk;
@@ -56,12 +56,21 @@ impl NodeLogs {
     }
 
     /// Restarts the moves that were unfinished at shutdown. Their old copies are removed: the originals may have been truncated or
-    /// compacted since.
+    /// compacted since. A copy is set aside instead if its original is missing or may have lost records.
     pub(crate) fn resume_moves(&self, replicas: &Replicas, image: &Image, clock: &dyn Clock) {
         for logs in self.all() {
             for folder in logs.directory().folders().unwrap_or_default().future {
                 let partition = original_of(logs, &folder, replicas, image);
-                Removal::Folder(folder).run(logs.directory());
+                let may_be_needed = match &partition {
+                    Some(original) => original.may_have_lost_below(Offset::MAX),
+                    // The topic's id is synced before the first record.
+                    None => !matches!(read_topic_id(&**logs.directory().disk(), &folder), Ok(None)),
+                };
+                if may_be_needed {
+                    logs.set_copy_aside(&folder);
+                } else {
+                    Removal::Folder(folder).run(logs.directory());
+                }
                 if let Some(partition) = partition
                     && let Err(error) = partition.begin_move(logs.directory(), clock.wall())
                 {

@@ -354,3 +354,34 @@ fn a_move_keeps_the_generation_and_the_producers_of_deleted_records() {
     assert_eq!(story.partition.log().generation(), generation, "fetches under way stay valid");
     assert_eq!(Story::start(&disk.crash(1)).append(8, true).unwrap().base_offset, Offset(8), "a duplicate");
 }
+
+#[test]
+fn an_unfinished_copy_is_kept_if_its_original_is_offline_or_gone() {
+    let strays = |story: &Story| story.logs.all()[1].directory().folders().unwrap().stray.len();
+    let (_, story) = filled();
+    story.copy_to(1);
+    story.partition.cancel_move();
+    assert_eq!(strays(&story), 0);
+    story.copy_to(1);
+    story.partition.go_offline(&DirectoryFailure::SyncOverdue(Default::default()));
+    story.partition.cancel_move();
+    assert_eq!(strays(&story), 1);
+
+    let (disk, story) = filled();
+    story.copy_to(1);
+    let story = Story::start(&disk.kill());
+    story.logs.resume_moves(&Replicas::new(), &Image::default(), &*story.clock);
+    assert_eq!(strays(&story), 1);
+}
+
+#[test]
+fn a_corrupt_offset_ends_a_move() {
+    let (disk, story) = filled();
+    // After a restart no batch is in memory.
+    drop(story);
+    let disk = disk.kill();
+    let story = Story::start(&disk);
+    disk.rot("/a/t-0/00000000000000000004.log".as_ref(), 7, 2).unwrap();
+    story.partition.begin_move(story.logs.all()[1].directory(), NOW).unwrap();
+    assert!((0..5).any(|_| story.partition.copy(1, NOW).is_err()));
+}

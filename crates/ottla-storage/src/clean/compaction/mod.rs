@@ -24,7 +24,6 @@ mod swap;
 
 use std::collections::VecDeque;
 use std::ops::DerefMut;
-use std::path::Path;
 use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
@@ -38,7 +37,7 @@ pub use self::swap::SwapError;
 pub(crate) use self::swap::recover;
 use crate::error::{Error, Result};
 use crate::segment::Segment;
-use crate::{Log, LogConfig, LogEnvironment, LogReader};
+use crate::{FileToken, Log, LogConfig, LogEnvironment, LogReader};
 
 /// The terms of a compaction that are no settings of the log.
 #[derive(Clone, Copy, Debug)]
@@ -81,7 +80,8 @@ pub struct CompactionReport {
 #[derive(Debug)]
 pub struct Compaction {
     environment: Arc<LogEnvironment>,
-    directory: Arc<Path>,
+    /// Any truncation revokes it: that may remove a marker, and with it the knowledge that older records are aborted.
+    token: FileToken,
     config: LogConfig,
     reader: LogReader,
     step_bytes: usize,
@@ -89,9 +89,6 @@ pub struct Compaction {
     sources: VecDeque<Arc<Segment>>,
     /// The last segment with records in the key map. If it is truncated, the map may name records that are gone.
     newest: Arc<Segment>,
-    /// The log's truncations when the compaction was planned. A further one may remove a marker, and with it the knowledge that records
-    /// in these segments are aborted.
-    truncations: u64,
     keys: KeyMap,
     filter: Filter,
     phase: Phase,
@@ -112,23 +109,24 @@ enum Phase {
 impl Compaction {
     pub(crate) fn new(
         log: &Log,
-        environment: Arc<LogEnvironment>,
+        token: FileToken,
         segments: Vec<Arc<Segment>>,
         first_dirty: Offset,
         filter: Filter,
         options: &CompactionOptions,
     ) -> Compaction {
+        let reader = log.reader().strict();
+        let environment = reader.environment().clone();
         let newest = segments.last().expect("a compaction has a segment").clone();
         Compaction {
             keys: KeyMap::new(first_dirty..newest.published().end_offset, options.key_map_bytes, &*environment.entropy),
             environment,
-            directory: log.directory().into(),
+            token,
             config: log.config().clone(),
-            reader: log.reader(),
+            reader,
             step_bytes: options.step_bytes,
             sources: segments.into(),
             newest,
-            truncations: log.truncations(),
             filter,
             phase: Phase::Map,
             copy_from: log.log_start_offset(),
@@ -157,7 +155,7 @@ impl Compaction {
     }
 
     fn is_outdated(&self, log: &Log) -> bool {
-        log.truncations() != self.truncations || !log.may_compact(&self.newest)
+        self.token.is_revoked() || !log.may_compact(&self.newest)
     }
 
     /// Works through [`CompactionOptions::step_bytes`] of the log. Blocks; needs no lock.
@@ -165,6 +163,9 @@ impl Compaction {
     /// Errors, which end the compaction and leave the log as it is: `OffsetOutOfRange` if records were deleted or truncated meanwhile,
     /// `CorruptBatch`, `Disk`.
     pub fn work(&mut self) -> Result<()> {
+        if self.token.is_revoked() {
+            self.abandon();
+        }
         match self.phase {
             Phase::Map => self.map_keys(),
             Phase::Copy => self.copy(),
@@ -184,8 +185,7 @@ impl Compaction {
             return Ok(());
         }
         let disk = &*self.environment.disk;
-        let swapped =
-            swap::swap(&self.environment, &self.directory, staged, || lock().swap_in(staged.segment().clone()));
+        let swapped = swap::swap(&self.environment, &self.token, staged, || lock().swap_in(staged.segment().clone()));
         if let Err(error) = swapped {
             self.phase = Phase::Done;
             return Err(error);
@@ -197,7 +197,7 @@ impl Compaction {
             let progress =
                 CleanerCheckpoint { first_dirty: self.keys.end_offset(), delete_horizon: self.filter.next_horizon() };
             lock().on_compacted(progress);
-            progress.write(disk, &self.directory).map_err(SwapError::Harmless)?;
+            progress.write(disk, self.token.directory()).map_err(SwapError::Harmless)?;
         }
         Ok(())
     }
@@ -261,7 +261,7 @@ impl Compaction {
         let end = source.published().end_offset;
         // The files of replaced segments are closed here and not in the swap, because freeing their space takes time.
         let unfinished = self.staged.take().filter(|staged| !staged.is_sealed());
-        let create = || StagedSegment::create(&self.environment, &self.directory, &self.config, source.base_offset());
+        let create = || StagedSegment::create(&self.environment, &self.token, &self.config, source.base_offset());
         let staged = self.staged.insert(unfinished.map_or_else(create, Ok)?);
 
         let chunk = Chunk::read(&self.reader, self.copy_from..end, self.step_bytes)?;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use ottla_base::{Offset, ProducerId};
-use ottla_records::{Batch, DecodedBatch, Header, batches};
+use ottla_records::{Batch, DecodedBatch, EndTxnMarker, Header, TransactionResult, batches};
 
 use crate::error::{Error, Result};
 use crate::{AbortedTxn, Access, LogReader, Read, ReadRequest};
@@ -45,7 +45,19 @@ impl Chunk {
         let end_offset = end_offset.unwrap_or(up_to);
         let aborted =
             aborted.into_iter().map(|aborted| ((aborted.producer_id, aborted.last_offset), aborted)).collect();
-        Ok(Chunk { batches, bytes: bytes.len() as u64, end_offset, aborted })
+        let chunk = Chunk { batches, bytes: bytes.len() as u64, end_offset, aborted };
+        match chunk.batches.iter().find(|batch| chunk.contradicts_index(batch)) {
+            Some(batch) => Err(unreadable(batch)),
+            None => Ok(chunk),
+        }
+    }
+
+    /// True if the transaction index, which has no checksum, calls `batch` aborted although it cannot be.
+    fn contradicts_index(&self, batch: &Batch) -> bool {
+        let attributes = batch.header().attributes;
+        let is_commit = || EndTxnMarker::of(batch).is_ok_and(|marker| marker.result == TransactionResult::Commit);
+        self.aborted_transaction(batch.header()).is_some()
+            && if attributes.is_control() { is_commit() } else { !attributes.is_transactional() }
     }
 
     /// The aborted transaction that the batch of `header` belongs to, as records or as its marker.

@@ -8,12 +8,12 @@ use ottla_base::{Offset, Timestamp};
 use ottla_records::Batch;
 
 use crate::clean::is_older;
-use crate::disk::{Open, remove_if_there};
+use crate::disk::{self, Cause, Open, file_len, remove_if_there};
 use crate::error::{Error, Result};
 use crate::formats::file_names;
-use crate::formats::file_names::{OF_SEGMENT, STAGED, TXN_INDEX};
+use crate::formats::file_names::{LOG, OF_SEGMENT, STAGED, TXN_INDEX};
 use crate::segment::{Published, Segment};
-use crate::{AbortedTxn, LogConfig, LogEnvironment};
+use crate::{AbortedTxn, FileToken, LogConfig, LogEnvironment};
 
 /// The segment that is to replace one or more consecutive segments.
 #[derive(Debug)]
@@ -33,10 +33,11 @@ pub(super) struct StagedSegment {
 impl StagedSegment {
     pub(super) fn create(
         environment: &Arc<LogEnvironment>,
-        directory: &Arc<Path>,
+        token: &FileToken,
         config: &LogConfig,
         base_offset: Offset,
     ) -> Result<StagedSegment> {
+        let directory = token.directory();
         Ok(StagedSegment {
             segment: Arc::new(Segment::create_named(&*environment.disk, directory.clone(), base_offset, STAGED)?),
             environment: environment.clone(),
@@ -133,11 +134,18 @@ impl StagedSegment {
         }
         self.segment.write_indexes(disk, true)?;
         self.segment.release_allocation(disk, cache)?;
-        self.segment.file(disk, cache)?.sync_data()?;
+        self.segment.sync(&self.environment)?;
         self.segment.sync_indexes(disk)?;
         self.segment.set_dirty(false);
         self.is_sealed = true;
         Ok(())
+    }
+
+    /// Checks that the staged name still leads to a file of the right length. The swap goes by that name.
+    pub(super) fn check_file(&self) -> disk::Result<()> {
+        let path = self.segment.path(LOG);
+        let is_complete = file_len(&*self.environment.disk, &path)? == Some(self.size());
+        if is_complete { Ok(()) } else { Err(disk::Error::new("swap in", &path, Cause::Corrupt)) }
     }
 
     /// Removes the files that still have their staged names, if the disk allows it. Otherwise the next start does.

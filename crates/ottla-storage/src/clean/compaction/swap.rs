@@ -14,11 +14,11 @@ use std::path::{Path, PathBuf};
 use ottla_base::Offset;
 
 use super::staged::StagedSegment;
-use crate::LogEnvironment;
 use crate::disk::{self, Disk, Open, remove_if_there};
 use crate::formats::file_names;
 use crate::formats::file_names::{DELETED, OF_SEGMENT, SNAPSHOT, STAGED, offset_of};
 use crate::producers::snapshot_file;
+use crate::{FileToken, LogEnvironment};
 
 const SWAP: &str = ".swap";
 
@@ -36,13 +36,14 @@ pub enum SwapError {
 /// Swaps `staged` in. `publish` shows it to readers.
 pub(super) fn swap(
     environment: &LogEnvironment,
-    directory: &Path,
+    token: &FileToken,
     staged: &StagedSegment,
     publish: impl FnOnce(),
 ) -> Result<(), SwapError> {
     let (disk, cache, segment) = (&*environment.disk, &environment.segment_cache, staged.segment());
+    let directory = &**token.directory();
     let swap = Swap { disk, directory, offsets: segment.base_offset()..segment.published().end_offset };
-    swap.decide().inspect_err(|_| staged.discard()).map_err(SwapError::Harmless)?;
+    staged.check_file().and_then(|()| swap.decide()).inspect_err(|_| staged.discard()).map_err(SwapError::Harmless)?;
     cache.with_descriptor(|| disk.sync_dir(directory)).map_err(SwapError::Unfinished)?;
     publish();
     // A read under way must not open a new file for an old segment. It finds none, and begins again.

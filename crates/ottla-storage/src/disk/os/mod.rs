@@ -142,7 +142,8 @@ impl Disk for OsDisk {
         let can_sync = [EXT4, XFS, BTRFS].contains(&(kind as u64))
             && reports_sync_errors(&release)
             && !call("list", directory, || links_to_other_file_system(directory))?;
-        Ok(Arc::new(OsFileSystem { folder, path: directory.into(), can_sync: can_sync.into() }))
+        let is_in_memory = kind as u64 == TMPFS;
+        Ok(Arc::new(OsFileSystem { folder, path: directory.into(), can_sync: can_sync.into(), is_in_memory }))
     }
 }
 
@@ -177,6 +178,8 @@ fn links_to_other_file_system(directory: &Path) -> io::Result<bool> {
 const EXT4: u64 = 0xef53;
 const XFS: u64 = 0x5846_5342;
 const BTRFS: u64 = 0x9123_683e;
+
+const TMPFS: u64 = 0x0102_1994;
 
 /// True if the kernel's syncfs reports write-back errors, as Linux does since 5.8.
 fn reports_sync_errors(kernel_release: &str) -> bool {
@@ -310,6 +313,7 @@ struct OsFileSystem {
     folder: fs::File,
     path: Box<Path>,
     can_sync: AtomicBool,
+    is_in_memory: bool,
 }
 
 impl FileSystem for OsFileSystem {
@@ -327,6 +331,10 @@ impl FileSystem for OsFileSystem {
         let now = Timespec { tv_sec: 0, tv_nsec: UTIME_NOW };
         let _ = rustix::fs::futimens(&self.folder, &Timestamps { last_access: now, last_modification: now });
         Ok(())
+    }
+
+    fn is_in_memory(&self) -> bool {
+        self.is_in_memory
     }
 
     fn space(&self) -> Result<Space> {

@@ -224,3 +224,9 @@ fn a_file_that_bypasses_the_cache_takes_unaligned_writes_too() {
     file.write_all_at(&[IoSlice::new(b" two")], 3).expect("it falls back to the page cache");
     assert_eq!(fs::read(folder.path().join("a")).expect("it is there"), b"one two");
 }
+
+#[test]
+fn only_a_tmpfs_counts_as_memory() {
+    let is_in_memory = |path| OsDisk.file_system(Path::new(path)).expect("Linux has it").is_in_memory();
+    assert_eq!(["/dev/shm", "/proc"].map(is_in_memory), [true, false]);
+}

@@ -303,3 +303,74 @@ fn readers_see_every_key_while_segments_are_swapped_under_them() {
         }
     });
 }
+
+#[test]
+fn a_second_cleaner_at_any_step_of_a_compaction_destroys_nothing() {
+    for (first_steps, second_steps) in (0..8).flat_map(|first| (0..8).map(move |second| (first, second))) {
+        let table = Table::with(EAGER);
+        table.segment(0, "a=1 a=2 b=1 c=1 d=1 e=1 f=1 g=1 h=1 i=1 j=1 k=1");
+        let plan = || table.log.lock().plan_compaction(Offset::MAX, options(NOW)).unwrap();
+        let mut first = plan().unwrap();
+        (0..first_steps).for_each(|_| _ = advance(&mut first, &table.log).unwrap());
+        if let Some(mut second) = plan() {
+            (0..second_steps).for_each(|_| _ = advance(&mut second, &table.log).unwrap());
+        }
+        while advance(&mut first, &table.log).unwrap() {}
+        assert_eq!(table.records(), "a=2 b=1 c=1 d=1 e=1 f=1 g=1 h=1 i=1 j=1 k=1");
+    }
+}
+
+#[test]
+fn a_revoked_compaction_swaps_nothing_and_keeps_the_next_one_out_until_it_ends() {
+    for steps in 0..3 {
+        let table = Table::with(EAGER);
+        table.segment(0, "a=1 a=2");
+        let mut revoked = table.log.lock().plan_compaction(Offset::MAX, options(NOW)).unwrap().unwrap();
+        (0..steps).for_each(|_| assert!(advance(&mut revoked, &table.log).unwrap()));
+        drop(table.log.lock().seize_token());
+        while advance(&mut revoked, &table.log).unwrap() {}
+        // The token belongs to the path, whichever log is in it.
+        *table.log.lock() = table.fixture.recover(2).0;
+        assert_eq!(table.compacted(0), "a=1 a=2");
+        drop(revoked);
+        assert_eq!(table.compacted(0), "a=2");
+    }
+}
+
+#[test]
+fn a_staged_segment_that_has_disappeared_replaces_nothing() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1");
+    table.segment(0, "b=1");
+    let mut compaction = table.log.lock().plan_compaction(Offset::MAX, options(NOW)).unwrap().unwrap();
+    while compaction.next_step() == CompactionStep::Work {
+        compaction.work().unwrap();
+    }
+    table.fixture.disk.remove_file(&table.fixture.path("00000000000000000000.log.staged")).unwrap();
+    assert!(compaction.swap(|| table.log.lock()).is_err());
+    assert_eq!(table.records(), "a=1 b=1");
+}
+
+#[test]
+fn a_corrupt_offset_makes_no_compaction_skip_records() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1 b=1 c=1 d=1");
+    let flip = || table.fixture.disk.rot(&table.fixture.path("00000000000000000000.log"), 7, 2).unwrap();
+    flip();
+    assert!(compact(&table.log, CompactionOptions { step_bytes: 1, ..options(NOW) }).is_err());
+    flip();
+    assert_eq!(table.records(), "a=1 b=1 c=1 d=1");
+}
+
+#[test]
+fn a_corrupt_transaction_index_makes_no_compaction_drop_committed_records() {
+    let table = Table::with(EAGER);
+    for (sequence, result) in [(0, TransactionResult::Commit), (1, TransactionResult::Abort)] {
+        table.log.lock().append(&transactional(1, sequence, &["value"]), LeaderEpoch(0), NOW).unwrap();
+        table.log.lock().append(&marker(1, result), LeaderEpoch(0), NOW).unwrap();
+    }
+    table.segment(0, "a=1");
+    // The aborted transaction now seems to begin at offset 0.
+    table.fixture.disk.rot(&table.fixture.path("00000000000000000000.txnindex"), 17, 2).unwrap();
+    assert!(matches!(compact(&table.log, options(NOW)), Err(Error::CorruptBatch { offset: Offset(1) })));
+}

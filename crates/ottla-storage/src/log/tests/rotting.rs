@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use ottla_base::{LeaderEpoch, Offset, SeededEntropy};
+use ottla_base::{LeaderEpoch, Offset, SeededEntropy, Timestamp};
 use ottla_records::TransactionResult;
 
 use super::fixture::*;
@@ -149,4 +149,19 @@ fn aborted_records_do_not_pass_for_committed_if_their_index_is_lost_or_damaged()
         assert!(reader.aborted_transactions(Offset(0)..Offset(6)).unwrap_err().is_damage());
         assert_eq!(reader.damaged_from(), Some(Offset(0)));
     }
+}
+
+#[test]
+fn a_segment_whose_newest_timestamp_is_corrupt_expires_with_the_next_one() {
+    let fixture = Fixture::with(crate::LogConfig { retention_ms: Some(1000), ..Default::default() });
+    let mut log = fixture.create();
+    append_numbers(&mut log, 1);
+    log.roll(NOW).unwrap();
+    append_numbers(&mut log, 1);
+    log.close().unwrap();
+    // Clears the highest bit of the batch's largest timestamp, which makes it decades old.
+    fixture.disk.rot(&fixture.path(LOG), 37, 1).unwrap();
+    let mut log = fixture.reopen();
+    let deleted = |ms| log.delete_old_segments(Offset(2), Timestamp(NOW.0 + ms)).unwrap().segment_count();
+    assert_eq!([1000, 1001].map(deleted), [0, 2]);
 }

@@ -1,7 +1,7 @@
 //! The journal against a model, with a power cut at every I/O: no durable record is lost, and no truncated or deleted one comes back.
 //!
 //! Three logs, one of them compacted, share a journal of a few pages, which is recycled many times. A seed chooses appends, truncations,
-//! retention, compaction, deletions, a full disk and restarts, and how far flushes and the syncs behind them lag.
+//! retention, compaction, deletions, erasures, a full disk and restarts, and how far flushes and the syncs behind them lag.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ impl Workload {
 
     fn step(&mut self) {
         let index = self.entropy.below(LOGS as u64) as usize;
-        match self.entropy.below(50) {
+        match self.entropy.below(54) {
             0..22 => self.append(index),
             22..28 => self.advance_flush(),
             28..34 => self.node().workers.write_back.run_all(),
@@ -66,6 +66,8 @@ impl Workload {
             43..46 => self.compact(),
             46 => self.recreate(index),
             47..49 => self.append_on_full_disk(index),
+            49 => _ = self.node().journal().begin_erasure(),
+            50..53 => (0..3).for_each(|_| _ = self.node().journal().erase()),
             _ => self.restart(),
         }
         if !self.entropy.one_in(3) {
@@ -166,6 +168,10 @@ fn check(image: Arc<SimDisk>, models: &Models) -> Result<(), String> {
     let node = start(image, 0)?;
     if node.replayed.is_damaged {
         return Err("the journal counts as damaged, and the disk has kept what was durable".to_owned());
+    }
+    // An interrupted creation leaves a directory without a marker, which voided entries may seem to belong to.
+    if !node.replayed.set_aside.is_empty() && models.iter().all(|model| model.durable > 0) {
+        return Err("entries were set aside, and no file is lost".to_owned());
     }
     let check_log =
         |(index, model)| check_log(&node.log(index), model).map_err(|problem| format!("log {index}: {problem}"));

@@ -1,6 +1,7 @@
 //! Tests of the journal, with real logs and a real flusher on a simulated disk. `crashes.rs` cuts the power at every I/O.
 
 mod crashes;
+mod faults;
 mod node;
 
 use std::path::Path;
@@ -13,7 +14,7 @@ use super::fixture::*;
 use crate::disk::sim::{Fate, PAGE_SIZE, SimDisk, SimOptions, SyncFault};
 use crate::disk::{Disk, atomic_write, read_file};
 use crate::journal::marker::Marker;
-use crate::{Condition, DirectoryFailure, Journal, LogConfig};
+use crate::{Condition, DirectoryFailure, Erasure, Journal, LogConfig};
 
 const JOURNAL_0: &str = "/data/journal-0";
 const SEGMENT_0: &str = "/data/t-0/00000000000000000000.log";
@@ -34,6 +35,14 @@ fn write(node: &Node, rounds: usize) {
             node.request(index);
         }
         node.workers.flush.run_all();
+    }
+}
+
+fn erase(node: &Node) {
+    let mut erasure = node.journal().begin_erasure();
+    while erasure != Erasure::Done {
+        node.workers.write_back.run_all();
+        erasure = node.journal().erase();
     }
 }
 
@@ -221,4 +230,29 @@ fn a_marker_above_the_active_segment_is_replaced() {
     disk.rename(&marker.path(folder), &Marker { from: Offset(50), ..marker }.path(folder)).unwrap();
     write(&start(&disk, 1), 3);
     assert_eq!(read_all(&start(&after_total_loss(&disk), 1).log(0).reader()), numbers(0..3));
+}
+
+#[test]
+fn an_erasure_leaves_no_earlier_record_in_either_file() {
+    for rounds in [1, 130, 260] {
+        let disk = new_disk();
+        let node = start(&disk, 3);
+        for _ in 0..rounds {
+            append(&mut node.log(0), &["secret"]);
+            write(&node, 1);
+            node.workers.write_back.run_all();
+        }
+        let has_secret = |path: &str| {
+            let bytes = read_file(&*disk, Path::new(path), u64::MAX).unwrap().unwrap();
+            bytes.windows(6).any(|window| window == b"secret")
+        };
+        assert_eq!([JOURNAL_0, "/data/journal-1"].map(has_secret), [true, rounds > 1]);
+        erase(&node);
+        assert_eq!([JOURNAL_0, "/data/journal-1"].map(has_secret), [false, false]);
+
+        write(&node, 1);
+        let node = start(&after_total_loss(&disk), 3);
+        assert!(node.replayed.bytes > 0 && !node.replayed.is_damaged);
+        assert_eq!(read_all(&node.log(1).reader()), numbers(0..rounds + 1));
+    }
 }

@@ -141,9 +141,13 @@ impl Node {
         self.logs[index] = self.open_log(index, &config).unwrap();
     }
 
+    pub(super) fn journal(&self) -> &Journal {
+        self.flusher.journal().unwrap()
+    }
+
     pub(super) fn close(&self) {
         self.logs.iter().for_each(|flushed| flushed.log.lock().close().unwrap());
         self.checkpoint();
-        self.flusher.journal().unwrap().close().unwrap();
+        self.journal().close().unwrap();
     }
 }

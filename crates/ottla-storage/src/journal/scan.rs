@@ -1,0 +1,62 @@
+//! [`Scan`]: the groups that a replay needs from the journal's files.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::group::{self, Header, PAGE};
+use super::{JournalId, paths};
+use crate::disk::{self, Disk, File, Open};
+
+/// The groups that the newest one calls needed, in order.
+#[derive(Default)]
+pub(super) struct Scan {
+    pub(super) groups: Vec<LocatedGroup>,
+    /// True if a group that had been synced is corrupt or missing.
+    pub(super) is_damaged: bool,
+}
+
+/// An intact group in one of the files.
+pub(super) struct LocatedGroup {
+    pub(super) header: Header,
+    pub(super) file: Arc<dyn File>,
+    pub(super) position: u64,
+}
+
+impl Scan {
+    /// Reads the files of journal `id`. A group is synced before the next is written, so only the newest can be torn,
+    /// and one that is missing before it is damage. A failed read is an error, and says nothing about the groups.
+    pub(super) fn run(disk: &dyn Disk, directory: &Path, id: JournalId) -> disk::Result<Scan> {
+        let mut scan = Scan::default();
+        for path in paths(directory) {
+            match disk.open(&path, Open::Read) {
+                Err(error) if error.is_not_found() => scan.is_damaged = true,
+                file => scan.add_file(&file?, id)?,
+            }
+        }
+        // A write that has failed for lack of disk space can leave a second group with the same sequence number.
+        scan.groups.sort_by_key(|group| group.header);
+        let Some(newest) = scan.groups.last().map(|group| group.header) else { return Ok(scan) };
+        scan.groups.retain(|group| group.header.sequence >= newest.first_needed);
+        let sequences: BTreeSet<_> = scan.groups.iter().map(|group| group.header.sequence).collect();
+        scan.is_damaged |= !sequences.into_iter().eq(newest.first_needed..=newest.sequence);
+        Ok(scan)
+    }
+
+    fn add_file(&mut self, file: &Arc<dyn File>, id: JournalId) -> disk::Result<()> {
+        let len = file.len()?;
+        // Only whole pages are written, so such a file was shortened.
+        self.is_damaged |= !len.is_multiple_of(PAGE);
+        let mut position = 0;
+        let mut buffer = Vec::new();
+        while position < len {
+            if let Some(header) = group::read(&**file, position, id, &mut buffer)? {
+                self.groups.push(LocatedGroup { header, file: file.clone(), position });
+                position += (buffer.len() as u64).next_multiple_of(PAGE);
+            } else {
+                position += PAGE;
+            }
+        }
+        Ok(())
+    }
+}

@@ -12,7 +12,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
-use crate::connection::{Connection, End, EndCounts, Shares};
+use crate::connection::{Connection, Shares};
+use crate::end::{End, EndCounts};
 use crate::listener_policy;
 use crate::listener_policy::ListenerPolicy;
 use crate::rejections::{ClientName, Rejections};

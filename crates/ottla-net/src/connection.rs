@@ -14,18 +14,20 @@
 //! Besides the socket, two [`Signal`]s wake the task: one for the replies, and one for the rest (memory, the timer, a stop). So a read does
 //! not poll a hundred parked futures. The timer for deadlines is reset only when it fires or when a large frame or buffer needs an
 //! earlier deadline.
+//!
+//! A connection that waits reads a little ahead, to notice that its client has closed it. It then drops the pending
+//! replies, but still handles the requests that have arrived: a producer with `acks=0` closes right behind its last one.
 
 use std::future::Future;
-use std::io;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use tokio::io::AsyncReadExt;
 use tokio::time::Sleep;
 
+use crate::end::End;
 use crate::frame::FrameSizes;
 use crate::replies::Replies;
 use crate::reply_memory::HeldReplies;
@@ -34,7 +36,7 @@ use crate::signal::Signal;
 use crate::timer::{self, Instant};
 use crate::traffic::Traffic;
 use crate::transport::{BoxFuture, Stream};
-use crate::{ConnectionInfo, Frame, FrameDecoder, FrameError, FrameHead, Limits, MemoryPermit, Reply, RequestMemory};
+use crate::{ConnectionInfo, Frame, FrameDecoder, FrameHead, Limits, MemoryPermit, Reply, RequestMemory};
 use crate::{PreAuthLimits, Service, ServiceOutcome, TaskScope};
 
 /// After handling this many bytes of requests, which takes half a millisecond, the task yields to the other tasks and sockets of its
@@ -44,79 +46,9 @@ const TURN_BYTES_MAX: usize = 1024 * 1024;
 /// A connection that has been silent for this time, or for twice as long at most, gives back its large receive buffer.
 const REST: Duration = Duration::from_secs(5);
 
-/// The cause of a connection's end.
-#[derive(Debug, thiserror::Error)]
-pub enum End {
-    /// The client closed it.
-    #[error("closed by the client")]
-    ByClient,
-    /// The service closed it.
-    #[error("closed because of the client's request")]
-    ByService,
-    /// The node stops.
-    #[error("the node is shutting down")]
-    Stopping,
-    /// No bytes came in or went out for too long, or none that made the client known.
-    #[error("idle timeout")]
-    Idle,
-    /// A large frame came too slowly.
-    #[error("timed out receiving a request")]
-    Slow,
-    /// The client did not take its replies, and others needed their memory.
-    #[error("the client did not read its responses")]
-    Unread,
-    /// The received bytes are not a valid frame.
-    #[error(transparent)]
-    Frame(#[from] FrameError),
-    /// The transport failed.
-    #[error(transparent)]
-    Io(#[from] io::Error),
-}
-
-/// The number of ended connections, by cause.
-#[derive(Debug, Default)]
-pub(crate) struct EndCounts {
-    client: AtomicU64,
-    request: AtomicU64,
-    stop: AtomicU64,
-    idle: AtomicU64,
-    slow: AtomicU64,
-    unread: AtomicU64,
-    frame: AtomicU64,
-    io: AtomicU64,
-}
-
-impl EndCounts {
-    pub(crate) fn count(&self, end: &End) {
-        let counter = match end {
-            End::ByClient => &self.client,
-            End::ByService => &self.request,
-            End::Stopping => &self.stop,
-            End::Idle => &self.idle,
-            End::Slow => &self.slow,
-            End::Unread => &self.unread,
-            End::Frame(_) => &self.frame,
-            End::Io(_) => &self.io,
-        };
-        counter.fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// The counts, each with the name that the metrics have for its cause.
-    pub(crate) fn counts(&self) -> [(&'static str, u64); 8] {
-        let EndCounts { client, request, stop, idle, slow, unread, frame, io } = self;
-        [
-            ("client", client),
-            ("request", request),
-            ("stop", stop),
-            ("idle", idle),
-            ("slow", slow),
-            ("unread", unread),
-            ("frame", frame),
-            ("io", io),
-        ]
-        .map(|(cause, count)| (cause, count.load(Ordering::Relaxed)))
-    }
-}
+/// The time for which a client that has closed its side still gets replies. It may have closed only its sending side,
+/// as `nc` does, and TCP does not tell the difference.
+const HALF_CLOSE_GRACE: Duration = Duration::from_millis(250);
 
 /// A connection's shares of what all connections have together.
 pub(crate) struct Shares {
@@ -164,6 +96,21 @@ pub(crate) struct Connection {
     /// The cause of the connection's end, once it is known. From then on nothing is read, but the replies to earlier requests are still
     /// sent.
     ending: Option<End>,
+    client_side: ClientSide,
+    /// True if the last handled request carries records.
+    has_handled_records: bool,
+}
+
+/// The state of the client's side of the connection.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ClientSide {
+    Open,
+    /// All its bytes are in the decoder. It gets replies until the deadline.
+    Closed {
+        deadline: Instant,
+    },
+    /// It gets no further reply.
+    Gone,
 }
 
 /// The progress of [`Connection::handle_frames`].
@@ -218,6 +165,8 @@ impl Connection {
             transfer_began_at: None,
             stopping: Box::pin(scope.stopping()),
             ending: None,
+            client_side: ClientSide::Open,
+            has_handled_records: false,
         }
     }
 
@@ -241,6 +190,9 @@ impl Connection {
                 self.replies.poll(&mut self.reply_signal.context(), self.reply_bytes_left());
             }
             let progress = self.handle_frames(&mut turn_bytes);
+            if self.client_side != ClientSide::Open && matches!(progress, FrameProgress::All) {
+                self.ending.get_or_insert(End::ByClient);
+            }
             self.queue_replies();
             let sent = self.send(context)?;
             if self.ending.is_some() && self.replies.count() == 0 && sent.is_ready() {
@@ -250,8 +202,16 @@ impl Connection {
                 FrameProgress::TurnOver => yield_turn(context),
                 // Sending, or a reply that was there at once, may have made room for the next request.
                 FrameProgress::Blocked if sent.is_ready() && self.has_room() && !self.is_waiting() => continue,
-                FrameProgress::All if self.may_read() && self.poll_read(context)?.is_ready() => continue,
+                FrameProgress::All if self.may_read() => {
+                    if self.poll_read(context)?.is_ready() {
+                        continue;
+                    }
+                }
+                _ if self.may_read_ahead() && self.poll_read_ahead(context).is_ready() => continue,
                 FrameProgress::All | FrameProgress::Blocked | FrameProgress::InLine => (),
+            }
+            if let ClientSide::Closed { deadline } = self.client_side {
+                self.set_timer_by(deadline);
             }
             let is_woken = self.reply_signal.is_raised() || self.replies.needs_poll(self.reply_bytes_left());
             if !is_woken && !self.other_signal.is_raised() {
@@ -301,11 +261,15 @@ impl Connection {
         if self.pre_auth_until.is_some_and(|until| until <= now) {
             return Err(End::Idle);
         }
+        if matches!(self.client_side, ClientSide::Closed { deadline } if deadline <= now) {
+            self.client_side = ClientSide::Gone;
+            self.muted = None;
+        }
         let transfer_deadline = self.transfer_deadline();
         if transfer_deadline.is_some_and(|deadline| deadline <= now) {
             return Err(End::Slow);
         }
-        // A client that waits for a reply is not idle. One that does not read its replies is, and so is one that has closed its side.
+        // A client that waits for a reply is not idle. One that does not read its replies is.
         let is_unanswered = self.replies.count() > 0 || self.info.session.muted_until().is_some();
         let awaits_reply = is_unanswered && self.sender.is_empty() && self.ending.is_none();
         let mut idle_deadline = self.active_at + self.limits.idle_max;
@@ -361,6 +325,13 @@ impl Connection {
             if self.replies.holds_back(head.api_key) {
                 return FrameProgress::InLine;
             }
+            if complete && self.skips(head) {
+                self.charged = None;
+                self.charging = None;
+                self.transfer_began_at = None;
+                self.decoder.take(head);
+                continue;
+            }
             if !self.has_room() || self.is_muted() || !self.has_reply_room(head) {
                 // Other connections may need the memory sooner. A large frame keeps it, because its buffer is allocated; it has a deadline.
                 self.charged = self.charged.take().filter(|_| self.transfer_began_at.is_some());
@@ -382,6 +353,11 @@ impl Connection {
         FrameProgress::All
     }
 
+    /// True for the request of a throttled client that is gone. Only its records are still taken, and charged.
+    fn skips(&self, head: FrameHead) -> bool {
+        self.client_side == ClientSide::Gone && !head.carries_records() && self.info.session.muted_until().is_some()
+    }
+
     fn handle(&mut self, head: FrameHead) {
         if self.pre_auth_until.is_some() {
             self.pre_auth_requests += 1;
@@ -395,6 +371,7 @@ impl Connection {
         let mut memory = self.charged.take().expect("every frame is charged before it is handled");
         memory.arrived();
         let frame = Frame { bytes: self.decoder.take(head), memory };
+        self.has_handled_records = head.carries_records();
         let outcome = self.service.call(&self.info, frame);
         if matches!(outcome, ServiceOutcome::Close) {
             self.ending = Some(End::ByService);
@@ -402,6 +379,7 @@ impl Connection {
         let with_room =
             |reply| if head.has_long_reply() { self.held_replies.memory().finish_with_room(reply) } else { reply };
         let outcome = match outcome {
+            ServiceOutcome::Done(_) if self.client_side == ClientSide::Gone => return,
             ServiceOutcome::Done(reply) if self.replies.count() == 0 => return self.sender.push(reply),
             ServiceOutcome::Later(reply) => ServiceOutcome::Later(with_room(reply)),
             ServiceOutcome::LaterInOrder(reply, pipelined) => ServiceOutcome::LaterInOrder(with_room(reply), pipelined),
@@ -415,6 +393,7 @@ impl Connection {
     /// memory, and has a deadline.
     fn is_muted(&mut self) -> bool {
         if self.muted.is_none()
+            && self.client_side != ClientSide::Gone
             && self.transfer_began_at.is_none()
             && let Some(until) = self.info.session.muted_until()
         {
@@ -474,8 +453,11 @@ impl Connection {
 
     /// Moves the replies that are due into the outbox.
     fn queue_replies(&mut self) {
+        let is_gone = self.client_side == ClientSide::Gone;
         while let Some(reply) = self.replies.pop() {
             match reply {
+                Reply::Send(_) if is_gone => {}
+                Reply::Last(_) if is_gone => self.end_by_service(),
                 Reply::Send(reply) => self.sender.push_late(reply),
                 Reply::Nothing => {}
                 Reply::Last(reply) => {
@@ -484,6 +466,13 @@ impl Connection {
                 }
                 Reply::Close => self.end_by_service(),
             }
+        }
+        // The future of a Produce that waits alone may still have records to append.
+        let is_appending = self.replies.waits_alone() && self.has_handled_records;
+        if is_gone && self.replies.count() > 0 && !is_appending {
+            self.replies = Replies::default();
+            // The requests behind them are due now.
+            self.reply_signal.raise();
         }
     }
 
@@ -521,12 +510,33 @@ impl Connection {
             Poll::Pending => return Ok(Poll::Pending),
         };
         if read == 0 {
-            self.ending = Some(End::ByClient);
+            self.on_closed_by_client();
         } else {
             self.was_active = true;
             self.traffic.add_received(read);
         }
         Ok(Poll::Ready(()))
+    }
+
+    /// Reads behind requests that wait. An error counts as a close, so that those are still handled.
+    fn poll_read_ahead(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        self.poll_read(context).unwrap_or_else(|_| {
+            self.on_closed_by_client();
+            Poll::Ready(())
+        })
+    }
+
+    fn on_closed_by_client(&mut self) {
+        self.client_side = ClientSide::Closed { deadline: timer::now() + HALF_CLOSE_GRACE };
+    }
+
+    /// A connection with unsent bytes learns of a close from its write, and an unauthenticated one has a deadline.
+    fn may_read_ahead(&self) -> bool {
+        self.client_side == ClientSide::Open
+            && self.ending.is_none()
+            && self.sender.is_empty()
+            && self.pre_auth_until.is_none()
+            && self.decoder.can_read_ahead()
     }
 
     fn may_read(&self) -> bool {

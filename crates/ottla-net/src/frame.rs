@@ -44,6 +44,11 @@ pub struct FrameHead {
 }
 
 impl FrameHead {
+    /// True if this request carries record data.
+    pub(crate) fn carries_records(&self) -> bool {
+        ottla_protocol::ApiKey::try_from(self.api_key).is_ok_and(|api| api.carries_records())
+    }
+
     /// True if the reply to this request can be long though the request is short.
     pub(crate) fn has_long_reply(&self) -> bool {
         ottla_protocol::ApiKey::try_from(self.api_key).is_ok_and(|api| api.has_long_responses())
@@ -214,6 +219,13 @@ impl FrameDecoder {
                 (&mut self.buffer).limit(if expects_large { free.min(READ_MIN) } else { free })
             }
         }
+    }
+
+    /// True if the receive buffer can cheaply take more, although the frames in it have not been taken.
+    pub(crate) fn can_read_ahead(&self) -> bool {
+        let is_small = |head: FrameHead| LENGTH_BYTES + head.size <= BUFFER_BYTES;
+        self.buffer.len() < (BUFFER_BYTES / 2).min(self.sizes.records_max)
+            && self.head().is_ok_and(|head| head.is_none_or(is_small))
     }
 
     /// Returns true if the receive buffer has its full size.

@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use crate::connection::End;
+use crate::end::End;
 use crate::timer::{self, Instant};
 use crate::transport::{BoxFuture, Stream};
 use crate::{ConnectionInfo, PreAuthLimits, TaskScope};

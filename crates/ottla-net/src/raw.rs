@@ -9,7 +9,8 @@ use std::task::{Context, Poll, ready};
 use bytes::BufMut;
 use tokio::io::AsyncReadExt;
 
-use crate::connection::{End, Shares};
+use crate::connection::Shares;
+use crate::end::End;
 use crate::signal::Signal;
 use crate::transport::{BoxFuture, Stream};
 use crate::{ConnectionInfo, Limits, RequestMemory, TaskScope};

@@ -111,7 +111,7 @@ impl<'a> Client<'a> {
     /// Waits until the next command may be served: no quota mutes the connection, and the client has read enough of its replies.
     pub(crate) async fn wait_for_turn(&mut self, link: &mut Link) -> Result<(), End> {
         if let Some(until) = self.info.session.muted_until() {
-            link.unless_stopping(timer::sleep_until(until)).await?;
+            link.throttle(until).await?;
         }
         link.wait_for_reader().await?;
         self.check_login()

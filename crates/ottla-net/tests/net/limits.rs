@@ -201,7 +201,7 @@ async fn replies_that_nobody_expects_to_be_long_have_the_same_bound() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_half_closed_connection_ends_at_the_idle_limit_though_a_reply_is_pending() {
+async fn a_half_closed_connection_ends_though_a_reply_is_pending() {
     let limits = Limits { idle_max: Duration::from_secs(5), ..Limits::default() };
     let world = World::new(limits, |_| ServiceOutcome::later(std::future::pending()));
     let mut stream = world.connect().await;

@@ -2,6 +2,7 @@
 
 mod brokers;
 mod client;
+mod closing;
 mod common;
 mod fairness;
 mod limits;

@@ -107,6 +107,11 @@ impl Input {
         }
     }
 
+    /// True if the next read needs no shared memory.
+    pub(super) fn can_read_uncharged(&self) -> bool {
+        self.wanted_charge() == 0
+    }
+
     /// Leaves the line for memory. A wait that is not polled would hold up those behind it.
     pub(super) fn stop_charging(&mut self) {
         self.charge.stop_waiting();

@@ -41,6 +41,8 @@ pub(crate) struct Link {
     cost_max: usize,
     /// True once the client has closed its side.
     is_at_end: bool,
+    /// True if the client has left while it was throttled. Replies would get around its quota.
+    discards_replies: bool,
     /// The time at which the connection ends if the client has not logged in; `None` once it has.
     login_deadline: Option<Instant>,
     /// The time for which the client may still keep the connection waiting while that holds shared memory. Each transfer adds to it.
@@ -56,6 +58,7 @@ impl Link {
             output: Output::default(),
             cost_max,
             is_at_end: false,
+            discards_replies: false,
             login_deadline: None,
             patience: socket.limits().frame_transfer_max,
             socket,
@@ -107,7 +110,9 @@ impl Link {
 
     /// Queues a reply, or a part of one.
     pub(crate) fn send(&mut self, bytes: Bytes) {
-        self.output.push(bytes);
+        if !self.discards_replies {
+            self.output.push(bytes);
+        }
     }
 
     /// Waits until the unsent replies, of this connection and of all, allow further ones.
@@ -135,8 +140,29 @@ impl Link {
         .await
     }
 
+    /// Waits for the end of a throttling. If the client leaves, the few commands that it has sent run without a wait.
+    pub(crate) async fn throttle(&mut self, until: Instant) -> Result<(), End> {
+        let mut wait = pin!(timer::sleep_until(until));
+        poll_fn(|context| {
+            self.flush(context)?;
+            if self.socket.is_stopping() {
+                return Poll::Ready(Err(End::Stopping));
+            }
+            while self.input.can_read_uncharged() {
+                if self.is_at_end {
+                    self.discards_replies = true;
+                    return Poll::Ready(Ok(()));
+                }
+                let Poll::Ready(received) = self.input.poll_receive(context, &mut self.socket, 0) else { break };
+                self.is_at_end = !matches!(received, Ok(1..));
+            }
+            wait.as_mut().poll(context).map(Ok)
+        })
+        .await
+    }
+
     /// Waits for `wait`, or for the node's stop.
-    pub(crate) async fn unless_stopping(&mut self, wait: impl Future<Output = ()>) -> Result<(), End> {
+    async fn unless_stopping(&mut self, wait: impl Future<Output = ()>) -> Result<(), End> {
         let mut wait = pin!(wait);
         poll_fn(|context| {
             self.flush(context)?;

@@ -134,7 +134,7 @@ impl BrokerSettings {
         values.warning(
             "controller.quorum.bootstrap.servers",
             "is ignored: without a controller listener, this node is a single-node cluster; to join another, add CONTROLLER://:9093 to \
-             listeners or set process.roles=broker, and start with empty log directories",
+             listeners or set process.roles=broker, and start with new log directories; this node's records stay in the old ones",
         )
     }
 

@@ -18,6 +18,7 @@ pub(crate) mod partition_folder;
 mod scrub_checkpoint;
 pub(crate) mod space_guard;
 mod start_counter;
+pub mod stray_listing;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

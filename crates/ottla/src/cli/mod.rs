@@ -26,6 +26,7 @@ mod quorum;
 mod quota;
 mod secure;
 mod start;
+mod stray;
 mod terminal;
 mod topic;
 mod transaction;
@@ -93,7 +94,7 @@ enum Subcommands {
     Acl(acl::Acls),
     /// Check that a node responds: exit code 0 if it does, 1 if not
     Health(health::Health),
-    /// Inspect the files of a log offline
+    /// Inspect the files of a log, and manage set-aside data
     Log(log_dump::Log),
     /// Print a shell completion script
     Completion(completion::Completion),

@@ -9,7 +9,11 @@ use std::path::PathBuf;
 use anyhow::{Context, bail};
 use ottla_storage::inspect::SegmentFile;
 
+use super::stray;
 use super::terminal::output::{Output, Stdout};
+
+/// Largest size of a decompressed batch, in bytes.
+pub(super) const DECODED_BYTES_MAX: usize = 1 << 30;
 
 /// The arguments of `ottla log`.
 #[derive(Debug, clap::Args)]
@@ -22,6 +26,8 @@ pub(super) struct Log {
 enum Action {
     /// Print the batches and records of a .log file, or the entries of an .index, .timeindex, .txnindex or .snapshot file
     Dump(Dump),
+    /// List, export and delete the data that a node has set aside
+    Stray(stray::Stray),
 }
 
 /// The arguments of `ottla log dump`.
@@ -49,6 +55,7 @@ struct Dump {
 
 pub(super) fn run(log: &Log) -> anyhow::Result<()> {
     match &log.action {
+        Action::Stray(stray) => stray::run(stray),
         Action::Dump(dump) => {
             let identified = SegmentFile::identify(&dump.file);
             let (kind, base_offset) = identified.with_context(|| {

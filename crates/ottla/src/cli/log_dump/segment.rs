@@ -9,12 +9,9 @@ use ottla_records::{Batch, HEADER_LEN, Header, Malformed, Record, TimestampType}
 use ottla_storage::disk::{Disk, File, Open, OsDisk};
 use serde::Serialize;
 
-use super::Corruption;
+use super::{Corruption, DECODED_BYTES_MAX};
 use crate::cli::terminal::output::Stdout;
 use crate::cli::terminal::record_json::RecordJson;
-
-/// Largest size of a decompressed batch, in bytes.
-const DECODED_BYTES_MAX: usize = 1 << 30;
 
 /// A batch as JSON.
 #[derive(Debug, Serialize)]

@@ -1,5 +1,6 @@
 //! `ottla produce`: a record for each line of standard input.
 
+mod json;
 pub(super) mod lines;
 mod newlines;
 mod report;
@@ -7,7 +8,7 @@ mod report;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use bytes::Bytes;
 use clap::ValueEnum;
 use ottla_admin::text::counted;
@@ -53,6 +54,10 @@ pub(super) struct Produce {
     /// A header for every record; can be repeated
     #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = name_value::parse)]
     header: Vec<(String, String)>,
+
+    /// Read each line as a record in JSON, as `ottla consume --json` and `ottla log stray export` print it
+    #[arg(long, conflicts_with_all = ["key_separator", "header"])]
+    from_json: bool,
 
     /// Write to this partition only
     #[arg(short, long, allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(0..))]
@@ -252,6 +257,11 @@ impl Produce {
         let headers: Arc<[_]> =
             self.header.iter().map(|(name, value)| (name.clone(), Some(value.clone().into()))).collect();
         for line in lines {
+            if self.from_json {
+                let record = json::parse(&line, self.partition, timestamp);
+                records.push(record.with_context(|| format!("line {} is not a record in JSON", line.number))?);
+                continue;
+            }
             let (key, value) = self.key_and_value(&line)?;
             let (id, partition, headers) = (line.number, self.partition, headers.clone());
             records.push(ProducerRecord { id, partition, timestamp, key, value: Some(value), headers });

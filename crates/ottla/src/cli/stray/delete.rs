@@ -1,0 +1,68 @@
+//! `ottla log stray delete`.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail};
+use ottla_admin::text::first_few;
+use ottla_storage::META_PROPERTIES_FILE;
+use ottla_storage::directory::stray_listing::{is_cut_file, is_stray_directory};
+use ottla_storage::disk::{Disk as _, EntryKind, OsDisk, remove_tree};
+
+use crate::cli::terminal::confirm::confirm;
+use crate::cli::terminal::output::write_to_stdout;
+
+/// The arguments of `ottla log stray delete`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "If any path is not set-aside data, nothing is deleted. The node may be running.
+
+Example:
+    ottla log stray delete data/orders-0.*-stray")]
+pub(super) struct Delete {
+    /// Stray directories and .cut files, as `ottla log stray list` shows them
+    #[arg(required = true, value_name = "PATH")]
+    paths: Vec<PathBuf>,
+
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+enum Kind {
+    Directory,
+    CutFile,
+    /// Only the link goes, because a live partition may have a link to the same directory.
+    Link,
+}
+
+pub(super) fn run(delete: &Delete) -> anyhow::Result<()> {
+    // With a trailing slash, a link would pass for its target.
+    let paths = BTreeSet::from_iter(delete.paths.iter().map(|path| path.components().as_path()));
+    let kinds = paths.iter().map(|path| identify(path)).collect::<anyhow::Result<Vec<_>>>()?;
+    if !delete.yes {
+        let names = first_few(&Vec::from_iter(paths.iter().map(|path| path.display())));
+        confirm(&format!("This permanently deletes {names}, which may have the only copy of some records"))?;
+    }
+    for (path, kind) in paths.into_iter().zip(kinds) {
+        match kind {
+            Kind::Directory => remove_tree(&OsDisk, path)?,
+            Kind::CutFile | Kind::Link => OsDisk.remove_file(path)?,
+        }
+        let remark = if matches!(kind, Kind::Link) { ", a symbolic link; the files of its target stay" } else { "" };
+        // A closed output must not end the command as a success with paths left.
+        let _ = write_to_stdout(format!("deleted {}{remark}\n", path.display()).as_bytes());
+    }
+    Ok(())
+}
+
+fn identify(path: &Path) -> anyhow::Result<Kind> {
+    let is_stray = is_stray_directory(path) && OsDisk.entry(&path.with_file_name(META_PROPERTIES_FILE))?.is_some();
+    if is_stray && OsDisk.is_link(path)? {
+        return Ok(Kind::Link);
+    }
+    match OsDisk.entry(path)?.with_context(|| format!("{} does not exist: nothing was deleted", path.display()))? {
+        EntryKind::Directory if is_stray => Ok(Kind::Directory),
+        EntryKind::File { .. } if is_cut_file(path) => Ok(Kind::CutFile),
+        _ => bail!("{} is neither a node's stray directory nor a .cut file: nothing was deleted", path.display()),
+    }
+}

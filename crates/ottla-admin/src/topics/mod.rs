@@ -5,6 +5,7 @@ mod create;
 mod delete;
 mod delete_records;
 mod describe;
+mod internal;
 
 use ottla_client::Topics;
 pub(crate) use ottla_client::topic_name;
@@ -18,6 +19,7 @@ pub use self::alter::{AlteredTopic, NewPartitions};
 pub use self::create::{CreatedTopic, NewTopic};
 pub use self::delete_records::{LowWatermarks, RecordDeletion};
 pub use self::describe::{PartitionDescription, TopicDescription};
+pub use self::internal::Hazard;
 use crate::{Admin, Error, Partitions, Rejection, Result};
 
 /// The metadata of a topic.

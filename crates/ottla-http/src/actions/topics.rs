@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hyper::StatusCode;
 use ottla_admin::configs::{Operation, Resource};
 use ottla_admin::reports::TopicSummary;
-use ottla_admin::topics::NewTopic;
+use ottla_admin::topics::{Hazard, NewTopic};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -109,6 +109,15 @@ impl AlterTopic {
             (name.clone(), value.clone().map_or(Operation::Delete, Operation::Set))
         };
         let operations = Vec::from_iter(self.configs.iter().map(operation));
+        if let Some(hazard) = Hazard::of_configs(&operations) {
+            reject_if_internal(topic, hazard)?;
+        }
+        if let Some(count) = self.partitions
+            && let Err(rejection) = reject_if_internal(topic, Hazard::AddPartitions)
+            && usize::try_from(count).unwrap_or(0) > call.views().topic(topic).await?.partitions.len()
+        {
+            return Err(rejection);
+        }
         let current = match operations.is_empty() {
             true => Vec::new(),
             false => call.changes().describe_configs(&Resource::Topic(topic.to_owned())).await?,
@@ -134,6 +143,7 @@ pub(crate) async fn delete_topic(
     topic_id: Option<&str>,
     dry_run: bool,
 ) -> Result<DeletedTopic> {
+    reject_if_internal(topic, Hazard::Delete)?;
     let (activity, id) = (call.views().topic_activity(topic).await?, call.views().topic(topic).await?.id.to_string());
     if topic_id.is_some_and(|previewed| previewed != id) {
         return Err(Error::new(
@@ -146,6 +156,11 @@ pub(crate) async fn delete_topic(
     }
     let group_ids = activity.groups.items.into_iter().map(|group| group.group).collect();
     Ok(DeletedTopic { topic_id: id, summary: activity.summary, group_ids })
+}
+
+fn reject_if_internal(topic: &str, hazard: Hazard) -> Result<()> {
+    let Some(consequence) = hazard.consequence(topic) else { return Ok(()) };
+    Err(Error::invalid(format_args!("{consequence}; only the command line and Kafka clients can do this")))
 }
 
 fn warnings(topic: &str, operations: &[(String, Operation)]) -> Vec<String> {

@@ -4,6 +4,7 @@ use axum::response::Response;
 use maud::{Markup, html};
 use ottla_admin::configs::{Config, Source};
 use ottla_admin::text::{size, span};
+use ottla_admin::topics::Hazard;
 
 use super::groups;
 use crate::api::views::{Partition, describe_topic, topic_configs};
@@ -82,7 +83,7 @@ pub(super) fn frame(call: &Call, tab: &str, content: Markup) -> Response {
     let tools = html! {
         (call.action("primary", "Produce", links.topic(topic, "/produce")))
         (call.action("", "Alter", links.topic(topic, "/alter")))
-        (call.action("danger", "Delete", links.topic(topic, "/delete")))
+        @if Hazard::Delete.consequence(topic).is_none() { (call.action("danger", "Delete", links.topic(topic, "/delete"))) }
     };
     let all = [("Records", "/records"), ("Partitions and groups", ""), ("Settings", "/settings")];
     let layout = call.layout("Topics", topic).under("Topics", links.to("/topics")).with_tools(tools);

@@ -94,7 +94,15 @@ impl Coordinators {
                 topic_partition: TopicPartition::new(topic.name.clone(), index),
             })
         };
-        let partitions: Vec<_> = topics.flat_map(partitions_of).collect();
+        let topics = Vec::from_iter(topics);
+        for topic in topics.iter().filter(|topic| crate::is_internal(topic.name.as_str())) {
+            tracing::error!(
+                code = "internal-topic-deleted",
+                topic = %topic.name,
+                "internal topic was deleted, and its state is lost; it is created again when it is needed"
+            );
+        }
+        let partitions: Vec<_> = topics.into_iter().flat_map(partitions_of).collect();
         if !partitions.is_empty() {
             self.groups.forget(&partitions);
             self.queue_states.forget(&partitions);

@@ -70,7 +70,8 @@ fn spawn_moving(scope: TaskScope, mut thread: watch::Receiver<Handle>, mut task:
     });
 }
 
-/// Runs until the broker stops leading the partition, or a write is rejected. The next request then loads the queues again.
+/// Runs until the broker stops leading the partition, a write is rejected, or the stored state is deleted.
+/// The next request then loads the queues again.
 async fn run(broker: Arc<Broker>, led: Arc<LedQueues>) {
     let serve = async {
         let token = load(&broker, &led).await;
@@ -86,6 +87,7 @@ async fn run(broker: Arc<Broker>, led: Arc<LedQueues>) {
         biased;
         () = broker.inter_broker.scope.stopping() => (),
         () = leadership_ends(&led.partition, led.leader_epoch) => (),
+        () = store::deletion(&broker) => broker.queues.was_fenced.notify_one(),
         () = serve => broker.queues.was_fenced.notify_one(),
     }
     let mut all = broker.queues.led.lock();

@@ -94,6 +94,17 @@ pub(crate) async fn lease(broker: &Broker, id: PartitionId, epoch: LeaderEpoch) 
     Ok(LeasedState { token: reply.token, entries: entries.collect() })
 }
 
+/// Waits until `__queue_state` is deleted. That voids every load, and only a new one creates the topic again.
+pub(crate) async fn deletion(broker: &Broker) {
+    let mut known = None;
+    let is_deleted = move |image: &Image| {
+        let current = image.topics.by_name(QUEUE_STATE).map(|topic| topic.topic_id);
+        known = known.or(current);
+        known != current
+    };
+    broker.cluster.published().satisfies(is_deleted).await;
+}
+
 /// The calls that make up the write of `changes`.
 pub(crate) fn parts_of_write(id: PartitionId, token: i64, sequence: i64, changes: Vec<Change>) -> Vec<StateCall> {
     let new_part = |preceding| StateCall { token: Some(token), sequence, preceding, ..StateCall::about(id) };

@@ -61,7 +61,7 @@ struct Round {
     took: Duration,
 }
 
-/// Runs until the broker stops leading the partition, or a round fails.
+/// Runs until the broker stops leading the partition, a round fails, or the stored state is deleted.
 pub(super) async fn run(broker: Arc<Broker>, led: Arc<LedStream>) {
     let serve = async {
         let (stream, token) = match timer::timeout(LOAD_MAX, load(&broker, &led)).await {
@@ -76,6 +76,7 @@ pub(super) async fn run(broker: Arc<Broker>, led: Arc<LedStream>) {
         biased;
         fault = serve => fault,
         () = broker.inter_broker.scope.stopping() => Fault::Unavailable,
+        () = store::deletion(&broker) => Fault::Unavailable,
         () = queues::leadership_ends(&led.partition, led.leader_epoch) => Fault::Unavailable,
     };
     led.close(&broker, &fault);

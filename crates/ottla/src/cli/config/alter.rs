@@ -2,10 +2,12 @@
 
 use anyhow::ensure;
 use ottla_admin::configs::{Config, ConfigChange, Operation, Resource};
+use ottla_admin::topics::Hazard;
 
 use super::{Choice, source_name, value};
 use crate::cli::args::name_value;
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::confirm_hazard;
 use crate::cli::terminal::output::{Output, note};
 
 /// The output of `--dry-run`.
@@ -29,6 +31,10 @@ pub(super) struct Alter {
     /// Only validate the changes
     #[arg(long)]
     dry_run: bool,
+
+    /// Do not ask for confirmation if the topic is internal
+    #[arg(short, long)]
+    yes: bool,
 
     #[command(flatten)]
     connect: Connect,
@@ -62,6 +68,7 @@ pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
     ensure!(!operations.is_empty(), "nothing to change: pass --set, --delete, --append or --subtract");
     alter.connect.run(async |admin| {
         let resource = alter.choice.resource(admin).await?;
+        confirm_configs(&resource, &operations, alter.yes || alter.dry_run)?;
         let changes = admin.change_configs(&resource, &operations, alter.dry_run).await?;
         warn_of_ignored(&resource, &operations);
         let lines: String = changes.iter().map(describe_change).collect();
@@ -77,6 +84,18 @@ impl Changes {
         let subtract = self.subtract.iter().cloned().map(|(name, value)| (name, Operation::Subtract(value)));
         let delete = self.delete.iter().cloned().map(|name| (name, Operation::Delete));
         set.chain(append).chain(subtract).chain(delete).collect()
+    }
+}
+
+/// Warns if `operations` break an internal topic, and asks on a terminal unless `yes`.
+pub(in crate::cli) fn confirm_configs(
+    resource: &Resource,
+    operations: &[(String, Operation)],
+    yes: bool,
+) -> anyhow::Result<()> {
+    match (resource, Hazard::of_configs(operations)) {
+        (Resource::Topic(topic), Some(hazard)) => confirm_hazard(topic, hazard, yes),
+        _ => Ok(()),
     }
 }
 

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail, ensure};
 use ottla_admin::Admin;
 use ottla_admin::configs::{Resource, Source};
 use ottla_admin::text::list;
-use ottla_admin::topics::{NewPartitions, NewTopic, Partition, Topic};
+use ottla_admin::topics::{Hazard, NewPartitions, NewTopic, Partition, Topic};
 use ottla_protocol::ErrorCode;
 
 use super::exception::{self, ApiException};
@@ -14,6 +14,7 @@ use super::name_filter::NameFilter;
 use super::replica_assignment;
 use super::server::Server;
 use crate::cli::args::name_value;
+use crate::cli::terminal::confirm::confirm_hazard;
 use crate::cli::terminal::output::write_to_stdout;
 
 /// Create, delete, describe, or change a topic.
@@ -192,16 +193,17 @@ impl Topics {
             count,
         };
         let topics: Vec<NewPartitions> = self.find_existing(admin).await?.into_iter().map(new_partitions).collect();
+        topics.iter().try_for_each(|new| confirm_hazard(&new.topic, Hazard::AddPartitions, true))?;
         admin.create_partitions(&topics, false).await.map_err(ApiException::if_permanent)?;
         Ok(String::new())
     }
 
     async fn delete(&self, admin: &Admin) -> anyhow::Result<String> {
         ensure!(self.topic.is_some(), "--delete needs --topic");
-        admin
-            .delete_topics_or_fail(&names(self.find_existing(admin).await?))
-            .await
-            .map_err(ApiException::if_permanent)?;
+        let topics = names(self.find_existing(admin).await?);
+        // Kafka's tool has no option to skip a question, so this only warns.
+        topics.iter().try_for_each(|topic| confirm_hazard(topic, Hazard::Delete, true))?;
+        admin.delete_topics_or_fail(&topics).await.map_err(ApiException::if_permanent)?;
         Ok(String::new())
     }
 

@@ -3,11 +3,22 @@
 use std::io::{self, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, ensure};
+use ottla_admin::topics::Hazard;
+
+use super::output::note;
 
 /// Shows `warning` and asks if the command shall go on. Errors: the answer is not yes, or there is nobody to ask.
 pub(in crate::cli) fn confirm(warning: &str) -> anyhow::Result<()> {
     ensure!(can_ask(), "{warning}. If that is what you want, add --yes");
     ensure!(ask(&format!("{warning}.\nContinue?"))?, "nothing was changed");
+    Ok(())
+}
+
+/// Warns of `hazard` if `topic` is internal, and asks on a terminal unless `yes`. A script only gets the warning.
+pub(in crate::cli) fn confirm_hazard(topic: &str, hazard: Hazard, yes: bool) -> anyhow::Result<()> {
+    let Some(consequence) = hazard.consequence(topic) else { return Ok(()) };
+    note(format_args!("warning: {consequence}"));
+    ensure!(yes || !can_ask() || ask("Continue?")?, "nothing was changed");
     Ok(())
 }
 

@@ -6,12 +6,13 @@ use anyhow::ensure;
 use ottla_admin::configs::{ConfigChange, Resource};
 use ottla_admin::reassignments::Goal;
 use ottla_admin::text::counted;
-use ottla_admin::topics::AlteredTopic;
+use ottla_admin::topics::{AlteredTopic, Hazard};
 use serde::Serialize;
 
 use crate::cli::config::alter::{Changes, VALIDATED, describe_change, warn_of_ignored};
 use crate::cli::connect::Connect;
 use crate::cli::moves::{self, PlanOptions};
+use crate::cli::terminal::confirm::confirm_hazard;
 use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla topic alter`.
@@ -70,6 +71,9 @@ pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
         "nothing to change: pass --partitions, --replication-factor, --set, --delete, --append or --subtract"
     );
     let operations = alter.changes.operations();
+    for hazard in alter.partitions.map(|_| Hazard::AddPartitions).into_iter().chain(Hazard::of_configs(&operations)) {
+        confirm_hazard(topic, hazard, alter.plan.yes || dry_run)?;
+    }
     alter.connect.run(async |admin| {
         let AlteredTopic { partitions, previous_partitions, configs } =
             admin.alter_topic(topic, alter.partitions, &operations, dry_run).await?;

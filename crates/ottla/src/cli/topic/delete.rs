@@ -1,6 +1,9 @@
 //! `ottla topic delete`.
 
+use ottla_admin::topics::Hazard;
+
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::confirm_hazard;
 use crate::cli::terminal::deletion::{self, Deletion, Kind};
 use crate::cli::terminal::output::Output;
 
@@ -17,6 +20,10 @@ pub(super) struct Delete {
     #[arg(long)]
     if_exists: bool,
 
+    /// Do not ask for confirmation if the topic is internal
+    #[arg(short, long)]
+    yes: bool,
+
     #[command(flatten)]
     connect: Connect,
 
@@ -25,6 +32,7 @@ pub(super) struct Delete {
 }
 
 pub(super) fn run(delete: &Delete) -> anyhow::Result<()> {
+    delete.topics.iter().try_for_each(|topic| confirm_hazard(topic, Hazard::Delete, delete.yes))?;
     delete.connect.run(async |admin| {
         let outcomes = admin.delete_topics(&delete.topics).await?;
         let deletion = |(topic, rejection)| Deletion::new(Kind::Topic, topic, rejection, delete.if_exists);

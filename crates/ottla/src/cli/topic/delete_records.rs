@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{anyhow, bail};
 use ottla_admin::offsets::OffsetSpec;
 use ottla_admin::text::counted;
-use ottla_admin::topics::LowWatermarks;
+use ottla_admin::topics::{Hazard, LowWatermarks};
 use ottla_admin::{Error, Rejection};
 use ottla_protocol::ErrorCode;
 use serde::Serialize;
@@ -13,7 +13,7 @@ use serde::Serialize;
 use crate::cli::args::offset_spec;
 use crate::cli::connect::Connect;
 use crate::cli::terminal::confirm::confirm;
-use crate::cli::terminal::output::Output;
+use crate::cli::terminal::output::{Output, note};
 use crate::cli::terminal::table::{Table, or_dash};
 
 /// The arguments of `ottla topic delete-records`.
@@ -59,6 +59,9 @@ struct Outcome {
 
 pub(super) fn run(delete: &DeleteRecords) -> anyhow::Result<()> {
     let topic = &delete.topic;
+    if let Some(consequence) = Hazard::DeleteRecords.consequence(topic) {
+        note(format_args!("warning: {consequence}"));
+    }
     delete.connect.run(async |admin| {
         let plan =
             admin.plan_record_deletion(topic, &delete.partition, delete.before).await.map_err(|error| match error {

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use ottla_admin::Admin;
 use ottla_admin::configs::{Config, Operation, Resource, ResourceType, Source, Synonym};
 
-use crate::cli::config::alter::warn_of_ignored;
+use crate::cli::config::alter::{confirm_configs, warn_of_ignored};
 
 /// A kind of entity.
 #[derive(Debug, Clone, Copy)]
@@ -42,6 +42,8 @@ impl Kind {
         let word = self.word;
         let name = name.with_context(|| format!("An entity name must be specified with --alter of {word}s"))?;
         let resource = self.resource(name)?;
+        // Kafka's tool has no option to skip a question, so this only warns.
+        confirm_configs(&resource, operations, true)?;
         admin.alter_configs(&resource, operations, false).await?;
         warn_of_ignored(&resource, operations);
         Ok(match name {

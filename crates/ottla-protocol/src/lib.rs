@@ -18,6 +18,7 @@ pub mod consumer;
 mod encoded;
 mod error_code;
 mod fetch_window;
+pub mod findings;
 mod follower_log;
 mod follower_proof;
 mod forwarded_client;

@@ -32,6 +32,8 @@ registry! {
     FETCH_WINDOW = 10_000 in FetchRequest;
     /// An empty field that marks a log directory whose disk is full: [`mark_full_disk`](crate::mark_full_disk).
     FULL_DISK = 10_000 in describe_log_dirs_response::DescribeLogDirsResult;
+    /// The request for a log directory's stray directories and corrupt replicas, and those: [`findings`](crate::findings).
+    LOG_DIR_FINDINGS = 10_001 in DescribeLogDirsRequest, describe_log_dirs_response::DescribeLogDirsResult;
     /// The proof that a Fetch comes from a broker of the cluster: [`prove_follower`](crate::prove_follower).
     FOLLOWER_PROOF = 10_000 in fetch_request::ReplicaState;
     /// The generation and the durable offset of a follower's log: [`FollowerLog`](crate::FollowerLog).

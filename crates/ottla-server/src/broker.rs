@@ -88,6 +88,11 @@ pub struct BrokerParts {
 }
 
 impl Broker {
+    /// The log directories.
+    pub fn log_dirs(&self) -> &LogDirs {
+        &self.log_dirs
+    }
+
     /// A broker made of `parts`.
     pub fn new(parts: BrokerParts) -> Broker {
         let BrokerParts { config, cluster, controller, log_dirs, coordinators, workers, scope, .. } = parts;

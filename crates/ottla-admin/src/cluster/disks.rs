@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use ottla_protocol::findings::Findings;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -31,6 +32,9 @@ pub struct DiskUsage {
     pub topic_bytes: u64,
     /// The largest topics, in descending order.
     pub largest_topics: Vec<TopicSize>,
+    /// The stray directories and the corrupt replicas.
+    #[serde(skip)]
+    pub findings: Findings,
 }
 
 /// The size of a topic's replicas in one log directory.
@@ -60,6 +64,7 @@ impl DiskUsage {
             capacity_bytes: log_dir.capacity_bytes,
             topic_bytes: topics.iter().map(|topic| topic.bytes).sum(),
             largest_topics: topics.into_iter().take(LARGEST_TOPICS).collect(),
+            findings: log_dir.findings.clone(),
         }
     }
 }

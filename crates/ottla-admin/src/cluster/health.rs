@@ -80,11 +80,16 @@ impl Admin {
         };
         let reachable = Vec::from_iter(brokers.iter().filter(|it| it.is_reachable).map(|it| it.broker.id));
         let log_dirs = join_all(reachable.into_iter().map(|id| self.disk_usage(id, brokers.len() == 1))).await.concat();
+        // Without them, a partition with an empty ISR seems to wait for all its replicas.
+        let eligible = timer::timeout(PROBE_TIMEOUT, self.eligible_replicas(&topics)).await;
+        let eligible = eligible.ok().and_then(Result::ok).unwrap_or_default();
 
         problems.extend(problems::of_brokers(&brokers));
-        problems.extend(problems::of_partitions(&topics, &reassignments, &brokers));
+        problems.extend(problems::of_offline(&topics, &eligible, &brokers));
+        problems.extend(problems::of_under_replicated(&topics, &reassignments));
         problems.extend(problems::of_hosts(&brokers));
         problems.extend(log_dirs.iter().filter_map(problems::of_disk));
+        problems.extend(log_dirs.iter().flat_map(problems::of_findings));
         Ok(Health { cluster_id: cluster.id, controller: cluster.controller, brokers, log_dirs, quorum, problems })
     }
 
@@ -113,7 +118,7 @@ impl Admin {
 
     /// Empty if the broker does not respond, which is reported as a problem of its own.
     async fn disk_usage(&self, broker: i32, is_only: bool) -> Vec<DiskUsage> {
-        let fetch = async { fetch_log_dirs(&self.connect_for_probe(broker, is_only).await.ok()??).await.ok() };
+        let fetch = async { fetch_log_dirs(&self.connect_for_probe(broker, is_only).await.ok()??, true).await.ok() };
         let log_dirs = timer::timeout(PROBE_TIMEOUT, fetch).await.ok().flatten().unwrap_or_default();
         log_dirs.iter().map(|log_dir| DiskUsage::new(broker, log_dir)).collect()
     }

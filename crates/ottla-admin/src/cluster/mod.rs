@@ -2,6 +2,7 @@
 
 mod clocks;
 mod disks;
+mod eligible;
 mod health;
 mod problems;
 

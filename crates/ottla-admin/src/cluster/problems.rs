@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_protocol::findings::CorruptReplica;
+
 use super::{Broker, BrokerHealth, ClockSkew, DiskUsage};
 use crate::quorum::{Controller, Quorum};
 use crate::reassignments::Reassignment;
 use crate::topics::Topic;
-use crate::{Error, TopicPartition};
+use crate::{ByPartition, Error, TopicPartition};
 
 /// The time without a response after which a voter counts as unreachable.
 const VOTER_TIMEOUT_MS: i64 = 3000;
@@ -22,14 +24,16 @@ pub enum Problem {
     FencedBroker(Broker),
     /// The broker is not fenced, but this client cannot reach its advertised address.
     UnreachableBroker(Broker),
-    /// Partitions have no leader.
+    /// Partitions have no leader, and wait for the same brokers.
     OfflinePartitions {
         /// The partitions, sorted.
         partitions: Vec<TopicPartition>,
-        /// The reachable brokers that host their replicas.
+        /// The reachable brokers among those that can become their leader.
         running: Vec<i32>,
-        /// The other brokers that host their replicas.
+        /// The other such brokers.
         down: Vec<i32>,
+        /// True if no replica is known to be complete, so that the election has to compare all of them.
+        needs_all: bool,
     },
     /// Partitions have a leader, and replicas outside the ISR. Replicas that a reassignment is adding do not count.
     UnderReplicatedPartitions {
@@ -51,6 +55,17 @@ pub enum Problem {
     OfflineLogDir(DiskUsage),
     /// A log directory is out of disk space.
     FullLogDir(DiskUsage),
+    /// Replicas in one log directory have corruption that has not been repaired.
+    CorruptReplicas {
+        /// Their broker.
+        broker: i32,
+        /// The replicas.
+        replicas: Vec<CorruptReplica>,
+        /// True if they take no appends.
+        rejects_writes: bool,
+    },
+    /// A log directory has records that were taken out of live partitions.
+    SetAsideRecords(DiskUsage),
 }
 
 pub(super) fn of_quorum(quorum: &Quorum) -> Vec<Problem> {
@@ -68,39 +83,64 @@ pub(super) fn of_brokers(brokers: &[BrokerHealth]) -> Vec<Problem> {
         .collect()
 }
 
-pub(super) fn of_partitions(
-    topics: &[Topic],
-    reassignments: &[Reassignment],
-    brokers: &[BrokerHealth],
-) -> Vec<Problem> {
-    let adding: BTreeMap<_, _> = reassignments.iter().map(|it| (&it.partition, &it.adding)).collect();
-    let (mut offline, mut hosts) = (Vec::new(), BTreeSet::<i32>::new());
-    let (mut under_replicated, mut out_of_sync) = (Vec::new(), BTreeSet::<i32>::new());
+/// One problem for each set of brokers that offline partitions wait for. `eligible` has their ELRs.
+pub(super) fn of_offline(topics: &[Topic], eligible: &ByPartition<Vec<i32>>, brokers: &[BrokerHealth]) -> Vec<Problem> {
+    let registered = |id: &i32| brokers.iter().find(|it| it.broker.id == *id);
+    let mut waits = BTreeMap::<_, Vec<TopicPartition>>::new();
     for topic in topics {
-        for state in &topic.partitions {
+        for state in topic.partitions.iter().filter(|state| state.leader.is_none()) {
+            let partition = TopicPartition::new(&topic.name, state.partition);
+            let complete = state.in_sync_replicas.iter().chain(eligible.get(&partition).into_iter().flatten());
+            let mut candidates: BTreeSet<i32> = complete.copied().collect();
+            let needs_all = candidates.is_empty();
+            if needs_all {
+                // The election does not wait for an unregistered broker, unless there is no other.
+                let has_registered = state.replicas.iter().any(|id| registered(id).is_some());
+                candidates.extend(state.replicas.iter().filter(|id| !has_registered || registered(id).is_some()));
+            }
+            waits.entry((candidates, needs_all)).or_default().push(partition);
+        }
+    }
+    let problems = waits.into_iter().map(|((candidates, needs_all), partitions)| {
+        let (running, down) = candidates.into_iter().partition(|id| registered(id).is_some_and(|it| it.is_reachable));
+        Problem::OfflinePartitions { partitions, running, down, needs_all }
+    });
+    problems.collect()
+}
+
+pub(super) fn of_under_replicated(topics: &[Topic], reassignments: &[Reassignment]) -> Option<Problem> {
+    let adding: BTreeMap<_, _> = reassignments.iter().map(|it| (&it.partition, &it.adding)).collect();
+    let mut partitions = Vec::new();
+    let mut out_of_sync = BTreeSet::<i32>::new();
+    for topic in topics {
+        for state in topic.partitions.iter().filter(|state| state.leader.is_some()) {
             let partition = TopicPartition::new(&topic.name, state.partition);
             let is_adding = |id: &i32| adding.get(&partition).is_some_and(|adding| adding.contains(id));
             let missing = Vec::from_iter(
                 state.replicas.iter().filter(|id| !state.in_sync_replicas.contains(id) && !is_adding(id)),
             );
-            if state.leader.is_none() {
-                offline.push(partition);
-                hosts.extend(&state.replicas);
-            } else if !missing.is_empty() {
-                under_replicated.push(partition);
+            if !missing.is_empty() {
+                partitions.push(partition);
                 out_of_sync.extend(missing);
             }
         }
     }
+    let brokers = out_of_sync.into_iter().collect();
+    (!partitions.is_empty()).then_some(Problem::UnderReplicatedPartitions { partitions, brokers })
+}
+
+/// A stray directory without a reason is no problem: deleting a topic during a rolling restart leaves one.
+pub(super) fn of_findings(disk: &DiskUsage) -> Vec<Problem> {
     let mut problems = Vec::new();
-    if !offline.is_empty() {
-        let is_running = |id: &i32| brokers.iter().any(|it| it.broker.id == *id && it.is_reachable);
-        let (running, down) = hosts.into_iter().partition(is_running);
-        problems.push(Problem::OfflinePartitions { partitions: offline, running, down });
+    for rejects_writes in [true, false] {
+        let replicas = disk.findings.corrupt_replicas.iter().filter(|it| it.rejects_writes == rejects_writes);
+        let replicas = Vec::from_iter(replicas.cloned());
+        if !replicas.is_empty() {
+            problems.push(Problem::CorruptReplicas { broker: disk.broker, replicas, rejects_writes });
+        }
     }
-    if !under_replicated.is_empty() {
-        let brokers = out_of_sync.into_iter().collect();
-        problems.push(Problem::UnderReplicatedPartitions { partitions: under_replicated, brokers });
+    if disk.findings.strays.iter().any(|stray| stray.reason.is_some()) {
+        problems.push(Problem::SetAsideRecords(disk.clone()));
     }
     problems
 }
@@ -156,15 +196,17 @@ mod tests {
     fn a_replica_that_a_reassignment_is_adding_is_no_problem() {
         let partition = TopicPartition::new("t", 1);
         let adding = Reassignment { partition, replicas: vec![1, 3], adding: vec![3], removing: Vec::new() };
-        assert!(of_partitions(&topic(&[&[3, 1], &[1]]), &[adding], &[broker(1), broker(3)]).is_empty());
+        assert!(of_under_replicated(&topic(&[&[3, 1], &[1]]), &[adding]).is_none());
     }
 
     #[test]
     fn partition_problems_name_the_brokers_at_fault() {
         let brokers = [broker(1), BrokerHealth { is_reachable: false, ..broker(3) }];
-        let found = of_partitions(&topic(&[&[], &[1], &[1, 3]]), &[], &brokers);
+        let topics = topic(&[&[], &[1], &[1, 3]]);
+        let mut found = of_offline(&topics, &ByPartition::new(), &brokers);
+        found.extend(of_under_replicated(&topics, &[]));
         let [
-            Problem::OfflinePartitions { partitions: offline, running, down },
+            Problem::OfflinePartitions { partitions: offline, running, down, needs_all: true },
             Problem::UnderReplicatedPartitions { partitions, brokers },
         ] = &found[..]
         else {
@@ -172,6 +214,21 @@ mod tests {
         };
         assert_eq!([offline, partitions], [&[TopicPartition::new("t", 0)], &[TopicPartition::new("t", 1)]]);
         assert_eq!([running, down, brokers], [&[1], &[3], &[3]]);
+    }
+
+    #[test]
+    fn an_offline_partition_waits_for_its_eligible_replicas_or_else_for_all() {
+        let brokers = [1, 3].map(|id| BrokerHealth { is_reachable: false, ..broker(id) });
+        let eligible = ByPartition::from([(TopicPartition::new("t", 1), vec![3])]);
+        let found = of_offline(&topic(&[&[], &[]]), &eligible, &brokers);
+        let [
+            Problem::OfflinePartitions { down: all, needs_all: true, .. },
+            Problem::OfflinePartitions { down: eligible, needs_all: false, .. },
+        ] = &found[..]
+        else {
+            panic!("{found:?}")
+        };
+        assert_eq!((all, eligible), (&vec![1, 3], &vec![3]));
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use ottla_client::BrokerClient;
+use ottla_protocol::findings::Findings;
 use ottla_protocol::has_full_disk;
 use ottla_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use ottla_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
@@ -35,6 +36,8 @@ pub struct LogDir {
     pub capacity_bytes: Option<u64>,
     /// The replicas, in the broker's order.
     pub replicas: Vec<Replica>,
+    /// Empty unless they were requested.
+    pub(crate) findings: Findings,
 }
 
 /// A replica in a log directory.
@@ -62,7 +65,7 @@ pub struct Location {
 impl Admin {
     /// Fetches the log directories of a live broker, with all replicas.
     pub async fn describe_log_dirs(&self, broker: i32) -> Result<Vec<LogDir>> {
-        self.retrying(|| async { fetch_log_dirs(&self.connect_to_broker(broker).await?).await }).await
+        self.retrying(|| async { fetch_log_dirs(&self.connect_to_broker(broker).await?, false).await }).await
     }
 
     /// Fetches the location of each replica of a live broker.
@@ -85,8 +88,10 @@ impl Admin {
 }
 
 /// Fetches the log directories of `broker`, in a single attempt.
-pub(crate) async fn fetch_log_dirs(broker: &BrokerClient) -> Result<Vec<LogDir>> {
-    let response = broker.call(DESCRIBE_VERSIONS, &DescribeLogDirsRequest::default().with_topics(None)).await?;
+pub(crate) async fn fetch_log_dirs(broker: &BrokerClient, with_findings: bool) -> Result<Vec<LogDir>> {
+    let request = DescribeLogDirsRequest::default().with_topics(None);
+    let request = if with_findings { Findings::request(request) } else { request };
+    let response = broker.call(DESCRIBE_VERSIONS, &request).await?;
     Rejection::check(response.error_code, None)?;
     Ok(response.results.iter().map(LogDir::read).collect())
 }
@@ -119,6 +124,7 @@ impl LogDir {
             free_bytes: result.usable_bytes.try_into().ok(),
             capacity_bytes: result.total_bytes.try_into().ok(),
             replicas: replicas.collect(),
+            findings: Findings::of(result),
         }
     }
 }

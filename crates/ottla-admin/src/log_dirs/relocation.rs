@@ -136,6 +136,7 @@ mod tests {
             let replica =
                 Replica { partition: TopicPartition::new("t", number), size_bytes: 1, offset_lag: 0, is_future: false };
             LogDir {
+                findings: Default::default(),
                 path: path.into(),
                 is_offline: false,
                 is_full,

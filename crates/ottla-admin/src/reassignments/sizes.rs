@@ -61,6 +61,6 @@ impl Sizes {
 }
 
 async fn log_dirs(admin: &Admin, broker: i32) -> Option<Vec<LogDir>> {
-    let fetch = async { fetch_log_dirs(&admin.cluster.broker(BrokerId(broker)).await.ok()??).await.ok() };
+    let fetch = async { fetch_log_dirs(&admin.cluster.broker(BrokerId(broker)).await.ok()??, false).await.ok() };
     timer::timeout(OPTIONAL_TIMEOUT, fetch).await.ok()?
 }

@@ -1,8 +1,10 @@
 //! Describes each problem of a cluster, with its remedy.
 
+use ottla_protocol::findings::CorruptReplica;
+
 use super::{counted, first_few, list, size, with_causes};
 use crate::TopicPartition;
-use crate::cluster::{Broker, ClockSkew, DiskUsage, Problem, TopicSize};
+use crate::cluster::{Broker, ClockSkew, DiskUsage, Health, Problem, TopicSize};
 
 /// One line: the problem, a colon, and the remedy.
 pub fn describe(problem: Problem) -> String {
@@ -26,8 +28,9 @@ pub fn describe(problem: Problem) -> String {
                 "broker {id} ({host}:{port}) is unreachable from this host: start it, or check its advertised.listeners"
             )
         }
-        Problem::OfflinePartitions { partitions, running, down } => {
-            format!("{} offline, without a leader: {}", subject(&partitions), offline_remedy(&running, &down))
+        Problem::OfflinePartitions { partitions, running, down, needs_all } => {
+            let remedy = offline_remedy(&partitions, &running, &down, needs_all);
+            format!("{} offline, without a leader: {remedy}", subject(&partitions))
         }
         Problem::UnderReplicatedPartitions { partitions, brokers } => format!(
             "{} under-replicated: check that these brokers are running and have free disk space: {}; replicas rejoin the ISR once they \
@@ -49,7 +52,30 @@ pub fn describe(problem: Problem) -> String {
             path.display()
         ),
         Problem::FullLogDir(disk) => full_log_dir(&disk),
+        Problem::CorruptReplicas { broker, replicas, rejects_writes } => {
+            corrupt_replicas(broker, &replicas, rejects_writes)
+        }
+        Problem::SetAsideRecords(disk) => format!(
+            "broker {} has set aside records that may have no other copy, {}, then `ottla log stray export` and \
+             `ottla log stray delete`",
+            disk.broker,
+            strays(&disk, true)
+        ),
     }
+}
+
+/// A line for each finding that needs an operator although the cluster is healthy.
+pub fn notes(health: &Health) -> Vec<String> {
+    let disks = health.log_dirs.iter().filter(|disk| disk.findings.strays.iter().any(|stray| stray.reason.is_none()));
+    let note = |disk: &DiskUsage| {
+        format!(
+            "broker {} keeps replicas that are no longer assigned to it, as of a deleted topic, {}, and free the disk \
+             space with `ottla log stray delete`",
+            disk.broker,
+            strays(disk, false)
+        )
+    };
+    disks.map(note).collect()
 }
 
 /// The start of a sentence: `2 partitions (t-0, t-1) are`.
@@ -58,14 +84,54 @@ fn subject(partitions: &[TopicPartition]) -> String {
     format!("{} ({}) {verb}", counted(partitions.len(), "partition", "partitions"), first_few(partitions))
 }
 
-fn offline_remedy(running: &[i32], down: &[i32]) -> String {
-    if down.is_empty() {
-        return format!("all brokers with replicas are running ({}), so check their logs", list(running));
-    }
+fn offline_remedy(partitions: &[TopicPartition], running: &[i32], down: &[i32], needs_all: bool) -> String {
+    let target = match partitions {
+        [TopicPartition { topic, partition }] => format!("{topic} --partition {partition}"),
+        _ => "TOPIC".to_owned(),
+    };
+    let wait = match down {
+        [] => format!("all brokers that can lead are running ({}), so check their logs", list(running)),
+        [only] => format!("waiting for broker {only}, so start it"),
+        _ if needs_all => format!("waiting for all of the brokers {}, so start them", list(down)),
+        _ => format!("waiting for one of the brokers {}, so start them", list(down)),
+    };
+    let cause = if needs_all { "no replica is known to be complete; " } else { "" };
+    let unregister =
+        if down.is_empty() { "" } else { "run `ottla broker unregister` for one that is permanently lost; " };
     format!(
-        "start the brokers with replicas ({}); if they are permanently lost, run `ottla broker unregister` for each, and as a last resort \
-         `ottla partition elect-leader TOPIC --unclean`",
-        list(down)
+        "{cause}{wait}; {unregister}as a last resort, `ottla partition elect-leader {target} --unclean` ends the wait, \
+         and may lose acknowledged records"
+    )
+}
+
+fn corrupt_replicas(broker: i32, replicas: &[CorruptReplica], rejects_writes: bool) -> String {
+    let places = Vec::from_iter(replicas.iter().map(|it| format!("{} from offset {}", it.partition, it.offset)));
+    let corrupt = counted(replicas.len(), "corrupt replica", "corrupt replicas");
+    let effect = if rejects_writes { "rejects writes to" } else { "has not repaired" };
+    let remedy = match rejects_writes {
+        true => "save the intact records with `ottla log stray export PARTITION_DIRECTORY`, and recreate the topic",
+        false => "move consumers past the corruption with `ottla group reset-offsets`",
+    };
+    format!(
+        "broker {broker} {effect} {corrupt} ({}): check its disk, and start any broker with another replica; if there \
+         is no intact one, restore a backup, or {remedy}",
+        first_few(&places)
+    )
+}
+
+/// The stray directories of `disk` with or without a reason, and the command that lists them.
+fn strays(disk: &DiskUsage, has_reason: bool) -> String {
+    let strays = || disk.findings.strays.iter().filter(|stray| stray.reason.is_some() == has_reason);
+    let names = Vec::from_iter(strays().map(|stray| match &stray.reason {
+        Some(reason) => format!("{}: {reason}", stray.name),
+        None => stray.name.clone(),
+    }));
+    format!(
+        "{} in {} ({}): on its machine, run `ottla log stray list --log-dir {}`",
+        size(strays().map(|stray| stray.bytes).fold(0, u64::saturating_add)),
+        counted(names.len(), "stray directory", "stray directories"),
+        first_few(&names),
+        disk.path.display()
     )
 }
 
@@ -96,12 +162,22 @@ mod tests {
         let partitions = |count| (0..count).map(|number| TopicPartition::new("t", number)).collect();
         for (problem, expected) in [
             (
-                Problem::OfflinePartitions { partitions: partitions(1), running: vec![1], down: vec![3] },
-                "1 partition (t-0) is offline, without a leader: start the brokers with replicas (3);",
+                Problem::OfflinePartitions {
+                    partitions: partitions(1),
+                    running: vec![1],
+                    down: vec![3],
+                    needs_all: true,
+                },
+                "1 partition (t-0) is offline, without a leader: no replica is known to be complete; waiting for broker 3,",
             ),
             (
-                Problem::OfflinePartitions { partitions: partitions(2), running: vec![1], down: Vec::new() },
-                "2 partitions (t-0, t-1) are offline, without a leader: all brokers with replicas are running (1)",
+                Problem::OfflinePartitions {
+                    partitions: partitions(2),
+                    running: vec![1],
+                    down: Vec::new(),
+                    needs_all: false,
+                },
+                "2 partitions (t-0, t-1) are offline, without a leader: all brokers that can lead are running (1)",
             ),
             (
                 Problem::UnderReplicatedPartitions { partitions: partitions(7), brokers: vec![2, 3] },

@@ -33,6 +33,8 @@ pub(crate) struct Cluster {
     pub(crate) healthy: bool,
     /// Each problem with its remedy.
     pub(crate) problems: Vec<String>,
+    /// The findings that need an operator although the cluster is healthy.
+    pub(crate) notes: Vec<String>,
     /// The brokers that did not respond.
     pub(crate) unresponsive_brokers: Vec<i32>,
     #[serde(flatten)]
@@ -113,7 +115,13 @@ pub(crate) async fn describe_cluster(call: &Call) -> Result<Cluster> {
     let mut health = call.views().health().await?;
     let problems = Vec::from_iter(std::mem::take(&mut health.problems).into_iter().map(problems::describe));
     let unresponsive_brokers = health.brokers.iter().filter(|it| !it.is_reachable).map(|it| it.broker.id).collect();
-    Ok(Cluster { healthy: problems.is_empty(), problems, unresponsive_brokers, health })
+    Ok(Cluster {
+        healthy: problems.is_empty(),
+        problems,
+        notes: problems::notes(&health),
+        unresponsive_brokers,
+        health,
+    })
 }
 
 pub(crate) async fn history(call: Call) -> Result<List<Sample>> {

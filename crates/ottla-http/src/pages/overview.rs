@@ -13,7 +13,7 @@ use crate::call::Call;
 use crate::error::Result;
 use crate::html::chart::{Chart, Series};
 use crate::html::layout::live;
-use crate::html::{Tone, badge, byte_rate, count, or_dash, rate, sentence, table, text, unresponsive};
+use crate::html::{Tone, badge, byte_rate, count, notice, or_dash, rate, sentence, table, text, unresponsive};
 
 /// The share of a disk from which it is marked.
 const DISK_WARNING: f64 = 0.85;
@@ -31,6 +31,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
         html! { @if health.brokers.len() > 1 { (call.action("", "Rebalance", call.links().to("/rebalance"))) } };
     Ok(call.layout("Overview", "Overview").with_tools(rebalance).render(live(html! {
         (verdict(&cluster))
+        @for note in &cluster.notes { (notice(Tone::Warning, sentence(note))) }
         (unresponsive(&history.unresponsive))
         div.charts { (charts(&call, &history.items)) }
         div.columns {

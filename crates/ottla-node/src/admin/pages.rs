@@ -28,7 +28,12 @@ pub(super) async fn respond(view: Option<&NodeView>, method: &Method, path: &str
         return not_allowed();
     }
     if let Some(node) = view {
-        node.storage.disk_space.measure().await;
+        let strays = async {
+            if path == "/metrics" {
+                node.server.log_dirs().inspect(None).await;
+            }
+        };
+        tokio::join!(node.storage.disk_space.measure(), strays);
     }
     match (path, view) {
         ("/healthz", _) => health_page(view),

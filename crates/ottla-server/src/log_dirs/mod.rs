@@ -1,18 +1,24 @@
 //! [`LogDirs`]: this broker's log directories, as far as requests depend on them.
 //!
 //! - `move_queue.rs`: the replicas that are moving between them. `unserved.rs`: the partitions that could not be opened.
+//! - `inspector.rs`: finds their stray directories and corrupt replicas.
 
+mod inspector;
 pub(crate) mod move_queue;
 pub(crate) mod unserved;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use ottla_base::{Clock, Lane, Workers};
 use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
+use ottla_protocol::findings::Findings;
+use ottla_replica::Partition;
 use ottla_storage::{DirectoryHealth, LogDirectory};
 
+use self::inspector::Inspector;
 use self::move_queue::MoveQueue;
 use crate::error::Failure;
 
@@ -23,6 +29,7 @@ const MEASUREMENT_MAX: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct LogDirs {
     directories: Vec<Arc<LogDirectory>>,
+    inspectors: Vec<Arc<Inspector>>,
     moves: Arc<MoveQueue>,
     clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
@@ -36,7 +43,8 @@ impl LogDirs {
         clock: Arc<dyn Clock>,
         workers: Arc<dyn Workers>,
     ) -> LogDirs {
-        LogDirs { directories, moves, clock, workers }
+        let inspectors = directories.iter().cloned().map(Inspector::new).collect();
+        LogDirs { directories, inspectors, moves, clock, workers }
     }
 
     /// The directories, in the order of `log.dirs`.
@@ -66,6 +74,18 @@ impl LogDirs {
             ));
         }
         Ok(())
+    }
+
+    /// Updates the stray directories in [`LogDirs::findings`], and the corrupt replicas if `replicas` are given. For a
+    /// disk that does not respond in time, the previous findings stand.
+    pub async fn inspect(&self, replicas: Option<Arc<[Arc<Partition>]>>) {
+        let inspections = self.inspectors.iter().map(|it| it.clone().inspect(replicas.clone(), &*self.workers));
+        let _ = timer::timeout(MEASUREMENT_MAX, join_all(inspections)).await;
+    }
+
+    /// Each directory with the findings of its last inspection.
+    pub fn findings(&self) -> impl Iterator<Item = (&Arc<LogDirectory>, Findings)> {
+        self.directories.iter().zip(self.inspectors.iter().map(|inspector| inspector.latest()))
     }
 
     /// Measures the space of all log directories. For a disk that does not respond in time, the previous measurement stands.

@@ -67,6 +67,7 @@ pub(super) fn write(text: &mut Exposition, node: &NodeView) {
     write_traffic(text, &node.storage.replicas.traffic(), &topics);
     write_logs(text, &topics, &totals, node.storage.logs.all());
     write_largest_topics(text, node);
+    write_strays(text, node);
     let help = "Replicas assigned to this broker, by state: leader (led), offline, or other.";
     text.family("ottla_partitions", Kind::Gauge, help)
         .sample(&[("state", "led")], totals.led)
@@ -186,6 +187,18 @@ fn write_disk_space(text: &mut Exposition, directories: &[Arc<DirectoryLogs>]) {
     let mut family = text.family("ottla_log_directory_capacity_bytes", Kind::Gauge, help);
     for (path, space) in spaces() {
         family.sample(&[("directory", path)], space.total);
+    }
+}
+
+fn write_strays(text: &mut Exposition, node: &NodeView) {
+    let help = "Bytes in stray directories: records removed from live partitions, or unassigned replicas.";
+    let mut family = text.family("ottla_log_directory_stray_bytes", Kind::Gauge, help);
+    for (directory, findings) in node.server.log_dirs().findings() {
+        let path = directory.path().display().to_string();
+        for (kind, has_reason) in [("removed", true), ("unassigned", false)] {
+            let strays = findings.strays.iter().filter(|stray| stray.reason.is_some() == has_reason);
+            family.sample(&[("directory", &path), ("kind", kind)], strays.map(|stray| stray.bytes).sum::<u64>());
+        }
     }
 }
 

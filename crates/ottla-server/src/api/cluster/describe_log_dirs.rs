@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
 use ottla_metadata::AclOperation;
+use ottla_protocol::findings::Findings;
 use ottla_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use ottla_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -33,13 +34,19 @@ impl Handler for DescribeLogDirs {
 }
 
 fn handle(broker: &Arc<Broker>, _: Call<'_>, request: DescribeLogDirsRequest) -> Outcome<DescribeLogDirsResponse> {
+    let wants_findings = Findings::are_requested(&request);
     let replicas =
         request.topics.map_or_else(|| broker.partitions.replicas().all(), |topics| named_replicas(broker, &topics));
     let broker = broker.clone();
     Outcome::LaterAlone(Box::pin(async move {
         broker.log_dirs.measure_disk_space().await;
         let results = broker.log_dirs.all().iter().map(|directory| describe(directory, &replicas));
-        DescribeLogDirsResponse::default().with_results(results.collect())
+        let mut results = Vec::from_iter(results);
+        if wants_findings {
+            broker.log_dirs.inspect(Some(broker.partitions.replicas().all().into())).await;
+            broker.log_dirs.findings().zip(&mut results).for_each(|((_, findings), result)| findings.add_to(result));
+        }
+        DescribeLogDirsResponse::default().with_results(results)
     }))
 }
 

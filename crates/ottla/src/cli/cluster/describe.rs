@@ -14,7 +14,7 @@ use crate::cli::terminal::table::Table;
 
 /// The arguments of `ottla cluster describe`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Problems are listed below the tables, each with its remedy.
+#[command(after_help = "Problems are listed below the tables, each with its remedy. Notes do not change the exit code.
 
 Example:
     ottla cluster describe --bootstrap-server logs.example.com:9092")]
@@ -32,12 +32,13 @@ struct Report {
     #[serde(flatten)]
     health: Health,
     problems: Vec<String>,
+    notes: Vec<String>,
 }
 
 pub(super) fn run(Describe { connect, output }: &Describe) -> anyhow::Result<()> {
     let mut health = connect.run(async |admin| Ok(admin.health().await?))?;
     let problems = mem::take(&mut health.problems).into_iter().map(problems::describe).collect();
-    let report = Report { health, problems };
+    let report = Report { notes: problems::notes(&health), health, problems };
     output.show(&report, &report)?;
     let count = report.problems.len();
     ensure!(count == 0, "the cluster is not healthy: {}", counted(count, "problem", "problems"));
@@ -60,6 +61,9 @@ impl fmt::Display for Report {
         for problem in &self.problems {
             write!(f, "\n- {problem}")?;
         }
-        if self.problems.is_empty() { Ok(()) } else { writeln!(f) }
+        for note in &self.notes {
+            write!(f, "\nnote: {note}")?;
+        }
+        if self.problems.is_empty() && self.notes.is_empty() { Ok(()) } else { writeln!(f) }
     }
 }

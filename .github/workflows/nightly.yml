@@ -9,34 +9,43 @@ permissions:
   contents: read
 
 jobs:
+  registry:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    outputs:
+      worlds: ${{ steps.lists.outputs.worlds }}
+      proofs: ${{ steps.lists.outputs.proofs }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: Swatinem/rust-cache@v2
+      - id: lists
+        run: cargo xtask prove --nightly >> "$GITHUB_OUTPUT"
+
   fresh-seeds:
+    needs: registry
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
-        world:
-          - --kind records --nodes 1
-          - --kind groups --nodes 1
-          - --kind records --nodes 3
-          - --kind groups --nodes 3
-          - --kind moves --nodes 4
-          - --kind transactions --nodes 3
-          - --kind power-cut --nodes 3
-          - --kind power-cut-with-loss --nodes 3
+        world: ${{ fromJSON(needs.registry.outputs.worlds) }}
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
       - uses: Swatinem/rust-cache@v2
       - name: Run seeds that no other night has
+        env:
+          WORLD: ${{ matrix.world }}
         run: |
-          first=$((GITHUB_RUN_NUMBER * 1000000))
-          cargo run --locked --profile checked --package sim -- ${{ matrix.world }} \
-            --seeds "$first..$((first + 1000000))" --minutes 20 --threads "$(nproc)"
+          cargo xtask prove "$WORLD" --outdate
+          cargo xtask prove "$WORLD" --first-case "$((GITHUB_RUN_NUMBER * 1000000))" --minutes 20
 
   # A tenth of each proof of correctness. The others measure CPU time or latency, which a shared runner cannot.
   proofs:
+    needs: registry
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
@@ -45,23 +54,22 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        proofs:
-          - crash-images crash-images-compaction crash-images-controller replication
-          - kill cluster-kill cluster-restart cluster-damage cluster-transactions
-          - cluster-faults cluster-quorum cluster-membership moving-partitions rolling-security
-          - exactly-once streams moving-in suites
+        proof: ${{ fromJSON(needs.registry.outputs.proofs) }}
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          # The proof of upgrades builds the last release.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory '*'
       - uses: Swatinem/rust-cache@v2
+      - uses: mamba-org/setup-micromamba@v2
+      - if: startsWith(matrix.proof, 'fuzz-')
+        run: cargo install --locked cargo-fuzz
       - name: Prove
         env:
-          PROOFS: ${{ matrix.proofs }}
-        run: |
-          status=0
-          for proof in $PROOFS; do cargo xtask prove "$proof" --again --yes || status=1; done
-          exit "$status"
+          PROOF: ${{ matrix.proof }}
+        run: cargo xtask prove "$PROOF" --again --yes
 
   # The measurements that CI leaves out, at a small size and without their limits, so that they keep working.
   measurements:

@@ -69,6 +69,12 @@ const REQUIRED: &[RequiredPackage] = &[
         probe: &["sh", "-c", "ls /usr/lib/postgresql/*/bin/postgres"],
     },
     RequiredPackage { package: "iproute2", purpose: "makes networks that can be cut", probe: &["ip", "-V"] },
+    RequiredPackage {
+        package: "xfsprogs",
+        purpose: "makes XFS, and shuts file systems down",
+        probe: &["xfs_io", "-V"],
+    },
+    RequiredPackage { package: "e2fsprogs", purpose: "makes ext4", probe: &["mkfs.ext4", "-V"] },
     RequiredPackage { package: "strace", purpose: "makes syncs slow", probe: &["strace", "-V"] },
     RequiredPackage { package: "git", purpose: "applies the planted bugs", probe: &["git", "--version"] },
     RequiredPackage { package: "g++", purpose: "builds node-rdkafka for its suite", probe: &["g++", "--version"] },

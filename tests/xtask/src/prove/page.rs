@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use anyhow::Context;
 
 use super::registry::{PROOFS, Proof};
-use super::totals::Totals;
+use super::totals::{Total, Totals};
 use crate::workspace;
 
 const BEGIN: &str = "<!-- proofs -->\n";
 const END: &str = "<!-- /proofs -->";
-const HEAD: &str = "| name | claim | held in |\n|---|---|---|\n";
+const HEAD: &str = "| name | claim | state |\n|---|---|---|\n";
 
 /// Replaces the table on the page.
 pub(crate) fn write(totals: &Totals) -> anyhow::Result<()> {
@@ -29,17 +29,34 @@ fn read() -> anyhow::Result<String> {
 fn with_table(page: &str, totals: &Totals) -> Option<String> {
     let (before, rest) = page.split_once(BEGIN)?;
     let (_, after) = rest.split_once(END)?;
-    let rows: String = PROOFS.iter().filter_map(|proof| row(proof, totals.of(proof).count(proof.counted))).collect();
+    let rows: String = PROOFS.iter().map(|proof| row(proof, &totals.of(proof))).collect();
     Some([before, BEGIN, HEAD, &rows, END, after].concat())
 }
 
-/// The row of a proof that has held `count` times. A proof that has never passed has none.
-fn row(proof: &Proof, count: u64) -> Option<String> {
-    let unit = match proof.counted {
-        "cases" if count == 1 => "case",
-        unit => unit,
+fn row(proof: &Proof, total: &Total) -> String {
+    format!("| `{}` | {} | {} |\n", proof.name, proof.shows, state(proof, total))
+}
+
+/// The state of a proof, with its evidence.
+pub(super) fn state(proof: &Proof, total: &Total) -> String {
+    let with_unit = |count| match proof.counted {
+        "cases" if count == 1 => "1 case".to_owned(),
+        unit => format!("{} {unit}", with_commas(count)),
     };
-    (count > 0).then(|| format!("| `{}` | {} | {} {unit} |\n", proof.name, proof.shows, with_commas(count)))
+    let state = match total.count(proof.counted) {
+        _ if total.failed_cases > 0 => {
+            format!("failed: in cases {}..{}", total.next_case, total.next_case + total.failed_cases)
+        }
+        0 if total.earlier == 0 => return "never run".to_owned(),
+        0 => return format!("outdated: {} on earlier code", with_unit(total.earlier)),
+        count if count < proof.goal => format!("partly run: {} of {}", with_commas(count), with_unit(proof.goal)),
+        count => format!("held: {}", with_unit(count)),
+    };
+    let build = if total.has_dev_rounds { ", debug build" } else { "" };
+    match total.earlier {
+        0 => format!("{state}{build}"),
+        earlier => format!("{state}{build}; {} on earlier code", with_commas(earlier)),
+    }
 }
 
 /// Formats `1234567` as `1,234,567`.
@@ -62,6 +79,7 @@ fn path() -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::prove::method::Method;
 
     #[test]
     fn the_table_is_fresh() {
@@ -71,9 +89,27 @@ mod tests {
     }
 
     #[test]
-    fn only_a_proof_that_has_passed_has_a_row() {
-        assert_eq!(row(&PROOFS[0], 0), None);
-        assert!(row(&PROOFS[0], 1_200).is_some_and(|row| row.ends_with(" | 1,200 images |\n")));
+    fn the_state_counts_only_the_rounds_since_the_last_change() {
+        let proof = &Proof {
+            name: "p",
+            shows: "It holds.",
+            method: Method::World { name: "p" },
+            counted: "cases",
+            goal: 100,
+            round: 10,
+        };
+        let passed = |cases| Total { counts: [("cases".to_owned(), cases)].into(), ..Total::default() };
+        let mut totals = Totals::default();
+        assert_eq!(state(proof, &totals.of(proof)), "never run");
+        totals.add(proof, passed(100));
+        assert_eq!(state(proof, &totals.of(proof)), "held: 100 cases");
+        totals.outdate(proof);
+        assert_eq!(state(proof, &totals.of(proof)), "outdated: 100 cases on earlier code");
+        totals.add(proof, Total { next_case: 100, failed_cases: 10, ..Total::default() });
+        totals.outdate(proof);
+        assert_eq!(state(proof, &totals.of(proof)), "failed: in cases 100..110; 100 on earlier code");
+        totals.add(proof, Total { has_dev_rounds: true, ..passed(10) });
+        assert_eq!(state(proof, &totals.of(proof)), "partly run: 10 of 100 cases, debug build; 100 on earlier code");
     }
 
     #[test]

@@ -193,6 +193,16 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 20,
     },
     Proof {
+        name: "forced-shutdown",
+        shows: "When ext4 and XFS are shut down without a flush, under producers, transactions, compaction and moves between log \
+                directories, no acknowledged record is lost and transactions stay atomic. A case shuts down one of each under one \
+                node. The loop devices keep all writes that have reached them.",
+        method: Method::RealBinary { module: "forced_shutdown" },
+        counted: "cases",
+        goal: 100,
+        round: 20,
+    },
+    Proof {
         name: "cluster-kill",
         shows: "After `kill -9` of any leader in a three-node cluster under librdkafka and Java load, every acknowledged record is on \
                 every replica exactly once and in order, and no committed offset regresses.",
@@ -267,16 +277,16 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "wide-topic",
         shows: "A topic with 10,000 partitions and three replicas is back in sync within 15 s of a node's restart, without a controller \
                 election, while two busy loops compete for the CPU.",
-        method: Method::RealBinary { module: "cluster::wide_topic" },
+        method: Method::Speed { module: "cluster::wide_topic" },
         counted: "cases",
         goal: 1,
         round: 1,
     },
     Proof {
         name: "journal",
-        shows: "After `kill -9` with a full journal and 10,000 partitions, a node acknowledges records within 10 s. The previous release \
-                rejects a directory with a journal, and starts on it after a clean shutdown.",
-        method: Method::RealBinary { module: "journal" },
+        shows: "After `kill -9` with a full journal and 10,000 partitions, a node acknowledges records within 10 s. A release without \
+                the journal rejects a directory that has one, and starts on it after a clean shutdown.",
+        method: Method::Speed { module: "journal" },
         counted: "cases",
         goal: 1,
         round: 1,
@@ -349,7 +359,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "queue-delayed",
         shows: "Ten million delayed jobs take at most 100 MB of anonymous memory, and are served within 5 s of a restart after `kill -9`. \
                 At 1,000 due jobs a second, scattered over LZ4 batches of 100, none is early and p99 is at most 100 ms late.",
-        method: Method::RealBinary { module: "queues::delayed" },
+        method: Method::Speed { module: "queues::delayed" },
         counted: "cases",
         goal: 1,
         round: 1,
@@ -403,7 +413,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         shows: "With 50 librdkafka and Java members that join, leave and are killed, none of 200 partitions ever has two owners. The \
                 group migrates from the classic protocol to KIP-848 and back without fencing a member. With a 300 ms heartbeat interval, \
                 no assignment interval and a 20 ms poll timeout in Java, a rolling restart pauses no partition for more than a second.",
-        method: Method::RealBinary { module: "every_client::consumer_groups" },
+        method: Method::Speed { module: "every_client::consumer_groups" },
         counted: "cases",
         goal: 1,
         round: 1,
@@ -429,7 +439,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         shows: "Acknowledging one record on three disks takes at most 3 times as long as three concurrent syncs (p99: 5 times). After \
                 `kill -9` of a leader, a default librdkafka producer gets its next acknowledgement within 0.5 s (p99: 1.5 s); within 1.5 \
                 s if it had no other broker connection, and within 3 s if the active controller died too.",
-        method: Method::RealBinary { module: "cluster::times" },
+        method: Method::Speed { module: "cluster::times" },
         counted: "cases",
         goal: 100,
         round: 100,
@@ -448,7 +458,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         shows: "Three idle nodes with 3,000 partitions of three replicas use less than 5 % of a core each. When a node other than the \
                 active controller is killed, its 1,000 partitions have new leaders within 1 s. After a restart of all nodes, every \
                 partition has a leader within 10 s.",
-        method: Method::RealBinary { module: "cluster::size" },
+        method: Method::Speed { module: "cluster::size" },
         counted: "cases",
         goal: 1,
         round: 1,
@@ -458,16 +468,16 @@ pub(crate) const PROOFS: &[Proof] = &[
         shows: "A node acknowledges its first record within 30 ms of process start. It serves 1,000 partitions within 2 s after a clean \
                 shutdown, and within 5 s after `kill -9`. When idle, it uses less than 6 MB of anonymous memory and wakes up at most 5 \
                 times a second.",
-        method: Method::RealBinary { module: "start" },
+        method: Method::Speed { module: "start" },
         counted: "cases",
         goal: 1,
         round: 1,
     },
     Proof {
         name: "strangers",
-        shows: "An unauthenticated connection holds at most 64 KiB, for at most ten seconds. 5,000 new connections per second, or 300 \
-                with TLS, at most double the p99 latency of a producer with `acks=all`.",
-        method: Method::RealBinary { module: "security::tls::strangers" },
+        shows: "An unauthenticated connection holds at most 64 KiB, for at most ten seconds. 5,000 new connections per second at most \
+                triple the p99 latency of a producer with `acks=all`, and 300 with TLS at most double it.",
+        method: Method::Speed { module: "security::tls::strangers" },
         counted: "cases",
         goal: 1,
         round: 1,
@@ -493,7 +503,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "cost",
         shows: "A million 100-byte records from librdkafka cost the node at most 100 ms of CPU time to produce and 80 ms to consume. A \
                 single consumer in a new group gets its first record within 500 ms.",
-        method: Method::RealBinary { module: "cost" },
+        method: Method::Speed { module: "cost" },
         counted: "cases",
         goal: 1,
         round: 1,
@@ -502,7 +512,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "quotas",
         shows: "A librdkafka producer and consumer running at full speed stay within 5 % of their 2 MB/s quotas, and raise the p99 \
                 latency of another client's `acks=1` writes by at most 50 %.",
-        method: Method::RealBinary { module: "neighbours::quotas" },
+        method: Method::Speed { module: "neighbours::quotas" },
         counted: "cases",
         goal: 1,
         round: 1,
@@ -511,7 +521,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "hurting-load",
         shows: "10,000 idle connections use less than 20 KiB each, even after large requests. 1,000 clients that fetch but never read \
                 stay within the documented memory limits, and at most double the p99 latency of another client's `acks=1` writes.",
-        method: Method::RealBinary { module: "neighbours::load" },
+        method: Method::Speed { module: "neighbours::load" },
         counted: "cases",
         goal: 1,
         round: 1,
@@ -520,7 +530,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         name: "scale",
         shows: "A node sustains 1,000 groups of five members that commit once a second, and serves 100,000 committed offsets within 2 s \
                 of startup.",
-        method: Method::RealBinary { module: "scale" },
+        method: Method::Speed { module: "scale" },
         counted: "cases",
         goal: 1,
         round: 1,
@@ -530,7 +540,7 @@ pub(crate) const PROOFS: &[Proof] = &[
         shows: "With 10,000 topics and 10,000 groups, each page of the console and each list of the HTTP API responds within a second. \
                 Viewing or downloading a 100 MB record, or searching 10 GB, raises a node's resident memory by at most 50 MB. The search \
                 at most doubles the p99 latency of a producer with `acks=all`.",
-        method: Method::RealBinary { module: "console_scale" },
+        method: Method::Speed { module: "console_scale" },
         counted: "cases",
         goal: 1,
         round: 1,

@@ -137,8 +137,25 @@ mod tests {
     use std::time::Duration;
 
     use ottla_net::timer;
+    use ottla_storage::disk::sim::{SimDisk, SimOptions};
 
+    use super::*;
     use crate::testing::{Cluster, directory, registration, simulate};
+
+    #[test]
+    fn files_that_were_set_aside_earlier_stay() {
+        let disk: Arc<dyn Disk> = SimDisk::new(SimOptions::default());
+        for round in [1, 2] {
+            disk::ensure_dir(&*disk, &directory().join(LOG_FOLDER)).unwrap();
+            for name in ["log/segment", snapshot::FILE, SETTING_ASIDE] {
+                atomic_write(&*disk, &directory().join(name), &[round]).unwrap();
+            }
+            set_aside(&disk, &directory()).unwrap();
+        }
+        let round_of = |name| disk::read_file(&*disk, &directory().join(name), 1).unwrap().unwrap()[0];
+        let kept = ["log.damaged/segment", "snapshot.damaged", "log.2.damaged/segment", "snapshot.2.damaged"];
+        assert_eq!(kept.map(round_of), [1, 1, 2, 2]);
+    }
 
     #[test]
     fn a_damaged_voter_elects_nobody_until_it_has_the_metadata_again() {

@@ -20,7 +20,10 @@ fn a_node_is_restored_whole_on_another_machine() {
     let before = fill(&original.bootstrap());
     back_up(archives.path(), 1, &original).expect_err("a running node is not archived");
     original.stop().expect("the node stops");
+    let link = r#"mv "$DATA/orders-0" linked && ln -s "$PWD/linked" "$DATA/orders-0""#;
+    run_on_node(archives.path(), 1, original.data_dir(), link).expect("a partition moves to another disk");
     back_up(archives.path(), 1, &original).expect("a stopped node is archived");
+    run(archives.path(), &[], "rm -r linked").expect("that disk is lost");
     restore(archives.path(), 1, original.data_dir()).expect_err("existing data is not overwritten");
 
     let data = archives.path().join("restored");

@@ -13,7 +13,10 @@ use crate::home::run_text;
 pub(crate) const OTTLA_BIN: &str = "OTTLA_BIN";
 
 /// The commit of the last release.
-const RELEASED_COMMIT: &str = "e4668d7";
+const RELEASED_COMMIT: &str = "e47031a";
+
+/// The commit of the last release that had no journal.
+const BEFORE_JOURNAL_COMMIT: &str = "e4668d7";
 
 /// The binary under test: `OTTLA_BIN`, or else the debug build, which is brought up to date first.
 ///
@@ -39,12 +42,21 @@ fn build() -> Result<PathBuf> {
 
 /// The binary of the last release, which is built from the repository's history if the target directory does not have it.
 pub fn released_binary() -> Result<PathBuf> {
-    let root = target_dir().join("released").join(RELEASED_COMMIT);
+    binary_of(RELEASED_COMMIT)
+}
+
+/// Like [`released_binary`], for the last release that had no journal.
+pub fn binary_before_journal() -> Result<PathBuf> {
+    binary_of(BEFORE_JOURNAL_COMMIT)
+}
+
+fn binary_of(commit: &str) -> Result<PathBuf> {
+    let root = target_dir().join("released").join(commit);
     let binary = root.join("bin/ottla");
     if !binary.exists() {
         let source = tempfile::tempdir()?;
         run_text(Command::new("git").arg("clone").arg(workspace_dir()).arg(source.path()))?;
-        run_text(Command::new("git").args(["checkout", RELEASED_COMMIT]).current_dir(&source))?;
+        run_text(Command::new("git").args(["checkout", commit]).current_dir(&source))?;
         run_text(cargo(&["install", "--locked", "--path", "crates/ottla", "--root"]).arg(&root).current_dir(&source))?;
     }
     Ok(binary)

@@ -1,4 +1,4 @@
-//! The journal in real processes: it restores what a power cut takes from the segments, a start with a full one is quick, and the last
+//! The journal in real processes: it restores what a power cut takes from the segments, a start with a full one is quick, and an old
 //! release never runs on a directory whose journal it would ignore.
 #![expect(clippy::disallowed_methods, reason = "empties the files of the process under test")]
 
@@ -55,21 +55,21 @@ fn records_that_never_reached_their_segments_are_restored() {
 }
 
 #[test]
-#[ignore = "builds the last release: cargo xtask prove journal"]
-fn the_last_release_starts_only_after_a_clean_stop() {
-    let released = build::released_binary().expect("the last release compiles");
-    // The last release creates the directory, so that its metadata is of a level that both know.
+#[ignore = "builds the old release: cargo xtask prove journal"]
+fn a_release_without_the_journal_starts_only_after_a_clean_stop() {
+    let released = build::binary_before_journal().expect("the old release compiles");
+    // The old release creates the directory, so that its metadata is of a level that both know.
     let mut old = with_records(Launcher::default().binary(&released));
     old.stop().expect("it stops as it should");
     let mut new = Launcher::default().data_dir(old.data_dir()).start().expect("the new version starts");
     assert_eq!([next_offsets(&new), next_offsets(&new)], [[3; 4], [4; 4]]);
     new.kill().expect("it ran until it was killed");
 
-    let error = old.start().expect_err("the last release would ignore the journal");
+    let error = old.start().expect_err("the old release would ignore the journal");
     assert!(format!("{error:#}").contains("start and stop the newer Ottla first"), "{error:#}");
     new.start().expect("the new version starts again");
     new.stop().expect("it stops as it should");
-    old.start().expect("the last release starts after a clean stop");
+    old.start().expect("the old release starts after a clean stop");
     assert_eq!(next_offsets(&old), [5; 4]);
 }
 

@@ -1,4 +1,4 @@
-//! A cluster of the last release is upgraded node by node, under idempotent producers, groups and transactions. Then it gets queues.
+//! A cluster of the last release is upgraded node by node, under idempotent producers, groups and transactions. Its queue goes on.
 
 use e2e::{TOPIC, under_load};
 use testkit::{Cluster, ClusterPlan, ShareSession, build, proof, requests, wait};
@@ -15,6 +15,10 @@ fn a_rolling_upgrade_fails_no_delivery() {
     for case in proof::cases(1) {
         let mut cluster = ClusterPlan::combined(3).binary(&released).start().expect("the cluster starts");
         requests::make_replicated_topic(&mut cluster.node(1).client().expect("it listens"), JOBS, 1, 3, &[]);
+        let from_the_start = format!("config alter --group {JOBS} --set share.auto.offset.reset=earliest");
+        ottla(&cluster.bootstrap(), &from_the_start, "").expect("groups have settings");
+        ottla(&cluster.bootstrap(), &format!("produce {JOBS}"), "finished\n").expect("the last release takes a record");
+        finish_job(&mut cluster, "finished");
         ottla(&cluster.bootstrap(), &format!("produce {JOBS}"), "old job\n").expect("the last release takes a record");
         under_load(&mut cluster, "upgrade", |cluster, load| {
             run(cluster, case, |cluster, transactions| {
@@ -28,32 +32,25 @@ fn a_rolling_upgrade_fails_no_delivery() {
                     cluster.node(id).upgrade();
                     cluster.node(id).start().expect("it starts with the new version");
                     [TOPIC, &transactions.topic].into_iter().for_each(|topic| cluster.wait_until_in_sync(topic));
+                    wait::until("the cluster is healthy", || ottla(&cluster.bootstrap(), "cluster describe", "").ok());
                 }
                 transactions.wait_for_commits();
             });
-            queues_wait_for_the_upgrade_of_features(cluster);
+            ottla(&cluster.bootstrap(), "cluster upgrade --yes", "").expect("all nodes have the new version");
+            finish_job(cluster, "old job");
             load.wait_for_work(200, 5);
             assert_eq!(load.failed(), 0, "records whose delivery failed");
         });
     }
 }
 
-fn queues_wait_for_the_upgrade_of_features(cluster: &mut Cluster) {
-    let bootstrap = cluster.bootstrap();
-    let mut connect = || {
-        let leader = cluster.leader(JOBS, 0);
-        ShareSession::connect(cluster.node(leader).address(), JOBS, 0)
-    };
-    let error = connect().expect("the leader listens").fetch(1).expect_err("older nodes may still join");
-    assert!(format!("{error:#}").contains("UNSUPPORTED_VERSION"), "{error:#}");
-
-    ottla(&bootstrap, "cluster upgrade --yes", "").expect("all nodes have the new version");
-    let from_the_start = format!("config alter --group {JOBS} --set share.auto.offset.reset=earliest");
-    ottla(&bootstrap, &from_the_start, "").expect("groups have settings");
+/// Takes the next job, which must be `expected`, and accepts it.
+fn finish_job(cluster: &mut Cluster, expected: &str) {
     let (mut worker, jobs) = wait::until("the leader serves queues", || {
-        let mut worker = connect().ok()?;
+        let leader = cluster.leader(JOBS, 0);
+        let mut worker = ShareSession::connect(cluster.node(leader).address(), JOBS, 0).ok()?;
         worker.take(1).ok().map(|jobs| (worker, jobs))
     });
-    assert_eq!(jobs[0].value.as_deref(), Some(&b"old job"[..]));
+    assert_eq!(jobs[0].value.as_deref(), Some(expected.as_bytes()));
     worker.accept().expect("the job is held");
 }

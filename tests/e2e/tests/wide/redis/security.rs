@@ -234,5 +234,15 @@ fn a_quota_delays_the_commands_of_its_client_and_of_no_other() -> Result<()> {
     while let Ok(reply) = greedy.receive() {
         assert_ne!(reply.text()?, "PONG");
     }
+
+    // A throttled client that leaves is served at once, and so released.
+    let mut leaving = broker.redis_client()?;
+    leaving.run("CLIENT SETNAME greedy")?;
+    leaving.run("XADD last * a b")?;
+    leaving.send(["XADD", "last", "*", "a", "b"])?;
+    drop(leaving);
+    wait::until("its last entry is added", || {
+        (modest.run("XLEN last").ok()? == testkit::Resp::Integer(2)).then_some(())
+    });
     modest.call(add)?.ok().map(drop)
 }

@@ -11,7 +11,7 @@ use ottla_base::{TopicId, Uuid};
 
 use crate::Condition;
 use crate::disk::{self, Disk, Open, atomic_write};
-use crate::error::{Error, Result};
+use crate::error::Result;
 
 /// The file's name.
 pub(crate) const FILE_NAME: &str = "partition.metadata";
@@ -28,22 +28,20 @@ pub(crate) struct PartitionMetadata {
     pub(crate) condition: Condition,
 }
 
-/// Reads the topic id of the partition in `directory`; `None` if there is no file, or if a crash came before its first sync.
+/// Reads the topic id of the partition in `directory`; `None` without a valid file.
 pub fn read_topic_id(disk: &dyn Disk, directory: &Path) -> Result<Option<TopicId>> {
     Ok(read(disk, directory)?.map(|metadata| metadata.topic_id))
 }
 
-/// Reads the file in `directory`; `None` if there is none, or if a crash came before its first sync.
+/// Reads the file in `directory`; `None` if there is none, if a crash came before its first sync, or if it is corrupt.
+/// The log then counts as lacking, because the file may have had a mark.
 pub(crate) fn read(disk: &dyn Disk, directory: &Path) -> Result<Option<PartitionMetadata>> {
     let path = directory.join(FILE_NAME);
     let Some(bytes) = disk::read_file(disk, &path, LEN_MAX)? else {
         return Ok(None);
     };
-    if bytes.iter().all(|byte| *byte == 0) {
-        return Ok(None);
-    }
-    let text = String::from_utf8(bytes).map_err(|_| Error::invalid_file(&path, "it is not valid UTF-8"))?;
-    parse(&text).map(Some).map_err(|problem| Error::invalid_file(&path, problem))
+    let parsed = parse(&String::from_utf8_lossy(&bytes));
+    Ok(parsed.inspect_err(|problem| tracing::debug!(path = %path.display(), problem, "ignored invalid file")).ok())
 }
 
 /// Writes the file in `directory`, durably.
@@ -69,12 +67,9 @@ pub fn mark_suspect(disk: &dyn Disk, directory: &Path) -> Result<()> {
 
 /// Writes `condition` durably, unless the file has a worse one. A log without a valid file is in doubt anyway.
 pub(crate) fn mark(disk: &dyn Disk, directory: &Path, condition: Condition) -> Result<()> {
-    match read(disk, directory) {
-        Ok(Some(found)) if found.condition < condition => {
-            write(disk, directory, PartitionMetadata { condition, ..found })
-        }
-        Ok(_) | Err(Error::InvalidFile { .. }) => Ok(()),
-        Err(error) => Err(error),
+    match read(disk, directory)? {
+        Some(found) if found.condition < condition => write(disk, directory, PartitionMetadata { condition, ..found }),
+        _ => Ok(()),
     }
 }
 

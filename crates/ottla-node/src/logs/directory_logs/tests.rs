@@ -109,8 +109,7 @@ fn a_log_that_cannot_be_opened_keeps_its_checkpoints_and_makes_the_stop_unclean(
     let disk = SimDisk::new(SimOptions::default());
     drop(old_topic(&disk));
     let disk = disk.kill();
-    let metadata = disk.open(&PathBuf::from("/data/t-0/partition.metadata"), Open::Write).unwrap();
-    metadata.write_all_at(&[std::io::IoSlice::new(b"?")], 0).unwrap();
+    disk.fail_reads(&PathBuf::from("/data/t-0/partition.metadata"), 0..1).unwrap();
 
     let logs = logs(&disk);
     assert!(logs.recover(&partition()).is_err());
@@ -132,6 +131,20 @@ fn a_log_without_a_topic_id_is_claimed_by_the_topic_of_its_name() {
         let log = claim(&logs, OLD).log;
         assert_eq!((log.log_start_offset(), log.log_end_offset()), (Offset(80), Offset(100)));
     }
+}
+
+#[test]
+fn a_log_with_a_corrupt_topic_id_is_claimed_as_lacking() {
+    let disk = SimDisk::new(SimOptions::default());
+    drop(old_topic(&disk));
+    let disk = disk.kill();
+    let metadata = disk.open(&PathBuf::from("/data/t-0/partition.metadata"), Open::Write).unwrap();
+    metadata.write_all_at(&[std::io::IoSlice::new(b"?")], 0).unwrap();
+
+    let logs = logs(&disk);
+    logs.recover(&partition()).unwrap();
+    let log = claim(&logs, OLD).log;
+    assert_eq!((log.log_end_offset(), log.condition()), (Offset(100), ottla_storage::Condition::Lacking));
 }
 
 #[test]

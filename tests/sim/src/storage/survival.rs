@@ -90,6 +90,9 @@ impl Judge<'_> {
             let due = dues.entry(*record).or_insert(fate);
             *due = fate.max(*due);
         };
+        // The directory of the last in-sync replica may only be unmounted, and hold more than any other.
+        let absent = ["is not in log.dirs", &directory_name(self.world, partition)];
+        let awaits_directory = self.supervisor.log.has(aftermath.first_line, &absent);
         for (index, disk) in aftermath.disks.iter().enumerate() {
             // The operator keeps that disk, and the cluster never sees it.
             if self.supervisor.machines[index].is_emptied {
@@ -100,7 +103,7 @@ impl Judge<'_> {
                 // No election may prefer a log that has less than this one has without a gap.
                 let is_sound = !aftermath.damaged.contains(&index);
                 let holds = |it: &&Record| disk.in_segments.contains(it) || is_sound && disk.in_journal.contains(it);
-                let due = if is_sound { Fate::Served } else { Fate::Unavailable };
+                let due = if is_sound && !awaits_directory { Fate::Served } else { Fate::Unavailable };
                 earlier.clone().take_while(holds).for_each(|record| demand(record, due));
             }
         }

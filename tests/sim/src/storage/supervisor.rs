@@ -1,7 +1,7 @@
 //! [`Supervisor`]: ends and starts nodes, and does for them what `docs/operating/recovery.md` asks of an operator.
 //!
-//! It restarts a node whose disk has returned an error, and empties one that rejects its disk. A node that needs either
-//! without such a fault is a violation.
+//! It restarts a node that has failed or lost a directory after an I/O error, and empties one that rejects its disk.
+//! A node that needs either without such a fault is a violation.
 
 use std::time::Duration;
 
@@ -19,9 +19,6 @@ const RESTART_DELAY: Duration = Duration::from_millis(300);
 
 /// The number of failures after which a node counts as rejecting its disk.
 const FAILURES_MAX: usize = 3;
-
-/// The codes of the errors after which replicas are offline until a restart.
-const OFFLINE: [&str; 4] = ["log-dir-offline", "partition-offline", "partition-open-failed", "journal-replay-failed"];
 
 /// The supervisor of all nodes.
 pub(super) struct Supervisor {
@@ -95,7 +92,7 @@ impl Supervisor {
             machine.first_line = self.log.line_count();
             node.begin_start();
         } else if machine.interrupt_at.take_if(|at| *at <= now).is_some()
-            || machine.has_io_error && node.is_running() && OFFLINE.iter().any(|code| self.log.has(first_line, &[code]))
+            || machine.has_io_error && node.is_running() && self.log.has(first_line, &["log-dir-offline"])
         {
             self.restart(world, index).await;
         } else if machine.may_reject_disk && self.log.has(first_line, &["old copy", &format!("node {}", index + 1)]) {

@@ -47,11 +47,11 @@ fn use_every_service(broker: &Broker, word: &str) -> Result<()> {
     producer.begin_transaction()?;
     producer.send(BaseRecord::<(), str>::to("jobs").payload(word)).map_err(|(error, _)| error)?;
     producer.commit_transaction(TIMEOUT)?;
-    ottla(&bootstrap, &format!("topic create {word}-topic"), "")?;
+    ottla(&bootstrap, &format!("quota set --client {word}-client producer_byte_rate=1000"), "")?;
     for (command, expected) in [
         (format!("consume jobs --group readers --from beginning --exit --bootstrap-server {bootstrap}"), word),
         (format!("queue work jobs --exit --bootstrap-server {bootstrap} -- cat"), word),
-        (format!("consume audit --from beginning --exit --bootstrap-server {bootstrap}"), &format!("{word}-topic")),
+        (format!("consume audit --from beginning --exit --bootstrap-server {bootstrap}"), &format!("{word}-client")),
     ] {
         let arguments = Vec::from_iter(command.split(' '));
         wait::until(&command, || OttlaCli::offline().run(&arguments, b"").ok().filter(|it| it.contains(expected)));

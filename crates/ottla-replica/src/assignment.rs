@@ -31,6 +31,8 @@ pub struct Assignment {
     pub ack_level: AckLevel,
     /// `unclean.leader.election.enable`: the operator accepts that followers truncate acknowledged records.
     pub allows_unclean_election: bool,
+    /// True from an election without a sound replica until the next change of the ISR. The leader may have gaps.
+    pub is_recovering: bool,
 }
 
 /// One replica of an [`Assignment`].

@@ -48,6 +48,8 @@ impl Partition {
         self.is_spare.store(!own.is_in_sync && assignment.has_enough_in_sync(), Ordering::Relaxed);
         // The change that unfenced this broker has taken a replica with lost records out of the ISR. If it is a member now, it has joined.
         let is_sound = assignment.leader.is_some() && own.is_in_sync && own.is_active;
+        state.may_have_copied_gaps =
+            assignment.is_recovering || (state.may_have_copied_gaps && (!is_sound || self.has_set_aside()));
         let repaired = if is_sound { state.log.on_in_sync() } else { Ok(false) };
         self.publish_and_flush(state);
         if is_new_epoch {
@@ -97,11 +99,14 @@ impl Partition {
             ReplicaRole::Follow(following) => !following.has_caught_up(),
             ReplicaRole::None => true,
         };
+        let first_epoch = *state.first_epoch.get_or_insert(assignment.leader_epoch);
         let (replica_role, role) = if assignment.leader == Some(assignment.broker_id) {
             state.log.assign_epoch(assignment.leader_epoch);
             let mut leader =
                 Leader::new(assignment.clone(), state.log.log_start_offset()..state.log.log_end_offset(), now);
-            leader.handover = state.may_be_outdated.then(Box::default);
+            if state.may_be_outdated {
+                leader.allow_handover(first_epoch, now);
+            }
             (ReplicaRole::Lead(leader), Role::Leader(assignment.leader_epoch))
         } else {
             state.log.forget_unused_epochs();

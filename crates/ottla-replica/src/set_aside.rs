@@ -69,7 +69,7 @@ impl Partition {
             log: self.log(),
             durable_offset: durable_and_whole(&state.log),
             is_complete: has_caught_up && self.is_in_sync() && state.log.condition() == Condition::Sound,
-            is_compacted: state.log.config().compaction.is_some(),
+            is_compacted: state.log.config().compaction.is_some() && !state.may_have_copied_gaps,
         };
         drop(state);
         Ok(aside.verify(replacement)?)

@@ -254,6 +254,11 @@ impl<'a> Change<'a> {
 
     /// The one of `candidates` that holds the most. Of equal logs, the first.
     fn longest_log(&self, candidates: &[BrokerId], complete: &[BrokerId]) -> Option<BrokerId> {
+        // A log that retention has emptied has no epoch. One that ends before it would reuse offsets.
+        let positions = candidates.iter().filter_map(|id| self.position(*id));
+        let deleted = positions.filter(|it| it.leader_epoch == LeaderEpoch::NONE).map(|it| it.end_offset).max();
+        let is_current = |id: &BrokerId| self.position(*id).is_none_or(|own| Some(own.end_offset) >= deleted);
+        let candidates: Vec<_> = candidates.iter().copied().filter(is_current).collect();
         // A log of unknown length is better than an empty one.
         let rank =
             |id: &BrokerId| (self.position(*id) != Some(LogPosition::NONE), self.position(*id), complete.contains(id));

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId};
-use ottla_metadata::{Defaults, Image, Partition as PartitionImage, Topic, effective_min_isr, unclean_election};
+use ottla_metadata::{
+    Defaults, Image, LeaderRecoveryState, Partition as PartitionImage, Topic, effective_min_isr, unclean_election,
+};
 use ottla_replica::{AckLevel, AssignedReplica, Assignment, Partition};
 use ottla_server::Coordinators;
 
@@ -80,6 +82,7 @@ fn assignment(
         min_in_sync_replicas: effective_min_isr(image, defaults, topic, partition),
         ack_level: if partition.durable_acks { AckLevel::Durable } else { AckLevel::Appended },
         allows_unclean_election: unclean_election(image, defaults, topic),
+        is_recovering: partition.recovery_state == LeaderRecoveryState::Recovering,
     }
 }
 

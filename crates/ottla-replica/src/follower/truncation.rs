@@ -79,14 +79,17 @@ impl Partition {
             Truncation::Restart(_) => log.truncate_fully_and_start_at(from, now),
         };
         let has_diverged = reason == SetAsideReason::Diverged;
-        if has_diverged && state.allows_unclean_election {
-            return truncate(&mut state.log);
-        }
-        let high_watermark = state.high_watermark.max(state.checkpointed_high_watermark);
+        // A loss that the operator has accepted raises no alarm.
+        let is_accepted = has_diverged && state.allows_unclean_election;
+        let high_watermark =
+            if is_accepted { Offset::ZERO } else { state.high_watermark.max(state.checkpointed_high_watermark) };
         let aside = state.log.preserving(from, high_watermark, reason, truncate)?;
         state.checkpointed_high_watermark = Offset::ZERO;
-        let Some(aside) = aside else { return Ok(()) };
         let partition = self.topic_partition();
+        let Some(aside) = aside else {
+            tracing::info!(%partition, offset = from.0, "truncated the log to follow the leader");
+            return Ok(());
+        };
         let path = aside.path().display();
         if has_diverged && from < high_watermark {
             tracing::error!(

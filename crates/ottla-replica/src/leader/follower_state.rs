@@ -16,6 +16,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(1);
 /// The time for which an inactive replica stays in the ISR. A broker that restarts within it remains a member.
 const INACTIVE_MAX: Duration = Duration::from_secs(1);
 
+/// The time for which a leader with a gap waits for an inactive replica that may have the records.
+const GAP_WAIT_MAX: Duration = Duration::from_secs(60);
+
 /// The progress of a replica's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LogProgress {
@@ -150,6 +153,12 @@ impl FollowerState {
     /// The end of the records that count on this follower. `None` if nothing is known of its log in this epoch.
     pub(crate) fn counted(&self, level: AckLevel) -> Option<Offset> {
         self.log.map(|(_, progress)| progress.counted(level))
+    }
+
+    /// True if the follower's log ends at `offset` or before, or if it has been away for too long to wait for it.
+    pub(crate) fn ends_by(&self, offset: Offset, now: Instant) -> bool {
+        let is_gone = self.inactive_since.is_some_and(|since| now.since(since) >= GAP_WAIT_MAX);
+        self.counted(AckLevel::Appended).map_or(is_gone, |end| end <= offset)
     }
 
     /// The follower's durable log start. `None` until it has fetched in this epoch, and if its version does not tell it.

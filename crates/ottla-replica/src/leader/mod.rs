@@ -78,8 +78,8 @@ pub(crate) struct Leader {
     pub(crate) transactions: Transactions,
     /// The bounds on the next batch's time, in a LogAppendTime topic.
     pub(crate) append_times: Box<AppendTimes>,
-    /// Present while the log may be outdated, and no record of this epoch is acknowledged.
-    pub(crate) handover: Option<Box<handover::Handover>>,
+    /// Present while the log may be outdated, and no record of this epoch is committed.
+    handover: Option<Box<handover::Handover>>,
 }
 
 impl Leader {
@@ -266,6 +266,11 @@ impl Leader {
             (is_in_sync && is_active && !has_deleted && is_near(broker_id)).then_some((end, Reverse(broker_id)))
         };
         self.followers.iter().filter_map(candidate).max().map(|(_, Reverse(broker_id))| broker_id)
+    }
+
+    /// True if no follower has records from `offset` on, as far as that can be known.
+    pub(crate) fn all_followers_end_by(&self, offset: Offset, now: Instant) -> bool {
+        self.followers.iter().all(|follower| follower.ends_by(offset, now))
     }
 
     /// The lowest log end offset of a follower. One that has not fetched in this epoch lacks at least the records of the epoch.

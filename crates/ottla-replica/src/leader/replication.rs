@@ -89,12 +89,15 @@ impl Partition {
         leader.on_fetch((broker_id, broker_epoch), position.generation, progress, end, now);
         leader.on_log_start((broker_id, broker_epoch), position.durable_log_start);
         leader.on_disk_space((broker_id, broker_epoch), position.waits_for_disk_space);
+        // A follower with the records would take over and fill a gap of this log. If there is none, the partition
+        // goes on without them.
+        let skips_gap = self.log().damaged_from().is_some() && leader.all_followers_end_by(position.offset, now);
         let high_watermark = self.publish_progress(state);
         if position.offset == end || (bytes_max == 0 && !at_least_one_batch) {
             return Ok(ReplicaRead::Fetched(Fetched { records: Bytes::new(), high_watermark, log_start_offset }));
         }
         let read = self.log().read_across_segments(ReadRequest {
-            from: position.offset,
+            from: if skips_gap { self.log().skip_gap(position.offset) } else { position.offset },
             up_to: Offset::MAX,
             bytes_max,
             at_least_one_batch,

@@ -39,6 +39,7 @@ fn assignment(partition_epoch: i32, isr: &[i32], min_in_sync_replicas: usize, ac
         min_in_sync_replicas,
         ack_level,
         allows_unclean_election: false,
+        is_recovering: false,
     }
 }
 

@@ -138,6 +138,10 @@ pub(crate) struct State {
     pub(crate) checkpointed_high_watermark: Offset,
     /// True from a start after a crash until another replica has confirmed that the log is not outdated.
     pub(crate) may_be_outdated: bool,
+    /// The leader epoch of the first role since the log was opened.
+    pub(crate) first_epoch: Option<LeaderEpoch>,
+    /// True if set-aside records may have been fetched again from a leader with gaps.
+    pub(crate) may_have_copied_gaps: bool,
     /// `unclean.leader.election.enable`.
     pub(crate) allows_unclean_election: bool,
     /// The partition epoch of the metadata in force.
@@ -223,6 +227,8 @@ impl Partition {
                 high_watermark,
                 checkpointed_high_watermark,
                 may_be_outdated: false,
+                first_epoch: None,
+                may_have_copied_gaps: false,
                 allows_unclean_election: false,
                 partition_epoch: PartitionEpoch(0),
                 assigned_ack_level: AckLevel::Durable,
@@ -418,7 +424,7 @@ impl Partition {
         }
         let log_start_offset = log.log_start_offset();
         if acks == RequiredAcks::Leader {
-            leader.handover = None;
+            leader.on_leader_acknowledgement();
             self.unsynced.on_leader_acknowledgement(appended.end_offset());
         }
         self.publish_progress(state);

@@ -88,6 +88,7 @@ fn leadership(epoch: i32, ack_level: AckLevel) -> Assignment {
         min_in_sync_replicas: 1,
         ack_level,
         allows_unclean_election: false,
+        is_recovering: false,
     }
 }
 

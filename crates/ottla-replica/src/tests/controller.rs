@@ -227,6 +227,7 @@ impl Controller {
             min_in_sync_replicas: self.min_insync_replicas.min(partition.replicas.len()),
             ack_level: if partition.durable_acks { AckLevel::Durable } else { AckLevel::Appended },
             allows_unclean_election: false,
+            is_recovering: false,
         })
     }
 }

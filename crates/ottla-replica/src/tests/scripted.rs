@@ -45,6 +45,7 @@ impl Script {
             min_in_sync_replicas: 1,
             ack_level: AckLevel::Durable,
             allows_unclean_election: false,
+            is_recovering: false,
         };
         let mut script = Script { nodes: (0..3).map(|id| Node::new(BrokerId(id))).collect(), config, assignment };
         (0..3).for_each(|at| script.start(at));
@@ -317,4 +318,17 @@ fn a_follower_sets_acknowledged_records_aside_if_it_is_too_late_for_a_handover()
         assert_eq!(script.keys(0), "ac");
         assert_eq!(script.partition(0).has_set_aside(), !allows_unclean_election);
     }
+}
+
+#[test]
+fn a_successor_does_not_hand_back_for_records_that_were_appended_during_the_handover() {
+    let mut script = outdated_leader();
+    script.restart(0);
+    script.partition(0).on_unclean_shutdown();
+    script.elect(1, &[0, 1]);
+    script.append("x=1 y=1").unwrap();
+    assert!(matches!(script.try_fetch(0), Err(Error::NotLeader)));
+    script.elect(0, &[0, 1]);
+    script.catch_up(1);
+    assert_eq!(script.keys(1), "ab");
 }

@@ -93,6 +93,7 @@ impl LedPartition {
             min_in_sync_replicas: 1,
             ack_level: AckLevel::Durable,
             allows_unclean_election: false,
+            is_recovering: false,
         };
         self.partition.apply_role(&assignment, Instant::default());
     }

@@ -216,7 +216,7 @@ impl Log {
         let segments = self.segments();
         for (at, segment) in segments.iter().enumerate() {
             let published = segment.published();
-            let is_too_old = published.size > 0
+            let is_too_old = published.end_offset > segment.base_offset()
                 && published.end_offset <= high_watermark
                 && self.newest_timestamp(&segments[at..])?.is_some_and(|newest| is_older(newest, now, retention_ms));
             if !is_too_old {
@@ -247,8 +247,10 @@ impl Log {
         let segments = self.segments();
         let deletable = segments.iter().take_while(|segment| {
             let published = segment.published();
-            let is_deletable =
-                published.end_offset <= high_watermark && published.size <= surplus && published.size > 0;
+            let is_deletable = published.end_offset <= high_watermark
+                && published.size <= surplus
+                && surplus > 0
+                && published.end_offset > segment.base_offset();
             surplus -= if is_deletable { published.size } else { 0 };
             is_deletable
         });

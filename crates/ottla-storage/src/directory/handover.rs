@@ -96,7 +96,7 @@ fn settle(
     let is_source_gone = !directories.iter().any(|other| other.id().to_string().as_bytes() == source);
     if is_source_gone {
         // The original may have taken more records.
-        partition_metadata::mark_suspect(disk, &folder)?;
+        partition_metadata::mark_lacking(disk, &folder)?;
     }
     Ok(directory.confirm_copy(partition)?)
 }

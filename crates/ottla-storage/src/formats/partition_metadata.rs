@@ -61,7 +61,7 @@ pub(crate) fn create(disk: &dyn Disk, directory: &Path, metadata: PartitionMetad
 
 /// Notes durably that the log in `directory`, which is not open, may have lost acknowledged records. It then opens as
 /// [`Condition::Lacking`]. Errors: `Disk`.
-pub fn mark_suspect(disk: &dyn Disk, directory: &Path) -> Result<()> {
+pub fn mark_lacking(disk: &dyn Disk, directory: &Path) -> Result<()> {
     mark(disk, directory, Condition::Lacking)
 }
 

@@ -19,7 +19,7 @@ use super::{Journal, JournalId, group, id_in_files, paths};
 use crate::disk::file_by_name::FileByName;
 use crate::disk::{self, Cause, Disk, File, Open, atomic_write, ensure_dir, sync_together};
 use crate::formats::file_names::{self, LOG};
-use crate::{DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_suspect};
+use crate::{DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
 
 /// The bytes that are collected before they are written. Each segment is then opened once for many entries.
 const COLLECTED_MAX: usize = 32 << 20;
@@ -74,7 +74,7 @@ fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Resu
     };
     replay.place_groups(scan.groups)?;
     replay.sync()?;
-    replay.mark_suspects(partitions);
+    replay.mark_lackings(partitions);
     if replay.outcome.is_damaged && replay.outcome.failed.is_empty() {
         replay.keep_files()?;
     }
@@ -215,7 +215,7 @@ impl<'a> Replay<'a> {
         })
     }
 
-    fn mark_suspects(&mut self, partitions: &'a [TopicPartition]) {
+    fn mark_lackings(&mut self, partitions: &'a [TopicPartition]) {
         if self.outcome.is_damaged {
             self.suspects.extend(partitions);
         }
@@ -240,7 +240,7 @@ impl<'a> Replay<'a> {
 }
 
 fn mark(disk: &dyn Disk, folder: &Path) -> disk::Result<()> {
-    mark_suspect(disk, folder).map_err(|error| match error {
+    mark_lacking(disk, folder).map_err(|error| match error {
         Error::Disk(error) | Error::Sync(error) => error,
         _ => disk::Error::new("read the topic id of", folder, Cause::Corrupt),
     })

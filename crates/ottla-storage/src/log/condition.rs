@@ -5,7 +5,6 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use ottla_base::{Offset, Timestamp};
 
@@ -102,9 +101,7 @@ impl Log {
     /// another replica has caught up, which may have the missing records.
     pub fn on_in_sync(&mut self) -> Result<bool> {
         if !self.is_whole() && self.reader().is_checked() {
-            let checks = &self.shared.checks;
-            checks.damaged_from.lower_to(self.whole_up_to());
-            checks.copies_skip_gaps.store(self.config.compaction.is_none(), Ordering::SeqCst);
+            self.shared.checks.damaged_from.lower_to(self.whole_up_to());
         }
         self.first_gap = None;
         self.condition = Condition::Sound;

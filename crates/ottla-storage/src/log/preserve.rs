@@ -47,6 +47,8 @@ impl Log {
                 _ => truncate(self).map(|()| None),
             };
         }
+        // The high watermark of a log that cannot be read to its end has gone back with that end.
+        let high_watermark = self.rot.map_or(high_watermark, |rot| rot.recovery_point.max(high_watermark));
         let aside = self.set_aside(&removed, high_watermark, reason)?;
         match truncate(self) {
             // The records are still in the log, and each retry would leave another directory.

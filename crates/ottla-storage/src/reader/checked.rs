@@ -18,12 +18,12 @@ use ottla_base::Offset;
 use parking_lot::Mutex;
 
 use super::verified::VerifiedRanges;
-use super::{Access, AtomicOffset, Extent, LogReader, ReadRequest, Shared};
+use super::{AtomicOffset, Extent, LogReader, ReadRequest, Shared};
 use crate::disk::File;
 use crate::error::{Error, Result};
 use crate::log::epochs::LeaderEpochs;
-use crate::segment::Segment;
 use crate::segment::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
+use crate::segment::{Segment, segments_from};
 
 /// The most bytes that a check reads at once. They are still in the processor's cache when their CRC is computed.
 const CHECK_CHUNK: usize = 128 * 1024;
@@ -43,9 +43,6 @@ pub(crate) struct Checks {
     pub(crate) damaged_from: AtomicOffset,
     /// True if that damage includes leader epochs that contradict their batches, which no repair in place mends.
     pub(crate) has_damaged_epochs: AtomicBool,
-    /// True if followers may fetch past missing segments, so that the partition gets an ISR again. In a compacted log
-    /// they could not tell the gap from compaction, and would delete their set-aside copies.
-    pub(crate) copies_skip_gaps: AtomicBool,
     /// Held while damage is noted, and while a repair clears it: a read from before the repair must not note it again.
     pub(crate) noting: Mutex<()>,
 }
@@ -67,7 +64,6 @@ impl Checks {
             epochs: ArcSwap::from_pointee(epochs),
             damaged_from: AtomicOffset::new(Offset::MAX),
             has_damaged_epochs: AtomicBool::new(false),
-            copies_skip_gaps: AtomicBool::new(false),
             noting: Mutex::default(),
         }
     }
@@ -107,9 +103,22 @@ impl LogReader {
     }
 
     /// True if a read must not skip a gap, because another replica may be about to fill it.
-    pub(super) fn stops_at_gaps(&self, access: Access) -> bool {
-        let may_skip = access == Access::Copy && self.shared.checks.copies_skip_gaps.load(Ordering::SeqCst);
-        self.damaged_from().is_some() && self.is_checked() && !may_skip
+    pub(super) fn stops_at_gaps(&self) -> bool {
+        self.damaged_from().is_some() && self.is_checked()
+    }
+
+    /// The end of the missing segments at `offset`, or `offset` itself if none are missing there. Blocks.
+    pub fn skip_gap(&self, mut offset: Offset) -> Offset {
+        let environment = &*self.shared.environment;
+        for segment in segments_from(&self.shared.segments.load_full(), offset) {
+            let file = segment.file(&*environment.disk, &environment.segment_cache);
+            let end_offset = segment.published().end_offset;
+            if !file.is_ok_and(|file| matches!(segment.find(&*environment.disk, &file, offset), Ok(None))) {
+                break;
+            }
+            offset = offset.max(end_offset);
+        }
+        offset
     }
 
     /// True if the leader epochs contradict the batches, which no repair in place mends.

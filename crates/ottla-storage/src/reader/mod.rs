@@ -365,7 +365,7 @@ impl LogReader {
             checked::sound_extent(&self.shared, segment, &file, &request)?
         };
         let (first, (bytes, end)) = match extent {
-            Extent::Absent if self.stops_at_gaps(request.access) => {
+            Extent::Absent if self.stops_at_gaps() => {
                 return Err(Error::CorruptBatch { offset: request.from });
             }
             Extent::Absent => return Ok(None),

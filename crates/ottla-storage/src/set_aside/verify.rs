@@ -26,7 +26,7 @@ pub struct Replacement<'a> {
     pub durable_offset: Offset,
     /// True if the log has every acknowledged record that it will get.
     pub is_complete: bool,
-    /// True if compaction may have removed or rewritten its batches.
+    /// True if compaction explains the batches that it lacks or has in another form.
     pub is_compacted: bool,
 }
 

@@ -258,6 +258,16 @@ fn longest_log_leads_among_replicas_in_doubt() {
 }
 
 #[test]
+fn log_that_retention_has_emptied_beats_one_that_ends_before_it() {
+    let mut cluster = Cluster::of(2);
+    cluster.create_on("t", &[0, 1], &MIN_ISR_2);
+    restart_all(&mut cluster, 2);
+    cluster.unfence_with(0, vec![cluster.report("t", 0, 500, ReplicaCondition::Lacking)]);
+    cluster.unfence_with(1, vec![cluster.report("t", -1, 1000, ReplicaCondition::Lacking)]);
+    assert_eq!(cluster.partition("t").leader, Some(BrokerId(1)));
+}
+
+#[test]
 fn suspect_replica_is_not_eligible_beside_a_sound_leader() {
     let mut cluster = Cluster::of(2);
     cluster.create_on("t", &[0, 1], &MIN_ISR_2);

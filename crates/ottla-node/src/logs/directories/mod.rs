@@ -13,7 +13,7 @@ use ottla_base::{BrokerId, DirectoryId, Entropy, Lane, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::Disk;
-use ottla_storage::{LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, mark_suspect, settle_moves};
+use ottla_storage::{LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, mark_lacking, settle_moves};
 use tokio::sync::{oneshot, watch};
 
 /// The disk space that is reserved on each disk for when it is full, in bytes.
@@ -213,7 +213,11 @@ fn mark_outdated(directory: &LogDirectory) -> anyhow::Result<()> {
         "log directory is older than the others; its replicas count as out of sync"
     );
     for partition in directory.folders()?.live {
-        mark_suspect(&**directory.disk(), &directory.partition_path(&partition))?;
+        let mark = || mark_lacking(&**directory.disk(), &directory.partition_path(&partition));
+        match mark() {
+            Err(error) if error.is_no_space() && directory.ballast().release()? => mark()?,
+            marked => marked?,
+        }
     }
     Ok(())
 }

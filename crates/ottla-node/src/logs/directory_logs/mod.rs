@@ -208,7 +208,12 @@ impl DirectoryLogs {
             now: self.clock.wall(),
         };
         let folder = self.directory.partition_path(topic_partition);
-        let opened = self.finish_replay(topic_partition).and_then(|()| Log::open(&self.environment, &folder, options));
+        let open = || Log::open(&self.environment, &folder, options.clone());
+        let opened = self.finish_replay(topic_partition).and_then(|()| match open() {
+            // Recovery saves what it truncates, and retention frees nothing in a log that is not open.
+            Err(error) if error.is_no_space() && self.release_ballast() => open(),
+            opened => opened,
+        });
         self.checkpoints.set_unopened(topic_partition, opened.is_err());
         let (log, recovered) = opened?;
         self.unclaimed.lock().insert(topic_partition.clone(), RecoveredLog { log, recovered });

@@ -92,6 +92,7 @@ impl Story {
             min_in_sync_replicas: 1,
             ack_level: AckLevel::Durable,
             allows_unclean_election: false,
+            is_recovering: false,
         };
         self.partition.apply_role(&assignment, Instant::default());
         self.syncs.run_all();

@@ -122,6 +122,7 @@ fn assign(broker: &Broker, broker_id: i32, clock: &SimClock) {
         min_in_sync_replicas: 2,
         ack_level: AckLevel::Durable,
         allows_unclean_election: false,
+        is_recovering: false,
     };
     broker.partition.apply_role(&assignment, clock.now());
 }

@@ -330,6 +330,7 @@ impl World {
                 min_in_sync_replicas: 1,
                 ack_level: AckLevel::Durable,
                 allows_unclean_election: false,
+                is_recovering: false,
             };
             let Broker { partitions, replication, .. } = &self.brokers[broker];
             partitions[index].apply_role(&assignment, self.clock.now());

@@ -127,6 +127,7 @@ fn assignment(follower_epoch: BrokerEpoch) -> Assignment {
         min_in_sync_replicas: 1,
         ack_level: AckLevel::Durable,
         allows_unclean_election: false,
+        is_recovering: false,
     }
 }
 

@@ -7,7 +7,7 @@ use ottla_records::batches;
 
 use super::fixture::*;
 use crate::disk::{Disk, OsDisk};
-use crate::{Condition, Log, LogOpenOptions, Replacement, SetAside, SetAsideReason, Verification};
+use crate::{Condition, Log, LogConfig, LogOpenOptions, Replacement, SetAside, SetAsideReason, Verification};
 
 const FIRST: &str = "00000000000000000000.log";
 
@@ -123,5 +123,8 @@ fn a_missing_first_segment_is_a_gap_and_does_not_move_the_log_start() {
     log.reader().set_checked(true);
     log.on_in_sync().unwrap();
     assert!(read_mapped(&log.reader(), 0, 12).is_err(), "consumers of such a leader wait for another replica");
-    assert!(!read(&log.reader(), 0, 12).unwrap().is_empty(), "its followers can catch up");
+    assert_eq!([0, 5].map(|offset| log.reader().skip_gap(Offset(offset)).0), [4, 5]);
+
+    log.set_config(LogConfig { retention_bytes: Some(1), ..log.config().clone() });
+    assert_eq!(log.delete_beyond_retention_bytes(Offset(12)).kept_from(), Offset(8), "retention passes the gap");
 }

@@ -69,7 +69,7 @@ pub fn notes(health: &Health) -> Vec<String> {
     let disks = health.log_dirs.iter().filter(|disk| disk.findings.strays.iter().any(|stray| stray.reason.is_none()));
     let note = |disk: &DiskUsage| {
         format!(
-            "broker {} keeps replicas that are no longer assigned to it, as of a deleted topic, {}, and free the disk \
+            "broker {} keeps replicas of deleted or moved partitions, {}, and free the disk \
              space with `ottla log stray delete`",
             disk.broker,
             strays(disk, false)

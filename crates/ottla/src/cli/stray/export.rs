@@ -57,7 +57,7 @@ pub(super) fn run(export: &Export) -> anyhow::Result<()> {
     let mut exported = 0_u64;
     let mut omitted = 0_u64;
     let mut unknown = 0_u64;
-    read_records(&batch_files(&export.path)?, |record, transaction| {
+    read_records(&batch_files(&export.path)?, note, |record, transaction| {
         if transaction == Some(Outcome::Aborted) && !export.include_aborted {
             omitted += 1;
             return Ok(());
@@ -89,6 +89,7 @@ fn batch_files(path: &Path) -> anyhow::Result<Vec<(Offset, PathBuf)>> {
 
 fn read_records(
     files: &[(Offset, PathBuf)],
+    on_skip: fn(String),
     mut on_record: impl FnMut(&Record, Option<Outcome>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let mut outcomes = outcomes(files)?.into_iter();
@@ -97,13 +98,13 @@ fn read_records(
         let mut scan = Scan::open(path, *base_offset)?;
         while let Some(piece) = scan.next_piece()? {
             match piece {
-                Piece::Corrupt(bytes) => note(format_args!("{name}: skipped the corrupt bytes {bytes:?}")),
+                Piece::Corrupt(bytes) => on_skip(format!("{name}: skipped the corrupt bytes {bytes:?}")),
                 Piece::Intact(batch) if batch.header().attributes.is_control() => {}
                 Piece::Intact(batch) => {
                     let outcome = is_transactional(&batch).then(|| outcomes.next().unwrap_or(Outcome::Unknown));
                     match batch.records(DECODED_BYTES_MAX).collect::<Result<Vec<_>, _>>() {
                         Ok(records) => records.iter().try_for_each(|record| on_record(record, outcome))?,
-                        Err(error) => note(format_args!("{name}: skipped a batch: {error}")),
+                        Err(error) => on_skip(format!("{name}: skipped a batch: {error}")),
                     }
                 }
             }
@@ -176,7 +177,7 @@ mod tests {
             found.push((record.value.as_ref().unwrap()[0], outcome));
             Ok(())
         };
-        read_records(&[(Offset(0), file.path().to_owned())], on_record).unwrap();
+        read_records(&[(Offset(0), file.path().to_owned())], drop, on_record).unwrap();
         found
     }
 

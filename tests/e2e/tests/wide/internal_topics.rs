@@ -34,10 +34,11 @@ fn the_console_rejects_their_deletion_and_the_node_survives_it() -> Result<()> {
         assert_eq!(http.call("PATCH", &path, r#"{"partitions":1,"configs":{"segment.ms":"9999999"}}"#)?.status, 200);
         let deleted = OttlaCli::new(broker.bootstrap()).run_to_end(&["topic", "delete", topic], b"")?;
         assert!(deleted.code == Some(0) && deleted.stderr.contains("is internal"), "{deleted:?}");
+        ottla(&broker.bootstrap(), "topic delete audit", "")?;
+        use_every_service(&broker, &format!("after{topic}"))?;
     }
     broker.wait_for_log("internal-topic-deleted");
-    ottla(&broker.bootstrap(), "topic delete audit", "")?;
-    use_every_service(&broker, "after")
+    Ok(())
 }
 
 fn use_every_service(broker: &Broker, word: &str) -> Result<()> {
@@ -58,5 +59,5 @@ fn use_every_service(broker: &Broker, word: &str) -> Result<()> {
     }
     let mut redis = broker.redis_client()?;
     redis.run("XADD stream * a b")?.ok()?;
-    redis.run("XGROUP CREATE stream readers 0")?.ok().map(drop)
+    redis.run(&format!("XGROUP CREATE stream {word} 0"))?.ok().map(drop)
 }

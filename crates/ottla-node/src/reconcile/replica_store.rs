@@ -124,7 +124,10 @@ impl ReplicaStore {
         if recovered.created {
             return log.mark(if expected.is_old { Condition::Lacking } else { Condition::Sound });
         }
-        if recovered.starts_late && logs.checkpoints().contains(Checkpoint::LogStartOffset, name) {
+        // A log that was moved by hand, or whose checkpoint is lost, may start late for a good reason.
+        let has_entry = |checkpoint| logs.checkpoints().contains(checkpoint, name);
+        let is_young = logs.directory().id() == expected.directory && !has_entry(Checkpoint::RecoveryPoint);
+        if recovered.starts_late && (has_entry(Checkpoint::LogStartOffset) || is_young || recovered.has_early_index) {
             recovered.missing.extend(log.restore_log_start()?);
         }
         if expected.has_durable_acks && log.log_end_offset() < logs.checkpoints().get(Checkpoint::HighWatermark, name) {

@@ -19,6 +19,8 @@ pub(super) struct Folder {
     pub(super) snapshots: Vec<Offset>,
     /// True if it had segments that retention has marked for deletion.
     pub(super) has_deleted_segments: bool,
+    /// True if it had an offset index before its first segment.
+    pub(super) has_early_index: bool,
 }
 
 impl Folder {
@@ -30,7 +32,13 @@ impl Folder {
         let entries = disk.list(directory)?;
         let of = |suffix| entries.iter().filter_map(move |entry| offset_of(&entry.name, suffix));
         let has_deleted_segments = entries.iter().any(|entry| entry.name.ends_with(DELETED));
-        let folder = Folder { segments: of(LOG).collect(), snapshots: of(SNAPSHOT).collect(), has_deleted_segments };
+        let has_early_index = of(OFFSET_INDEX).next().is_some_and(|index| Some(index) < of(LOG).next());
+        let folder = Folder {
+            segments: of(LOG).collect(),
+            snapshots: of(SNAPSHOT).collect(),
+            has_deleted_segments,
+            has_early_index,
+        };
         if let Some(pair) = folder.segments.windows(2).find(|pair| u32::try_from(pair[1] - pair[0]).is_err()) {
             let problem = format!("it cannot follow the segment at {}", pair[0]);
             return Err(Error::invalid_file(&file_names::path(directory, pair[1], LOG), problem));

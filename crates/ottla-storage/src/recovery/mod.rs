@@ -66,6 +66,8 @@ pub struct RecoveryReport {
     /// True if the first segment begins above the checkpointed log start offset, and nothing shows that retention has
     /// deleted those before it.
     pub starts_late: bool,
+    /// True if a segment before the first has left its index behind, which shows its loss without a checkpoint.
+    pub has_early_index: bool,
     /// The condition that recovery wrote to `partition.metadata` before it removed the evidence.
     pub(crate) marked: Condition,
 }
@@ -133,7 +135,15 @@ pub(crate) fn restore(
     {
         restored.truncated_to = truncated_to;
         let missing = recovery.find_missing(&restored.segments);
-        return Ok((restored, RecoveryReport { missing, starts_late, ..RecoveryReport::default() }));
+        return Ok((
+            restored,
+            RecoveryReport {
+                missing,
+                starts_late,
+                has_early_index: folder.has_early_index,
+                ..RecoveryReport::default()
+            },
+        ));
     }
     // No crash explains files that differ from those of a clean shutdown, and the recovery point may be lost too.
     let marked = if options.was_clean { Condition::Lacking } else { Condition::Sound };
@@ -145,6 +155,7 @@ pub(crate) fn restore(
     recovered.marked = marked.max(if is_suspect { Condition::Suspect } else { Condition::Sound });
     restored.truncated_to = truncated_to;
     recovered.starts_late = starts_late;
+    recovered.has_early_index = folder.has_early_index;
     recovered.missing = recovery.find_missing(&restored.segments);
     Ok((restored, recovered))
 }

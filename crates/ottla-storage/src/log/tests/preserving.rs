@@ -113,6 +113,7 @@ fn a_missing_first_segment_is_a_gap_and_does_not_move_the_log_start() {
     fixture.disk.remove_file(&fixture.path(FIRST)).unwrap();
     let (mut log, recovered) = fixture.open_with(LogOpenOptions { was_clean: true, ..fixture.open_options(12) });
     assert!(recovered.starts_late);
+    assert!(recovered.has_early_index);
     assert_eq!(log.restore_log_start().unwrap(), Some(Offset(0)..Offset(4)));
 
     let (mut log, _) = fixture.after_power_cut(1).recover(12);

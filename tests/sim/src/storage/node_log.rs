@@ -1,4 +1,4 @@
-//! [`NodeLog`]: the warnings and errors that the nodes of a world log.
+//! [`NodeLog`]: the warnings, errors and truncations that the nodes of a world log.
 
 use std::io;
 use std::sync::Arc;
@@ -6,6 +6,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tracing::Dispatch;
 use tracing::subscriber::{DefaultGuard, NoSubscriber};
+
+/// The message of a follower that keeps the end of its log in a `.cut` file.
+pub(super) const TRUNCATED: &str = "truncated the log to follow the leader";
 
 /// The lines that are logged on this thread while it lives.
 pub(super) struct NodeLog {
@@ -26,7 +29,7 @@ impl NodeLog {
     pub(super) fn capture(prints: bool) -> NodeLog {
         let second = Dispatch::new(NoSubscriber::new());
         let writer = Writer { lines: Arc::default(), prints };
-        let filter = if prints { "debug,openraft=off" } else { "warn,openraft=off" };
+        let filter = if prints { "debug,openraft=off" } else { "warn,ottla_replica::follower=info,openraft=off" };
         let shared = writer.clone();
         let format = tracing_subscriber::fmt().without_time().with_ansi(false).with_env_filter(filter);
         let default = tracing::subscriber::set_default(format.with_writer(move || shared.clone()).finish());
@@ -50,7 +53,7 @@ impl io::Write for Writer {
         if self.prints {
             print!("{line}");
         }
-        if line.starts_with("ERROR") || line.starts_with(" WARN") {
+        if line.starts_with("ERROR") || line.starts_with(" WARN") || line.contains(TRUNCATED) {
             self.lines.lock().push(line.into_owned());
         }
         Ok(bytes.len())

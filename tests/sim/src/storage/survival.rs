@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::census::{Census, Record};
+use super::node_log::TRUNCATED;
 use super::supervisor::Supervisor;
 use crate::client::survey::Survey;
 use crate::invariants::Monitor;
@@ -115,13 +116,23 @@ impl Judge<'_> {
         let is_logged = |word: &str| self.supervisor.log.has(first_line, &["ERROR", word]);
         // Followers cannot get past a leader's corrupt batch, and the high watermark waits for them.
         let is_stuck = || record.0 >= survey.high_watermark && disks.iter().any(|it| it.in_segments.contains(record));
+        // If the leader's loss has left no trace, a follower cannot know that its end was acknowledged.
+        let is_cut_in_good_faith = || {
+            self.aftermath.is_some_and(|aftermath| !aftermath.is_detectable)
+                && disks.iter().any(|disk| disk.in_remains.contains(record))
+                && self.supervisor.log.has(first_line, &[TRUNCATED, name])
+        };
         if survey.records.contains(record) {
             Fate::Served
         } else if !disks.iter().any(|disk| disk.has(record)) {
             Fate::Destroyed
         } else if survey.is_unavailable() || is_stuck() && is_logged(name) {
             Fate::Unavailable
-        } else if disks.iter().any(|it| it.set_aside.contains(record)) || is_logged(name) || is_logged("\"journal-") {
+        } else if disks.iter().any(|it| it.set_aside.contains(record))
+            || is_logged(name)
+            || is_logged("\"journal-")
+            || is_cut_in_good_faith()
+        {
             Fate::SetAside
         } else {
             Fate::WithheldSilently

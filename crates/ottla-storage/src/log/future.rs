@@ -13,6 +13,7 @@ use crate::directory::handover;
 use crate::disk::{self, remove_tree};
 use crate::error::{Error, Result};
 use crate::producers::snapshot_file;
+use crate::set_aside::cut_files;
 use crate::{DirectoryFailure, FileToken, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport};
 
 /// The copy of a log in another directory.
@@ -23,6 +24,8 @@ pub struct FutureLog {
     partition: TopicPartition,
     /// The present path of its folder.
     folder: PathBuf,
+    /// The folder of the original.
+    source: PathBuf,
 }
 
 impl FutureLog {
@@ -47,7 +50,8 @@ impl FutureLog {
         };
         let created = Log::open(environment, &folder, options).and_then(|(mut log, _)| log.sync_now().map(|()| log));
         let log = created.inspect_err(|_| _ = remove_tree(&*environment.disk, &folder))?;
-        Ok(FutureLog { log, directory, partition: partition.clone(), folder })
+        let source = original.shared.segments.load()[0].directory().to_owned();
+        Ok(FutureLog { log, directory, partition: partition.clone(), folder, source })
     }
 
     /// The copy.
@@ -76,6 +80,7 @@ impl FutureLog {
     /// Closes the marked and complete copy, gives it the partition's name, durably, and opens it under that name. The directory's
     /// checkpoints must have its offsets. After an error it can only be discarded.
     pub fn take_name(&mut self, now: Timestamp) -> Result<Log> {
+        cut_files::copy_all(self.log.disk(), &self.source, &self.folder)?;
         if self.log.compacted != CleanerCheckpoint::NONE {
             // Only closed segments count as compacted.
             self.log.roll(now)?;
@@ -115,7 +120,7 @@ impl FutureLog {
     /// Removes the copy, durably. If it cannot get rid of the partition's name, the directory goes offline, so the caller must not hold a
     /// partition's lock.
     pub fn discard(self) -> disk::Result<()> {
-        let FutureLog { log, directory, partition, mut folder } = self;
+        let FutureLog { log, directory, partition, mut folder, .. } = self;
         if folder == directory.partition_path(&partition) {
             // A crash must not leave a part of it under this name, perhaps without the mark.
             let renamed = directory.move_to_delete(&partition, &*log.environment.entropy);

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use ottla_base::Offset;
 
 use crate::disk::file_copy::append_to_file;
-use crate::disk::{self, Disk, File, remove_if_there};
+use crate::disk::{self, Disk, File, Open, remove_if_there};
 use crate::formats::file_names::{self, CUT};
 
 /// Saves `range` of `file`, which began at offset `at` of the log in `directory`, durably. Bytes of an earlier
@@ -25,6 +25,17 @@ pub(crate) fn save(
     append_to_file(disk, file, range, &path)?;
     disk.sync_dir(directory)?;
     Ok(path)
+}
+
+/// Copies the files of the log in `from` to the log in `to`, durably.
+pub(crate) fn copy_all(disk: &dyn Disk, from: &Path, to: &Path) -> disk::Result<()> {
+    for entry in disk.list(from)? {
+        if let Some(at) = file_names::offset_of(&entry.name, CUT) {
+            let file = disk.open(&from.join(entry.name), Open::Read)?;
+            save(disk, to, at, &*file, 0..file.len()?)?;
+        }
+    }
+    Ok(())
 }
 
 /// Removes the files that began below `offset`.

@@ -386,3 +386,13 @@ fn a_corrupt_offset_ends_a_move() {
     story.partition.begin_move(story.logs.all()[1].directory(), NOW).unwrap();
     assert!((0..5).any(|_| story.partition.copy(1, NOW).is_err()));
 }
+
+#[test]
+fn a_move_takes_truncated_bytes_along() {
+    let (disk, story) = filled();
+    disk::atomic_write(&*disk, "/a/t-0/00000000000000000009.cut".as_ref(), b"kept").unwrap();
+    story.copy_to(1);
+    story.finish();
+    let moved = disk::read_file(&*disk.crash(1), "/b/t-0/00000000000000000009.cut".as_ref(), 4);
+    assert_eq!(moved, Ok(Some(b"kept".to_vec())));
+}

@@ -49,6 +49,11 @@ const PLANTED: &[(&str, Judge)] = &[
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),
     ("loss-forgotten-at-restart", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),
     ("new-folder-counts-as-sound", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),
+    ("volume-comes-back", Judge::Script { test: "comes_back_outdated", verdict: "a damaged replica leads" }),
+    ("corrupt-journal-leads", Judge::Script { test: "with_a_missing_journal", verdict: "a damaged replica leads" }),
+    // Each of these two patches also removes a second defence, which alone would save the records.
+    ("empty-replica-wins", Judge::Script { test: "against_a_shortened_one", verdict: "records are not served" }),
+    ("discard-before-repair", Judge::Script { test: "repair_each_other", verdict: "records are not served" }),
     // A lone leader never truncates its log, so the simulation of one node cannot find this bug. A test of the storage crate does.
     ("flush-after-truncation", Judge::Unit { package: "ottla-storage", module: "log::tests" }),
     ("journal-outlives-truncation", JOURNAL),

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use ottla_base::BrokerId;
 use ottla_net::timer;
 use ottla_storage::disk::sim::PAGE_SIZE;
 use ottla_storage::disk::{Disk, Open, read_file};
@@ -64,6 +65,18 @@ fn a_replica_with_a_corrupt_journal_does_not_lead_after_a_second_start() {
         assert!(cluster.take_log().contains("journal-corrupt"));
         cluster.node(4).kill().await;
 
+        cluster.start(&CONTROLLERS).await;
+        return_in_turn(cluster, Duration::from_secs(5)).await;
+        assert_serves(cluster, 10).await;
+    });
+}
+
+// No record is replayed behind a hole here, so the log itself shows no sign of the loss.
+#[test]
+fn a_replica_with_a_missing_journal_does_not_lead() {
+    run_seeds(1, async |cluster| {
+        corrupt_journal_in_outage(cluster).await;
+        cluster.node(4).disk().remove_file(Path::new("/data/journal-0")).unwrap();
         cluster.start(&CONTROLLERS).await;
         return_in_turn(cluster, Duration::from_secs(5)).await;
         assert_serves(cluster, 10).await;
@@ -137,10 +150,13 @@ fn shorten(cluster: &mut Cluster, id: i32, len: u64) {
     file.set_len(len).and_then(|()| file.sync_data()).expect("the disk has no fault");
 }
 
-/// Starts broker 4, and after `delay` broker 5.
+/// Starts broker 4, which must not lead alone, and after `delay` broker 5.
 async fn return_in_turn(cluster: &mut Cluster, delay: Duration) {
     cluster.start(&[4]).await;
     timer::sleep(delay).await;
+    // Broker 4 would hand over to the longer log, but only if no producer came first.
+    let led = cluster.watch(4, |_| true).await.and_then(|partition| partition.leader);
+    assert_ne!(led, Some(BrokerId(4)), "a damaged replica leads");
     cluster.start(&[5]).await;
 }
 

@@ -325,13 +325,6 @@ impl Connection {
             if self.replies.holds_back(head.api_key) {
                 return FrameProgress::InLine;
             }
-            if complete && self.skips(head) {
-                self.charged = None;
-                self.charging = None;
-                self.transfer_began_at = None;
-                self.decoder.take(head);
-                continue;
-            }
             if !self.has_room() || self.is_muted() || !self.has_reply_room(head) {
                 // Other connections may need the memory sooner. A large frame keeps it, because its buffer is allocated; it has a deadline.
                 self.charged = self.charged.take().filter(|_| self.transfer_began_at.is_some());
@@ -351,11 +344,6 @@ impl Connection {
             self.handle(head);
         }
         FrameProgress::All
-    }
-
-    /// True for the request of a throttled client that is gone. Only its records are still taken, and charged.
-    fn skips(&self, head: FrameHead) -> bool {
-        self.client_side == ClientSide::Gone && !head.carries_records() && self.info.session.muted_until().is_some()
     }
 
     fn handle(&mut self, head: FrameHead) {

@@ -12,6 +12,10 @@ use crate::logs::DirectoryLogs;
 /// The time for which further deletions can join an erasure.
 const DELAY: Duration = Duration::from_secs(5);
 
+/// The time within which a busy journal has to overwrite itself. An erasure would make its files grow again, which
+/// slows flushes down.
+const TURNOVER_MAX: Duration = Duration::from_secs(150);
+
 /// The pause before the retry of a step that could not be taken.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
@@ -27,7 +31,13 @@ pub(super) async fn erase_after_deletions(logs: Arc<DirectoryLogs>, workers: Arc
     };
     loop {
         logs.records_deleted().await;
-        timer::sleep(DELAY).await;
+        let turnover = || {
+            let logs = logs.clone();
+            offload(&*workers, Lane::Background, move || logs.flusher().journal().map_or(0.0, Journal::turnover))
+        };
+        if is_overwritten(turnover).await {
+            continue;
+        }
         let began_at = timer::now();
         let mut erasure = run(Journal::begin_erasure).await;
         while erasure != Erasure::Done {
@@ -37,5 +47,32 @@ pub(super) async fn erase_after_deletions(logs: Arc<DirectoryLogs>, workers: Arc
             erasure = run(Journal::erase).await;
         }
         timer::sleep(((timer::now() - began_at) * PAUSE_FACTOR).min(PAUSE_MAX)).await;
+    }
+}
+
+/// Waits for [`DELAY`], and then for as long as the journal keeps the pace of [`TURNOVER_MAX`].
+async fn is_overwritten<F: Future<Output = f64>>(turnover: impl Fn() -> F) -> bool {
+    let began_at = timer::now();
+    let before = turnover().await;
+    loop {
+        timer::sleep(DELAY).await;
+        let overwritten = turnover().await - before;
+        if overwritten >= 1.0 || overwritten < began_at.elapsed().div_duration_f64(TURNOVER_MAX) {
+            return overwritten >= 1.0;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_journal_that_stays_busy_is_spared_the_erasure() {
+        for (busy_seconds, expected) in [(0.0, (false, 5)), (21.0, (false, 35)), (200.0, (true, 100))] {
+            let began_at = timer::now();
+            let turnover = || async move { began_at.elapsed().as_secs_f64().min(busy_seconds) / 100.0 };
+            assert_eq!((is_overwritten(turnover).await, began_at.elapsed().as_secs()), expected);
+        }
     }
 }

@@ -158,6 +158,15 @@ impl Journal {
         paths(directory.path()).iter().try_for_each(remove).map_err(ReplaceError::NotNow)
     }
 
+    /// A count that rises by one while new entries overwrite all that the journal has. May wait for a flush.
+    pub fn turnover(&self) -> f64 {
+        match &*self.state.lock() {
+            // The current file is overwritten to its end only after the other one.
+            State::Open(writer) => writer.files_written() / 3.0,
+            State::Absent { .. } | State::Closed => 0.0,
+        }
+    }
+
     /// Begins to erase the entries that the journal has now, and takes the first step. Blocks.
     pub fn begin_erasure(&self) -> Erasure {
         if let State::Open(writer) = &mut *self.state.lock() {

@@ -33,6 +33,8 @@ pub(super) struct Writer {
     segments: Segments,
     /// True if a group did not fit into the current file.
     is_full: bool,
+    /// The number of files that were overwritten to their end.
+    filled_files: u64,
     write_back: Arc<WriteBack>,
     buffer: Vec<u8>,
 }
@@ -71,6 +73,7 @@ impl Writer {
             last: Header { sequence: 0, first_needed: 1 },
             segments: Segments::new(),
             is_full: false,
+            filled_files: 0,
             write_back: WriteBack::new(directory)?,
             buffer: Vec::new(),
         })
@@ -99,6 +102,11 @@ impl Writer {
     pub(super) fn write_back(&self) -> Option<Job> {
         let filled = if self.is_full { 1.0 } else { self.position as f64 / self.file_len_max as f64 };
         self.write_back.next_job(filled)
+    }
+
+    /// The bytes written so far, in files.
+    pub(super) fn files_written(&self) -> f64 {
+        self.filled_files as f64 + self.position as f64 / self.file_len_max as f64
     }
 
     pub(super) fn begin_erasure(&mut self) {
@@ -147,11 +155,23 @@ impl Writer {
         if !self.release_previous()? {
             return Ok(false);
         }
+        if self.is_full && self.clear_rest()? {
+            self.filled_files += 1;
+        }
         std::mem::swap(&mut self.current, &mut self.previous);
         self.current.first_sequence = self.last.sequence + 1;
         (self.position, self.is_full) = (0, false);
         self.write_back.begin(std::mem::take(&mut self.segments));
         Ok(true)
+    }
+
+    /// Overwrites the old groups behind the last one of a full file. Returns false if the disk is full.
+    fn clear_rest(&mut self) -> disk::Result<bool> {
+        let zeros = zeroed_pages(&mut self.buffer, self.current.len.saturating_sub(self.position) as usize);
+        match self.current.file.write_all_at(&[IoSlice::new(zeros)], self.position) {
+            Err(error) if error.is_no_space() => Ok(false),
+            written => written.map(|()| true),
+        }
     }
 
     /// Records that the previous file is no longer needed. A replay must know that before it can find one of its groups

@@ -258,7 +258,8 @@ impl<'a> Change<'a> {
         let positions = candidates.iter().filter_map(|id| self.position(*id));
         let deleted = positions.filter(|it| it.leader_epoch == LeaderEpoch::NONE).map(|it| it.end_offset).max();
         let is_current = |id: &BrokerId| self.position(*id).is_none_or(|own| Some(own.end_offset) >= deleted);
-        let candidates: Vec<_> = candidates.iter().copied().filter(is_current).collect();
+        let candidates: Vec<_> =
+            candidates.iter().copied().filter(|id| is_current(id) || complete.contains(id)).collect();
         // A log of unknown length is better than an empty one.
         let rank =
             |id: &BrokerId| (self.position(*id) != Some(LogPosition::NONE), self.position(*id), complete.contains(id));

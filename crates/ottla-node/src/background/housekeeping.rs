@@ -332,12 +332,18 @@ impl Schedule {
             && self.checkpointed.as_ref().is_some_and(|checkpointed| *checkpointed == self.housekeeping.progress())
     }
 
+    fn remove_deleted(&self, now: Instant) {
+        self.housekeeping.logs.removals().run_due(self.housekeeping.logs.directory(), now);
+        self.housekeeping.logs.restore_ballast();
+    }
+
     /// Runs one tick. Blocks.
     fn run(mut self) -> Schedule {
         let now = self.housekeeping.clock.now();
         let progress = self.housekeeping.progress();
-        self.housekeeping.logs.removals().run_due(self.housekeeping.logs.directory(), now);
-        self.housekeeping.logs.restore_ballast();
+        if self.housekeeping.logs.is_full() {
+            self.remove_deleted(now);
+        }
         if now >= self.retention_at() {
             self.retained_at = now;
             self.housekeeping.delete_segments(
@@ -358,6 +364,8 @@ impl Schedule {
         } else {
             is_all_written &= self.checkpointed.as_ref() == Some(&progress);
         }
+        // After the checkpoints: to a start, files that they still name would look lost.
+        self.remove_deleted(now);
         self.checkpointed = is_all_written.then_some(progress);
         self
     }

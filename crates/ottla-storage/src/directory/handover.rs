@@ -21,6 +21,7 @@ use crate::directory::SMALL_FILE_LEN_MAX;
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::error::Result;
 use crate::formats::partition_metadata;
+use crate::set_aside::REASON;
 use crate::{LogDirectory, PartitionFolder, read_topic_id};
 
 const MARK: &str = "copy-of";
@@ -40,12 +41,15 @@ fn is_unconfirmed_copy(disk: &dyn Disk, folder: &Path) -> disk::Result<bool> {
 }
 
 impl LogDirectory {
-    /// Turns the unfinished copy in `folder` into a stray directory, durably, and returns its new path.
-    pub fn set_copy_aside(&self, folder: &Path, entropy: &dyn Entropy) -> disk::Result<PathBuf> {
+    /// Turns the unfinished copy in `folder` into a stray directory, durably, and returns its new path. One
+    /// without an original gets no reason, because its replica was probably deleted while the node was down.
+    pub fn set_copy_aside(&self, folder: &Path, has_original: bool, entropy: &dyn Entropy) -> disk::Result<PathBuf> {
         let name = folder.file_name().unwrap_or_default().to_string_lossy();
         let aside = self.path().join(PartitionFolder::stray_name_of_copy(&name, entropy));
         let reason = b"the copy of an unfinished move, whose original may have lost records\n";
-        self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join("reason"), reason))?;
+        if has_original {
+            self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join(REASON), reason))?;
+        }
         self.disk().rename(folder, &aside)?;
         self.sync_names().map(|()| aside)
     }

@@ -57,6 +57,12 @@ pub fn base_offset(path: &Path) -> Option<Offset> {
     offset_of(name(path), LOG).or_else(|| offset_of(name(path), CUT))
 }
 
+/// True if a file of batches in `directory` is not empty.
+pub fn has_records(disk: &dyn Disk, directory: &Path) -> disk::Result<bool> {
+    let mut segments = files(disk, directory)?.into_iter().filter(|path| base_offset(path).is_some());
+    segments.try_fold(false, |found, path| Ok(found || file_len(disk, &path)? > Some(0)))
+}
+
 /// The files in `directory`, by name; none if it is gone.
 pub fn files(disk: &dyn Disk, directory: &Path) -> disk::Result<Vec<PathBuf>> {
     match disk.list(directory) {

@@ -19,6 +19,7 @@ use super::{Journal, JournalId, group, id_in_files, paths};
 use crate::disk::file_by_name::FileByName;
 use crate::disk::{self, Cause, Disk, File, Open, atomic_write, ensure_dir, sync_together};
 use crate::formats::file_names::{self, LOG};
+use crate::set_aside::REASON;
 use crate::{DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
 
 /// The bytes that are collected before they are written. Each segment is then opened once for many entries.
@@ -191,7 +192,7 @@ impl<'a> Replay<'a> {
         let stray = self.strays.entry(log_id).or_insert_with(|| self.directory.path().join(name));
         self.directory.ballast().with_room(|| {
             ensure_dir(self.disk, stray)?;
-            atomic_write(self.disk, &stray.join("reason"), format!("{reason}\n").as_bytes())?;
+            atomic_write(self.disk, &stray.join(REASON), format!("{reason}\n").as_bytes())?;
             runs.write_apart(self.disk, stray)
         })?;
         self.outcome.set_aside.insert(stray.clone());

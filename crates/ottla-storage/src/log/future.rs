@@ -12,6 +12,7 @@ use crate::clean::compaction::CleanerCheckpoint;
 use crate::directory::handover;
 use crate::disk::{self, remove_tree};
 use crate::error::{Error, Result};
+use crate::journal::marker::Marker;
 use crate::producers::snapshot_file;
 use crate::set_aside::cut_files;
 use crate::{DirectoryFailure, FileToken, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport};
@@ -81,6 +82,10 @@ impl FutureLog {
     /// checkpoints must have its offsets. After an error it can only be discarded.
     pub fn take_name(&mut self, now: Timestamp) -> Result<Log> {
         cut_files::copy_all(self.log.disk(), &self.source, &self.folder)?;
+        if !Marker::list(self.log.disk(), &self.source)?.is_empty() {
+            // A replay takes a directory without a marker for one that has lost it.
+            self.log.join_journal();
+        }
         if self.log.compacted != CleanerCheckpoint::NONE {
             // Only closed segments count as compacted.
             self.log.roll(now)?;
@@ -114,7 +119,7 @@ impl FutureLog {
     /// Keeps the copy as a stray directory, durably, because the original may have lost records. Returns its path.
     pub fn set_aside(mut self) -> Result<PathBuf> {
         self.log.sync_now()?;
-        Ok(self.directory.set_copy_aside(&self.folder, &*self.log.environment.entropy)?)
+        Ok(self.directory.set_copy_aside(&self.folder, true, &*self.log.environment.entropy)?)
     }
 
     /// Removes the copy, durably. If it cannot get rid of the partition's name, the directory goes offline, so the caller must not hold a

@@ -457,7 +457,7 @@ impl Recovery<'_> {
             partition_metadata::mark(self.disk(), self.directory, Condition::Suspect)?;
         }
         // The metadata log has no topic. It must open on a full disk, so that topics can be deleted.
-        let may_drop = !suspect || partition_metadata::read(self.disk(), self.directory)?.is_none();
+        let may_drop = !suspect || self.disk().entry(&self.directory.join(partition_metadata::FILE_NAME))?.is_none();
         let kept_in = salvage::put_aside(
             self.disk(),
             self.directory,

@@ -284,8 +284,8 @@ impl DirectoryLogs {
     }
 
     /// Keeps the unfinished copy in `folder` as a stray directory. After an error it stays as it is.
-    pub(super) fn set_copy_aside(&self, folder: &Path) {
-        let aside = self.directory.set_copy_aside(folder, &*self.entropy);
+    pub(super) fn set_copy_aside(&self, folder: &Path, has_original: bool) {
+        let aside = self.directory.set_copy_aside(folder, has_original, &*self.entropy);
         tracing::warn!(
             code = "replica-move-failed",
             copy = %aside.as_deref().unwrap_or(folder).display(),
@@ -465,7 +465,7 @@ impl DirectoryLogs {
             return Ok(None);
         }
         let folder = self.directory.partition_path(topic_partition);
-        if read_topic_id(&**self.directory.disk(), &folder)? != Some(topic_id) {
+        if !is_here && read_topic_id(&**self.directory.disk(), &folder)? != Some(topic_id) {
             return Ok(None);
         }
         Ok(Some(self.directory.move_to_delete(topic_partition, &*self.entropy)?))

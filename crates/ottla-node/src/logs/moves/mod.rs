@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use ottla_base::{Clock, DirectoryId, Offset};
 use ottla_metadata::Image;
 use ottla_replica::{Error, Partition, Replicas};
+use ottla_storage::directory::stray_listing;
 use ottla_storage::disk;
 use ottla_storage::{DirectoryFailure, PartitionFolder, read_topic_id};
 
@@ -63,11 +64,10 @@ impl NodeLogs {
                 let partition = original_of(logs, &folder, replicas, image);
                 let may_be_needed = match &partition {
                     Some(original) => original.may_have_lost_below(Offset::MAX),
-                    // The topic's id is synced before the first record.
-                    None => !matches!(read_topic_id(&**logs.directory().disk(), &folder), Ok(None)),
+                    None => stray_listing::has_records(&**logs.directory().disk(), &folder).unwrap_or(true),
                 };
                 if may_be_needed {
-                    logs.set_copy_aside(&folder);
+                    logs.set_copy_aside(&folder, partition.is_some());
                 } else {
                     Removal::Folder(folder).run(logs.directory());
                 }

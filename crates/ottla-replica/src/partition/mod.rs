@@ -10,6 +10,8 @@
 //! The log and the role change only under the lock, which is never held across an await. Changes are published in an order that readers can
 //! rely on: the log end before the high watermark, and the high watermark before the tasks that wait for it wake up.
 
+mod state;
+
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
@@ -22,9 +24,8 @@ use ottla_records::{Origin, Rules, Validated, ValidationError, validate};
 use ottla_storage::{DirectoryFailure, Flushable, Log, LogDirectory, LogReader, SetAside};
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::follower::{Following, durable_and_whole};
+use crate::follower::durable_and_whole;
 use crate::future_replica::Moving;
-use crate::leader::Leader;
 use crate::leader::follower_state::LogProgress;
 use crate::log_dir_binding::{Durability, LogDirBinding};
 use crate::queue::QueueSupport;
@@ -32,6 +33,8 @@ use crate::traffic::{Traffic, TrafficCounters};
 use crate::transactions::{Admission, TransactionGuard};
 use crate::unsynced::Unsynced;
 use crate::{AckLevel, Assignment, Error, PartitionConfig, ReadResult};
+
+pub(crate) use state::{ReplicaRole, State};
 
 /// The bytes that can be decoded within a few milliseconds.
 const SHORT_EFFORT_MAX: usize = 4 << 20;
@@ -127,57 +130,6 @@ pub struct Partition {
     state: Mutex<State>,
     /// Held while the partition's files are moved or deleted without the lock of `state`. If both are needed, this one is taken first.
     folder: Mutex<()>,
-}
-
-pub(crate) struct State {
-    pub(crate) log: Log,
-    pub(crate) replica_role: ReplicaRole,
-    /// The first offset that does not count yet on every in-sync replica, as far as this replica knows.
-    pub(crate) high_watermark: Offset,
-    /// The checkpointed high watermark, which is above the log's end if that has lost records.
-    pub(crate) checkpointed_high_watermark: Offset,
-    /// True from a start after a crash until another replica has confirmed that the log is not outdated.
-    pub(crate) may_be_outdated: bool,
-    /// The leader epoch of the first role since the log was opened.
-    pub(crate) first_epoch: Option<LeaderEpoch>,
-    /// True if set-aside records may have been fetched again from a leader with gaps.
-    pub(crate) may_have_copied_gaps: bool,
-    /// `unclean.leader.election.enable`.
-    pub(crate) allows_unclean_election: bool,
-    /// The partition epoch of the metadata in force.
-    pub(crate) partition_epoch: PartitionEpoch,
-    /// The ack level in the metadata.
-    pub(crate) assigned_ack_level: AckLevel,
-    /// The ack level in force, which is stricter while acks are about to become durable.
-    pub(crate) ack_level: AckLevel,
-    /// True while a reassignment adds this replica.
-    pub(crate) is_added: bool,
-    /// True while a copy in another directory takes the place of the log. Appends wait for the lock of the folder meanwhile.
-    pub(crate) is_switching: bool,
-    /// The offset of the last fetched records that found no room, and the time at which they first did, under whichever leader.
-    pub(crate) refused: Option<(Offset, Timestamp)>,
-}
-
-/// The part that this replica takes in the partition.
-pub(crate) enum ReplicaRole {
-    Lead(Leader),
-    Follow(Following),
-    None,
-}
-
-impl State {
-    /// The progress of the log.
-    pub(crate) fn progress(&self) -> LogProgress {
-        LogProgress { end: self.log.log_end_offset(), durable: self.log.durable_offset() }
-    }
-
-    /// The leader's state, if this node leads the partition.
-    pub(crate) fn leader(&mut self) -> Option<&mut Leader> {
-        match &mut self.replica_role {
-            ReplicaRole::Lead(leader) => Some(leader),
-            ReplicaRole::Follow(_) | ReplicaRole::None => None,
-        }
-    }
 }
 
 impl Partition {

@@ -26,8 +26,18 @@ pub(super) struct Damage<'a> {
     pub(super) recent_copy: &'a SimDisk,
     /// True if every loss must leave evidence.
     pub(super) is_detectable: bool,
-    /// True if the node's vote and metadata log must stay, because the quorum has no other to spare.
-    pub(super) spares_metadata: bool,
+    pub(super) metadata_loss: MetadataLoss,
+}
+
+/// The loss of a node's vote and metadata log that the quorum can survive.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum MetadataLoss {
+    /// The other voters are running, or the node is none.
+    Any,
+    /// All voters are down. One that forgets entries without a trace may fork the log with one that never had them.
+    NoRecentCopy,
+    /// Another voter is damaged too.
+    None,
 }
 
 /// One piece of damage.
@@ -68,7 +78,8 @@ impl Damage<'_> {
     }
 
     fn draw_file(&self, is_wanted: impl Fn(&Path) -> bool) -> Option<PathBuf> {
-        let is_spared = |path: &Path| self.spares_metadata && (is_metadata(path) || is_identity(path));
+        let is_spared =
+            |path: &Path| self.metadata_loss == MetadataLoss::None && (is_metadata(path) || is_identity(path));
         let mut paths = files::below(self.disk, Path::new("/"));
         paths.retain(|path| is_wanted(path) && !is_spared(path));
         self.draw(&paths)
@@ -82,7 +93,7 @@ impl Damage<'_> {
     fn draw_volume(&self) -> Option<PathBuf> {
         let is_whole = self.entropy.one_in(2) || files::directories(self.disk, Path::new("/")).len() < 2;
         let volume = if is_whole { PathBuf::from("/") } else { self.draw_log_directory()? };
-        (!self.spares_metadata || !Path::new(FIRST_DIRECTORY).starts_with(&volume)).then_some(volume)
+        (self.metadata_loss != MetadataLoss::None || !Path::new(FIRST_DIRECTORY).starts_with(&volume)).then_some(volume)
     }
 
     fn spoil_any(&self, is_wanted: impl Fn(&Path) -> bool) -> Option<Harm> {
@@ -158,13 +169,17 @@ impl Damage<'_> {
 
     fn restore(&self, copy: &SimDisk) -> Option<Harm> {
         let volume = self.draw_volume()?;
+        let is_recent = std::ptr::eq(copy, self.recent_copy);
+        if is_recent && self.metadata_loss != MetadataLoss::Any && Path::new(FIRST_DIRECTORY).starts_with(&volume) {
+            return None;
+        }
         self.empty(&volume);
         for path in files::below(copy, &volume) {
             done(ensure_dir(self.disk, files::parent(&path)));
             let file = self.disk.open(&path, Open::CreateNew);
             done(file.and_then(|file| file.write_all_at(&[IoSlice::new(&files::read(copy, &path))], 0)));
         }
-        let age = if std::ptr::eq(copy, self.recent_copy) { "after" } else { "before" };
+        let age = if is_recent { "after" } else { "before" };
         let harm = Harm::to(&volume, &format!("is replaced by a copy from {age} the last start"));
         Some(Harm { may_prevent_start: true, ..harm })
     }

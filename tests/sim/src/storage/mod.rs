@@ -32,7 +32,7 @@ use crate::client::{ClientContext, Phase};
 use crate::invariants::Monitor;
 use crate::world::World;
 use census::Census;
-use damage::Damage;
+use damage::{Damage, MetadataLoss};
 use supervisor::{Ending, Supervisor};
 use survival::{Aftermath, Judge};
 
@@ -119,7 +119,7 @@ impl StorageRun {
     async fn damage_one(&mut self, world: &mut World, index: usize) {
         self.let_clients_work(world, &[index]).await;
         self.supervisor.end(world, index, Ending::draw(&self.entropy)).await;
-        self.damage(world, index, false, false);
+        self.damage(world, index, false, MetadataLoss::Any);
         self.plan_return(world, index, self.entropy.below(1500));
     }
 
@@ -138,7 +138,12 @@ impl StorageRun {
         }
         let is_detectable = self.plan.reach != Reach::Several;
         for index in &damaged {
-            self.damage(world, *index, is_detectable, !self.plan.has_own_controller && *index != damaged[0]);
+            let metadata_loss = match self.plan.has_own_controller {
+                true => MetadataLoss::Any,
+                false if *index == damaged[0] => MetadataLoss::NoRecentCopy,
+                false => MetadataLoss::None,
+            };
+            self.damage(world, *index, is_detectable, metadata_loss);
         }
         for index in 0..world.nodes.len() {
             let is_early = index == brokers || index == damaged[0] && !self.entropy.one_in(3);
@@ -181,7 +186,7 @@ impl StorageRun {
     }
 
     /// Does up to three pieces of damage to a node that is off.
-    fn damage(&mut self, world: &World, index: usize, is_detectable: bool, spares_metadata: bool) {
+    fn damage(&mut self, world: &World, index: usize, is_detectable: bool, metadata_loss: MetadataLoss) {
         let disk = world.nodes[index].disk();
         let undamaged = files::snapshot(disk);
         let damage = Damage {
@@ -190,7 +195,7 @@ impl StorageRun {
             old_copies: &self.old_copies[index],
             recent_copy: &self.recent_copies[index],
             is_detectable,
-            spares_metadata,
+            metadata_loss,
         };
         for harm in (0..20).filter_map(|_| damage.inflict()).take(1 + self.entropy.below(3) as usize) {
             world.journal.fault(format_args!("node {}: {}", index + 1, harm.description));

@@ -50,8 +50,8 @@ worlds! {
     cluster_queues: Queues on 3, found_bugs [], first 14;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62], first 10;
-    storage_records: StorageRecords on 3, found_bugs [], first 8;
-    storage_moves: StorageMoves on 4, found_bugs [], first 4;
+    storage_records: StorageRecords on 3, found_bugs [23, 27, 33], first 8;
+    storage_moves: StorageMoves on 4, found_bugs [6], first 4;
     storage_transactions: StorageTransactions on 3, found_bugs [], first 4;
 }
 

@@ -16,8 +16,9 @@ use ottla_base::Offset;
 use super::staged::StagedSegment;
 use crate::disk::{self, Disk, Open, remove_if_there};
 use crate::formats::file_names;
-use crate::formats::file_names::{DELETED, OF_SEGMENT, SNAPSHOT, STAGED, offset_of};
+use crate::formats::file_names::{DELETED, LOG, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, offset_of};
 use crate::producers::snapshot_file;
+use crate::segment::batch_walk::{BatchWalk, SCAN_CHUNK};
 use crate::{FileToken, LogEnvironment};
 
 const SWAP: &str = ".swap";
@@ -59,6 +60,10 @@ pub(crate) fn recover(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
         // If only the process has crashed, the decision may not be durable yet.
         disk.sync_dir(directory)?;
         let swap = Swap { disk, directory, offsets };
+        if swap.has_lost_staged()? {
+            swap.abandon()?;
+            continue;
+        }
         swap.rename_staged()?;
         swap.finish()?;
     }
@@ -87,6 +92,46 @@ impl Swap<'_> {
         snapshot_file::sync(self.disk, self.directory, self.offsets.end)?;
         self.disk.sync_dir(self.directory)?;
         self.disk.open(&self.path(), Open::CreateNew).map(drop)
+    }
+
+    /// True if the staged segment is missing or incomplete, and the old ones are all still there.
+    fn has_lost_staged(&self) -> disk::Result<bool> {
+        let staged_end = self.end_offset(self.offsets.start, &[LOG, STAGED].concat())?;
+        let first_end = self.end_offset(self.offsets.start, LOG)?;
+        if staged_end.or(first_end) == Some(self.offsets.end) {
+            return Ok(false);
+        }
+        let mut offset = self.offsets.start;
+        while offset < self.offsets.end
+            && let Some(end) = self.end_offset(offset, LOG)?.filter(|end| *end > offset)
+        {
+            offset = end;
+        }
+        Ok(offset == self.offsets.end)
+    }
+
+    /// The end of the intact batches of a segment; `None` if there is no such file.
+    fn end_offset(&self, base_offset: Offset, suffix: &str) -> disk::Result<Option<Offset>> {
+        let file = match self.disk.open(&file_names::path(self.directory, base_offset, suffix), Open::Read) {
+            Err(error) if error.is_not_found() => return Ok(None),
+            file => file?,
+        };
+        let mut walk = BatchWalk::new(file.clone(), 0, file.len()?, SCAN_CHUNK);
+        let mut end = base_offset;
+        while let Some(Ok(batch)) = walk.next()?
+            && walk.has_valid_crc(&batch)?
+        {
+            end = batch.header.next_offset();
+        }
+        Ok(Some(end))
+    }
+
+    /// Keeps the old segments. The first may have got staged indexes already, so recovery rebuilds them.
+    fn abandon(&self) -> disk::Result<()> {
+        self.disk.open(&file_names::path(self.directory, self.offsets.start, REBUILDING), Open::CreateIfMissing)?;
+        self.disk.sync_dir(self.directory)?;
+        remove_if_there(self.disk, &self.path())?;
+        self.disk.sync_dir(self.directory)
     }
 
     fn rename_staged(&self) -> disk::Result<()> {

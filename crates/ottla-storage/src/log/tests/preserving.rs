@@ -6,7 +6,7 @@ use ottla_base::Offset;
 use ottla_records::batches;
 
 use super::fixture::*;
-use crate::disk::{Disk, OsDisk};
+use crate::disk::{Disk, OsDisk, atomic_write};
 use crate::{Condition, Log, LogConfig, LogOpenOptions, Replacement, SetAside, SetAsideReason, Verification};
 
 const FIRST: &str = "00000000000000000000.log";
@@ -128,4 +128,18 @@ fn a_missing_first_segment_is_a_gap_and_does_not_move_the_log_start() {
 
     log.set_config(LogConfig { retention_bytes: Some(1), ..log.config().clone() });
     assert_eq!(log.delete_beyond_retention_bytes(Offset(12)).kept_from(), Offset(8), "retention passes the gap");
+}
+
+#[test]
+fn a_swap_whose_staged_segment_is_lost_keeps_the_old_ones() {
+    for is_shortened in [false, true] {
+        let fixture = Fixture::with_small_segments(300);
+        filled(&fixture).close().unwrap();
+        let write = |name: String, bytes: &[u8]| atomic_write(&*fixture.disk, &fixture.path(&name), bytes).unwrap();
+        write(format!("{:020}-{:020}.swap", 0, 8), b"");
+        if is_shortened {
+            write(format!("{FIRST}.staged"), &fixture.read_file(FIRST)[..100]);
+        }
+        assert_eq!(read_all(&fixture.recover(12).0.reader()), numbers(0..12));
+    }
 }

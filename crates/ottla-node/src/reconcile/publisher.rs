@@ -110,8 +110,8 @@ impl MetadataPublisher {
         // After `ottla quorum recover`, the metadata may lack topics that were created last. Their files stay: the next start sets them
         // aside.
         let are_forgotten = before.generation_id().is_some() && before.generation_id() != image.generation_id();
-        self.remove(changes.deleted.iter().flat_map(|topic| self.assigned(topic)), are_forgotten);
-        self.remove(changes.changed.iter().flat_map(|(old, new)| self.taken_away(old, new)), are_forgotten);
+        self.remove(&image, changes.deleted.iter().flat_map(|topic| self.assigned(topic)), are_forgotten);
+        self.remove(&image, changes.changed.iter().flat_map(|(old, new)| self.taken_away(old, new)), are_forgotten);
         self.unopened.lock().retain(|name, topic_id| {
             image.partition(*topic_id, name.partition).is_some_and(|it| it.replicas.contains(&self.broker_id()))
         });
@@ -239,13 +239,18 @@ impl MetadataPublisher {
 
     /// Removes replicas that are no longer assigned to this node, including those that could not be opened. Deletes their files unless
     /// `keeps_files`.
-    fn remove<'a>(&self, assigned: impl Iterator<Item = Assigned<'a>>, keeps_files: bool) {
+    fn remove<'a>(&self, image: &Image, assigned: impl Iterator<Item = Assigned<'a>>, keeps_files: bool) {
         let end = |Assigned { topic, name, .. }: Assigned<'_>| {
             self.roles.coordinators.leave(&name);
             if let Some(replica) = self.store.replicas.remove(&name) {
                 self.roles.end(&replica);
             }
-            RemovedReplica { name, topic_id: topic.topic_id, delay: self.store.config_of(topic).log.file_delete_delay }
+            RemovedReplica {
+                name,
+                topic_id: topic.topic_id,
+                delay: self.store.config_of(topic).log.file_delete_delay,
+                is_reassigned: image.topics.by_id(topic.topic_id).is_some(),
+            }
         };
         let removed: Vec<_> = assigned.map(end).collect();
         if !keeps_files {

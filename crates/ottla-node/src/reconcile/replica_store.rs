@@ -43,6 +43,8 @@ pub(super) struct RemovedReplica {
     pub(super) name: TopicPartition,
     pub(super) topic_id: TopicId,
     pub(super) delay: Duration,
+    /// True if the partition lives on elsewhere.
+    pub(super) is_reassigned: bool,
 }
 
 impl ReplicaStore {
@@ -145,7 +147,9 @@ impl ReplicaStore {
     /// are deleted after `file.delete.delay.ms`, so that readers can finish, or at once if disk space is low.
     pub(super) fn remove(&self, removed: &[RemovedReplica]) {
         let mut moved_folders: Vec<(&Arc<DirectoryLogs>, PathBuf, Duration)> = Vec::new();
-        for RemovedReplica { name, topic_id, delay } in removed {
+        for RemovedReplica { name, topic_id, delay, is_reassigned } in removed {
+            let holders = self.logs.all().iter().filter(|logs| *is_reassigned && logs.holds(name, *topic_id));
+            holders.for_each(|logs| logs.keep_cut_files(name));
             match self.logs.move_to_delete(name, *topic_id) {
                 Ok(Some((logs, folder))) => moved_folders.push((logs, folder, *delay)),
                 Ok(None) => {}

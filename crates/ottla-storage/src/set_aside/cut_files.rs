@@ -6,11 +6,14 @@
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use ottla_base::Offset;
+use ottla_base::{Entropy, Offset, TopicPartition};
 
+use crate::directory::stray_listing;
 use crate::disk::file_copy::append_to_file;
-use crate::disk::{self, Disk, File, Open, remove_if_there};
+use crate::disk::{self, Disk, File, Open, ensure_dir, remove_if_there};
 use crate::formats::file_names::{self, CUT};
+use crate::recovery::salvage::find_whole_batch;
+use crate::{LogDirectory, PartitionFolder};
 
 /// Saves `range` of `file`, which began at offset `at` of the log in `directory`, durably. Bytes of an earlier
 /// truncation at that offset stay before them.
@@ -36,6 +39,25 @@ pub(crate) fn copy_all(disk: &dyn Disk, from: &Path, to: &Path) -> disk::Result<
         }
     }
     Ok(())
+}
+
+impl LogDirectory {
+    /// Copies the files of a replica that leaves this broker to a stray directory, durably, if they have an intact
+    /// batch. The new replica gets only the log.
+    pub fn keep_cut_files(&self, partition: &TopicPartition, entropy: &dyn Entropy) -> crate::Result<()> {
+        let disk = &**self.disk();
+        let directory = self.partition_path(partition);
+        for path in stray_listing::files(disk, &directory)?.iter().filter(|path| stray_listing::is_cut_file(path)) {
+            let file = disk.open(path, Open::Read)?;
+            let at = stray_listing::base_offset(path).unwrap_or_default();
+            if find_whole_batch(&*file, 0..file.len()?, at)?.is_some() {
+                let stray = self.path().join(PartitionFolder::stray_name(partition, entropy));
+                ensure_dir(disk, &stray)?;
+                return Ok(copy_all(disk, &directory, &stray)?);
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Removes the files that began below `offset`.

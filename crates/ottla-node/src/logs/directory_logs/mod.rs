@@ -283,6 +283,15 @@ impl DirectoryLogs {
         Ok(folder)
     }
 
+    /// Keeps the truncated batches of a replica that is reassigned. A failure does not keep it from freeing the disk.
+    pub(crate) fn keep_cut_files(&self, partition: &TopicPartition) {
+        if self.directory.health().failure().is_none()
+            && let Err(error) = self.directory.keep_cut_files(partition, &*self.entropy)
+        {
+            tracing::warn!(code = "log-truncated", %partition, %error, "failed to keep the .cut files of a reassigned replica");
+        }
+    }
+
     /// Keeps the unfinished copy in `folder` as a stray directory. After an error it stays as it is.
     pub(super) fn set_copy_aside(&self, folder: &Path, has_original: bool) {
         let aside = self.directory.set_copy_aside(folder, has_original, &*self.entropy);

@@ -158,8 +158,8 @@ impl Pair<'_> {
             (false, true) => other_cluster_id((called_name, of_called), (caller_name, of_caller)),
             (false, false) => format!(
                 "{caller_name} belongs to the cluster {of_caller}, {called_name} to {of_called}: correct controller.quorum.voters, or, \
-                 if the controllers have lost their disks, restore those; only if a node was started alone by mistake, \
-                 start it with new log.dirs; keep the old ones, which may have the only copy of records"
+                 if the controllers lost their disks, restore them; only if a node was started alone by mistake, \
+                 start it with new log.dirs and keep the old ones"
             ),
         }))
     }
@@ -188,8 +188,8 @@ impl Pair<'_> {
         Err(self.refuse(caller, called, |caller, called| {
             format!(
                 "{caller} has the metadata log {}, {called} has {}, although their cluster id is the same: \
-                 if the controllers have lost their disks, restore those; only if a node was once started alone, \
-                 start it with new log.dirs; keep the old ones, which may have the only copy of records",
+                 if the controllers lost their disks, restore them; only if a node was once started alone, \
+                 start it with new log.dirs and keep the old ones",
                 of_caller.generation, of_called.generation
             )
         }))

@@ -96,8 +96,8 @@ fn a_node_that_is_too_old_is_named() {
 fn a_foreign_cluster_is_refused() {
     check_refusal(
         "node 1 belongs to the cluster MjIyMjIyMjIyMjIyMjIyMg, node 2 to MzMzMzMzMzMzMzMzMzMzMw: correct controller.quorum.voters, or, \
-         if the controllers have lost their disks, restore those; only if a node was started alone by mistake, \
-         start it with new log.dirs; keep the old ones, which may have the only copy of records",
+         if the controllers lost their disks, restore them; only if a node was started alone by mistake, \
+         start it with new log.dirs and keep the old ones",
         |_, called| called.identity.cluster_id = Some(id(51)),
     );
 }
@@ -106,8 +106,8 @@ fn a_foreign_cluster_is_refused() {
 fn a_node_once_started_alone_under_the_same_cluster_id_is_refused() {
     check_refusal(
         "node 1 has the metadata log PDw8PDw8PDw8PDw8PDw8PA, node 2 has PT09PT09PT09PT09PT09PQ, although their cluster id is the same: \
-         if the controllers have lost their disks, restore those; only if a node was once started alone, \
-         start it with new log.dirs; keep the old ones, which may have the only copy of records",
+         if the controllers lost their disks, restore them; only if a node was once started alone, \
+         start it with new log.dirs and keep the old ones",
         |_, called| lineage(called).generation = Generation(id(61)),
     );
 }

@@ -71,12 +71,20 @@ fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Resu
         written: BTreeMap::new(),
         suspects: BTreeSet::new(),
         strays: BTreeMap::new(),
+        has_unexplained_entries: false,
         outcome: Replayed { is_damaged: scan.is_damaged, failed: targets.failed.clone(), ..Replayed::default() },
     };
     replay.place_groups(scan.groups)?;
     replay.sync()?;
     replay.mark_lackings(partitions);
-    if replay.outcome.is_damaged && replay.outcome.failed.is_empty() {
+    if replay.has_unexplained_entries {
+        tracing::warn!(
+            code = "journal-corrupt",
+            directory = %directory.path().display(),
+            "journal has records of an unknown partition; keeping its files"
+        );
+    }
+    if (replay.outcome.is_damaged || replay.has_unexplained_entries) && replay.outcome.failed.is_empty() {
         replay.keep_files()?;
     }
     Ok(replay.outcome)
@@ -91,6 +99,8 @@ struct Replay<'a> {
     suspects: BTreeSet<&'a TopicPartition>,
     /// The stray directory of each log of which something was set aside.
     strays: BTreeMap<LogId, PathBuf>,
+    /// True if entries have no directory, and nothing tells if it was deleted or lost.
+    has_unexplained_entries: bool,
     outcome: Replayed,
 }
 
@@ -175,7 +185,10 @@ impl<'a> Replay<'a> {
         match (owner.or(targets.missing.first()), self.strays.get(&log_id)) {
             (Some(partition), _) => self.set_aside(partition, log_id, runs, reason),
             (None, Some(stray)) => runs.write_apart(self.disk, stray),
-            (None, None) => Ok(()),
+            (None, None) => {
+                self.has_unexplained_entries |= !targets.knows_missing;
+                Ok(())
+            }
         }
     }
 

@@ -27,6 +27,8 @@ pub(super) struct Targets {
     pub(super) unmarked: Vec<TopicPartition>,
     /// The partitions whose directory has disappeared.
     pub(super) missing: Vec<TopicPartition>,
+    /// False if the checkpoint is missing or corrupt too, so that any directory may have disappeared.
+    pub(super) knows_missing: bool,
     /// The replayed partitions whose directory cannot be listed.
     pub(super) failed: BTreeMap<TopicPartition, disk::Error>,
 }
@@ -44,12 +46,13 @@ impl Targets {
     pub(super) fn list(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Result<Targets> {
         let disk = &**directory.disk();
         let replayed: BTreeSet<_> = partitions.iter().collect();
-        let mut missing = match directory.read_checkpoint(Checkpoint::RecoveryPoint) {
-            Ok(offsets) => offsets,
-            Err(CheckpointError::Malformed { .. }) => BTreeMap::new(),
+        let checkpoint = match directory.read_checkpoint(Checkpoint::RecoveryPoint) {
+            Ok(offsets) => disk.entry(&directory.path().join(Checkpoint::RecoveryPoint.file_name()))?.map(|_| offsets),
+            Err(CheckpointError::Malformed { .. }) => None,
             Err(CheckpointError::Disk(error)) => return Err(error),
         };
-        let mut targets = Targets::default();
+        let mut targets = Targets { knows_missing: checkpoint.is_some(), ..Targets::default() };
+        let mut missing = checkpoint.unwrap_or_default();
         for entry in disk.list(directory.path())?.iter().filter(|entry| entry.is_dir) {
             let Some(kind) = PartitionFolder::parse(&entry.name) else { continue };
             let name = entry.name.rsplit_once('.').filter(|_| kind == PartitionFolder::Delete);

@@ -43,7 +43,11 @@ impl Census {
     }
 
     pub(super) fn has(&self, record: &Record) -> bool {
-        [&self.in_segments, &self.in_journal, &self.set_aside, &self.in_remains].iter().any(|it| it.contains(record))
+        self.in_journal.contains(record) || self.has_outside_journal(record)
+    }
+
+    pub(super) fn has_outside_journal(&self, record: &Record) -> bool {
+        [&self.in_segments, &self.set_aside, &self.in_remains].iter().any(|it| it.contains(record))
     }
 
     fn add_file(&mut self, disk: &SimDisk, path: &Path) {

@@ -136,6 +136,7 @@ impl StorageRun {
         for index in order {
             self.supervisor.end(world, index, ending).await;
         }
+        let undamaged = world.nodes.iter().map(|node| Census::of(node.disk())).collect();
         let is_detectable = self.plan.reach != Reach::Several;
         for index in &damaged {
             let metadata_loss = match self.plan.has_own_controller {
@@ -157,6 +158,7 @@ impl StorageRun {
             world.journal.release_from_promises();
             self.aftermath = Some(Aftermath {
                 disks: world.nodes.iter().map(|node| Census::of(node.disk())).collect(),
+                undamaged,
                 damaged,
                 is_detectable,
                 acknowledged: survival::acknowledged(world),

@@ -16,6 +16,8 @@ use crate::world::World;
 pub(super) struct Aftermath {
     /// The disk of each node.
     pub(super) disks: Vec<Census>,
+    /// The same just before the damage.
+    pub(super) undamaged: Vec<Census>,
     pub(super) damaged: Vec<usize>,
     pub(super) is_detectable: bool,
     /// The records that had been acknowledged.
@@ -99,8 +101,11 @@ impl Judge<'_> {
             if self.supervisor.machines[index].is_emptied {
                 continue;
             }
-            earlier.clone().filter(|it| disk.has(it)).for_each(|record| demand(record, Fate::SetAside));
-            if aftermath.is_detectable {
+            // A journal still has bytes of a replica that was deleted on purpose, while all others were intact.
+            let is_replica = aftermath.undamaged[index].first_offsets.contains_key(absent[1]);
+            let has = |it: &&Record| if is_replica { disk.has(it) } else { disk.has_outside_journal(it) };
+            earlier.clone().filter(has).for_each(|record| demand(record, Fate::SetAside));
+            if aftermath.is_detectable && is_replica {
                 // No election may prefer a log that has less than this one has without a gap.
                 let is_sound = !aftermath.damaged.contains(&index);
                 let holds = |it: &&Record| disk.in_segments.contains(it) || is_sound && disk.in_journal.contains(it);

@@ -101,6 +101,14 @@ impl Partition {
         };
         let first_epoch = *state.first_epoch.get_or_insert(assignment.leader_epoch);
         let (replica_role, role) = if assignment.leader == Some(assignment.broker_id) {
+            if assignment.is_recovering && assignment.replicas.len() > 1 {
+                tracing::warn!(
+                    code = "unclean-election",
+                    partition = %self.topic_partition(),
+                    log_end_offset = state.log.log_end_offset().0,
+                    "elected as leader although no replica is known to have all acknowledged records"
+                );
+            }
             state.log.assign_epoch(assignment.leader_epoch);
             let mut leader =
                 Leader::new(assignment.clone(), state.log.log_start_offset()..state.log.log_end_offset(), now);

@@ -121,11 +121,13 @@ impl Judge<'_> {
         let is_logged = |word: &str| self.supervisor.log.has(first_line, &["ERROR", word]);
         // Followers cannot get past a leader's corrupt batch, and the high watermark waits for them.
         let is_stuck = || record.0 >= survey.high_watermark && disks.iter().any(|it| it.in_segments.contains(record));
-        // If the leader's loss has left no trace, a follower cannot know that its end was acknowledged.
+        // If the leader's loss has left no trace, a replica cannot know that the end it truncates was acknowledged.
         let is_cut_in_good_faith = || {
             self.aftermath.is_some_and(|aftermath| !aftermath.is_detectable)
                 && disks.iter().any(|disk| disk.in_remains.contains(record))
-                && self.supervisor.log.has(first_line, &[TRUNCATED, name])
+                && [TRUNCATED, "log-truncated-mid-segment"]
+                    .iter()
+                    .any(|it| self.supervisor.log.has(first_line, &[it, name]))
         };
         if survey.records.contains(record) {
             Fate::Served

@@ -150,7 +150,7 @@ mod tests {
             for name in ["log/segment", snapshot::FILE, SETTING_ASIDE] {
                 atomic_write(&*disk, &directory().join(name), &[round]).unwrap();
             }
-            set_aside(&disk, &directory()).unwrap();
+            set_aside(&disk, directory()).unwrap();
         }
         let round_of = |name| disk::read_file(&*disk, &directory().join(name), 1).unwrap().unwrap()[0];
         let kept = ["log.damaged/segment", "snapshot.damaged", "log.2.damaged/segment", "snapshot.2.damaged"];

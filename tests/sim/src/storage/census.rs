@@ -26,6 +26,8 @@ pub(super) struct Census {
     pub(super) in_remains: BTreeSet<Record>,
     /// The base offset of each replica's first segment, by the name of its directory.
     pub(super) first_offsets: BTreeMap<String, i64>,
+    /// The offset in the journal marker of each directory.
+    pub(super) journaled_from: BTreeMap<String, i64>,
     /// The segments that contain anything but intact batches.
     pub(super) corrupt: Vec<PathBuf>,
 }
@@ -61,6 +63,8 @@ impl Census {
             if files::intact_batches(&bytes).iter().map(|(span, _)| span.len()).sum::<usize>() != bytes.len() {
                 self.corrupt.push(path.to_owned());
             }
+        } else if let Some((from, _)) = name.split_once('-').filter(|_| name.ends_with(".journal")) {
+            self.journaled_from.insert(directory.to_owned(), from.parse().expect("a marker begins with its offset"));
         } else if directory.ends_with("-stray") {
             self.set_aside.extend(records(&files::read(disk, path)));
         } else if name.ends_with(".cut") || name.starts_with("journal-") && !files::JOURNALS.contains(&name) {

@@ -101,14 +101,16 @@ impl Judge<'_> {
             if self.supervisor.machines[index].is_emptied {
                 continue;
             }
-            // A journal still has bytes of a replica that was deleted on purpose, while all others were intact.
-            let is_replica = aftermath.undamaged[index].first_offsets.contains_key(absent[1]);
-            let has = |it: &&Record| if is_replica { disk.has(it) } else { disk.has_outside_journal(it) };
+            // Entries that a compaction or a deletion had voided before the damage are no copies: they must be erased.
+            let journaled_from = aftermath.undamaged[index].journaled_from.get(absent[1]);
+            let in_journal =
+                |it: &Record| journaled_from.is_some_and(|from| it.0 >= *from) && disk.in_journal.contains(it);
+            let has = |it: &&Record| in_journal(it) || disk.has_outside_journal(it);
             earlier.clone().filter(has).for_each(|record| demand(record, Fate::SetAside));
-            if aftermath.is_detectable && is_replica {
+            if aftermath.is_detectable {
                 // No election may prefer a log that has less than this one has without a gap.
                 let is_sound = !aftermath.damaged.contains(&index);
-                let holds = |it: &&Record| disk.in_segments.contains(it) || is_sound && disk.in_journal.contains(it);
+                let holds = |it: &&Record| disk.in_segments.contains(it) || is_sound && in_journal(it);
                 let due = if is_sound && !awaits_directory { Fate::Served } else { Fate::Unavailable };
                 earlier.clone().take_while(holds).for_each(|record| demand(record, due));
             }

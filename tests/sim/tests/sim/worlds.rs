@@ -49,7 +49,7 @@ worlds! {
     node_queues: Queues on 1, found_bugs [23], first 5;
     cluster_queues: Queues on 3, found_bugs [], first 14;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
-    power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62], first 10;
+    power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], first 10;
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33], first 8;
     storage_moves: StorageMoves on 4, found_bugs [6, 103], first 4;
     storage_transactions: StorageTransactions on 3, found_bugs [138], first 4;

@@ -176,8 +176,9 @@ pub(crate) const PROOFS: &[Proof] = &[
     Proof {
         name: "power-cut",
         shows: "After a simultaneous power failure, three simulated nodes have lost no acknowledged record and elect a leader for every \
-                partition, even if one node never returns. With `write.caching=true`, they have leaders and identical replicas once all \
-                are back. A case is one seed.",
+                partition, even if one node never returns. That takes an operator's election only if the in-sync survivors' logs are \
+                torn in the middle. With `write.caching=true`, they have leaders and identical replicas once all are back. \
+                A case is one seed.",
         method: Method::World { name: "power_cut" },
         counted: "cases",
         goal: 300,

@@ -94,7 +94,7 @@ impl ReplicaStore {
             }
         });
         let RecoveredLog { log, recovered } = claimed?;
-        report(name, &recovered, others_have_it);
+        report(name, &recovered, expected.is_replicated);
         let directory = logs.directory();
         if directory.id() != assigned && recovered.created {
             self.misplaced.lock().push((topic_id, name.partition, directory.id()));
@@ -208,7 +208,7 @@ pub(super) fn no_space(error: &anyhow::Error) -> Option<&disk::Error> {
 }
 
 /// Logs the corruption that recovery found in a log.
-fn report(name: &TopicPartition, recovered: &RecoveryReport, others_have_it: bool) {
+fn report(name: &TopicPartition, recovered: &RecoveryReport, is_replicated: bool) {
     if let Some(cut) = &recovered.cut {
         let kept_in = cut.kept_in.as_ref().map(|path| tracing::field::display(path.display()));
         // The recovery point is written only now and then, so it cannot be known if the end was durable.
@@ -232,7 +232,7 @@ fn report(name: &TopicPartition, recovered: &RecoveryReport, others_have_it: boo
             ),
         }
     }
-    let outcome = |alone| if others_have_it { "re-replicating them from another broker" } else { alone };
+    let outcome = |alone| if is_replicated { "re-replicating them from another broker" } else { alone };
     for gone in &recovered.missing {
         tracing::error!(
             code = "segments-missing",

@@ -17,7 +17,7 @@ use cluster::{Cluster, Counts, Event};
 const STEPS: u64 = 3000;
 
 /// Seeds that have found a bug.
-const FOUND_BUGS: [u64; 1] = [13_794];
+const FOUND_BUGS: [u64; 2] = [12_668, 13_794];
 
 #[test]
 fn no_sequence_of_failures_loses_or_changes_a_committed_record() {

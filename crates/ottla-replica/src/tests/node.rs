@@ -88,7 +88,7 @@ impl Node {
             clock: Arc::new(HandClock::default()),
         };
         let flusher = Flusher::new(Lane::Flush, Duration::from_secs(30), health.clone(), seams);
-        let environment = LogEnvironment::new(disk, Arc::new(SeededEntropy::new(1)), 16);
+        let environment = LogEnvironment::new(disk, Arc::new(SeededEntropy::new(self.starts)), 16);
         let topic_id = TopicId(Uuid([7; 16]));
         let (recovery_point, log_start_offset, high_watermark) = self.checkpoint;
         let opening = LogOpenOptions {

@@ -22,7 +22,9 @@ fn size() -> (usize, u32) {
 }
 
 fn broker_with_topic(partitions: i32) -> Broker {
-    let broker = Launcher::default().start().expect("the broker starts");
+    // A member that misses the first rebalance waits for the others to rejoin, while the test waits for that member.
+    let launcher = Launcher::default().setting("group.initial.rebalance.delay.ms", 2000);
+    let broker = launcher.start().expect("the broker starts");
     let mut client = broker.client().expect("the broker listens");
     requests::make_topic(&mut client, TOPIC, partitions, &[]);
     broker

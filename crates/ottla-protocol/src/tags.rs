@@ -28,6 +28,8 @@ registry! {
     REPORT = 10_002 in DescribeClusterRequest, DescribeClusterResponse;
     /// The client that a broker's connection acts for, and the confirmation: [`ForwardedClient`](crate::ForwardedClient).
     FORWARDED_CLIENT = 10_001 in ApiVersionsRequest, ApiVersionsResponse;
+    /// The metadata offset that the broker is to apply before it responds, as an int64.
+    AWAITED_METADATA_OFFSET = 10_000 in MetadataRequest;
     /// The part of the record data that the response is to have: [`FetchWindow`](crate::FetchWindow).
     FETCH_WINDOW = 10_000 in FetchRequest;
     /// An empty field that marks a log directory whose disk is full: [`mark_full_disk`](crate::mark_full_disk).

@@ -1,7 +1,8 @@
 //! The messages that have a field of [`share`](crate::share), which are read and written here in all their versions.
 //!
 //! The parts that no version has changed are left to the codec. Of the tagged fields that we do not know, only those at the top of a
-//! ShareAcknowledge and of its response are kept: they carry the calls about queues.
+//! ShareAcknowledge and of its response are kept: they carry the calls about queues. A ShareFetch keeps
+//! [`tags::DELIVERY_LIMIT`].
 
 use std::collections::BTreeMap;
 
@@ -74,8 +75,9 @@ impl Structure for ShareFetchRequest {
             request =
                 request.with_acquire_mode(body.try_get_i8().ok()?).with_is_renew_ack(body.try_get_u8().ok()? != 0);
         }
-        let request = request.with_topics(take_unchanged(body)?).with_forgotten_topics_data(take_unchanged(body)?);
-        skip_tagged_fields(body).map(|()| request)
+        request = request.with_topics(take_unchanged(body)?).with_forgotten_topics_data(take_unchanged(body)?);
+        request.unknown_tagged_fields.extend(take_tagged_fields(body)?.remove_entry(&tags::DELIVERY_LIMIT));
+        Some(request)
     }
 
     fn put(&self, out: &mut BytesMut, version: i16) -> Option<()> {
@@ -91,7 +93,7 @@ impl Structure for ShareFetchRequest {
         put_is_renew_ack(out, self.is_renew_ack(), version)?;
         put_unchanged(out, &self.topics)?;
         put_unchanged(out, &self.forgotten_topics_data)?;
-        out.put_u8(0);
+        put_tagged_fields(out, &self.unknown_tagged_fields, &[tags::ACQUIRE_MODE, tags::IS_RENEW_ACK]);
         Some(())
     }
 }
@@ -113,7 +115,7 @@ impl Structure for ShareAcknowledgeRequest {
         out.put_i32(self.share_session_epoch);
         put_is_renew_ack(out, self.is_renew_ack(), version)?;
         put_unchanged(out, &self.topics)?;
-        put_tagged_fields(out, &self.unknown_tagged_fields, tags::IS_RENEW_ACK);
+        put_tagged_fields(out, &self.unknown_tagged_fields, &[tags::IS_RENEW_ACK]);
         Some(())
     }
 }
@@ -141,7 +143,7 @@ impl Structure for ShareAcknowledgeResponse {
         }
         put_unchanged(out, &self.responses)?;
         put_unchanged(out, &self.node_endpoints)?;
-        put_tagged_fields(out, &self.unknown_tagged_fields, tags::LOCK_TIMEOUT);
+        put_tagged_fields(out, &self.unknown_tagged_fields, &[tags::LOCK_TIMEOUT]);
         Some(())
     }
 }
@@ -260,9 +262,9 @@ fn take_tagged_fields(body: &mut Bytes) -> Option<BTreeMap<i32, Bytes>> {
     Some(fields)
 }
 
-/// Puts all `fields` but `held`, which has a place of its own.
-fn put_tagged_fields(out: &mut BytesMut, fields: &BTreeMap<i32, Bytes>, held: i32) {
-    let sent = || fields.iter().filter(|(tag, _)| **tag != held);
+/// Puts all `fields` but `held`, which have places of their own.
+fn put_tagged_fields(out: &mut BytesMut, fields: &BTreeMap<i32, Bytes>, held: &[i32]) {
+    let sent = || fields.iter().filter(|(tag, _)| !held.contains(tag));
     put_unsigned_varint(out, sent().count());
     for (tag, value) in sent() {
         put_unsigned_varint(out, tag.cast_unsigned() as usize);

@@ -51,6 +51,10 @@ registry! {
     STREAM_CALL = 10_003 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// The proof that a request about queues, or a Produce of dead letters, comes from a broker: [`prove`](crate::queue::prove).
     QUEUE_PROOF = 10_002 in ShareAcknowledgeRequest, ProduceRequest;
+    /// An empty field that asks for the group's `share.delivery.count.limit`, and that limit as a big-endian `u16`.
+    DELIVERY_LIMIT = 10_000 in ShareFetchRequest, ShareFetchResponse;
+    /// An empty field that asks to reject acknowledgements below the queue's start offset, which Kafka ignores.
+    STRICT_ACKNOWLEDGEMENT = 10_004 in ShareAcknowledgeRequest;
     /// An empty field that asks to set only the offsets that the group lacks. The group may then have members.
     ONLY_MISSING_OFFSETS = 10_000 in AlterShareGroupOffsetsRequest;
 

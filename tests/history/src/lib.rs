@@ -15,6 +15,7 @@
 //! - [`report`]: the verdict.
 //! - [`groups`]: the same for consumer groups and their committed offsets, which have a history of their own.
 //! - [`queues`]: the same for the deliveries, acknowledgements and dead letters of queues.
+//! - [`streams`]: the same for the entries and the group of a Redis stream.
 //! - [`replicas`]: the logs that the nodes of a cluster have on disk after the run, which must agree.
 //!
 //! **Architecture invariant:** the checker depends on no crate of the broker, so that it cannot share a defect with it.
@@ -30,6 +31,7 @@ pub mod queues;
 pub mod replicas;
 pub mod report;
 pub mod strays;
+pub mod streams;
 pub mod waits;
 
 pub use anomalies::Anomaly;

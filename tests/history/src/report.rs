@@ -46,6 +46,11 @@ pub struct Report {
 }
 
 impl Report {
+    /// The report of a run whose anomalies another checker finds.
+    pub fn of(measures: Measures) -> Report {
+        Report { shortfalls: shortfalls(&measures), measures, ..Report::default() }
+    }
+
     /// True if the run has neither shortfalls nor forbidden anomalies.
     pub fn is_clean(&self) -> bool {
         self.shortfalls.is_empty() && self.anomalies.is_empty()

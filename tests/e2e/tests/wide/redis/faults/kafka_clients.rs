@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use history::streams::{Entry, EntryId, Outcome, Record, Span};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::message::DeliveryResult;
 use rdkafka::producer::{BaseRecord, Producer as _, ProducerContext, ThreadedProducer};
 use rdkafka::{ClientContext, Message as _, Offset, TopicPartitionList};
 
-use super::history::{Outcome, Record, Span};
-use super::redis_clients::pause;
+use super::redis_clients::{entry_id, pause};
 use super::run::{PATIENCE, Run};
 
 /// The clients find a restarted node, and a new leader, soon.
@@ -67,14 +67,14 @@ pub(super) fn consume(run: &Run, bootstrap: &str) -> Result<()> {
         let sample = e2e::sample(&message);
         let value: serde_json::Value = serde_json::from_slice(message.payload().unwrap_or_default())?;
         let number = value["n"].as_u64().or_else(|| value["n"].as_str()?.parse().ok());
-        let has_own_id = sample.headers.iter().any(|(name, _)| name == "ottla-id");
-        let record = Record {
-            offset: message.offset().try_into()?,
-            number: number.with_context(|| format!("nobody has written {value}"))?,
-            timestamp: (!has_own_id).then(|| sample.timestamp.unwrap_or_default() as u64),
+        let number = number.with_context(|| format!("nobody has written {value}"))?;
+        let offset = message.offset().try_into()?;
+        let id = match sample.headers.iter().find(|(name, _)| name == "ottla-id") {
+            Some((_, Some(header))) => entry_id(str::from_utf8(header)?.split(' ').next().unwrap_or_default().parse()?),
+            _ => EntryId(sample.timestamp.unwrap_or_default() as u64, offset),
         };
         let stream = run.streams.iter().find(|stream| stream.key == message.topic()).context("an unknown topic")?;
-        stream.history().consumed.push(record);
+        stream.history().consumed.push(Record { offset, entry: Entry { id, number } });
     }
     Ok(())
 }

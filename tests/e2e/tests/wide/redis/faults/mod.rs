@@ -1,7 +1,6 @@
-//! Three streams on three nodes are written and read through both protocols at once, while nodes are killed. `history` judges what the
-//! clients saw.
+//! Three streams on three nodes are written and read through both protocols at once, while nodes are killed. `history::streams` judges
+//! what the clients saw.
 
-mod history;
 mod kafka_clients;
 mod redis_clients;
 mod run;
@@ -11,9 +10,9 @@ use std::thread::{self, Scope, ScopedJoinHandle};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use history::streams::{self, Outcome, StreamHistory};
 use testkit::{Cluster, ClusterPlan, proof, wait};
 
-use self::history::Outcome;
 use self::redis_clients::{Client, pause};
 use self::run::{PATIENCE, Run, Stream};
 
@@ -48,7 +47,7 @@ fn nothing_acknowledged_is_lost_or_comes_back_while_nodes_are_killed() -> Result
     assert!(outcome.is_ok(), "{outcome:?}");
 
     for stream in &run.streams {
-        let anomalies = stream.history().check();
+        let anomalies = streams::check(&stream.history());
         assert!(
             anomalies.is_empty(),
             "{}: {} anomalies: {:?}",
@@ -57,8 +56,8 @@ fn nothing_acknowledged_is_lost_or_comes_back_while_nodes_are_killed() -> Result
             &anomalies[..anomalies.len().min(20)]
         );
     }
-    let total = |count: fn(&history::History) -> usize| run.streams.iter().map(|it| count(&it.history()) as u128).sum();
-    proof::report("entries", total(|it| it.stream.len()));
+    let total = |count: fn(&StreamHistory) -> usize| run.streams.iter().map(|it| count(&it.history()) as u128).sum();
+    proof::report("entries", total(|it| it.consumed.len()));
     proof::report(
         "writes without a reply",
         total(|it| it.writes.values().filter(|it| it.0 == Outcome::Unknown).count()),
@@ -129,17 +128,20 @@ fn wait_until_in_sync(cluster: &Cluster, run: &Run) {
 /// Notes the entries of a stream that is no longer written, and waits until its readers have them all.
 fn drain(run: &Run, stream: &Stream) -> Result<()> {
     let mut client = Client::new(run, stream, 0);
-    let entries = client.read_all()?;
-    let (count, last) = (entries.len(), entries.last().context("the stream is empty")?.id);
-    stream.history().stream = entries;
+    let all = client.read_all()?;
+    let last = all.entries.last().context("the stream is empty")?.id;
     let mut is_done = || {
         pause(Duration::from_millis(50));
         let is_group_done = client.is_group_done(last)?;
         let history = stream.history();
-        Ok(is_group_done && history.followed.len().min(history.consumed.len()) >= count || !run.is_reading())
+        let is_followed = history.reads.last().is_some_and(|read| read.after >= last);
+        Ok(is_group_done && is_followed && history.consumed.len() >= all.entries.len() || !run.is_reading())
     };
     let done = wait::for_up_to(PATIENCE, || is_done().map(|is_done: bool| is_done.then_some(())).transpose());
+    let mut history = stream.history();
+    history.reads.push(all);
+    history.is_drained = done.is_some();
     done.with_context(|| {
-        format!("the readers of {} do not reach {last}: {:?}", stream.key, stream.history().check().first())
+        format!("the readers of {} do not reach {last}: {:?}", stream.key, streams::check(&history).first())
     })?
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use history::streams::{Ack, Delivery, Entry, EntryId, Outcome, Read, Span};
 use testkit::{Resp, RespClient, StreamEntry, StreamId, wait};
 
-use super::history::{Ack, Delivery, Entry, Outcome, Span};
 use super::run::{Run, Stream};
 use crate::queues::support::wall_ms;
 
@@ -44,7 +44,7 @@ impl<'r> Client<'r> {
                     None => Outcome::Unknown,
                     Some(Resp::Error(text)) if is_passing(&text) => Outcome::Rejected,
                     Some(Resp::Error(text)) if has_own_ids && text.contains("equal or smaller") => Outcome::Rejected,
-                    Some(reply) => Outcome::Added(reply.id().context("XADD")?),
+                    Some(reply) => Outcome::Added(entry_id(reply.id().context("XADD")?)),
                 };
                 self.stream.note_write(number, outcome, span);
             }
@@ -78,13 +78,13 @@ impl<'r> Client<'r> {
     }
 
     pub(super) fn follow(mut self) -> Result<()> {
-        let mut last = StreamId::default();
+        let mut last = EntryId::default();
         while self.run.is_reading() {
             let line = format!("XREAD COUNT 500 BLOCK 200 STREAMS {} {last}", self.stream.key);
-            if let Some((reply, _)) = self.attempt(&line)? {
-                let entries = numbered(reply.entries_read()?)?;
-                last = entries.last().map_or(last, |entry| entry.id);
-                self.stream.history().followed.extend(entries);
+            if let Some((reply, span)) = self.attempt(&line)? {
+                let read = Read { after: last, entries: numbered(reply.entries_read()?)?, reaches_end: false, span };
+                last = read.entries.last().map_or(last, |entry| entry.id);
+                self.stream.history().reads.push(read);
             }
             pause(PAUSE);
         }
@@ -94,25 +94,33 @@ impl<'r> Client<'r> {
     /// Notes all pending entries.
     pub(super) fn list_pending(&mut self) -> Result<()> {
         let (reply, span) = self.insist(&format!("XPENDING {} g - + 1000000", self.stream.key))?;
-        let ids = reply.items()?.iter().map(|row| row.items()?[0].id()).collect::<Result<BTreeSet<_>>>()?;
+        let ids =
+            reply.items()?.iter().map(|row| row.items()?[0].id().map(entry_id)).collect::<Result<BTreeSet<_>>>()?;
         self.stream.history().pending_lists.push((ids, span));
         Ok(())
     }
 
     /// True if the group has delivered all entries up to `last`, and none is pending.
-    pub(super) fn is_group_done(&mut self, last: StreamId) -> Result<bool> {
+    pub(super) fn is_group_done(&mut self, last: EntryId) -> Result<bool> {
         let (reply, _) = self.insist(&format!("XINFO GROUPS {}", self.stream.key))?;
         let group = reply.items()?.first().context("the group is gone")?;
-        Ok(group.get("last-delivered-id")?.id()? >= last && group.get("pending")?.integer()? == 0)
+        Ok(entry_id(group.get("last-delivered-id")?.id()?) >= last && group.get("pending")?.integer()? == 0)
     }
 
-    pub(super) fn read_all(&mut self) -> Result<Vec<Entry>> {
+    pub(super) fn read_all(&mut self) -> Result<Read> {
+        let begun_ns = self.run.now_ns();
         let mut entries: Vec<Entry> = Vec::new();
         loop {
             let last = entries.last().map(|entry| entry.id).unwrap_or_default();
-            let page = self.insist(&format!("XRANGE {} ({last} + COUNT 5000", self.stream.key))?.0.entries()?;
+            let (reply, span) = self.insist(&format!("XRANGE {} ({last} + COUNT 5000", self.stream.key))?;
+            let page = reply.entries()?;
             if page.is_empty() {
-                return Ok(entries);
+                return Ok(Read {
+                    after: EntryId::default(),
+                    entries,
+                    reaches_end: true,
+                    span: Span { begun_ns, ..span },
+                });
             }
             entries.extend(numbered(page)?);
         }
@@ -126,7 +134,7 @@ impl<'r> Client<'r> {
 
     /// Each entry gets an XACK of its own, whose reply tells if it was pending.
     fn acknowledge<'e>(&mut self, entries: impl Iterator<Item = &'e Entry>) -> Result<()> {
-        let ids: Vec<StreamId> = entries.map(|entry| entry.id).collect();
+        let ids: Vec<EntryId> = entries.map(|entry| entry.id).collect();
         let lines: Vec<String> = ids.iter().map(|id| format!("XACK {} g {id}", self.stream.key)).collect();
         let (replies, span) = self.pipeline(&lines);
         for (id, reply) in ids.into_iter().zip(replies) {
@@ -181,9 +189,13 @@ fn successful(reply: Option<Resp>) -> Result<Option<Resp>> {
     }
 }
 
+pub(super) fn entry_id(StreamId(ms, sequence): StreamId) -> EntryId {
+    EntryId(ms, sequence)
+}
+
 fn numbered(entries: Vec<StreamEntry>) -> Result<Vec<Entry>> {
     let numbered = |entry: StreamEntry| match entry.words().strip_prefix("n ") {
-        Some(number) => Ok(Entry { id: entry.id, number: number.parse()? }),
+        Some(number) => Ok(Entry { id: entry_id(entry.id), number: number.parse()? }),
         None => bail!("nobody has written {entry:?}"),
     };
     entries.into_iter().map(numbered).collect()

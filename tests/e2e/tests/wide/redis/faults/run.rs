@@ -7,9 +7,8 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use history::streams::{Ack, Outcome, Span, StreamHistory};
 use testkit::{RespClient, wait};
-
-use super::history::{Ack, History, Outcome, Span};
 
 /// The time in which the clients must get something done: elections and restarts on a busy machine.
 pub(super) const PATIENCE: Duration = Duration::from_secs(90);
@@ -25,7 +24,7 @@ pub(super) struct Run {
 
 pub(super) struct Stream {
     pub(super) key: &'static str,
-    history: Mutex<History>,
+    history: Mutex<StreamHistory>,
     /// The XADDs, Kafka's records and XACKs that were confirmed.
     confirmed: [AtomicU64; 3],
 }
@@ -86,7 +85,7 @@ impl Run {
 }
 
 impl Stream {
-    pub(super) fn history(&self) -> MutexGuard<'_, History> {
+    pub(super) fn history(&self) -> MutexGuard<'_, StreamHistory> {
         self.history.lock().expect("nobody panics holding it")
     }
 

@@ -134,6 +134,7 @@ pub struct RunLog {
     keys: BTreeMap<(PartitionId, usize), Key>,
     next_value: u64,
     next_process: u32,
+    last_ns: u64,
 }
 
 impl RunLog {
@@ -164,6 +165,13 @@ impl Journal {
     /// Simulated time since the run began.
     pub fn elapsed(&self) -> Duration {
         self.begin.elapsed()
+    }
+
+    /// The time for a history. It increases with each call, which keeps the order of events within one simulated instant.
+    pub(crate) fn now_ns(&self) -> u64 {
+        let mut log = self.log.lock();
+        log.last_ns = u64::try_from(self.elapsed().as_nanos()).expect("runs take minutes").max(log.last_ns + 1);
+        log.last_ns
     }
 
     /// Adds a line to the trace.

@@ -6,6 +6,7 @@
 //! - `group_options.rs`, `group_run.rs`, `group_finale.rs`, `group_ledger.rs`: the same for groups: their options and clients, the
 //!   behaviour that they must show after the last fault, and their history.
 //! - `transaction_options.rs`, `transaction_run.rs`: the same for transactions. `queue_options.rs`, `queue_run.rs`: for queues.
+//!   `stream_options.rs`, `stream_run.rs`: for Redis streams.
 //! - `power_cut.rs`: the options and the fault of worlds in which all nodes lose their power at once.
 //! - `storage/`: the faults and the verdict of worlds whose files are corrupted, lost and replaced by older copies.
 //! - `journal.rs`: the recorded events. `invariants/`: the properties that must hold. `verdict.rs`: the history for the checker of
@@ -33,6 +34,8 @@ mod run;
 mod seeds;
 mod storage;
 mod stored;
+mod stream_options;
+mod stream_run;
 mod transaction_options;
 mod transaction_run;
 mod verdict;
@@ -55,6 +58,7 @@ pub use run::{Kind, Outcome, Workload, record_panics, run};
 pub use seeds::{Summary, first_difference, run_guarded, run_seeds};
 pub use storage::{Reach, StoragePlan};
 pub use stored::read_replica;
+pub use stream_options::StreamPlan;
 pub use transaction_options::{ApplicationPlan, TransactionsPlan};
 pub use workers::SimWorkers;
 pub use world::{World, simulate};

@@ -25,6 +25,9 @@ pub const PORT: u16 = 9092;
 /// The port where the nodes of a cluster reach each other.
 pub const CONTROLLER_PORT: u16 = 9093;
 
+/// The port for Redis clients, in a world that has them.
+pub(crate) const RESP_PORT: u16 = 6379;
+
 /// The limit of open files of a simulated process. It is low, so that files are closed and opened again all the time.
 const OPEN_FILES_MAX: u64 = 24;
 

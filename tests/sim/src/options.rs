@@ -15,6 +15,7 @@ use crate::nemesis::Fault;
 use crate::node::NodeOptions;
 use crate::queue_options::QueuesPlan;
 use crate::storage::StoragePlan;
+use crate::stream_options::StreamPlan;
 use crate::transaction_options::TransactionsPlan;
 
 /// The capacity of a disk without faults.
@@ -47,6 +48,8 @@ pub struct Options {
     pub transactions: Option<TransactionsPlan>,
     /// The queues, in a world that has them.
     pub queues: Option<QueuesPlan>,
+    /// The Redis stream, in a world that has one.
+    pub stream: Option<StreamPlan>,
     /// The storage faults, in a world that has them in place of `faults`.
     pub storage: Option<StoragePlan>,
     /// The kinds of faults that may occur, without duplicates.
@@ -121,6 +124,7 @@ impl Options {
             groups: None,
             transactions: None,
             queues: None,
+            stream: None,
             storage: None,
             faults: Vec::new(),
             fault_duration: Duration::ZERO,
@@ -207,12 +211,18 @@ impl Options {
             groups: None,
             transactions: None,
             queues: None,
+            stream: None,
             storage: None,
             faults,
             fault_duration: Duration::from_secs(60),
             fault_pause_max: Duration::from_millis(one_of(&[1000, 3000, 8000])),
         }
     }
+}
+
+/// Draws one of `choices`.
+pub(crate) fn one_of<T: Copy>(entropy: &SeededEntropy, choices: &[T]) -> T {
+    choices[entropy.below(choices.len() as u64) as usize]
 }
 
 fn draw_topics(entropy: &SeededEntropy, nodes: u8) -> Vec<TopicPlan> {

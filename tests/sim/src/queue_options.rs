@@ -7,7 +7,7 @@ use ottla_base::{Entropy, SeededEntropy};
 use ottla_records::Compression;
 
 use crate::client::queue::{TOPIC, dead_letter_topic, nanos};
-use crate::options::{Options, Promise, TopicPlan};
+use crate::options::{Options, Promise, TopicPlan, one_of};
 
 /// The limit on held records: the lowest that a group may have, so that workers reach it.
 pub(crate) const LOCKS_MAX: usize = 100;
@@ -87,7 +87,7 @@ impl Options {
     /// Draws a world of queues with `nodes` nodes from `entropy`.
     pub fn draw_with_queues(entropy: &SeededEntropy, nodes: u8) -> Options {
         let mut options = Options::draw(entropy, nodes);
-        options.node.settings.extend(draw_settings(entropy, nodes));
+        options.node.settings.extend(draw_state_settings(entropy, nodes));
         // On slower workers, hardly a job would be done between two faults.
         options.node.worker_delay_max = options.node.worker_delay_max.min(Duration::from_millis(10));
         let is_trimmed = entropy.one_in(4);
@@ -181,11 +181,8 @@ impl ShareGroupPlan {
     }
 }
 
-fn one_of<T: Copy>(entropy: &SeededEntropy, choices: &[T]) -> T {
-    choices[entropy.below(choices.len() as u64) as usize]
-}
-
-fn draw_settings(entropy: &SeededEntropy, nodes: u8) -> Vec<String> {
+/// Draws the settings of queues and of the internal topics. Streams keep their state in the same one.
+pub(crate) fn draw_state_settings(entropy: &SeededEntropy, nodes: u8) -> Vec<String> {
     let replicas = nodes.min(3);
     let mut settings = vec![
         format!("share.coordinator.state.topic.num.partitions={}", one_of(entropy, &[1, 2])),

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! In a world of transactions, `transaction_run.rs` has the steps between the clients and the stop. In one of queues,
-//! `queue_run.rs` has them.
+//! `queue_run.rs` has them, and in one of streams `stream_run.rs`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -33,6 +33,7 @@ use crate::node::SimNode;
 use crate::options::{Options, Promise};
 use crate::queue_run::QueueRun;
 use crate::storage::StorageRun;
+use crate::stream_run::StreamRun;
 use crate::transaction_run::TransactionRun;
 use crate::world::{World, simulate};
 use crate::{power_cut, stored, verdict};
@@ -98,6 +99,8 @@ pub enum Kind {
     Transactions,
     /// Share groups that work off jobs, with delays, retries, dead letters and redrives.
     Queues,
+    /// A Redis stream with a group, which both protocols write and which is trimmed.
+    Streams,
     /// All nodes lose their power under load, and return, often one of them late.
     PowerCut,
     /// All nodes lose their power under load, and one never returns.
@@ -130,6 +133,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             Kind::Groups => Options::draw_with_groups(&entropy, workload.nodes),
             Kind::Transactions | Kind::StorageTransactions => Options::draw_with_transactions(&entropy, workload.nodes),
             Kind::Queues => Options::draw_with_queues(&entropy, workload.nodes),
+            Kind::Streams => Options::draw_with_stream(&entropy, workload.nodes),
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
         if matches!(workload.kind, Kind::StorageRecords | Kind::StorageMoves | Kind::StorageTransactions) {
@@ -144,8 +148,10 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
         let transactions =
             world.options.transactions.clone().map(|plan| TransactionRun::new(&world, plan, monitor.clone()));
         let queues = world.options.queues.clone().map(|plan| QueueRun::new(&world, plan, monitor.clone()));
+        let stream = world.options.stream.map(|plan| StreamRun::new(plan, monitor.clone()));
         let storage = world.options.storage.map(|plan| StorageRun::new(&world, plan, monitor.clone(), prints));
-        let mut run = Run { kind: workload.kind, monitor, groups, transactions, queues, storage, drains: Vec::new() };
+        let mut run =
+            Run { kind: workload.kind, monitor, groups, transactions, queues, stream, storage, drains: Vec::new() };
         let report = run.execute(&mut world).await;
         let committed = run.groups.map_or(0, |groups| groups.ledger.counts().0);
         outcome(seed, &world, report, committed)
@@ -158,6 +164,7 @@ struct Run {
     groups: Option<GroupRun>,
     transactions: Option<TransactionRun>,
     queues: Option<QueueRun>,
+    stream: Option<StreamRun>,
     storage: Option<StorageRun>,
     /// The start time and the contents of each drain.
     drains: Vec<(Duration, BTreeMap<PartitionId, PartitionContents>)>,
@@ -176,7 +183,7 @@ impl Run {
         let mut nemesis = Nemesis::new(world, addresses);
         let until = world.elapsed() + world.options.fault_duration;
         match self.kind {
-            Kind::Records | Kind::Moves | Kind::Groups | Kind::Transactions | Kind::Queues => {
+            Kind::Records | Kind::Moves | Kind::Groups | Kind::Transactions | Kind::Queues | Kind::Streams => {
                 Box::pin(nemesis.inject_faults(world, until)).await
             }
             Kind::PowerCut | Kind::PowerCutWithLoss => {
@@ -210,10 +217,11 @@ impl Run {
             Box::pin(Finale::new(groups, world, &mut nemesis).run()).await;
             groups.judge(world);
         }
-        let finished = match (&self.transactions, &self.queues) {
-            (Some(transactions), _) => Some(Box::pin(transactions.finish(world, &mut nemesis)).await),
-            (None, Some(queues)) => Some(Box::pin(queues.finish(world, &mut nemesis)).await),
-            (None, None) => None,
+        let finished = match (&self.transactions, &self.queues, &self.stream) {
+            (Some(transactions), ..) => Some(Box::pin(transactions.finish(world, &mut nemesis)).await),
+            (None, Some(queues), _) => Some(Box::pin(queues.finish(world, &mut nemesis)).await),
+            (None, None, Some(stream)) => Some(Box::pin(stream.finish(world, &mut nemesis)).await),
+            (None, None, None) => None,
         };
         if let Some((report, ends)) = finished {
             let stopped = Box::pin(nemesis.stop_all(world)).await;
@@ -249,6 +257,9 @@ impl Run {
         }
         if let Some(queues) = &self.queues {
             Box::pin(queues.begin(world)).await;
+        }
+        if let Some(stream) = &self.stream {
+            Box::pin(stream.begin(world)).await;
         }
     }
 
@@ -308,6 +319,9 @@ impl Run {
         }
         if let Some(queues) = &self.queues {
             clients.extend(queues.start_clients(world, phase));
+        }
+        if let Some(stream) = &self.stream {
+            clients.extend(stream.start_clients(world, phase));
         }
         clients.into_iter().map(|(name, address, task)| (address, (name, task))).collect()
     }

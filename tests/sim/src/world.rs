@@ -15,7 +15,7 @@ use crate::client::Connection;
 use crate::client::cluster::ClusterClient;
 use crate::clock::SimClock;
 use crate::journal::Journal;
-use crate::node::{CONTROLLER_PORT, PORT, SimNode};
+use crate::node::{CONTROLLER_PORT, PORT, RESP_PORT, SimNode};
 use crate::options::Options;
 
 /// Nodes on simulated machines, with their network and clients.
@@ -69,6 +69,11 @@ impl World {
                 let voters: Vec<_> =
                     (1..=options.nodes).map(|number| format!("{number}@10.0.0.{number}:{CONTROLLER_PORT}")).collect();
                 node.settings.push(format!("controller.quorum.voters={}", voters.join(",")));
+            }
+            if options.stream.is_some() {
+                let listeners = [("PLAINTEXT", PORT), ("CONTROLLER", CONTROLLER_PORT), ("RESP", RESP_PORT)];
+                let listeners = listeners.map(|(name, port)| format!("{name}://{address}:{port}"));
+                node.settings.push(format!("listeners={}", listeners.join(",")));
             }
             SimNode::new(&network, address, disk, Arc::new(SimClock::new()), node, entropy.fork())
         };

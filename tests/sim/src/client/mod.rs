@@ -14,6 +14,7 @@ mod operator;
 mod producer;
 pub(crate) mod queue;
 mod reading;
+pub(crate) mod stream;
 pub(crate) mod survey;
 pub(crate) mod topics;
 pub(crate) mod transaction;

@@ -47,7 +47,8 @@ pub struct StreamEntry {
 }
 
 impl Resp {
-    pub(super) fn read(input: &mut impl BufRead) -> Result<Resp> {
+    /// Reads one reply. Errors: it is malformed, or `input` ends within it.
+    pub fn read(input: &mut impl BufRead) -> Result<Resp> {
         let mut line = Vec::new();
         ensure!(input.read_until(b'\n', &mut line)? > 0, "the connection is closed");
         // An error may quote a binary name.

@@ -174,6 +174,16 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 50,
     },
     Proof {
+        name: "world-streams",
+        shows: "On three simulated nodes with faults, a stream that Redis and Kafka clients write keeps each entry and its ID until it is \
+                trimmed or deleted. Readers skip nothing, a group gets each entry as new once, and pending entries, XACKs and trims \
+                survive. A case is one seed.",
+        method: Method::World { name: "cluster_streams" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
         name: "power-cut",
         shows: "After a simultaneous power failure, three simulated nodes have lost no acknowledged record and elect a leader for every \
                 partition, even if one node never returns. That takes an operator's election only if the in-sync survivors' logs are \

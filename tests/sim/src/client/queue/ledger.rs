@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use history::Report;
 use history::measures::Measures;
 use history::queues::{self, Letter, Member, QueueHistory, Skew, Span};
-use history::{Report, Shortfall};
 use parking_lot::Mutex;
 
 use super::nanos;
@@ -25,7 +25,6 @@ pub(crate) struct Ledger {
 #[derive(Default)]
 struct Book {
     history: QueueHistory,
-    last_ns: u64,
     members: u32,
     /// The places of the letters that are in the history.
     letters: BTreeSet<(PartitionId, i64)>,
@@ -42,11 +41,8 @@ impl Ledger {
         Ledger { journal, book: Arc::new(Mutex::new(Book { history, ..Book::default() })) }
     }
 
-    /// The time. It rises with each call, so that the history keeps the order of events within one simulated instant.
     pub(super) fn now_ns(&self) -> u64 {
-        let mut book = self.book.lock();
-        book.last_ns = nanos(self.journal.elapsed()).max(book.last_ns + 1);
-        book.last_ns
+        self.journal.now_ns()
     }
 
     /// The span of a request that begins now, and may never end.
@@ -102,13 +98,7 @@ impl Ledger {
             faults: self.journal.with_log(|log| log.entries.iter().filter(|entry| is_fault(&entry.event)).count()),
             ..Measures::default()
         };
-        let counts = [
-            (measures.acknowledged, Shortfall::NothingWritten),
-            (measures.polled, Shortfall::NothingRead),
-            (measures.faults, Shortfall::NoFault),
-        ];
-        let shortfalls = counts.into_iter().filter(|(count, _)| *count == 0).map(|(_, shortfall)| shortfall).collect();
-        Report { shortfalls, anomalies: Vec::new(), notes: Vec::new(), excused: Vec::new(), measures }
+        Report::of(measures)
     }
 }
 

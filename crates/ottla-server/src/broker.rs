@@ -96,10 +96,10 @@ impl Broker {
     /// A broker made of `parts`.
     pub fn new(parts: BrokerParts) -> Broker {
         let BrokerParts { config, cluster, controller, log_dirs, coordinators, workers, scope, .. } = parts;
-        let inter_broker = InterBroker { cluster: cluster.clone(), transport: parts.to_brokers, scope: scope.clone() };
+        let inter_broker = InterBroker { cluster: cluster.clone(), transport: parts.to_brokers, scope };
         Broker {
             liveness: BrokerLiveness { known_brokers: KnownBrokers::default(), lost_leaders: parts.lost_leaders },
-            topic_creator: Arc::new(TopicCreator::new(&cluster, &controller, &log_dirs, &scope)),
+            topic_creator: Arc::new(TopicCreator::new(&inter_broker, &controller, &log_dirs)),
             fetch: FetchState::new(config.at_startup(), coordinators.entropy().clone(), workers.clone()),
             transactions: TransactionServices::new(&inter_broker, &controller),
             queues: Arc::new(Queues::new(&inter_broker, parts.clock.clone())),

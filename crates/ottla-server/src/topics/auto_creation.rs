@@ -45,7 +45,7 @@ pub(crate) fn is_creatable(name: &TopicName) -> bool {
     !is_internal(name.as_str()) && name.as_str() != CLUSTER_METADATA
 }
 
-/// Creates the topics `names` with the broker's defaults, and waits until this broker has applied them, up to [`WAIT_MAX`]. Returns the
+/// Creates the topics `names` with the broker's defaults, and waits until the brokers serve them, up to [`WAIT_MAX`]. Returns the
 /// topics whose creation was refused, with the error. After an attempt that has timed out it does not wait, and the client asks again.
 pub(crate) async fn create(creator: &Arc<TopicCreator>, names: Vec<TopicName>) -> BTreeMap<TopicName, ErrorCode> {
     let AutoCreation { is_stalled, background, scope } = &creator.auto_creation;

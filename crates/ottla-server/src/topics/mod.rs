@@ -3,3 +3,4 @@
 pub(crate) mod auto_creation;
 pub(crate) mod creation;
 pub(crate) mod internal;
+pub(crate) mod propagation;

@@ -1,7 +1,7 @@
 //! CreatePartitions (key 37): adds partitions to topics (KIP-195), or only validates that.
 //!
-//! Versions 0 to 3; 2 is flexible, 3 has its own quota error (KIP-599). The response comes when this broker
-//! has applied the new partitions. Results are in the order of the request, one for each name.
+//! Versions 0 to 3; 2 is flexible, 3 has its own quota error (KIP-599). The response comes when the brokers
+//! serve the new partitions. Results are in the order of the request, one for each name.
 //!
 //! Unlike in Kafka, `__consumer_offsets` cannot get more partitions. The number of partitions decides which of them a group belongs to, so
 //! groups and their offsets would be looked up in the wrong partition.
@@ -56,10 +56,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let decided = match broker.log_dirs.check_disk_space(false).await {
-            Ok(()) => broker.controller.decide(CreatePartitionsDecision { topics, validate_only }, timeout).await,
-            Err(failure) => Err(failure),
-        };
+        let decided =
+            broker.topic_creator.add_partitions(CreatePartitionsDecision { topics, validate_only }, timeout).await;
         mutations.settle(decided.as_deref().unwrap_or_default());
         response(changes, decided)
     })

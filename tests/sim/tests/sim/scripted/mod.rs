@@ -7,6 +7,7 @@ mod cluster;
 mod disks;
 mod last_copies;
 mod leaders;
+mod new_topics;
 mod newcomers;
 mod recovery;
 mod storage;

@@ -3,7 +3,7 @@
 //! Versions 2 to 7. 4 takes -1 for the broker's defaults (KIP-464), 5 is flexible and returns the topic's configs, partitions and
 //! replication factor (KIP-525), 7 its id (KIP-516).
 //!
-//! The active controller decides. The response comes when this broker has applied the topics, so that the client's next request finds them.
+//! The active controller decides. The response comes when the brokers serve the topics, so that the client's next request finds them.
 //! Results are in the order of the request, one for each name.
 
 use std::collections::BTreeMap;

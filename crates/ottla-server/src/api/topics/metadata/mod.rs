@@ -25,9 +25,9 @@ use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::cluster::client_view::ClientView;
 use crate::quotas::mutations::charge_auto_creation;
-use crate::topics::auto_creation;
 use crate::topics::auto_creation::is_creatable;
 use crate::topics::internal::is_internal;
+use crate::topics::{auto_creation, propagation};
 use crate::{Broker, wire};
 
 /// The time for which a broker that is cut off answers a client that looks for leaders. An operator's command is done by then.
@@ -68,6 +68,12 @@ struct Query {
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: MetadataRequest) -> Outcome<MetadataResponse> {
+    if let Some(applied) = propagation::requested_wait(&request, &broker.cluster) {
+        return Outcome::later(async move {
+            applied.await;
+            MetadataResponse::default()
+        });
+    }
     let Some(topics) = requested_topics(call.version, request.topics.as_deref()) else {
         return Outcome::Done(invalid_request(&request));
     };

@@ -76,6 +76,9 @@ pub enum Error {
     /// `INCONSISTENT_GROUP_PROTOCOL`: another protocol type than the group's, or no protocol that all members share.
     #[error("the member's protocols are incompatible with the group's")]
     InconsistentProtocol,
+    /// `UNKNOWN_SERVER_ERROR`, as in Kafka: a classic member joins a consumer group, which cannot decode its subscription.
+    #[error("the member's subscription is malformed")]
+    MalformedSubscription,
     /// `INVALID_SESSION_TIMEOUT`: outside `group.min.session.timeout.ms` to `group.max.session.timeout.ms`.
     #[error("a session timeout of {session_timeout_ms} ms is out of range")]
     InvalidSessionTimeout {

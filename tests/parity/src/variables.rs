@@ -19,6 +19,8 @@ static VARIABLE: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"\$[a-z]\w
 static REPETITION: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"x\*\d{1,9}"));
 static REPEATED: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed("x{50,}"));
 static MEMBER_ID: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"\b\w+-[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}"));
+/// The id that a consumer group allots.
+static CONSUMER_ID: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"^[\w-]{21}[AQgw]$"));
 static TIME: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"\b\d{13}\b"));
 static NAME: LazyLock<Pattern> = LazyLock::new(|| Pattern::fixed(r"[a-z]\w*-[\da-f]{8}v\d\d"));
 
@@ -89,6 +91,9 @@ impl Variables {
         let is_none = text == "-1" || text == NO_SUCH_ID || (text == "0" && field != "producerId");
         if let Some(stem) = allotted(field).filter(|_| !is_none) {
             return self.variable(stem, text);
+        }
+        if field == "memberId" && CONSUMER_ID.is_in(text) {
+            return self.variable("$member", text);
         }
         let mut text = text.to_owned();
         // Two of the patterns are slow, and few values can match them.

@@ -55,7 +55,6 @@ impl ClassicGroup {
             ..ClassicGroup::default()
         };
         for member in value.members {
-            group.leader.get_or_insert_with(|| member.member_id.clone());
             if let Some(instance_id) = &member.group_instance_id {
                 group.static_members.insert(instance_id.clone(), member.member_id.clone());
             }
@@ -81,12 +80,17 @@ impl ClassicGroup {
 
     /// Gives every member of a loaded group a full session, because this node does not know when it was last heard of. If the group has
     /// more members than `group.max.size` now allows, it rebalances, and the last members to rejoin lose their places.
+    /// It also rebalances if it was recorded without a leader, as by a downgrade that left partitions unassigned.
     pub(crate) fn on_loaded(&mut self, context: Context<'_>) {
         for member in self.members_mut() {
             member.renew_session(context.now.monotonic);
             member.recharge(&context.config.member_memory);
         }
-        if self.members.len() > context.config.members_max {
+        let lacks_leader = self.leader.is_none() && !self.members.is_empty();
+        if lacks_leader {
+            self.leader = self.members.keys().next().cloned();
+        }
+        if lacks_leader || self.members.len() > context.config.members_max {
             let mut effects = Effects::default();
             self.prepare_rebalance(context, &mut effects);
             assert!(!effects.persist && effects.completions.is_empty(), "nobody of a loaded group is parked");

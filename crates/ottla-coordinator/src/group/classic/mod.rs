@@ -15,6 +15,7 @@
 //! Source: Kafka `ClassicGroup` and the classic half of `GroupMetadataManager`.
 
 mod describe;
+mod downgrade;
 mod expire;
 mod heartbeat;
 mod join;
@@ -34,6 +35,7 @@ use std::sync::Arc;
 use ottla_base::{Instant, Timestamp};
 
 pub use describe::{DescribedGroup, DescribedMember, GroupState, ListedGroup};
+pub(crate) use downgrade::Inheritance;
 pub use heartbeat::Heartbeat;
 pub use join::{JoinGroup, JoinedGroup, JoinedMember};
 pub use leave::{LeaveGroup, LeavingMember};
@@ -115,6 +117,8 @@ pub(crate) struct ClassicGroup {
     /// By the allotted member id.
     pending_members: BTreeMap<Arc<str>, PendingMember>,
     pending_sync: Option<PendingSync>,
+    /// Present from a downgrade until the next generation.
+    inheritance: Option<Arc<Inheritance>>,
 }
 
 impl ClassicGroup {
@@ -173,7 +177,7 @@ impl ClassicGroup {
         generation_id: i32,
     ) -> Result<(), Error> {
         self.check_member(member_id, group_instance_id)?;
-        if generation_id == self.generation_id {
+        if generation_id == self.generation_id || generation_id == self.generation_of(member_id) {
             Ok(())
         } else {
             Err(Error::IllegalGeneration { current: self.generation_id })

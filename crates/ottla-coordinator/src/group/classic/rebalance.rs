@@ -139,6 +139,7 @@ impl ClassicGroup {
             }
             return;
         }
+        self.inheritance = None;
         self.generation_id = self.generation_id.checked_add(1).unwrap_or(0);
         self.protocol_name = self.select_protocol();
         self.pending_sync = None;

@@ -52,8 +52,10 @@ impl ClassicGroup {
     ) -> Result<(), Error> {
         let member_id = request.member_id.as_str();
         self.check_generation(member_id, request.group_instance_id.as_deref(), request.generation_id)?;
+        let protocol_name = request.protocol_name.as_deref();
+        let is_inherited = protocol_name.is_some_and(|name| self.is_inherited_protocol(member_id, name));
         if differs(request.protocol_type.as_deref(), self.protocol_type.as_deref())
-            || differs(request.protocol_name.as_deref(), self.protocol_name.as_deref())
+            || (differs(protocol_name, self.protocol_name.as_deref()) && !is_inherited)
         {
             return Err(Error::InconsistentProtocol);
         }
@@ -76,7 +78,11 @@ impl ClassicGroup {
             Phase::Stable => {
                 self.remove_pending_sync(member_id);
                 self.member_mut(member_id).renew_session(context.now.monotonic);
-                effects.complete_sync(ticket, Ok(self.synced(member_id)));
+                let mut synced = self.synced(member_id);
+                if is_inherited {
+                    synced.protocol_name = protocol_name.map(Arc::from);
+                }
+                effects.complete_sync(ticket, Ok(synced));
                 Ok(())
             }
         }

@@ -9,32 +9,41 @@ use bytes::Bytes;
 use ottla_base::Instant;
 use ottla_protocol::consumer::{Assignment, Subscription};
 
-use super::ConsumerGroup;
 use super::members::distinct;
+use super::{ConsumerGroup, JOIN_EPOCH};
 use crate::group::classic::CONSUMER;
 use crate::partitions::Partitions;
 use crate::record::{ClassicMember, ConsumerMember, Progress};
-use crate::{Error, JoinGroup, JoinedGroup, LeavingMember, SyncGroup, SyncedGroup, Topics};
+use crate::{ConsumerConfig, Error, JoinGroup, JoinedGroup, LeavingMember, SyncGroup, SyncedGroup, Topics};
 
 impl ConsumerGroup {
-    /// Checks a join. Returns the member that it describes, and the partitions that this reads. Errors: `InconsistentProtocol`,
-    /// `UnknownMember`, `FencedInstance`.
+    /// Checks that the group accepts a join, before the member gets an id. Errors: `InconsistentProtocol`, `GroupFull`.
+    pub(crate) fn admit(&self, request: &JoinGroup, config: &ConsumerConfig) -> Result<(), Error> {
+        if !config.may_upgrade && !config.may_downgrade {
+            return Err(Error::InconsistentProtocol);
+        }
+        let is_new =
+            self.member(&request.member_id).is_none() && self.holder_of(request.group_instance_id.as_deref()).is_none();
+        if is_new && self.member_count() >= config.members_max {
+            return Err(Error::GroupFull);
+        }
+        // The classic members must be able to go on as a classic group.
+        let is_common = request.protocols.iter().any(|protocol| self.is_common(&protocol.name));
+        if is_common && request.protocol_type == CONSUMER { Ok(()) } else { Err(Error::InconsistentProtocol) }
+    }
+
+    /// Checks an admitted join. Returns the member that it describes, and the partitions that this reads. Errors:
+    /// `UnknownMember`, `FencedInstance`, `MalformedSubscription`.
     pub(crate) fn check_join(
         &self,
         request: &JoinGroup,
         topics: &dyn Topics,
     ) -> Result<(ConsumerMember, Partitions), Error> {
-        // The classic members must be able to go on as a classic group.
-        let is_common = request.protocols.iter().any(|protocol| self.is_common(&protocol.name));
-        let first = request.protocols.first().filter(|_| is_common && request.protocol_type == CONSUMER);
-        let subscription =
-            first.and_then(|it| Subscription::decode(&it.metadata).ok()).ok_or(Error::InconsistentProtocol)?;
         if !request.member_id.is_empty() && request.group_instance_id.is_some() {
             self.find_member(&request.member_id, request.group_instance_id.as_deref())?;
         }
-        if self.member(&request.member_id).is_some_and(|member| member.classic.is_none()) {
-            return Err(Error::UnknownMember);
-        }
+        let subscription = request.protocols.first().and_then(|it| Subscription::decode(&it.metadata).ok());
+        let subscription = subscription.ok_or(Error::MalformedSubscription)?;
         let classic =
             ClassicMember { session_timeout_ms: request.session_timeout_ms, protocols: request.copy_protocols() };
         let member = ConsumerMember {
@@ -55,10 +64,11 @@ impl ConsumerGroup {
         self.index.protocols.get(protocol) == self.index.classic_count
     }
 
-    /// The response to the join of a member, which has taken its step.
+    /// The response to the join of a member.
     pub(crate) fn joined(&self, member_id: Arc<str>, request: &JoinGroup) -> JoinedGroup {
         JoinedGroup {
-            generation_id: self.current(&member_id).epoch,
+            // The successor of a stopped static member has no epoch until it takes a step.
+            generation_id: self.current(&member_id).epoch.max(JOIN_EPOCH),
             member_id,
             protocol_type: Some(CONSUMER.into()),
             protocol_name: request.protocols.first().map(|protocol| protocol.name.clone()),

@@ -7,7 +7,7 @@ use ottla_base::TopicId;
 use super::ConsumerGroup;
 use crate::group::classic::CONSUMER;
 use crate::partitions::by_topic;
-use crate::record::ConsumerMember;
+use crate::record::{ConsumerMember, CurrentAssignment};
 use crate::{Assignor, ConsumerConfig, GroupState, ListedGroup, Topics};
 
 /// A consumer group and its members.
@@ -34,7 +34,7 @@ pub struct DescribedConsumer {
     pub member_epoch: i32,
     /// What the member has said of itself.
     pub member: Arc<ConsumerMember>,
-    /// The partitions that it may read.
+    /// The partitions that it owns, including those that it has not finished revoking.
     pub assignment: Vec<DescribedPartitions>,
     /// The partitions that it is to have.
     pub target: Vec<DescribedPartitions>,
@@ -47,7 +47,7 @@ pub struct DescribedPartitions {
     pub topic_id: TopicId,
     /// The topic's name.
     pub topic: Arc<str>,
-    /// The partitions' indexes, in ascending order.
+    /// The partitions' indexes in ascending order, except that those being revoked come last, as in Kafka.
     pub indexes: Vec<i32>,
 }
 
@@ -70,7 +70,7 @@ impl ConsumerGroup {
             member_id: member_id.clone(),
             member_epoch: self.current(member_id).epoch,
             member: member.clone(),
-            assignment: by_topic(self.current(member_id).assigned.keys()).into_iter().filter_map(topic).collect(),
+            assignment: owned(self.current(member_id)).into_iter().filter_map(topic).collect(),
             target: by_topic(self.target(member_id)).into_iter().filter_map(topic).collect(),
         };
         DescribedConsumerGroup {
@@ -81,4 +81,10 @@ impl ConsumerGroup {
             members: self.recorded.members.iter().map(member).collect(),
         }
     }
+}
+
+fn owned(current: &CurrentAssignment) -> Vec<(TopicId, Vec<i32>)> {
+    let mut partitions: Vec<_> = current.assigned.keys().chain(current.revoking.keys()).collect();
+    partitions.sort_by_key(|(topic_id, _)| *topic_id);
+    by_topic(partitions)
 }

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use ottla_base::{PartitionIndex, Timestamp};
 use ottla_protocol::consumer::{Assignment, Subscription};
 
-use super::ConsumerGroup;
 use super::members::distinct;
 use super::target::hash_topics;
-use crate::group::classic::{CONSUMER, ClassicGroup};
+use super::{ConsumerGroup, PAUSE_EPOCH};
+use crate::group::classic::{CONSUMER, ClassicGroup, Inheritance};
 use crate::partitions::Partitions;
 use crate::record::{
     ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, GroupMetadata, MemberMetadata,
@@ -59,8 +59,7 @@ pub(crate) fn upgrade(
     // In the middle of a rebalance, a member may read partitions that no assignment has: those that it named when it joined.
     let mut taken = Partitions::new();
     decoded.iter_mut().for_each(|(_, assigned, ..)| assigned.retain(|partition| taken.insert(*partition)));
-    let member_epoch = if decoded.is_empty() { 0 } else { classic.generation_id() };
-    let epoch = member_epoch.max(1);
+    let epoch = if decoded.is_empty() { 1 } else { classic.generation_id().max(1) };
     // With the hash of no topics, the first heartbeat brings a new assignment. A stable group that reads all its topics needs none.
     let names = distinct(decoded.iter().flat_map(|(.., member)| member.topics.iter().cloned()));
     let subscribed = names.iter().filter_map(|name| topics.find(name));
@@ -74,6 +73,7 @@ pub(crate) fn upgrade(
         ConsumerRecord::TargetEpoch(Some(TargetEpoch { epoch, timestamp: now })),
     ];
     for (member_id, mut held, owned, member) in decoded {
+        let member_epoch = classic.generation_of(&member_id);
         held.extend(owned.into_iter().filter(|partition| taken.insert(*partition)));
         let assigned = held.iter().map(|partition| (*partition, member_epoch)).collect();
         let current =
@@ -99,16 +99,20 @@ fn upgraded(member: MemberMetadata, protocols: Arc<[Protocol]>, subscription: Su
 }
 
 impl ConsumerGroup {
-    /// The classic group that is to take this one's place now, if any. `members_max` is the most members that it may have.
-    ///
-    /// A classic group has one generation, and fences a member with another one. So this waits until all members have the same epoch and
-    /// the partitions of that epoch.
-    pub(crate) fn downgraded(&self, topics: &dyn Topics, members_max: usize, now: Timestamp) -> Option<GroupMetadata> {
-        let count = self.recorded.members.len();
-        let fits = count <= members_max && self.too_large_at != Some(self.group_epoch().epoch);
-        if self.index.classic_count < count || !self.is_reconciled() || !fits {
-            return None;
-        }
+    /// True if no member speaks the newer protocol.
+    pub(crate) fn has_only_classic_members(&self) -> bool {
+        self.index.classic_count == self.recorded.members.len()
+    }
+
+    /// True if a classic group of at most `members_max` members can take this one's place.
+    pub(crate) fn fits_classic_group(&self, members_max: usize) -> bool {
+        self.has_only_classic_members()
+            && (1..=members_max).contains(&self.recorded.members.len())
+            && self.too_large_at != Some(self.group_epoch().epoch)
+    }
+
+    /// The classic group that takes this one's place. Unless this one is stable, it has no leader and so rebalances.
+    pub(crate) fn downgraded(&self, generation_id: i32, topics: &dyn Topics, now: Timestamp) -> Option<GroupMetadata> {
         let (leader, first) = self.recorded.members.first_key_value()?;
         let protocol = &first.classic.as_ref()?.protocols.iter().find(|protocol| self.is_common(&protocol.name))?.name;
         let member = |(member_id, member): (&Arc<str>, &Arc<ConsumerMember>)| {
@@ -126,12 +130,24 @@ impl ConsumerGroup {
         };
         Some(GroupMetadata {
             protocol_type: CONSUMER.into(),
-            generation_id: self.assignment_epoch(),
+            generation_id,
             protocol_name: Some(protocol.clone()),
-            leader: Some(leader.clone()),
+            leader: (self.state() == GroupState::Stable).then(|| leader.clone()),
             state_timestamp: Some(now),
             members: self.recorded.members.iter().map(member).collect::<Option<_>>()?,
         })
+    }
+
+    /// The state that the classic group keeps besides its record.
+    pub(crate) fn inheritance(&self, topics: &dyn Topics) -> Inheritance {
+        let running = self.recorded.currents.iter().filter(|(_, current)| current.epoch != PAUSE_EPOCH);
+        let members = self.recorded.members.iter();
+        let protocols = members.filter_map(|(id, it)| Some((id.clone(), it.classic.as_ref()?.protocols.clone())));
+        Inheritance {
+            epochs: running.map(|(member_id, current)| (member_id.clone(), current.epoch)).collect(),
+            protocols: protocols.collect(),
+            topics: self.index.topics.keys().map(|name| (name.clone(), topics.find(name))).collect(),
+        }
     }
 
     /// Notes that the records of [`ConsumerGroup::downgraded`] do not fit into a batch. The group stays as it is until it changes.

@@ -1,5 +1,6 @@
 //! A member's way to its target assignment. It gets a partition only when no other member may be reading that.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,8 +61,11 @@ impl ConsumerGroup {
         let (current, epoch) = (self.current(member_id), self.assignment_epoch());
         let reads_any = |held: &Held| held.keys().any(|partition| owned.is_none_or(|owned| owned.contains(partition)));
         let has_arrived = current.progress == Progress::Stable && current.epoch == epoch;
-        if (has_arrived && !self.may_target_be_outdated(member_id)) || reads_any(&current.revoking) {
+        if has_arrived && !self.may_target_be_outdated(member_id) {
             return None;
+        }
+        if reads_any(&current.revoking) {
+            return self.extend_revocation(member_id, topics).map(|next| (next, true));
         }
         let target = self.subscribed_target(member_id, topics);
         let (mut assigned, mut revoking): (Held, Held) =
@@ -90,6 +94,19 @@ impl ConsumerGroup {
         };
         let is_new = !next.assigned.keys().eq(current.assigned.keys());
         (is_new || (next.epoch, next.progress) != (current.epoch, current.progress)).then_some((next, is_new))
+    }
+
+    /// Adds the topics that a member has unsubscribed from, if any, to the revocation that it is in the middle of.
+    fn extend_revocation(&self, member_id: &str, topics: &dyn Topics) -> Option<CurrentAssignment> {
+        let subscribed: BTreeSet<_> = self.topics_of(self.member(member_id)?).collect();
+        let is_kept = |topic_id| topics.name_of(topic_id).is_none_or(|name| subscribed.contains(&*name));
+        let current = self.current(member_id);
+        let (assigned, mut revoking): (Held, Held) = current.assigned.iter().partition(|((id, _), _)| is_kept(*id));
+        if revoking.is_empty() {
+            return None;
+        }
+        revoking.extend(&current.revoking);
+        Some(CurrentAssignment { assigned, revoking, ..*current })
     }
 
     /// True if another member may be reading a partition of this one's target.

@@ -46,12 +46,14 @@ impl ConsumerGroup {
         names.retain(|name| may_describe(name));
         names.sort();
         let known = self.recorded.expressions.get(expression);
-        if known.is_some_and(|known| known.topics == names) {
+        // The deletion of a topic has raised the epoch already, through the hash of the topics.
+        if known.is_some_and(|known| known.topics.iter().filter(|name| topics.find(name).is_some()).eq(&names)) {
             return Ok(Vec::new());
         }
-        // A new expression that matches nothing changes the assignment only if its members have partitions from before.
+        // A new expression that matches nothing changes the assignment only if its members have partitions of an earlier one.
         let has_target = |(member_id, member): (&Arc<str>, &Arc<ConsumerMember>)| {
-            member.expression.as_ref() == Some(expression) && !self.target(member_id).is_empty()
+            member.expression.as_ref() == Some(expression)
+                && self.subscribed_target(member_id, topics).len() < self.target(member_id).len()
         };
         let is_change = known.is_some() || !names.is_empty() || self.recorded.members.iter().any(has_target);
         let resolved =
@@ -81,9 +83,14 @@ impl ConsumerGroup {
     /// `epoch_before` is the group epoch at the beginning of the operation, which raises it only once, as in Kafka.
     pub(crate) fn decide_topics(&self, topics: &dyn Topics, epoch_before: Option<i32>) -> Option<ConsumerRecord> {
         let topics_hash = hash_topics(topics, self.index.topics.keys(), self.index.racked_count > 0);
-        let is_raised = self.is_assignment_stale() && Some(self.group_epoch().epoch) != epoch_before;
+        let is_raised = self.is_raised_since(epoch_before);
         let changed = GroupEpoch { topics_hash, ..if is_raised { self.group_epoch() } else { self.next_epoch() } };
         (topics_hash != self.group_epoch().topics_hash).then_some(ConsumerRecord::GroupEpoch(Some(changed)))
+    }
+
+    /// True if the group epoch is no longer `epoch_before`, and has no target assignment yet.
+    pub(crate) fn is_raised_since(&self, epoch_before: Option<i32>) -> bool {
+        self.is_assignment_stale() && Some(self.group_epoch().epoch) != epoch_before
     }
 
     /// Notes that the record of [`ConsumerGroup::decide_topics`] is applied.
@@ -156,7 +163,7 @@ impl ConsumerGroup {
     }
 
     /// The names of a member's topics. Some may come twice.
-    fn topics_of<'a>(&'a self, member: &'a ConsumerMember) -> impl Iterator<Item = &'a str> {
+    pub(super) fn topics_of<'a>(&'a self, member: &'a ConsumerMember) -> impl Iterator<Item = &'a str> {
         let resolved = member.expression.as_ref().and_then(|expression| self.recorded.expressions.get(expression));
         member.topics.iter().chain(resolved.into_iter().flat_map(|it| &it.topics)).map(Arc::as_ref)
     }

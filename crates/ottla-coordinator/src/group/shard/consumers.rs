@@ -11,8 +11,8 @@ use crate::group::classic::{ClassicGroup, Effects};
 use crate::group::consumer::{self, ConsumerGroup, JOIN_EPOCH, LEAVE_EPOCH, PAUSE_EPOCH};
 use crate::record::Record;
 use crate::{
-    ConsumerHeartbeat, ConsumerReply, DescribedConsumerGroup, Error, Heartbeat, JoinGroup, JoinedGroup, LeaveGroup,
-    Now, PartitionWriter, SyncGroup, SyncedGroup,
+    ConsumerHeartbeat, ConsumerReply, DescribedConsumerGroup, Error, GroupState, Heartbeat, JoinGroup, JoinedGroup,
+    LeaveGroup, Now, PartitionWriter, SyncGroup, SyncedGroup,
 };
 
 impl<W: PartitionWriter> GroupShard<W> {
@@ -78,23 +78,32 @@ impl<W: PartitionWriter> GroupShard<W> {
         self.consumer_group(group_id).is_ok_and(|group| !group.is_empty())
     }
 
-    /// JoinGroup of a member of a consumer group. `new_member_id` is the id for a member that has none yet.
-    pub(super) fn join_consumers(
-        &mut self,
-        request: &JoinGroup,
-        new_member_id: Arc<str>,
-        now: Now,
-    ) -> Result<JoinedGroup, Error> {
+    /// JoinGroup of a member of a consumer group.
+    pub(super) fn join_consumers(&mut self, request: &JoinGroup, now: Now) -> Result<JoinedGroup, Error> {
         Steps::run(self, &request.group_id, now, |steps| {
-            let (member, owned) = steps.group().check_join(request, &*steps.topics)?;
-            let member_id = match request.member_id.as_str() {
-                "" if request.requires_known_member_id && request.group_instance_id.is_none() => {
-                    return Err(Error::MemberIdRequired { member_id: new_member_id.to_string() });
+            steps.group().admit(request, &steps.config)?;
+            let is_static = request.group_instance_id.is_some();
+            let new_member_id = Uuid::random(&*steps.shard.entropy).to_string();
+            let member_id: Arc<str> = match request.member_id.as_str() {
+                "" if request.requires_known_member_id && !is_static => {
+                    return Err(Error::MemberIdRequired { member_id: new_member_id });
                 }
-                "" => new_member_id,
+                "" => new_member_id.into(),
                 member_id => member_id.into(),
             };
+            let (member, owned) = steps.group().check_join(request, &*steps.topics)?;
             steps.put_member(&member_id, member)?;
+            if is_static && steps.may_downgrade() {
+                // The member has replaced the last one of the newer protocol.
+                steps.check_topics()?;
+                if steps.group().state() != GroupState::Assigning {
+                    steps.reconcile(&member_id, Some(&owned), None)?;
+                }
+                let joined = steps.group().joined(member_id.clone(), request);
+                if steps.downgrade() {
+                    return Ok(joined);
+                }
+            }
             steps.assign(&member_id)?;
             steps.reconcile(&member_id, Some(&owned), None)?;
             steps.group_mut().time_rebalance(&member_id, Some(now.monotonic));
@@ -118,10 +127,13 @@ impl<W: PartitionWriter> GroupShard<W> {
             let member_id = request.member_id.as_str();
             steps.group().check_generation(member_id, request.group_instance_id.as_deref(), request.generation_id)?;
             steps.renew_session(member_id);
-            if steps.downgrade() {
-                return Err(Error::RebalanceInProgress);
+            // Members of the newer protocol drive the assignment. Without them, a downgrade has failed or is not allowed.
+            if steps.group().has_only_classic_members() {
+                steps.assign(member_id)?;
+                if steps.downgrade() {
+                    return Err(Error::RebalanceInProgress);
+                }
             }
-            steps.assign(member_id)?;
             steps.group_mut().call_to_join(member_id, now.monotonic)
         })
     }

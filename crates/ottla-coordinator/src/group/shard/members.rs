@@ -16,7 +16,7 @@ impl<W: PartitionWriter> GroupShard<W> {
     ///
     /// A client without a member id creates the group if it does not exist, and the new group is recorded. Errors: `EmptyGroupId`,
     /// `InvalidSessionTimeout`, `FieldTooLong`, `InconsistentProtocol`, `MemberIdRequired`, `UnknownMember`, `FencedInstance`, `GroupFull`,
-    /// `Append`; and from a parked join also `Superseded`, `NotCoordinator`.
+    /// `MalformedSubscription`, `Append`; and from a parked join also `Superseded`, `NotCoordinator`.
     pub fn join_group(&mut self, request: &JoinGroup, now: Now) -> Outcome<Ticket> {
         let ticket = self.new_ticket();
         let completed =
@@ -24,11 +24,16 @@ impl<W: PartitionWriter> GroupShard<W> {
         self.outcome(ticket, completed)
     }
 
+    /// True if a JoinGroup goes to a classic group, which it may have to create.
+    pub fn joins_classic_group(&self, group_id: &str) -> bool {
+        !self.has_consumers(group_id) && self.check_not_shared(group_id).is_ok()
+    }
+
     fn try_join(&mut self, request: &JoinGroup, ticket: Ticket, now: Now) -> Result<Completions, Error> {
         request.check(self.config())?;
         self.check_not_shared(&request.group_id).map_err(|_| Error::InconsistentProtocol)?;
         if self.has_consumers(&request.group_id) {
-            let joined = self.join_consumers(request, self.new_member_id(request), now);
+            let joined = self.join_consumers(request, now);
             return Ok(vec![(ticket, ParkedReply::Join(joined))]);
         }
         let (group_id, mut next, records) = match self.groups.get_key_value(&request.group_id) {
@@ -100,6 +105,9 @@ impl<W: PartitionWriter> GroupShard<W> {
                 return self.classic_heartbeat(request, now);
             }
             let group = self.groups.get_mut(&request.group_id).ok_or(Error::UnknownMember)?;
+            if group.classic.rebalance_if_topics_changed(Context { config: &self.config, now }) {
+                self.deadlines.set(&request.group_id.as_str().into(), group.next_deadline());
+            }
             group.classic.heartbeat(request, now)
         });
         self.outcome(result, Vec::new())

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::GroupShard;
-use crate::group::classic::{Context, Effects};
+use crate::group::classic::Context;
 use crate::group::consumer::ConsumerGroup;
 use crate::partitions::Partitions;
 use crate::record::{ConsumerMember, ConsumerRecord, Record};
@@ -107,9 +107,11 @@ impl<'a, W: PartitionWriter> Steps<'a, W> {
 
     /// Computes a new target assignment, if the members or their topics have changed and it is time. `member_id` has sent the request.
     pub(super) fn assign(&mut self, member_id: &str) -> Result<(), Error> {
-        // The topics of a new expression are not known before `match_expression`, which then checks them all.
         if !self.group().member(member_id).is_some_and(|member| self.group().is_unmatched(member)) {
             self.check_topics()?;
+        } else if self.group().is_raised_since(self.epoch_before) {
+            // This epoch covers the named topics. Those of the new expression are not known before `match_expression`.
+            self.record_topics()?;
         }
         let now = self.now;
         if !self.change(|group, config, _| group.begin_assignment(config, now.monotonic)) {
@@ -123,13 +125,18 @@ impl<'a, W: PartitionWriter> Steps<'a, W> {
         )?)
     }
 
-    fn check_topics(&mut self) -> Result<(), Error> {
+    /// Raises the group epoch if the subscribed topics have changed.
+    pub(super) fn check_topics(&mut self) -> Result<(), Error> {
         if self.group().are_topics_unchecked(&*self.topics) {
             self.append_in_parts(self.group().decide_unused_expressions())?;
-            self.append(self.group().decide_topics(&*self.topics, self.epoch_before).into_iter().collect())?;
+            self.record_topics()?;
             self.change(|group, _, topics| group.on_topics_checked(topics));
         }
         Ok(())
+    }
+
+    fn record_topics(&mut self) -> Result<(), Error> {
+        self.append(self.group().decide_topics(&*self.topics, self.epoch_before).into_iter().collect())
     }
 
     /// Returns true if the member is to lose partitions, and has to confirm its assignment first.
@@ -153,12 +160,20 @@ impl<'a, W: PartitionWriter> Steps<'a, W> {
         Ok(is_new)
     }
 
-    /// Makes a classic group of this one, if only classic members are left and that can be recorded. Returns true if it has; no step may
-    /// follow then. The classic group rebalances, so that it has a leader that watches the topics.
+    /// True if only classic members are left, and the settings let them become a classic group.
+    pub(super) fn may_downgrade(&self) -> bool {
+        self.config.may_downgrade && self.group().fits_classic_group(self.shard.config.members_max)
+    }
+
+    /// Makes a classic group of this one, if it may and that can be recorded. Returns true if it has; no step may follow
+    /// then. As in Kafka, the generation is the group epoch from before this operation.
     pub(super) fn downgrade(&mut self) -> bool {
-        let (group, members_max, now) = (self.group(), self.shard.config.members_max, self.now);
-        let metadata = self.config.may_downgrade.then(|| group.downgraded(&*self.topics, members_max, now.wall));
+        let Some(generation_id) = self.epoch_before else { return false };
+        let group = self.group();
+        let now = self.now;
+        let metadata = self.may_downgrade().then(|| group.downgraded(generation_id, &*self.topics, now.wall));
         let Some(metadata) = metadata.flatten() else { return false };
+        let inheritance = group.inheritance(&*self.topics);
         let group_id = Arc::<str>::from(self.group_id);
         let mut records = Record::of_consumers(&group_id, group.tombstones());
         records.push(Record::GroupMetadata { group_id, value: Some(metadata) });
@@ -170,8 +185,7 @@ impl<'a, W: PartitionWriter> Steps<'a, W> {
         }
         let context = Context { config: &self.shard.config, now };
         let classic = &mut self.shard.groups.get_mut(self.group_id).expect("its record has just been applied").classic;
-        classic.on_loaded(context);
-        classic.prepare_rebalance(context, &mut Effects::default());
+        classic.on_downgraded(inheritance, context);
         true
     }
 

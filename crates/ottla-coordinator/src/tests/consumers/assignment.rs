@@ -55,6 +55,17 @@ fn an_expression_stands_for_the_topics_that_match_and_may_be_described() {
 }
 
 #[test]
+fn the_deletion_of_a_matched_topic_raises_the_epoch_once() {
+    let mut world = World::new();
+    world.told(&matching("orders.*", join("a")));
+    world.told(&beat("a", 1));
+    world.cluster.delete("orders");
+    world.coordinator.advance(seconds(1));
+    world.told(&beat("a", 2));
+    assert_eq!(world.describe().group_epoch, 3);
+}
+
+#[test]
 fn a_member_whose_new_expression_matches_nothing_leaves_its_partitions_to_the_others() {
     let mut world = World::new();
     world.pair(&join("a"), &join("b"));

@@ -55,16 +55,41 @@ fn a_classic_member_hands_partitions_to_a_newer_one_and_gets_its_group_back() {
 }
 
 #[test]
-fn a_downgrade_waits_until_no_member_would_be_fenced() {
+fn a_downgrade_fences_no_member_of_an_older_epoch() {
+    let mut world = World::new();
+    let old = world.classic_reader();
+    // The second round upgrades the group before its rebalance has ended.
+    for _ in 0..2 {
+        world.told(&join("new"));
+        assert_eq!(world.coordinator.heartbeat(&old), Err(Error::RebalanceInProgress));
+        world.told(&beat("new", -1));
+        assert_eq!(world.listed(), Some(("classic", "PreparingRebalance")));
+        assert_eq!(world.coordinator.heartbeat(&old), Err(Error::RebalanceInProgress));
+        assert_eq!(world.commit(&old.member_id, 1, 0), Ok(()));
+    }
+    world.coordinator.joined(&join_classic(&old.member_id, &[0, 1, 2, 3])).unwrap();
+    assert_eq!(world.coordinator.heartbeat(&old), Err(Error::IllegalGeneration { current: 4 }));
+}
+
+#[test]
+fn the_rebalance_after_a_downgrade_survives_a_failover() {
     let mut world = World::new();
     let mut old = world.classic_reader();
     world.told(&join("new"));
+    assert_eq!(world.rejoin(&mut old, &[]), [0, 1]);
     world.told(&beat("new", -1));
+    assert_eq!(world.fail_over().coordinator.heartbeat(&old), Err(Error::RebalanceInProgress));
+}
+
+#[test]
+fn a_group_that_was_downgraded_without_a_rebalance_notices_new_partitions() {
+    let mut world = World::new();
+    world.told(&crate::ConsumerHeartbeat { instance_id: Some("desk".to_owned()), ..join("new") });
+    let classic = JoinGroup { group_instance_id: Some("desk".to_owned()), ..join_classic("", &[]) };
+    let old = world.coordinator.joined(&classic).unwrap();
+    assert_eq!((world.coordinator.heartbeat(&old), world.listed()), (Ok(()), Some(("classic", "Stable"))));
+    world.cluster.put("orders", 5);
     assert_eq!(world.coordinator.heartbeat(&old), Err(Error::RebalanceInProgress));
-    assert_eq!(world.rejoin(&mut old, &[0, 1, 2, 3]), [0, 1, 2, 3]);
-    assert_eq!(world.listed(), Some(("consumer", "Stable")));
-    assert_eq!(world.coordinator.heartbeat(&old), Err(Error::RebalanceInProgress));
-    assert_eq!(world.listed(), Some(("classic", "PreparingRebalance")));
 }
 
 #[test]
@@ -125,7 +150,9 @@ fn a_group_without_members_changes_its_type_whatever_the_policy() {
     assert!(matches!(world.send(&join("new")), Err(Error::CannotUpgrade { .. })));
     world.coordinator.leave(&[(&old.member_id, None)]).unwrap();
     world.told(&join("new"));
+    assert_eq!(world.coordinator.joined(&join_classic("", &[])), Err(Error::InconsistentProtocol));
 
+    world.cluster.configure(|config| config.may_upgrade = true);
     let mut guest = world.coordinator.joined(&join_classic("", &[])).unwrap();
     world.told(&beat("new", -1));
     assert_eq!(world.rejoin(&mut guest, &[]), [0, 1, 2, 3]);

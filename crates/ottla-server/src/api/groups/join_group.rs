@@ -37,25 +37,27 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: JoinGroupRequest) -> Ou
     let version = call.version;
     let join = join(&call, request);
     let hosted = broker.coordinators.of_group(&join.group_id, &broker.image());
+    let mut is_classic = true;
     let parked = hosted.and_then(|hosted| {
-        let parked = hosted.park(|shard, now| shard.join_group(&join, now))?;
+        let parked = hosted.park(|shard, now| {
+            is_classic = shard.joins_classic_group(&join.group_id);
+            shard.join_group(&join, now)
+        })?;
         Ok((hosted, parked))
     });
     let member_id = join.member_id;
     let (hosted, parked) = match parked {
         Ok(parked) => parked,
-        Err(code) => return Outcome::Done(refusal(version, member_id, &code.into())),
+        Err(code) => return Outcome::Done(refusal(version, String::new(), &code.into())),
     };
     Outcome::later(async move {
         match hosted.completed(parked).await {
             Ok(ParkedReply::Join(Ok(joined))) => response(version, joined),
-            Ok(ParkedReply::Join(Err(Error::MemberIdRequired { member_id }))) => {
-                let code = Failure::from(Error::MemberIdRequired { member_id: member_id.clone() });
-                refusal(version, member_id, &code)
+            Ok(ParkedReply::Join(Err(error))) => {
+                refusal(version, member_id_beside(&error, member_id, is_classic), &error.into())
             }
-            Ok(ParkedReply::Join(Err(error))) => refusal(version, member_id, &error.into()),
             Ok(ParkedReply::Sync(_)) => unreachable!("a join's ticket is completed by a join"),
-            Err(code) => refusal(version, member_id, &code.into()),
+            Err(code) => refusal(version, String::new(), &code.into()),
         }
     })
 }
@@ -95,6 +97,17 @@ fn response(version: i16, joined: JoinedGroup) -> JoinGroupResponse {
         .with_skip_assignment(joined.skip_assignment)
         .with_member_id(wire::text(joined.member_id))
         .with_members(joined.members.into_iter().map(member).collect())
+}
+
+/// The member id that Kafka returns with `error`. Of the types of groups, only a classic one repeats the requested id.
+fn member_id_beside(error: &Error, requested: String, is_classic: bool) -> String {
+    match error {
+        Error::MemberIdRequired { member_id } => member_id.clone(),
+        Error::EmptyGroupId | Error::InvalidSessionTimeout { .. } => requested,
+        Error::GroupFull => String::new(),
+        _ if is_classic => requested,
+        _ => String::new(),
+    }
 }
 
 fn refusal(version: i16, member_id: String, failure: &Failure) -> JoinGroupResponse {

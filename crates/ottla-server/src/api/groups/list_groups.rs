@@ -30,7 +30,9 @@ impl Handler for ListGroups {
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListGroupsRequest) -> Outcome<ListGroupsResponse> {
-    let (states, types) = (filter(&request.states_filter), filter(&request.types_filter));
+    // Kafka trims the states, but not the types.
+    let states: Vec<_> = request.states_filter.iter().map(|state| state.trim().to_owned()).collect();
+    let types: Vec<_> = request.types_filter.iter().map(ToString::to_string).collect();
     let (sees_all, rights) = (call.rights.allows(AclOperation::Describe, Resource::CLUSTER), call.rights);
     let is_visible =
         move |group: &Listed| sees_all || rights.allows(AclOperation::Describe, Resource::group(&group.group_id));
@@ -52,10 +54,6 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListGroupsRequest) -> O
         }
         response
     })
-}
-
-fn filter(names: &[StrBytes]) -> Vec<String> {
-    names.iter().map(|name| name.trim().to_ascii_lowercase()).collect()
 }
 
 fn passes(filter: &[String], name: &str) -> bool {

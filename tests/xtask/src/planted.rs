@@ -46,6 +46,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("queue-delayed-skipped-after-load", Judge::World { name: "cluster_queues" }),
     ("follower-counts-before-sync", Judge::World { name: "power_cut_with_loss" }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
+    ("created-before-served", Judge::Script { test: "a_broker_that_lags", verdict: "that node 4 knows" }),
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),
     ("loss-forgotten-at-restart", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),
     ("new-folder-counts-as-sound", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),

@@ -55,10 +55,12 @@ impl Partition {
         as_leader: impl FnOnce(&mut Log, Offset) -> ottla_storage::Result<Deletion>,
         now: Timestamp,
     ) -> Result<Deletion, Error> {
+        // This takes the lock of the due index, which comes before the others.
+        let unique_window_from = self.unique_window_from(now);
         let _folder = self.lock_folder()?;
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
-        let end = high_watermark.min(self.kept_from().max(state.log.log_start_offset()));
+        let end = high_watermark.min(self.kept_from().min(unique_window_from).max(state.log.log_start_offset()));
         let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.replica_role {
             ReplicaRole::Lead(_) => as_leader(&mut state.log, end),
             ReplicaRole::Follow(_) | ReplicaRole::None => Ok(state.log.delete_below_log_start(high_watermark)),

@@ -79,6 +79,15 @@ impl Partition {
         first.map(|(first, _)| first)
     }
 
+    /// The offset from which the log may have unique ids with the timestamp `time` or a later one.
+    pub(super) fn unique_ids_from(&self, time: Timestamp) -> Result<Offset, Error> {
+        let ((has_ids, end), _) =
+            self.query_index(|index, up_to| Ok((index.has_unique_id_since(time), index.end().min(up_to))))?;
+        // The index may already have forgotten the first of them.
+        let first = if has_ids { self.log().offset_for_timestamp(time, end)? } else { None };
+        Ok(first.map_or(end, |first| first.offset))
+    }
+
     /// Extends the index and runs `query` with the offset that it should reach. Also returns the outcome of the extension.
     fn query_index<T>(
         &self,

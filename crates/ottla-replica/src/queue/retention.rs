@@ -4,8 +4,9 @@
 //! |---|---|
 //! | `retention.ms` with `queue.headers` | records until their due time is that old, and those that are not indexed yet |
 //! | `retention.ms` and `retention.bytes` with `retention.until.finished` | records from [`Partition::keep_from`] on |
+//! | the same, with `queue.headers` too | the unique ids that a new or an unfinished record may repeat |
 //!
-//! DeleteRecords and compaction wait for neither.
+//! DeleteRecords and compaction wait for none of these.
 
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_records::{Batch, check_queue_headers};
@@ -28,6 +29,22 @@ impl Partition {
             true => self.unfinished_from().unwrap_or(Offset::ZERO),
             false => Offset::MAX,
         }
+    }
+
+    /// The offset from which retention leaves the log for its unique ids. The due index forgets those of deleted
+    /// records, and when it is rebuilt, it must again find the duplicates that a queue has yet to pass. Blocks.
+    pub(crate) fn unique_window_from(&self, now: Timestamp) -> Offset {
+        let queue = &self.config().queue;
+        let has_window = queue.obeys_headers && queue.retains_until_finished;
+        if !has_window {
+            return Offset::MAX;
+        }
+        let find = || {
+            let unfinished = self.log().locate(self.unfinished_from()?..self.high_watermark()).ok()?;
+            let window_end = unfinished.map_or(now, |first| first.timestamp.min(now));
+            self.unique_ids_from(Timestamp(window_end.0.saturating_sub(queue.unique_window_ms).max(0))).ok()
+        };
+        find().unwrap_or(Offset::ZERO)
     }
 
     /// The offset from which on no record is older than `retention_ms`, counted from its due time. Blocks.

@@ -182,6 +182,24 @@ fn retention_waits_for_unfinished_records_and_delete_records_does_not() {
 }
 
 #[test]
+fn retention_leaves_the_unique_ids_that_a_new_or_an_unfinished_record_may_repeat() {
+    let config = QueueConfig { retains_until_finished: true, ..HEADERS };
+    for log in [one_job_per_segment(Some(0), None), one_job_per_segment(None, Some(1))] {
+        let fixture = queue(config, log);
+        (0..3).for_each(|_| _ = add(&fixture, &[(UNIQUE, "a")]).unwrap());
+        fixture.partition.keep_from(LeaderEpoch(1), Offset(2));
+        assert_eq!(retained_from(&fixture, 9000), 0, "a queue has yet to pass a duplicate");
+        fixture.partition.keep_from(LeaderEpoch(1), Offset(3));
+        assert_eq!(retained_from(&fixture, 1100), 0, "the window is open");
+        assert!(retained_from(&fixture, 1101) >= 2);
+    }
+    let without_ids = queue(config, one_job_per_segment(Some(0), None));
+    add(&without_ids, &[]).unwrap();
+    without_ids.partition.keep_from(LeaderEpoch(1), Offset(1));
+    assert_eq!(retained_from(&without_ids, 1001), 1);
+}
+
+#[test]
 fn a_full_queue_rejects_new_batches_until_workers_have_caught_up() {
     let sequenced =
         |sequence| job(BatchBuilder::new(Compression::None).producer(ProducerId(1), ProducerEpoch(0), sequence), &[]);

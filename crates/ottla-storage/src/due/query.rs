@@ -3,7 +3,7 @@
 
 use std::ops::{Bound, Range};
 
-use ottla_base::{Delayed, DueKey, Lookahead, Offset};
+use ottla_base::{Delayed, DueKey, Lookahead, Offset, Timestamp};
 
 use super::DueIndex;
 use super::entry::{Marked, in_log_order};
@@ -40,6 +40,11 @@ impl DueIndex {
         });
         let (count, lowest) = sum.map_err(|unreadable| self.on_unreadable(unreadable))?;
         Ok(Delayed { count, first_offset: (count > 0).then_some(lowest) })
+    }
+
+    /// Returns true if a record with a unique id has the timestamp `time` or a later one.
+    pub fn has_unique_id_since(&self, time: Timestamp) -> bool {
+        self.ids.has_sighting_since(time)
     }
 
     fn visible(&self, high_watermark: Offset) -> Range<Offset> {

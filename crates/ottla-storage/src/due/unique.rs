@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use ottla_base::Offset;
+use ottla_base::{Offset, Timestamp};
 
 use super::entry::Sighting;
 use super::limits::UNIQUE_IDS_MAX;
@@ -49,6 +49,10 @@ impl UniqueIds {
     /// The offset of the oldest sighting that is remembered.
     pub(super) fn first_offset(&self) -> Option<Offset> {
         self.sightings.front().map(|oldest| oldest.offset)
+    }
+
+    pub(super) fn has_sighting_since(&self, time: Timestamp) -> bool {
+        self.sightings.iter().rev().any(|sighting| sighting.timestamp >= time)
     }
 
     /// The sightings from `offset` on.

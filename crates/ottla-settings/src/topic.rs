@@ -148,6 +148,16 @@ mod tests {
         assert_eq!(errors, [unknown, invalid]);
     }
 
+    #[test]
+    fn a_queue_cannot_be_compacted_but_a_stored_one_loads() {
+        for name in ["queue.headers", "retention.until.finished", "errors.deadletterqueue.group.enable"] {
+            let pairs = [(name, "true"), ("cleanup.policy", "delete,compact")];
+            assert!(resolve(&[], &pairs).unwrap_err().starts_with(name));
+            assert!(resolve(&["log.cleanup.policy=compact"], &pairs[..1]).is_err());
+            assert!(TopicSettings::of_existing(&Layers::default(), &configs(&pairs)).1.is_empty());
+        }
+    }
+
     // Redpanda#4223: a config that Kafka knows must be accepted even if it has no effect.
     #[test]
     fn a_config_without_effect_is_accepted() {

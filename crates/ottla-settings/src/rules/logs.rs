@@ -52,11 +52,26 @@ pub(crate) fn topic_conflicts(layers: &Layers, configs: &BTreeMap<String, String
     let values = Values::of_topic(layers, configs);
     let mut conflicts: Vec<String> =
         compaction_lags(values).into_iter().chain(stream_conflict(values, configs)).collect();
+    conflicts.extend(compacted_queue(values));
     if values.read("remote.storage.enable") == Some(true) {
         conflicts.extend(remote_storage(values, is_remote_storage_enabled(layers)));
         conflicts.extend(RETENTIONS.iter().filter_map(|(total, local)| local_retention(values, total, local)));
     }
     conflicts
+}
+
+/// Every replica compacts by itself, and only the leader knows which jobs are finished, so compaction cannot wait.
+fn compacted_queue(values: Values<'_>) -> Vec<String> {
+    let policy: Vec<String> = values.read("cleanup.policy").unwrap_or_default();
+    let is_compacted = policy.iter().any(|name| name == "compact");
+    let losses = [
+        ("retention.until.finished", "unfinished jobs"),
+        ("queue.headers", "delayed and unique jobs"),
+        ("errors.deadletterqueue.group.enable", "dead letters"),
+    ];
+    let conflict =
+        |(name, lost)| format!("{name}=true cannot be combined with cleanup.policy=compact, which would remove {lost}");
+    losses.into_iter().filter(|(name, _)| is_compacted && values.read(name) == Some(true)).map(conflict).collect()
 }
 
 fn compaction_lags(values: Values<'_>) -> Option<String> {

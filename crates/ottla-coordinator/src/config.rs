@@ -60,4 +60,6 @@ pub struct ShareConfig {
     pub members_max: usize,
     /// True if the group has `share.topic.priorities`, for which each member needs a partition of every topic.
     pub has_priorities: bool,
+    /// True if the group has `share.assign.all.partitions`.
+    pub assigns_all_partitions: bool,
 }

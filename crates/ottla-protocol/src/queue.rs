@@ -31,8 +31,8 @@ pub struct QueueCommand {
     pub action: QueueAction,
 }
 
-/// An action on a queue. A client needs DESCRIBE on group and topic for the first two, and READ on both for the next three. The last three
-/// are for the group's coordinator alone. Every action may be repeated.
+/// An action on a queue. A client needs DESCRIBE on group and topic for the first two, and READ on both for the next three. The three after
+/// those are for the group's coordinator alone. Every action may be repeated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QueueAction {
     /// Returns [`QueueReply::Status`].
@@ -57,6 +57,9 @@ pub enum QueueAction {
     Reset(Offset),
     /// Deletes the queue, if it exists.
     Delete,
+    /// Returns [`QueueReply::IsDuplicate`] for the record at this offset. It concerns no group, and needs WRITE on the
+    /// topic.
+    CheckDuplicate(Offset),
 }
 
 /// The result of a command, or its error code.
@@ -78,6 +81,8 @@ pub enum QueueReply {
         /// The offsets that were not reopened.
         missing: Vec<Offset>,
     },
+    /// True if queues skip the record, because it repeats a unique id.
+    IsDuplicate(bool),
 }
 
 /// The state of a queue. The numbers of records count offsets, among which may be transaction markers and compacted records.
@@ -126,6 +131,8 @@ pub struct QueueTotals {
     pub archived: u64,
     /// Unfinished records that retention or DeleteRecords has removed.
     pub lost: u64,
+    /// Records that were skipped, because they repeat a unique id.
+    pub duplicates: u64,
     /// Accepted records by their delivery count, beginning with 1.
     pub attempts: Vec<u64>,
     /// Accepted records by the time from their last delivery, in the buckets of [`ottla_base::BUCKET_BOUNDS`] and one above them.

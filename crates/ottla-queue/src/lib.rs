@@ -30,5 +30,6 @@ mod tests;
 pub use open_set::{Cause, Counts, Ticket};
 pub use partition_queues::PartitionQueues;
 pub use policy::Policy;
-pub use queue::{AckError, AckKind, Acknowledgement, Acquired, Cursors, Dying, Queue, Want};
+pub use queue::{AckError, AckKind, Acknowledgement, Acquired, Cursors, Dying, Queue, Suspicion, Want};
+pub use rate::RateLimit;
 pub use stored::{Change, Malformed};

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use ottla_base::Offset;
 
+use crate::RateLimit;
+
 /// The settings of a queue. They may change at any time, and apply to what happens from then on.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Policy {
@@ -21,8 +23,10 @@ pub struct Policy {
     pub backoff_max: Duration,
     /// `share.retry.backoff.jitter`: the largest part of a backoff that is left out, from 0 to 1.
     pub jitter: f64,
-    /// This partition's part of `share.delivery.rate.max`, in records per second.
-    pub rate_max: Option<f64>,
+    /// `share.delivery.rate.max`.
+    pub rate_max: Option<RateLimit>,
+    /// `share.delivery.strict`.
+    pub is_strict: bool,
     /// `share.renew.acknowledge.enable`.
     pub allows_renew: bool,
     /// True if `share.isolation.level` is `read_committed`.

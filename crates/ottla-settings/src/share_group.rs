@@ -42,6 +42,10 @@ pub struct ShareGroupSettings {
     pub offset_reset: OffsetReset,
     /// True if `share.isolation.level` is `read_committed`.
     pub is_read_committed: bool,
+    /// `share.assign.all.partitions`.
+    pub assigns_all_partitions: bool,
+    /// `share.delivery.strict`.
+    pub is_strict: bool,
     /// `share.renew.acknowledge.enable`.
     pub allows_renew: bool,
     /// `errors.deadletterqueue.copy.record.enable`.
@@ -74,7 +78,7 @@ impl ShareGroups {
         let text = |name: &str| configs?.get(name).map(|text| text.trim());
         let millis = |name| parsed(text(name)).map(Duration::from_millis);
         let limit = |name| parsed::<u32>(text(name)).filter(|limit| *limit > 0);
-        let is_on = |name| !text(name).is_some_and(|text| text.eq_ignore_ascii_case("false"));
+        let flag = |name| parsed::<bool>(text(name).map(str::to_ascii_lowercase).as_deref());
         let session_timeout = millis("share.session.timeout.ms").unwrap_or(self.group_share_session_timeout);
         let interval = millis("share.heartbeat.interval.ms").unwrap_or(self.group_share_heartbeat_interval);
         let jitter = parsed(text("share.retry.backoff.jitter")).filter(|jitter: &f64| (0.0..=1.0).contains(jitter));
@@ -94,8 +98,10 @@ impl ShareGroups {
                 .unwrap_or(self.group_share_partition_max_record_locks),
             offset_reset: text("share.auto.offset.reset").and_then(OffsetReset::parse).unwrap_or(OffsetReset::Latest),
             is_read_committed: text("share.isolation.level") == Some("read_committed"),
-            allows_renew: is_on("share.renew.acknowledge.enable"),
-            copies_dead_letters: is_on("errors.deadletterqueue.copy.record.enable"),
+            assigns_all_partitions: flag("share.assign.all.partitions").unwrap_or(false),
+            is_strict: flag("share.delivery.strict").unwrap_or(false),
+            allows_renew: flag("share.renew.acknowledge.enable").unwrap_or(true),
+            copies_dead_letters: flag("errors.deadletterqueue.copy.record.enable").unwrap_or(true),
             delivery_rate_max: limit("share.delivery.rate.max"),
             fetch_records_max: limit("share.fetch.max.records"),
             topic_priorities: priorities.filter(|topic| !topic.is_empty()).map(str::to_owned).collect(),
@@ -210,7 +216,7 @@ mod tests {
     fn a_group_without_configs_has_the_defaults_of_the_table() {
         let ours = GROUP.settings().filter(|setting| !setting.name.starts_with("streams."));
         let defaults: Vec<_> = ours.filter_map(|setting| Some((setting.name, setting.default?))).collect();
-        assert_eq!(defaults.len(), 11);
+        assert_eq!(defaults.len(), 13);
         assert_eq!(set(&defaults).unwrap(), load(None, &[]).unwrap().broker.share_groups.of_group(None));
     }
 
@@ -230,6 +236,8 @@ mod tests {
             ("share.isolation.level", "read_committed"),
             ("share.renew.acknowledge.enable", "FALSE"),
             ("errors.deadletterqueue.copy.record.enable", "false"),
+            ("share.assign.all.partitions", "true"),
+            ("share.delivery.strict", "True"),
             ("share.delivery.rate.max", "7"),
             ("share.fetch.max.records", "1"),
             ("share.topic.priorities", "urgent , bulk"),
@@ -247,6 +255,8 @@ mod tests {
             record_locks_max: 150,
             offset_reset: OffsetReset::Earliest,
             is_read_committed: true,
+            assigns_all_partitions: true,
+            is_strict: true,
             allows_renew: false,
             copies_dead_letters: false,
             delivery_rate_max: Some(7),

@@ -45,6 +45,10 @@ pub struct ShareGroupPlan {
     pub has_jitter: bool,
     /// True under `read_committed`.
     pub is_read_committed: bool,
+    /// `share.delivery.strict`.
+    pub is_strict: bool,
+    /// `share.assign.all.partitions`.
+    pub assigns_all_partitions: bool,
     /// `share.fetch.max.records`.
     pub fetch_records_max: u64,
     /// The index of its dead-letter topic among the world's topics.
@@ -111,7 +115,7 @@ impl Options {
         }
         let plan = QueuesPlan {
             groups: groups.to_vec(),
-            producers: (0..3).map(|number| draw_producer(entropy, number, is_trimmed)).collect(),
+            producers: (0..3).map(|number| draw_producer(entropy, number)).collect(),
             workers: (0..4 + entropy.below(2)).map(|number| draw_worker(entropy, number)).collect(),
             is_trimmed,
             response_timeout: Duration::from_millis(one_of(entropy, &[1000, 3000])),
@@ -156,6 +160,8 @@ impl ShareGroupPlan {
             ("share.retry.backoff.ms", self.backoff.as_millis().to_string()),
             ("share.retry.backoff.max.ms", self.backoff_max().as_millis().to_string()),
             ("share.retry.backoff.jitter", if self.has_jitter { "0.5" } else { "0.0" }.to_owned()),
+            ("share.delivery.strict", self.is_strict.to_string()),
+            ("share.assign.all.partitions", self.assigns_all_partitions.to_string()),
             ("share.fetch.max.records", self.fetch_records_max.to_string()),
         ];
         configs.extend(self.dead_letters.map(|_| ("errors.deadletterqueue.topic.name", dead_letter_topic(self.group))));
@@ -217,19 +223,20 @@ fn draw_group(entropy: &SeededEntropy, number: u32) -> ShareGroupPlan {
         backoff: Duration::from_millis(one_of(entropy, &[0, 200, 1000])),
         has_jitter: entropy.one_in(3),
         is_read_committed: number == 0 || entropy.one_in(3),
+        is_strict: entropy.one_in(2),
+        assigns_all_partitions: entropy.one_in(2),
         fetch_records_max: one_of(entropy, &[0, 0, 20]),
         dead_letters: (number == 0 || !entropy.one_in(3)).then_some(1 + number as usize),
     }
 }
 
 /// Draws a producer. The first delays no job, the second many, and the third has transactions.
-fn draw_producer(entropy: &SeededEntropy, number: u32, is_trimmed: bool) -> JobProducerPlan {
+fn draw_producer(entropy: &SeededEntropy, number: u32) -> JobProducerPlan {
     use Compression::{Gzip, Lz4, Snappy, Zstd};
     JobProducerPlan {
         is_transactional: number == 2,
         delayed_one_in: (number > 0).then(|| one_of(entropy, &[1, 2, 4])),
-        // A replica knows no id that retention had deleted before it built its index.
-        repeats_ids: number < 2 && !is_trimmed && entropy.one_in(2),
+        repeats_ids: number < 2 && entropy.one_in(2),
         compression: one_of(entropy, &[Compression::None, Compression::None, Gzip, Snappy, Lz4, Zstd]),
         batch_records_max: one_of(entropy, &[1, 5, 12]),
         rest_max: Duration::from_millis(one_of(entropy, &[400, 1000])),

@@ -42,6 +42,7 @@ impl Default for TestCluster {
             assignment_interval: Duration::ZERO,
             members_max: 100,
             has_priorities: false,
+            assigns_all_partitions: false,
         };
         TestCluster { topics: Mutex::default(), config: Mutex::new(config), share_config: Mutex::new(share_config) }
     }

@@ -159,6 +159,18 @@ fn with_priorities_every_member_has_a_partition_of_each_topic() {
 }
 
 #[test]
+fn a_group_can_assign_every_member_all_partitions_of_its_topics() {
+    let mut world = World::new();
+    world.told(&join("a"));
+    assert_eq!(world.told(&join("b")).1.unwrap().len(), 1);
+    world.cluster.configure_shares(|config| config.assigns_all_partitions = true);
+    for member_id in ["b", "a", "c"] {
+        assert_eq!(world.told(&join(member_id)).1, Some(vec![0, 1]));
+    }
+    assert_eq!(world.told(&join_to("d", &["mails"])).1, Some(vec![]));
+}
+
+#[test]
 fn members_get_only_the_topics_that_they_subscribe_to() {
     let mut world = World::new();
     world.told(&join("a"));

@@ -46,7 +46,8 @@ pub enum AckError {
 }
 
 impl Queue {
-    /// Applies all of `acknowledgements`, which do not overlap, or none. As in Kafka, offsets below the start offset are ignored.
+    /// Applies all of `acknowledgements`, which do not overlap, or none. As in Kafka, offsets below the start offset
+    /// are ignored, unless the queue is strict.
     pub fn acknowledge(
         &mut self,
         member: &str,
@@ -85,8 +86,14 @@ impl Queue {
         let runs: Vec<_> = of_member.map(|(offsets, _)| offsets).collect();
         for (part, held) in runs.into_iter().flat_map(|run| self.open.take(run, |_| true)).collect::<Vec<_>>() {
             self.totals.released += len(&part);
+            self.on_abandoned(&part, held.count);
             self.retry(part, held.count, State::Ready);
         }
+    }
+
+    /// Returns true if `member` holds the record at `offset`.
+    pub fn is_held_by(&self, member: &str, offset: Offset) -> bool {
+        self.open.within(offset..offset + 1).any(|(_, condition)| is_held_by(member, &condition.state))
     }
 
     /// The time at which the next lock or backoff ends.
@@ -101,6 +108,7 @@ impl Queue {
                 match state {
                     State::Held { .. } => {
                         self.totals.expired += len(&part);
+                        self.on_abandoned(&part, count);
                         self.retry_after_backoff(part, count, now);
                     }
                     State::Early { due, .. } => self.retry(part, count, State::due_at(due, now)),
@@ -117,7 +125,8 @@ impl Queue {
         if offsets.end > self.head.cursors.offset && self.open.first().is_some() {
             return Err(AckError::NeverAcquired);
         }
-        let mut next = offsets.start.max(self.start_offset());
+        let ignores_finished = !self.policy.is_strict || *kind == AckKind::Gap;
+        let mut next = if ignores_finished { offsets.start.max(self.start_offset()) } else { offsets.start };
         for (part, condition) in self.open.within(next..offsets.end) {
             if part.start != next || !is_held_by(member, &condition.state) {
                 break;

@@ -17,6 +17,8 @@ pub struct Want<'a> {
     pub count: u64,
     /// The end of their offsets, which is at most that of the records that the group may see.
     pub end: Offset,
+    /// True if the fetch has records of other partitions.
+    pub has_others: bool,
     /// For a queue that [needs the due index](Queue::delayed_from): a lookahead, and the cursors for which it was made.
     pub index: Option<(Cursors, &'a Lookahead)>,
 }
@@ -46,7 +48,7 @@ impl Queue {
     /// The next time at which [`Queue::may_deliver`] may become true without a change of the queue or the log.
     pub fn next_delivery_at(&self, now: Now) -> Option<Instant> {
         let due_at = self.next_due.map(|due| monotonic_time(due, now));
-        let token_at = self.policy.rate_max.map(|rate| self.rate.next_token_at(rate));
+        let token_at = self.policy.rate_max.map(|rate| self.rate.next_allowance_at(rate, now));
         due_at.into_iter().chain(token_at).filter(|at| *at > now.monotonic).min()
     }
 
@@ -66,7 +68,7 @@ impl Queue {
     /// Reserves further records from `from` on, where those that `ticket` has end. A fetch rounds up to the end of a batch with this.
     pub fn reserve_more(&mut self, from: Offset, ticket: Ticket, want: Want<'_>, now: Now) -> Vec<Range<Offset>> {
         let last = self.open.within(from + -1..from).next();
-        if last.is_none_or(|(_, last)| self.suspect_portion(1, last.count).is_some()) {
+        if last.is_none_or(|(record, last)| self.suspect_portion(&record, last.count).is_some()) {
             return Vec::new();
         }
         self.reserve_from(Some(from), ticket, want, now)
@@ -100,6 +102,7 @@ impl Queue {
             let State::Granted { owner, .. } = state else { unreachable!("only granted records are taken") };
             let state = State::Held { owner, since: now.monotonic, until: now.monotonic + self.policy.lock_duration };
             self.open.insert(part.clone(), Condition { count, state });
+            self.forget_abandoned(&part);
             self.totals.delivered += len(&part);
             acquired.push(Acquired { offsets: part, delivery_count: count });
         }
@@ -129,7 +132,7 @@ impl Queue {
         if let Some(lacking) = count.checked_sub(self.counts().ready).filter(|lacking| *lacking > 0) {
             self.take_in(lacking, want.end, want.index, now);
         }
-        let reserved = self.choose(count, from, want.end);
+        let reserved = self.choose(count, from, &want);
         for offsets in &reserved {
             for (part, ready) in self.open.take(offsets.clone(), |_| true) {
                 self.open.insert(part, Condition { state: State::Reserved(ticket), ..ready });
@@ -139,12 +142,12 @@ impl Queue {
         reserved
     }
 
-    fn choose(&self, mut count: u64, from: Option<Offset>, end: Offset) -> Vec<Range<Offset>> {
+    fn choose(&self, mut count: u64, from: Option<Offset>, want: &Want<'_>) -> Vec<Range<Offset>> {
         let mut chosen = Vec::new();
         for (run, condition) in self.open.ready(from.unwrap_or_default()) {
-            let run = run.start..run.end.min(end);
-            let portion = self.suspect_portion(len(&run), condition.count);
-            let has_others = from.is_some() || !chosen.is_empty();
+            let run = run.start..run.end.min(want.end);
+            let portion = self.suspect_portion(&run, condition.count);
+            let has_others = from.is_some() || !chosen.is_empty() || (want.has_others && self.policy.is_strict);
             if count == 0 || run.is_empty() || (portion.is_some() && has_others) {
                 break;
             }
@@ -155,17 +158,9 @@ impl Queue {
         chosen
     }
 
-    /// The number of records that a fetch takes, and nothing else, from a run that has used half its attempts. The portions shrink and the
-    /// last attempt comes alone, so that a record which crashes its workers takes no others with it. Source: Kafka `SharePartition`.
-    fn suspect_portion(&self, run_len: u64, count: u16) -> Option<u64> {
-        let limit = self.policy.delivery_count_limit;
-        let halvings = count.checked_sub(limit.div_ceil(2).max(2))? + 1;
-        Some(if count >= limit - 1 { 1 } else { run_len.checked_shr(halvings.into()).unwrap_or(0).max(1) })
-    }
-
     /// The records that the limits on locks and on the rate allow now.
     fn allowance(&self, now: Now) -> u64 {
-        let by_rate = self.policy.rate_max.map_or(u64::MAX, |rate| self.rate.allowance(rate, now.monotonic));
+        let by_rate = self.policy.rate_max.map_or(u64::MAX, |rate| self.rate.allowance(rate, now));
         self.policy.locks_max.saturating_sub(self.counts().locked).min(by_rate)
     }
 

@@ -90,7 +90,11 @@ impl Queue {
             }
             Mark::Due(at) => State::due_at(at, now),
             Mark::OnlyFor(hash) if hash == self.group_hash => State::Ready,
-            Mark::OnlyFor(_) | Mark::Duplicate => return false,
+            Mark::OnlyFor(_) => return false,
+            Mark::Duplicate => {
+                self.totals.duplicates += 1;
+                return false;
+            }
         };
         self.open.insert(offset..offset + 1, Condition { count: 0, state });
         true

@@ -5,11 +5,13 @@
 //!
 //! - `intake.rs`: moves the cursors. `delivery.rs`: hands records to a fetch.
 //! - `acknowledge.rs`: ends holds, by acknowledgements, deadlines and the ends of sessions.
+//! - `suspects.rs`: keeps records that may crash a member apart from others.
 //! - `upkeep.rs`: dead letters, changes of the log, and the commands of operators.
 
 mod acknowledge;
 mod delivery;
 mod intake;
+mod suspects;
 mod upkeep;
 
 use std::collections::BTreeSet;
@@ -20,6 +22,7 @@ use ottla_protocol::queue::{OpenRecord, OpenState, QueueTotals};
 
 pub use acknowledge::{AckError, AckKind, Acknowledgement};
 pub use delivery::{Acquired, Want};
+pub use suspects::Suspicion;
 pub use upkeep::Dying;
 
 use crate::Policy;
@@ -61,6 +64,8 @@ pub struct Queue {
     /// True if the time cursor has used up its last lookahead and had room left, as among the records from before the floor.
     is_skipping_keys: bool,
     skipped_balance: i64,
+    /// The records whose next delivery is [`Suspicion::Abandoned`]. They are not stored.
+    abandoned: BTreeSet<Offset>,
     rate: Rate,
     totals: QueueTotals,
 }
@@ -84,6 +89,7 @@ impl Queue {
             next_due: head.obeys_headers.then_some(DueKey::MIN.at),
             is_skipping_keys: false,
             skipped_balance: 0,
+            abandoned: BTreeSet::new(),
             rate: Rate::new(now.monotonic),
             totals: QueueTotals::default(),
         };

@@ -97,7 +97,9 @@ impl Queue {
 
     /// Returns the number of records removed.
     fn remove(&mut self, offsets: Range<Offset>, is_wanted: impl Fn(&State) -> bool) -> u64 {
-        self.open.take(offsets, is_wanted).iter().map(|(part, _)| len(part)).sum()
+        let removed = self.open.take(offsets, is_wanted);
+        removed.iter().for_each(|(part, _)| self.forget_abandoned(part));
+        removed.iter().map(|(part, _)| len(part)).sum()
     }
 }
 

@@ -22,6 +22,7 @@ const POLICY: Policy = Policy {
     backoff_max: Duration::from_secs(3600),
     jitter: 0.0,
     rate_max: None,
+    is_strict: false,
     allows_renew: true,
     is_read_committed: false,
     has_dead_letters: true,
@@ -102,7 +103,7 @@ impl Leader {
         self.last_ticket += 1;
         let (ticket, end, now) = (Ticket(self.last_ticket), self.end(), self.now);
         let index = Some((self.queue().cursors(), ahead));
-        (ticket, self.queue().reserve(ticket, Want { count, end, index }, now))
+        (ticket, self.queue().reserve(ticket, Want { count, end, has_others: false, index }, now))
     }
 
     /// Returns offsets and delivery counts.

@@ -1,6 +1,8 @@
 use super::*;
 use crate::AckKind::{Accept, Reject, Release, Renew};
-use crate::{Cause, Dying};
+use crate::{Cause, Dying, RateLimit, Suspicion};
+
+const STRICT: Policy = Policy { is_strict: true, obeys_headers: false, ..POLICY };
 
 fn with_backoff(seconds: u64) -> Policy {
     Policy { backoff: Duration::from_secs(seconds), ..POLICY }
@@ -133,15 +135,58 @@ fn failing_records_come_in_shrinking_portions_and_last_alone() {
 }
 
 #[test]
-fn the_rate_limit_begins_empty_and_saves_up_one_second() {
-    let mut leader = Leader::new(Policy { rate_max: Some(10.0), ..POLICY }, 100);
+fn a_strict_queue_confirms_no_acknowledgement_of_a_finished_record() {
+    let mut leader = Leader::new(STRICT, 2);
+    leader.fetch("a", 2);
+    leader.acknowledge("a", 0..1, Reject).unwrap();
+    leader.queue().bury(Offset(0), true);
+    for kind in [Accept, Release, Reject, Renew] {
+        assert_eq!(leader.acknowledge("a", 0..2, kind), Err(AckError::NotHeld(Offset(0))));
+    }
+    leader.queue().purge(Offset(2));
+    assert_eq!(leader.acknowledge("a", 1..2, Renew), Err(AckError::NotHeld(Offset(1))));
+}
+
+#[test]
+fn the_last_of_two_attempts_comes_alone_only_after_a_crash_or_a_timeout() {
+    let second_fetch = |end_first: fn(&mut Leader)| {
+        let mut leader = Leader::new(Policy { delivery_count_limit: 2, ..STRICT }, 5);
+        leader.fetch("a", 3);
+        end_first(&mut leader);
+        (leader.queue().suspicion(Offset(0)), leader.fetch("b", 5).len())
+    };
+    let alone = (Some(Suspicion::Abandoned(Offset(0))), 1);
+    assert_eq!(second_fetch(|leader| leader.queue().release_all("a")), alone);
+    assert_eq!(second_fetch(|leader| leader.pass(30_000)), alone);
+    assert_eq!(second_fetch(|leader| leader.acknowledge("a", 0..3, Release).unwrap()), (None, 5));
+}
+
+#[test]
+fn a_last_attempt_of_a_strict_queue_does_not_join_the_records_of_other_partitions() {
+    for is_strict in [false, true] {
+        let mut leader = Leader::new(Policy { delivery_count_limit: 3, is_strict, ..STRICT }, 1);
+        for _ in 0..2 {
+            leader.fetch("a", 1);
+            leader.acknowledge("a", 0..1, Release).unwrap();
+        }
+        let want = Want { count: 1, end: leader.end(), has_others: true, index: None };
+        let now = leader.now;
+        assert_eq!(leader.queue().reserve(Ticket(9), want, now).is_empty(), is_strict);
+        assert_eq!(leader.queue().suspicion(Offset(0)), is_strict.then_some(Suspicion::Failing));
+    }
+}
+
+#[test]
+fn the_rate_limit_begins_empty_and_saves_up_a_quarter_of_a_second() {
+    let limit = RateLimit { per_second: 20, partition: 0, partition_count: 1 };
+    let mut leader = Leader::new(Policy { rate_max: Some(limit), ..POLICY }, 100);
     assert_eq!(leader.fetch("a", 100), []);
     let now = leader.now;
-    assert_eq!(leader.queue().next_delivery_at(now), Some(now.monotonic + Duration::from_millis(100)));
-    leader.pass(500);
-    assert_eq!(leader.fetch("a", 100).len(), 5);
+    assert_eq!(leader.queue().next_delivery_at(now), Some(now.monotonic + Duration::from_millis(50)));
+    leader.pass(125);
+    assert_eq!(leader.fetch("a", 100).len(), 2);
     leader.pass(10_000);
-    assert_eq!(leader.fetch("a", 100).len(), 10);
+    assert_eq!(leader.fetch("a", 100).len(), 5);
 }
 
 #[test]
@@ -152,6 +197,7 @@ fn delayed_records_take_no_room_and_come_when_due() {
     leader.log.extend([Some(Mark::Duplicate), Some(Mark::OnlyFor(1)), None]);
     leader.log.push(Some(Mark::OnlyFor(Mark::group_hash(GROUP.as_bytes()))));
     assert_eq!(leader.fetch("a", 10), [(4, 1), (5, 1)]);
+    assert_eq!(leader.queue().totals().duplicates, 1);
     let now = leader.now;
     assert_eq!(leader.queue().counts().total(), 2);
     assert_eq!(leader.queue().next_delivery_at(now), Some(now.monotonic + Duration::from_secs(1)));

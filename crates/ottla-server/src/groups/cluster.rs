@@ -66,6 +66,7 @@ impl Cluster for NodeCluster {
             assignment_interval: own.assignment_interval,
             members_max: broker.share_groups.group_share_max_size,
             has_priorities: !own.topic_priorities.is_empty(),
+            assigns_all_partitions: own.assigns_all_partitions,
         }
     }
 }

@@ -11,7 +11,7 @@ use bytes::{Bytes, BytesMut};
 use ottla_base::{Instant, Now, Offset, Timestamp};
 use ottla_coordinator::PartitionId;
 use ottla_protocol::ErrorCode;
-use ottla_queue::{Acquired, Cursors, Policy, Queue, Ticket, Want};
+use ottla_queue::{Acquired, Cursors, Policy, Queue, Suspicion, Ticket, Want};
 use ottla_records::{Batch, DecodedBatch, Header, batches};
 use ottla_replica::OffsetLookup;
 use ottla_settings::OffsetReset;
@@ -42,7 +42,8 @@ pub(super) struct ClaimTerms {
     /// True if `records_max` may be exceeded up to the end of a batch.
     pub(super) rounds_up: bool,
     pub(super) bytes_max: usize,
-    pub(super) at_least_one_batch: bool,
+    /// True if the fetch has records of other partitions. Otherwise the first batch may exceed `bytes_max`.
+    pub(super) has_others: bool,
 }
 
 /// Reserved or granted records. If the claim is dropped before their delivery, they are ready again.
@@ -60,6 +61,7 @@ pub(super) struct Claim {
     read_ahead: Option<Arc<ReadAhead>>,
     /// True if the queue's cursors have moved.
     pub(super) has_advanced: bool,
+    suspicion: Option<Suspicion>,
 }
 
 /// The offsets that a claim has read.
@@ -88,6 +90,7 @@ impl Claim {
             began_at,
             read_ahead: None,
             has_advanced: false,
+            suspicion: None,
         }
     }
 
@@ -101,6 +104,11 @@ impl Claim {
 
     pub(super) fn size_in_bytes(&self) -> usize {
         self.batches.len()
+    }
+
+    /// Returns true if the fetch must take no records besides these.
+    pub(super) fn is_exclusive(&self) -> bool {
+        self.suspicion.is_some() && self.record_count > 0
     }
 
     /// Returns true if the records are in memory, so that [`Claim::fill`] does not block.
@@ -117,7 +125,9 @@ impl Claim {
         follow_log_start(&self.led, &self.group_id);
         let (ticket, end) = (self.ticket, self.led.partition.visible_end(isolation_of(&terms.policy)));
         let end = self.read_ahead.as_ref().map_or(end, |read_ahead| read_ahead.end());
-        self.reserve(terms.records_max, end, |queue, want, now| queue.reserve(ticket, want, now))?;
+        self.reserve(terms.records_max, end, terms, |queue, want, now| queue.reserve(ticket, want, now))?;
+        self.suspicion =
+            self.reserved.first().and_then(|first| self.with_queue(|queue, _| queue.suspicion(first.start))?);
         let mut scan = Scan::default();
         match self.read(terms, &mut scan) {
             // The log start has moved, or another claim has used up the read-ahead. The next claim finds that out.
@@ -155,6 +165,9 @@ impl Claim {
             (!session.has_ended()).then(|| joined(self.reserved.iter().flat_map(deliver)))
         });
         let Some(acquired) = delivered.flatten() else { return Delivery::default() };
+        if let Some(Suspicion::Abandoned(offset)) = self.suspicion {
+            session.isolate(self.led.id(), offset);
+        }
         let reserved = std::mem::take(&mut self.reserved);
         if self.led.now().monotonic.since(self.began_at) > GRANT_AGE_MAX {
             self.with_queue(|queue, _| reserved.into_iter().for_each(|offsets| queue.store_locks(offsets)));
@@ -194,6 +207,7 @@ impl Claim {
         &mut self,
         count: u64,
         end: Offset,
+        terms: &ClaimTerms,
         reserve: impl FnOnce(&mut Queue, Want<'_>, Now) -> Vec<Range<Offset>>,
     ) -> Result<(), Failure> {
         let wants = self.with_queue(|queue, _| {
@@ -205,7 +219,8 @@ impl Claim {
         let own =
             cursors.filter(|_| self.read_ahead.is_none()).map(|at| look_ahead(at).map(|it| (at, it))).transpose()?;
         let index = self.read_ahead.as_ref().map_or(own.as_ref(), |read_ahead| read_ahead.index.as_ref());
-        let want = Want { count, end, index: index.map(|(at, lookahead)| (*at, lookahead)) };
+        let want =
+            Want { count, end, has_others: terms.has_others, index: index.map(|(at, lookahead)| (*at, lookahead)) };
         let reserved = self.with_queue(|queue, now| (queue.cursors(), reserve(queue, want, now), queue.cursors()));
         if let Some((before, reserved, after)) = reserved {
             self.has_advanced |= before != after;
@@ -262,7 +277,9 @@ impl Claim {
         let last_end = self.reserved.last().map_or(Offset::ZERO, |last| last.end);
         if terms.rounds_up && offsets.start < last_end && last_end < offsets.end {
             let count = (offsets.end - last_end).cast_unsigned();
-            self.reserve(count, offsets.end, |queue, want, now| queue.reserve_more(last_end, ticket, want, now))?;
+            self.reserve(count, offsets.end, terms, |queue, want, now| {
+                queue.reserve_more(last_end, ticket, want, now)
+            })?;
         }
         let count: i64 = self.reserved_within(offsets).map(|part| part.end - part.start).sum();
         if count == 0 {
@@ -271,8 +288,7 @@ impl Claim {
         let is_worth_cutting =
             batch.size_in_bytes() >= CUT_BYTES_MIN && count * 4 <= batch.header().record_count.into();
         let bytes = is_worth_cutting.then(|| self.cut_down(batch)).flatten().unwrap_or_else(|| batch.bytes());
-        if self.batches.len() + bytes.len() > terms.bytes_max && !(terms.at_least_one_batch && self.batches.is_empty())
-        {
+        if self.batches.len() + bytes.len() > terms.bytes_max && (terms.has_others || !self.batches.is_empty()) {
             return Ok(false);
         }
         self.batches.extend_from_slice(&bytes);

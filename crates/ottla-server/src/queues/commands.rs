@@ -71,6 +71,9 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
     let operation = match command.action {
         QueueAction::Describe | QueueAction::ListOpen { .. } => AclOperation::Describe,
         QueueAction::Reopen(_) | QueueAction::RetryNow | QueueAction::Purge => AclOperation::Read,
+        QueueAction::CheckDuplicate(_) => {
+            return check_topic(image, rights, AclOperation::Write, (command.topic_id, command.partition));
+        }
         QueueAction::Create(_) | QueueAction::Reset(_) | QueueAction::Delete => {
             return Err(ErrorCode::ClusterAuthorizationFailed.into());
         }
@@ -123,6 +126,10 @@ fn apply(broker: &Broker, led: &LedQueues, group_id: &str, action: QueueAction) 
             let end = end_offset(led)?;
             change(&|queue| queue.purge(end))
         }
+        QueueAction::CheckDuplicate(offset) => {
+            let is_indexed = led.partition.config().queue.obeys_headers && offset >= Offset::ZERO;
+            Some(QueueReply::IsDuplicate(is_indexed && mark_of(&led.partition, offset)? == Some(Mark::Duplicate)))
+        }
         QueueAction::Create(start) => reset(start, false)?,
         QueueAction::Reset(start) => reset(start, true)?,
         QueueAction::Delete => led.rewind(group_id, Offset::MAX, |queues, _| {
@@ -143,7 +150,8 @@ fn reopen(led: &LedQueues, group_id: &str, offsets: Vec<Offset>) -> Result<Optio
     let mut found = BTreeMap::new();
     for &offset in offsets.iter().filter(|offset| **offset < end) {
         if has_record(partition, offset)? {
-            found.insert(offset, if obeys_headers { due_time(partition, offset)? } else { None });
+            let mark = if obeys_headers { mark_of(partition, offset)? } else { None };
+            found.insert(offset, if let Some(Mark::Due(at)) = mark { Some(at) } else { None });
         }
     }
     led.rewind(group_id, found.keys().next().copied().unwrap_or(Offset::MAX), |queues, _| {
@@ -170,12 +178,12 @@ fn has_record(partition: &Partition, offset: Offset) -> Result<bool, Failure> {
     Ok(records.any(|record| record.offset == offset))
 }
 
-/// The due time of the record at `offset`, if it has one. Errors: OFFSET_NOT_AVAILABLE while the due index has not reached it.
-fn due_time(partition: &Partition, offset: Offset) -> Result<Option<Timestamp>, Failure> {
+/// The mark of the record at `offset`, if it has one. Errors: OFFSET_NOT_AVAILABLE while the due index has not reached it.
+fn mark_of(partition: &Partition, offset: Offset) -> Result<Option<Mark>, Failure> {
     let ahead = partition.look_ahead(offset, 1, DueKey::last_due_at(Timestamp(i64::MAX)), 0)?;
     match ahead.marks.first() {
         _ if ahead.index_end <= offset => Err(ErrorCode::OffsetNotAvailable.into()),
-        Some((marked, Mark::Due(at))) if *marked == offset => Ok(Some(*at)),
+        Some((marked, mark)) if *marked == offset => Ok(Some(*mark)),
         _ => Ok(None),
     }
 }

@@ -28,6 +28,9 @@ const RESPONSE_BYTES_MAX: usize = 8 << 20;
 /// The pause between turns that achieve nothing, as while the due index is being rebuilt.
 const STALL_PAUSE: Duration = Duration::from_millis(5);
 
+/// The longest wait of a fetch whose member holds a record in isolation. The acknowledgement may be waiting behind it.
+const ISOLATION_PAUSE: Duration = Duration::from_millis(100);
+
 /// The terms of one ShareFetch.
 pub(crate) struct FetchTerms {
     pub(crate) settings: ShareGroupSettings,
@@ -60,6 +63,12 @@ pub(crate) async fn fetch(
     terms: &FetchTerms,
     acknowledged: &Acknowledged,
 ) -> Fetched {
+    // The session of an outsider may serve many workers.
+    if !terms.is_outsider && terms.added.is_empty() && broker.queues.holds_isolated_record(session) {
+        acknowledged.request_writes();
+        timer::sleep(terms.wait_max.min(ISOLATION_PAUSE)).await;
+        return Fetched::default();
+    }
     let (bell, began_at) = (Arc::new(Notify::new()), timer::now());
     let (mut fetched, mut places) = (Fetched::default(), Vec::new());
     for id in session.partitions() {
@@ -188,13 +197,14 @@ impl Fetched {
         let bytes: usize = self.claims.iter().map(|(claim, _)| claim.size_in_bytes()).sum();
         let bytes_max = terms.bytes_max.min(RESPONSE_BYTES_MAX).saturating_sub(bytes);
         let records_left = terms.records_max.min(cap.unwrap_or(u64::MAX)).saturating_sub(self.record_count());
+        let is_full = bytes_max == 0 || self.claims.iter().any(|(claim, _)| claim.is_exclusive());
         ClaimTerms {
             policy: turn.policy,
             offset_reset: (!terms.is_outsider || terms.added.contains(&id)).then_some(terms.settings.offset_reset),
-            records_max: if bytes_max == 0 { 0 } else { records_left.min(turn.share.unwrap_or(u64::MAX)) },
-            rounds_up: terms.rounds_up && cap.is_none() && turn.share.is_none(),
+            records_max: if is_full { 0 } else { records_left.min(turn.share.unwrap_or(u64::MAX)) },
+            rounds_up: terms.rounds_up && !terms.settings.is_strict && cap.is_none() && turn.share.is_none(),
             bytes_max,
-            at_least_one_batch: bytes == 0,
+            has_others: bytes > 0,
         }
     }
 

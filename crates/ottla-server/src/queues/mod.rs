@@ -32,7 +32,7 @@ use ottla_metadata::{AclOperation, Image, SHARE_FEATURE};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{self, QueueCommand, QueueStatus};
-use ottla_queue::Policy;
+use ottla_queue::{Policy, RateLimit};
 use ottla_replica::Partition;
 use ottla_security::acl::{Resource, Rights};
 use ottla_settings::ShareGroupSettings;
@@ -217,7 +217,12 @@ fn policy_of(broker: &Broker, settings: &ShareGroupSettings, partition: &Partiti
         backoff: settings.retry_backoff,
         backoff_max: settings.retry_backoff_max,
         jitter: settings.retry_jitter,
-        rate_max: settings.delivery_rate_max.map(|rate| f64::from(rate) / partitions() as f64),
+        rate_max: settings.delivery_rate_max.map(|per_second| RateLimit {
+            per_second,
+            partition: partition.topic_partition().partition.0.cast_unsigned(),
+            partition_count: partitions() as u32,
+        }),
+        is_strict: settings.is_strict,
         allows_renew: settings.allows_renew,
         is_read_committed: settings.is_read_committed,
         has_dead_letters: settings.dead_letter_topic.is_some(),

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use ottla_base::Offset;
 use ottla_coordinator::PartitionId;
 use ottla_metadata::Image;
 use ottla_net::ConnectionInfo;
@@ -39,10 +40,15 @@ pub(crate) struct ShareSession {
     has_ended: AtomicBool,
 }
 
+#[derive(Default)]
 struct State {
     /// The epoch of the next request.
     epoch: i32,
     partitions: BTreeSet<PartitionId>,
+    /// The number of fetches. The epoch also counts acknowledgements, and so may always be even at a fetch.
+    rotation: usize,
+    /// The last record that the member was to hold without any other.
+    isolated: Option<(PartitionId, Offset)>,
 }
 
 /// The sessions that a connection has opened, a fact of its `Session`. They are closed when that is dropped.
@@ -67,7 +73,8 @@ impl Queues {
         if all.len() >= sessions_max {
             return Err(ErrorCode::ShareSessionLimitReached);
         }
-        let (state, has_ended) = (Mutex::new(State { epoch: 1, partitions: BTreeSet::new() }), AtomicBool::new(false));
+        let state = Mutex::new(State { epoch: 1, ..State::default() });
+        let has_ended = AtomicBool::new(false);
         let session = Arc::new(ShareSession { group_id: key.0.clone(), member_id: key.1.clone(), state, has_ended });
         all.insert(key, session.clone());
         drop(all);
@@ -97,6 +104,13 @@ impl Queues {
             state.epoch = epoch.checked_add(1).unwrap_or(1);
         }
         Ok(session)
+    }
+
+    /// Returns true while the member of `session` holds the record of [`ShareSession::isolate`].
+    pub(super) fn holds_isolated_record(&self, session: &ShareSession) -> bool {
+        let Some((id, offset)) = session.state.lock().isolated else { return false };
+        let Some(led) = self.led.lock().get(&id).cloned() else { return false };
+        led.with_queue(&session.group_id, |queue, _| queue.is_held_by(&session.member_id, offset)).unwrap_or(false)
     }
 
     /// Closes `session` unless it has ended, and releases its member's records. Returns the writes of that, which have been requested.
@@ -140,13 +154,19 @@ impl ShareSession {
         Ok(new)
     }
 
-    /// The partitions. Each request begins with another one, so that none is starved.
+    /// The partitions. Each call begins with another one, so that none is starved.
     pub(super) fn partitions(&self) -> Vec<PartitionId> {
-        let state = self.state.lock();
+        let mut state = self.state.lock();
         let mut partitions: Vec<_> = state.partitions.iter().copied().collect();
-        let first = (state.epoch.cast_unsigned() as usize - 1).checked_rem(partitions.len()).unwrap_or(0);
+        let first = state.rotation.checked_rem(partitions.len()).unwrap_or(0);
+        state.rotation = state.rotation.wrapping_add(1);
         partitions.rotate_left(first);
         partitions
+    }
+
+    /// Notes that the member gets no other record while it holds this one.
+    pub(super) fn isolate(&self, id: PartitionId, offset: Offset) {
+        self.state.lock().isolated = Some((id, offset));
     }
 
     /// Returns true if the session was closed or replaced.

@@ -62,6 +62,14 @@ settings! {
         /// Maximum number of records that a member gets with one fetch, whatever it asks for; 0 means no limit.
         _ = Setting::int("share.fetch.max.records").default("0").at_least(0).of_group(&[]).ours();
 
+        /// Assigns every member all partitions of its topics, so that no record waits for a busy, stopping or dead
+        /// member while another is idle. Otherwise the members are divided among the partitions, as in Kafka.
+        _ = Setting::boolean("share.assign.all.partitions").default("false").of_group(&[]).ours();
+
+        /// Gives a fetch no more records than it asks for, rejects the acknowledgement of a record that is already
+        /// finished, and delivers the last attempt of a record alone if that may have crashed a member.
+        _ = Setting::boolean("share.delivery.strict").default("false").of_group(&[]).ours();
+
         /// Topics in the order in which a fetch takes records from them, highest priority first. Other topics come last.
         _ = Setting::list("share.topic.priorities").default("").fitting(are_topic_names).of_group(&[]).ours();
 

@@ -33,7 +33,7 @@ impl ShareGroup {
         for (_, topic_id, partition_count) in self.assignable(topics) {
             hash.add(&topic_id.0.0);
             hash.add(&partition_count.to_be_bytes());
-            hash.add(&[config.has_priorities.into()]);
+            hash.add(&[u8::from(config.has_priorities) | (u8::from(config.assigns_all_partitions) << 1)]);
         }
         let is_raised = self.group_epoch().epoch != epoch_before;
         let changed =
@@ -90,7 +90,10 @@ impl ShareGroup {
             let subscribers = Vec::from_iter((0..members.len()).filter(subscribes));
             let partitions = pool.iter().flat_map(|&(_, id, count)| (0..count).map(move |it| (id, PartitionIndex(it))));
             let partitions: Vec<PartitionId> = BTreeSet::from_iter(partitions).into_iter().collect();
-            let shares = assignor::assign(&partitions, &Vec::from_iter(subscribers.iter().map(previous)));
+            let shares = match config.assigns_all_partitions {
+                true => vec![Partitions::from_iter(partitions); subscribers.len()],
+                false => assignor::assign(&partitions, &Vec::from_iter(subscribers.iter().map(previous))),
+            };
             subscribers.iter().zip(shares).for_each(|(at, share)| targets[*at].extend(share));
         }
         targets

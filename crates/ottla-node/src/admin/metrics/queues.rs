@@ -79,6 +79,11 @@ pub(super) fn write(text: &mut Exposition, mut queues: Vec<(String, TopicPartiti
     for (labels, status) in &queues {
         family.sample(labels, status.totals.delivered);
     }
+    let help = limited("Jobs that were skipped, because they repeat a unique id.");
+    let mut family = text.family("ottla_queue_duplicate_jobs_total", Kind::Counter, &help);
+    for (labels, status) in &queues {
+        family.sample(labels, status.totals.duplicates);
+    }
     let help = limited("Age of the oldest waiting job, from its timestamp or its due time; 0 if none waits.");
     let mut family = text.family("ottla_queue_oldest_waiting_seconds", Kind::Gauge, &help);
     for (labels, status) in &queues {

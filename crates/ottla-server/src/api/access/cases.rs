@@ -3,7 +3,7 @@
 use std::any::Any;
 
 use futures_util::future::LocalBoxFuture;
-use ottla_base::PartitionIndex;
+use ottla_base::{Offset, PartitionIndex};
 use ottla_metadata::AclOperation::*;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::offset_fetch_request::{OffsetFetchRequestTopic, OffsetFetchRequestTopics};
@@ -249,6 +249,7 @@ fn of_share_groups() -> Vec<Case> {
         }).in_share_session(),
         Case::new(&[(Describe, GROUP), (Describe, TOPIC)], commands(QueueAction::Describe)).of("that describes a queue"),
         Case::new(&[(Read, GROUP), (Read, TOPIC)], commands(QueueAction::Purge)).of("that retries or purges a queue's jobs"),
+        Case::new(&[(Write, TOPIC)], commands(QueueAction::CheckDuplicate(Offset::ZERO))).of("that asks if a job is a duplicate"),
         case!([(Describe, GROUP), (Describe, TOPIC)], DescribeShareGroupOffsetsRequest { groups [
             group_id = group(); topics = Some(vec![message!(DescribedTopic { topic_name = topic(); partitions [] })])
         ] }),

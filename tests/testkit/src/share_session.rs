@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{GroupId, ShareAcknowledgeRequest, ShareFetchRequest, StrBytes, Uuid};
 use ottla_protocol::messages::{share_acknowledge_request as acknowledge, share_fetch_request as fetch};
-use ottla_protocol::share::{AcquireMode as _, RECORD_LIMIT};
+use ottla_protocol::share::{AcquireMode as _, BATCH_OPTIMIZED, RECORD_LIMIT};
 use ottla_records::Record;
 
 use crate::{Client, requests, wait};
@@ -30,6 +30,7 @@ pub struct ShareSession {
     member_id: StrBytes,
     topic_id: Uuid,
     epoch: i32,
+    acquire_mode: i8,
     held: Vec<RangeInclusive<i64>>,
 }
 
@@ -41,7 +42,21 @@ impl ShareSession {
         let group_id = GroupId(StrBytes::from_string(topic.to_owned()));
         // Kafka demands the form of an id.
         let member_id = StrBytes::from_string(format!("member{member:015}A"));
-        Ok(ShareSession { client, group_id, member_id, topic_id, epoch: 0, held: Vec::new() })
+        Ok(ShareSession {
+            client,
+            group_id,
+            member_id,
+            topic_id,
+            epoch: 0,
+            acquire_mode: RECORD_LIMIT,
+            held: Vec::new(),
+        })
+    }
+
+    /// Lets the broker round fetches up to whole batches, as librdkafka does. A fetch fails if the broker does so.
+    #[must_use]
+    pub fn batch_optimized(self) -> ShareSession {
+        ShareSession { acquire_mode: BATCH_OPTIMIZED, ..self }
     }
 
     /// Accepts the records that it holds, and waits for at least one more. Errors: as [`ShareSession::fetch`], or none comes in time.
@@ -75,6 +90,11 @@ impl ShareSession {
         }
         ensure!(records.len() <= records_max, "{} records were acquired, not {records_max}", records.len());
         Ok(records)
+    }
+
+    /// Leaves the records that it holds unacknowledged.
+    pub fn keep_held(&mut self) {
+        self.held.clear();
     }
 
     /// Accepts the records that it holds. Errors: that was not confirmed.
@@ -115,7 +135,7 @@ impl ShareSession {
             .with_max_bytes(records_max * RECORD_BYTES)
             .with_max_records(records_max)
             .with_batch_size(records_max)
-            .with_acquire_mode(RECORD_LIMIT)
+            .with_acquire_mode(self.acquire_mode)
             .with_topics(vec![topic])
     }
 

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{Timestamp, queue_headers};
+use ottla_base::{Offset, Timestamp, queue_headers};
 use ottla_client::{Producer, ProducerOptions, ProducerRecord};
 use ottla_protocol::ErrorCode;
+use ottla_protocol::queue::{QueueAction, QueueReply};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -94,6 +95,17 @@ impl JobProducer<'_> {
             }
         }
         Ok(added)
+    }
+
+    /// Returns true if queues skip `job`, because it repeats a unique id; `None` if its leader is unavailable, or too
+    /// old to tell. That is no error, because the job is added.
+    pub async fn is_duplicate(&self, job: AddedJob) -> Option<bool> {
+        let actions = [(job.partition, QueueAction::CheckDuplicate(Offset(job.offset?)))];
+        let topic = self.admin.topic(self.topic).await.ok()?;
+        match self.admin.try_commands("", &topic, actions.into()).await.ok()?.remove(&job.partition)?? {
+            QueueReply::IsDuplicate(is_duplicate) => Some(is_duplicate),
+            _ => None,
+        }
     }
 
     /// A topic without `queue.headers` would deliver a delayed job at once. A user who may only write to it has to know that.

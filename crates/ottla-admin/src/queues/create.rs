@@ -8,7 +8,8 @@ use ottla_protocol::queue::{QueueAction, QueueReply};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::settings::{ATTEMPTS, BACKOFF, BACKOFF_MAX, DEAD_LETTER_TOPIC, LOCK, RATE};
+use super::dead::about;
+use super::settings::{self, ATTEMPTS, BACKOFF, BACKOFF_MAX, DEAD_LETTER_TOPIC, LOCK, RATE, SAFEGUARDS, TOPIC_FLAGS};
 use super::{QueueName, QueueSettings};
 use crate::configs::{Config, Operation, Resource, Source};
 use crate::offsets::OffsetSpec;
@@ -62,6 +63,8 @@ pub struct CreatedQueue {
     pub replication_factor: usize,
     /// The group's settings.
     pub settings: QueueSettings,
+    /// The guarantees of a queue that this one lacks, as sentences.
+    pub warnings: Vec<String>,
 }
 
 impl NewQueue {
@@ -87,6 +90,7 @@ impl NewQueue {
         let default_backoff = is_unset(BACKOFF).then(|| BACKOFF_DEFAULT.min(self.backoff_max.unwrap_or(Duration::MAX)));
         let values = [
             ("share.auto.offset.reset", is_unset("share.auto.offset.reset").then(|| "earliest".to_owned())),
+            ("share.isolation.level", is_unset("share.isolation.level").then(|| "read_committed".to_owned())),
             (ATTEMPTS, self.attempts.map(|attempts| attempts.to_string())),
             (BACKOFF, self.backoff.or(default_backoff).map(millis)),
             (BACKOFF_MAX, self.backoff_max.map(millis)),
@@ -130,22 +134,31 @@ impl Admin {
         if dead_letter_topic == name.topic {
             return Err(queues::Error::OwnDeadLetterTopic(dead_letter_topic).into());
         }
-        let jobs = [("queue.headers", "true"), ("retention.until.finished", "true")];
+        let jobs = TOPIC_FLAGS.map(|name| (name, "true"));
         let jobs = new_topic(&name.topic, partitions.unwrap_or(1), &jobs);
-        let letters = [("errors.deadletterqueue.group.enable", "true"), ("retention.ms", "-1")];
+        let letters =
+            [("errors.deadletterqueue.group.enable", "true"), ("retention.ms", "-1"), ("retention.bytes", "-1")];
         let letters = new_topic(&dead_letter_topic, 1, &letters);
         let operations = queue.group_configs(&configs, &dead_letter_topic);
 
-        self.validate_if_new(&jobs).await?;
+        let job_configs = self.ensure_topic(&jobs, jobs.configs.len(), true).await?;
         self.validate_group_configs(&group, &operations).await?;
-        self.ensure_topic(&letters, 1).await.map_err(|error| error.about(format!("topic {dead_letter_topic}")))?;
-        self.ensure_topic(&jobs, jobs.configs.len()).await?;
+        let letter_configs = self.ensure_topic(&letters, 1, false).await.map_err(about(&dead_letter_topic))?;
+        self.ensure_topic(&jobs, jobs.configs.len(), false).await?;
         // The values are valid, but the broker that checks them may not know the dead-letter topic yet.
         let mut retry = Retry::within(METADATA_WAIT);
         while let Err(error) = self.alter_configs(&group, &operations, false).await {
             if error.code() != Some(ErrorCode::InvalidConfig) || !retry.pause().await {
                 return Err(error);
             }
+        }
+        let mut warnings = Vec::new();
+        warnings.extend(compaction_warning(&name.topic, &job_configs));
+        warnings.extend(compaction_warning(&dead_letter_topic, &letter_configs));
+        warnings.extend(expiry_warning(&dead_letter_topic, &letter_configs));
+        if !self.set_safeguards(&group, &configs).await? {
+            let names = SAFEGUARDS.join(" and ");
+            warnings.push(format!("a broker is too old for {names}: repeat this command after the upgrade"));
         }
 
         let topic = self.created_topic(&name.topic).await?;
@@ -156,6 +169,7 @@ impl Admin {
             partitions: topic.partitions.len(),
             replication_factor: topic.replication_factor(),
             settings: self.queue_settings(&name.group).await?,
+            warnings,
         })
     }
 
@@ -168,19 +182,34 @@ impl Admin {
         self.alter_configs(group, operations, true).await.err().filter(names_prefix).map_or(Ok(()), Err)
     }
 
-    /// Errors: the topic is new, and cannot be created.
-    async fn validate_if_new(&self, topic: &NewTopic) -> Result<()> {
-        match self.validate_topic(topic).await {
-            Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error),
-            _ => Ok(()),
+    /// Sets the safeguards for which the group, which has `configs`, has no value. Returns false if a broker is too old.
+    async fn set_safeguards(&self, group: &Resource, configs: &[Config]) -> Result<bool> {
+        let mut operations = Vec::new();
+        for name in SAFEGUARDS {
+            let Some(config) = configs.iter().find(|config| config.name == name) else { return Ok(false) };
+            if config.source != Source::Group {
+                operations.push((name.to_owned(), Operation::Set("true".to_owned())));
+            }
+        }
+        match self.alter_configs(group, &operations, false).await {
+            Err(error) if error.code() == Some(ErrorCode::InvalidConfig) => Ok(false),
+            altered => altered.map(|()| true),
         }
     }
 
-    /// Creates `topic`. If it exists, it gets only the first `required` of the configs, and keeps its own values of the others.
-    async fn ensure_topic(&self, topic: &NewTopic, required: usize) -> Result<()> {
-        match self.create_topic(topic).await {
+    /// Creates `topic`. If it exists, it gets the first `required` of the configs, and the others unless it has values
+    /// of its own. Returns the configs that it had; none if it is new.
+    async fn ensure_topic(&self, topic: &NewTopic, required: usize, validate_only: bool) -> Result<Vec<Config>> {
+        // The brokers' default may be compaction. An existing topic keeps its policy, lest retention delete its records.
+        let mut new = topic.clone();
+        new.configs.extend([("cleanup.policy".to_owned(), "delete".to_owned())]);
+        let created = match validate_only {
+            true => self.validate_topic(&new).await.map(drop),
+            false => self.create_topic(&new).await.map(drop),
+        };
+        match created {
             Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {}
-            created => return created.map(drop),
+            created => return created.map(|()| Vec::new()),
         }
         let resource = Resource::Topic(topic.name.clone());
         let configs = self.describe_configs(&resource).await?;
@@ -191,7 +220,10 @@ impl Admin {
                 operations.push((name.clone(), Operation::Set(value.clone())));
             }
         }
-        if operations.is_empty() { Ok(()) } else { self.alter_configs(&resource, &operations, false).await }
+        if !operations.is_empty() {
+            self.alter_configs(&resource, &operations, validate_only).await?;
+        }
+        Ok(configs)
     }
 
     /// The metadata of a topic that exists, although the broker that responds may not know it yet.
@@ -224,6 +256,19 @@ impl Admin {
     }
 }
 
+/// Brokers reject compaction for a queue, but an earlier version or a change of their default may have brought it.
+fn compaction_warning(topic: &str, configs: &[Config]) -> Option<String> {
+    settings::is_compacted(configs)
+        .then(|| format!("topic {topic} is compacted, which removes jobs: set its cleanup.policy=delete"))
+}
+
+fn expiry_warning(dead_letter_topic: &str, configs: &[Config]) -> Option<String> {
+    let mut own =
+        configs.iter().filter(|config| config.source == Source::Topic && config.value.as_deref() != Some("-1"));
+    let limit = &own.find(|config| ["retention.ms", "retention.bytes"].contains(&config.name.as_str()))?.name;
+    Some(format!("topic {dead_letter_topic} has its own {limit}, so dead jobs expire"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -250,9 +295,14 @@ mod tests {
         let target = "errors.deadletterqueue.topic.name=dlq.g";
         assert_eq!(
             set_configs(&queue, &[]),
-            ["share.auto.offset.reset=earliest", "share.retry.backoff.ms=2000", target]
+            [
+                "share.auto.offset.reset=earliest",
+                "share.isolation.level=read_committed",
+                "share.retry.backoff.ms=2000",
+                target
+            ]
         );
-        let own = ["share.auto.offset.reset", BACKOFF, ATTEMPTS];
+        let own = ["share.auto.offset.reset", "share.isolation.level", BACKOFF, ATTEMPTS];
         assert_eq!(set_configs(&queue, &own), [target]);
         assert_eq!(
             set_configs(&NewQueue { attempts: Some(3), ..queue }, &own),

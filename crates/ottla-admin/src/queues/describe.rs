@@ -14,7 +14,7 @@ use crate::topics::Topic;
 use crate::{Admin, Error, Result, queues};
 
 /// The number of groups that a list asks about at a time.
-const PARALLEL: usize = 8;
+pub(super) const PARALLEL: usize = 8;
 
 /// The unfinished jobs of a queue by state. The numbers count offsets, among which may be transaction markers and compacted records.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, JsonSchema)]
@@ -100,6 +100,8 @@ pub struct QueueTotals {
     pub archived: u64,
     /// Unfinished jobs that retention or a deletion of records has removed.
     pub lost: u64,
+    /// Jobs that were skipped, because they repeat a unique id.
+    pub duplicates: u64,
     /// Accepted jobs by the number of their attempts, beginning with 1.
     pub attempts: Vec<u64>,
     /// Accepted jobs by the time from their last delivery, in the buckets of [`ottla_base::BUCKET_BOUNDS`] and one above them.
@@ -123,9 +125,12 @@ impl Admin {
     /// Describes a queue, also if some of its partitions are offline. Errors: [`Error::UnknownTopic`], [`queues::Error::UnknownQueue`].
     pub async fn describe_queue(&self, name: &QueueName) -> Result<QueueDescription> {
         let topic = self.topic(&name.topic).await?;
-        let (statuses, membership, settings) =
-            try_join3(self.statuses(name, &topic), self.group_membership(&name.group), self.visible_settings(name))
-                .await?;
+        let (statuses, membership, settings) = try_join3(
+            self.statuses(name, &topic),
+            self.group_membership(&name.group),
+            self.visible_settings(&name.group),
+        )
+        .await?;
         let Statuses { known, unavailable } = statuses;
         if known.is_empty() && unavailable.is_empty() {
             return Err(queues::Error::UnknownQueue(name.clone()).into());
@@ -222,6 +227,7 @@ impl QueueTotals {
         self.dead_lettered += other.dead_lettered;
         self.archived += other.archived;
         self.lost += other.lost;
+        self.duplicates += other.duplicates;
         self.processing_seconds_sum += other.processing_micros as f64 / 1e6;
         add_buckets(&mut self.attempts, &other.attempts);
         add_buckets(&mut self.processing, &other.processing);

@@ -1,6 +1,6 @@
 //! Queues: topics that share groups work off job by job. `docs/queues.md` is the manual.
 //!
-//! - `create.rs` sets a queue up, `settings.rs` reads the settings of its group, and `add.rs` adds jobs.
+//! - `create.rs` sets a queue up, and `delete.rs` removes it. `settings.rs` reads its settings, and `add.rs` adds jobs.
 //! - `describe.rs` counts jobs, and `open.rs` lists, retries and purges unfinished ones. Both ask the leaders through `commands.rs`.
 //! - `dead.rs` lists dead letters, `redrive.rs` sends them back, and `place.rs` remembers those that were sent back.
 //! - `offsets.rs`: the start offsets of share groups, through Kafka's own APIs.
@@ -9,6 +9,7 @@ mod add;
 mod commands;
 mod create;
 mod dead;
+mod delete;
 mod describe;
 mod offsets;
 mod open;
@@ -22,6 +23,7 @@ use serde::Serialize;
 pub use self::add::{AddedJob, JobProducer, NewJob};
 pub use self::create::{CreatedQueue, NewQueue};
 pub use self::dead::{DeadJob, DeadPage, LetterId};
+pub use self::delete::{PartKind, QueueDeletion, QueuePart};
 pub use self::describe::{JobCounts, QueueDescription, QueuePartition, QueueSummary, QueueTotals};
 pub use self::offsets::ShareOffset;
 pub use self::open::{JobState, OpenJob};

@@ -150,7 +150,7 @@ impl Admin {
 
     async fn is_compacted(&self, topic: &str) -> Result<bool> {
         let configs = self.describe_configs(&Resource::Topic(topic.to_owned())).await?;
-        Ok(settings::value::<String>(&configs, "cleanup.policy").is_some_and(|policy| policy.contains("compact")))
+        Ok(settings::is_compacted(&configs))
     }
 
     /// Reopens the jobs of `letters` in `topic`, and returns those that it no longer has.

@@ -6,7 +6,6 @@ use ottla_protocol::ErrorCode;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::QueueName;
 use crate::configs::{Config, Resource};
 use crate::{Admin, Result, queues};
 
@@ -16,6 +15,12 @@ pub(super) const BACKOFF_MAX: &str = "share.retry.backoff.max.ms";
 pub(super) const LOCK: &str = "share.record.lock.duration.ms";
 pub(super) const RATE: &str = "share.delivery.rate.max";
 pub(super) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+
+/// The group's settings that are `true` in a queue, and that brokers of earlier versions do not know.
+pub(super) const SAFEGUARDS: [&str; 2] = ["share.assign.all.partitions", "share.delivery.strict"];
+
+/// The topic's settings that are `true` in a queue.
+pub(super) const TOPIC_FLAGS: [&str; 2] = ["queue.headers", "retention.until.finished"];
 
 /// The settings of a queue's group. A number is null if the broker does not list its config.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, JsonSchema)]
@@ -41,8 +46,8 @@ impl Admin {
     }
 
     /// The same, or `None` if the user may not read them.
-    pub(super) async fn visible_settings(&self, name: &QueueName) -> Result<Option<QueueSettings>> {
-        match self.queue_settings(&name.group).await {
+    pub(super) async fn visible_settings(&self, group: &str) -> Result<Option<QueueSettings>> {
+        match self.queue_settings(group).await {
             Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => Ok(None),
             settings => settings.map(Some),
         }
@@ -71,4 +76,9 @@ impl QueueSettings {
 /// The value of the config `name`.
 pub(super) fn value<T: FromStr>(configs: &[Config], name: &str) -> Option<T> {
     configs.iter().find(|config| config.name == name)?.value.as_deref()?.trim().parse().ok()
+}
+
+/// Returns true if a topic with `configs` is compacted.
+pub(super) fn is_compacted(configs: &[Config]) -> bool {
+    value::<String>(configs, "cleanup.policy").is_some_and(|policy| policy.contains("compact"))
 }

@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader};
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use testkit::{Broker, CommandOutput, Launcher, OttlaCli, Page, wait};
+use testkit::{Broker, CommandOutput, Launcher, OttlaCli, Page, ShareSession, wait};
 
 /// Prints its job, and fails or rejects those that ask for it.
 const COMMAND: &str = r#"job=$(cat); echo "$job $OTTLA_JOB_ID $OTTLA_JOB_ATTEMPT $OTTLA_JOB_HEADER_FROM"
@@ -73,8 +73,8 @@ fn jobs_are_worked_off_retried_given_up_and_redriven() -> Result<()> {
     assert_eq!(queue.run("queue add mail --header from=shell", "good\nfail\n\nreject\n")?, "added 3 jobs to mail\n");
     assert_eq!(queue.run("queue add mail later --delay 1d", "")?, "added job mail:0:3\n");
     queue.await_counts([3, 0, 1, 0]);
-    queue.run("queue add mail once --unique ann", "")?;
-    queue.run("queue add mail twice --unique ann", "")?;
+    assert_eq!(queue.json("queue add mail once --unique ann")?["duplicate"], false);
+    assert_eq!(queue.json("queue add mail twice --unique ann")?["duplicate"], true);
 
     assert_eq!(
         queue.work("--exit --concurrency 3", COMMAND)?,
@@ -87,6 +87,7 @@ fn jobs_are_worked_off_retried_given_up_and_redriven() -> Result<()> {
         ]
     );
     queue.await_counts([0, 0, 1, 2]);
+    assert_eq!(queue.json("queue describe mail")?["totals"]["duplicates"], 1);
     queue.await_metric(r#"ottla_queue_dead_jobs{group="mail"} 2"#);
 
     let dead = queue.json("queue describe mail --dead")?;
@@ -111,6 +112,30 @@ fn jobs_are_worked_off_retried_given_up_and_redriven() -> Result<()> {
     assert_eq!(queue.json("group describe mail")?[0]["group_type"], "share");
     queue.run("group delete mail", "")?;
     assert_eq!(queue.json("queue list")?, json!([]));
+    queue.run("queue delete mail", "")?;
+    for leftovers in ["topic list", "group list"] {
+        assert!(!queue.run(leftovers, "")?.contains("mail"));
+    }
+    Ok(())
+}
+
+#[test]
+fn deleting_a_queue_keeps_what_others_use() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("queue create mail --group audit --dead-letter-topic dlq.mail", "")?;
+    queue.run("queue create urgent --group mail", "")?;
+    let deleted_parts = |arguments: &str| -> Result<Vec<Value>> {
+        let output = queue.json(&format!("queue delete {arguments}"))?;
+        let deleted = output["parts"].as_array().unwrap().iter().filter(|part| part["kept_because"].is_null());
+        Ok(deleted.map(|part| part["kind"].clone()).collect())
+    };
+    assert!(deleted_parts("urgent").is_err());
+    assert!(deleted_parts("urgent --group audit --if-exists")?.is_empty());
+    assert!(deleted_parts("mail")?.is_empty());
+    assert_eq!(deleted_parts("urgent --group mail")?, ["topic", "group"]);
+    assert_eq!(deleted_parts("mail --group audit --keep-topic")?, ["dead_letter_topic", "group"]);
+    assert!(queue.run("queue add mail job --delay 1h", "").unwrap_err().to_string().contains("queue.headers"));
+    assert_eq!(queue.json("queue create mail")?["settings"]["attempts"], 5);
     Ok(())
 }
 
@@ -131,7 +156,11 @@ fn a_redrive_goes_on_after_jobs_that_cannot_come_back() -> Result<()> {
     });
     queue.run("topic delete deleted", "")?;
     queue.run("topic delete-records compacted --before end --yes", "")?;
-    queue.run("config alter --topic compacted --set cleanup.policy=compact", "")?;
+    let compact = "config alter --topic compacted --set cleanup.policy=compact";
+    assert!(queue.run(compact, "").unwrap_err().to_string().contains("would remove unfinished jobs"));
+    queue.run(&format!("{compact} --set queue.headers=false --set retention.until.finished=false"), "")?;
+    assert!(queue.run("queue create compacted", "").is_err());
+    assert!(!queue.run("topic list", "")?.contains("dlq.compacted"));
 
     assert_eq!(queue.json("queue redrive mail")?, json!({"reopened": 1, "copied": 0, "gone": 2}));
     assert_eq!(queue.json("queue redrive mail")?, json!({"reopened": 0, "copied": 0, "gone": 0}));
@@ -157,6 +186,23 @@ fn an_interrupted_worker_finishes_its_job_and_takes_no_other() -> Result<()> {
     assert_eq!((code, stdout.as_str()), (Some(0), "first job\n"));
     assert_eq!(notes.last().as_deref(), Some("ottla: stopped: 1 accepted, 0 released, 0 rejected"));
     queue.await_counts([1, 0, 0, 0]);
+    Ok(())
+}
+
+#[test]
+fn a_worker_that_fetches_ahead_holds_the_last_attempt_after_a_crash_alone() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("queue add mail a b c", "")?;
+    let connect = |member| ShareSession::connect(queue.broker.address(), "mail", member);
+    assert_eq!(connect(0)?.take(2)?.len(), 2);
+    queue.await_counts([3, 0, 0, 0]);
+
+    let mut worker = connect(1)?;
+    assert_eq!(worker.take(3)?.len(), 1);
+    assert_eq!(worker.take(3)?.len(), 1);
+    worker.keep_held();
+    assert!(worker.fetch(3)?.is_empty());
+    assert_eq!(connect(2)?.take(3)?.len(), 1);
     Ok(())
 }
 

@@ -16,7 +16,7 @@ use super::advise;
 use crate::cli::args::{duration, name_value};
 use crate::cli::connect::Connect;
 use crate::cli::produce::lines::Lines;
-use crate::cli::terminal::output::Output;
+use crate::cli::terminal::output::{Output, note};
 
 /// The largest job of `--whole-input`: a record must fit into a request, of `socket.request.max.bytes`.
 const INPUT_BYTES_MAX: u64 = 100 << 20;
@@ -80,6 +80,9 @@ struct Added<'a> {
     /// Left out for the lines of standard input, which may be without end.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     jobs: Vec<AddedJob>,
+    /// True if the job repeats its unique id. Left out without one, or if the broker has not told.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    duplicate: Option<bool>,
 }
 
 pub(super) fn run(add: &Add) -> anyhow::Result<()> {
@@ -93,7 +96,7 @@ pub(super) fn run(add: &Add) -> anyhow::Result<()> {
     }
     add.connect.run(async |admin| {
         let mut producer = admin.job_producer(&add.topic).await.map_err(|error| add.advise(error))?;
-        let mut added = Added { topic: &add.topic, added: 0, jobs: Vec::new() };
+        let mut added = Added { topic: &add.topic, added: 0, jobs: Vec::new(), duplicate: None };
         if values.is_empty() {
             let outcome = add.add_lines(&mut producer, &mut added.added).await;
             outcome.map_err(|error| match added.added {
@@ -103,6 +106,12 @@ pub(super) fn run(add: &Add) -> anyhow::Result<()> {
         } else {
             added.jobs = add.add(&mut producer, values).await?;
             added.added = added.jobs.len();
+        }
+        if let (Some(id), [job]) = (&add.unique, &added.jobs[..]) {
+            added.duplicate = producer.is_duplicate(*job).await;
+            if added.duplicate == Some(true) {
+                note(format_args!("warning: workers will skip this job, because it repeats the unique id {id}"));
+            }
         }
         let text = match added.jobs[..] {
             [AddedJob { partition, offset: Some(offset) }] => format!("added job {}:{partition}:{offset}\n", add.topic),

@@ -94,6 +94,9 @@ pub(super) fn run(create: &Create) -> anyhow::Result<()> {
         if let Err(Error::Queue(queues::Error::UnknownQueue(_))) = admin.describe_queue(&queue.name).await {
             note("the group has workers, so this queue is listed, and retention waits for it, only once one of them reads the topic");
         }
+        for warning in &created.warnings {
+            note(format_args!("warning: {warning}"));
+        }
         let name = title(&queue.name);
         let heading = if created.created { format!("created {name}") } else { format!("{name} exists") };
         let settings = settings_text(&created.settings);

@@ -128,6 +128,9 @@ fn totals_text(totals: &QueueTotals) -> String {
             Vec::from_iter(attempts.map(|(attempt, count): (u32, _)| format!("{count} in attempt {attempt}")));
         text += &format!("accepted: {}, after {} on average\n", attempts.join(", "), span(mean));
     }
+    if totals.duplicates > 0 {
+        text += &format!("skipped: {} with a repeated unique id\n", counted(totals.duplicates, "job", "jobs"));
+    }
     if totals.archived > 0 {
         text += &format!(
             "warning: {} dropped, because the group has no dead-letter topic\n",

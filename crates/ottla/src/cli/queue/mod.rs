@@ -2,6 +2,7 @@
 
 mod add;
 mod create;
+mod delete;
 mod describe;
 mod jobs;
 mod list;
@@ -45,6 +46,8 @@ enum Action {
     Redrive(redrive::Redrive),
     /// Drop the unfinished or the dead jobs of a queue
     Purge(purge::Purge),
+    /// Delete a queue with its jobs and settings
+    Delete(delete::Delete),
 }
 
 /// The arguments that name a queue.
@@ -68,6 +71,7 @@ pub(super) fn run(queue: Queue) -> anyhow::Result<()> {
         Action::Describe(describe) => describe::run(&describe),
         Action::Redrive(redrive) => redrive::run(&redrive),
         Action::Purge(purge) => purge::run(&purge),
+        Action::Delete(delete) => delete::run(&delete),
     }
 }
 

@@ -13,7 +13,7 @@ use crate::cli::terminal::output::Output;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Finishes all waiting, active, retrying and delayed jobs without running them. Their records stay in the topic, and other
-groups keep their jobs.
+groups keep their jobs. Their unique ids still count until the end of queue.unique.window.ms.
 
 Examples:
     ottla queue purge mail

@@ -1,4 +1,4 @@
-//! The share consumers of Java, librdkafka and franz-go, without any setting of Ottla's own.
+//! The share consumers of Java, librdkafka and franz-go, in a plain share group and then in a queue.
 
 use std::time::Duration;
 
@@ -69,6 +69,7 @@ fn plain_and_secured(program: ClientProgram, jobs: &[(&str, &[&str])]) -> Result
     assert_eq!(eve.process.stdout(), "");
 
     finishes(&broker, Worker::start(program, &secure, QUEUE, &[&trusted, "alice", PASSWORD])?, 0, jobs)?;
+    ottla(&plain, &format!("queue create {QUEUE} --backoff 0s"), "")?;
     // The next member gets none of the finished jobs.
     add(&plain, jobs)?;
     finishes(&broker, Worker::start(program, &plain, QUEUE, &[])?, jobs.len() as i64, jobs)

@@ -17,7 +17,8 @@ fn other_workers_finish_all_later_jobs_while_the_first_is_held() -> Result<()> {
     let broker = Launcher::default().settings(locks).start()?;
     ottla(&broker.bootstrap(), &format!("queue create {QUEUE} --partitions 1"), "")?;
     add_numbered(&mut broker.client()?, QUEUE, 1 + later, |index| (index, None))?;
-    let mut holder = ShareSession::connect(broker.address(), QUEUE, WORKERS)?;
+    // A queue gives it one job of the batch, although it does not insist on its limit.
+    let mut holder = ShareSession::connect(broker.address(), QUEUE, WORKERS)?.batch_optimized();
     assert_eq!(holder.take(1)?[0].offset.0, 0);
 
     let began_at = wait::now();

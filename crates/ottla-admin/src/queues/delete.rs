@@ -1,0 +1,199 @@
+//! Deletes a queue: its topic, its dead-letter topic, and its group with its settings, as far as nothing else uses them.
+//!
+//! The settings name the dead-letter topic, so they go last, and a deletion that has failed midway can be repeated.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::redrive::place_group;
+use serde::Serialize;
+
+use super::dead::about;
+use super::describe::PARALLEL;
+use super::settings::{self, SAFEGUARDS, TOPIC_FLAGS};
+use super::{QueueName, QueueSettings};
+use crate::configs::{Config, Operation, Resource, Source};
+use crate::groups::GroupListing;
+use crate::{Admin, Error, Result, queues};
+
+/// The plan for [`Admin::delete_queue`].
+#[derive(Debug, Clone)]
+pub struct QueueDeletion {
+    name: QueueName,
+    /// The parts that exist, in the order of their deletion.
+    pub parts: Vec<QueuePart>,
+    /// True if no other share group reads the topic.
+    is_last_queue: bool,
+}
+
+/// A topic or a group that belongs to a queue.
+#[derive(Debug, Clone, Serialize)]
+pub struct QueuePart {
+    /// Its role in the queue.
+    pub kind: PartKind,
+    /// Its name.
+    pub name: String,
+    /// The reason for which it stays; null if it is deleted.
+    pub kept_because: Option<String>,
+}
+
+/// The role of a [`QueuePart`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PartKind {
+    /// The topic with the jobs.
+    Topic,
+    /// The topic with the dead jobs.
+    DeadLetterTopic,
+    /// The consumer group `GROUP.redrive`.
+    RedriveGroup,
+    /// The share group, with its settings.
+    Group,
+}
+
+/// The topics that a group uses.
+#[derive(Default)]
+struct Usage {
+    is_share_group: bool,
+    has_members: bool,
+    topics: BTreeSet<String>,
+    dead_letter_topic: Option<String>,
+}
+
+impl Admin {
+    /// Finds the parts of a queue, or what is left of one. With `keeps_topic`, its topic stays in any case.
+    ///
+    /// Errors: [`queues::Error::UnknownQueue`], [`Error::ActiveGroup`].
+    pub async fn plan_queue_deletion(&self, name: &QueueName, keeps_topic: bool) -> Result<QueueDeletion> {
+        let usages = stream::iter(self.list_groups().await?).map(|listing| self.usage(listing));
+        let mut others: BTreeMap<String, Usage> = usages.buffer_unordered(PARALLEL).try_collect().await?;
+        let own = others.remove(&name.group);
+        let has_redrive_group = others.remove(&place_group(&name.group)).is_some();
+        let QueueSettings { dead_letter_topic, .. } = self.queue_settings(&name.group).await?;
+        let topic_configs = self.configs_if_exists(&name.topic).await?;
+        let has_flag = |flag: &str| topic_configs.as_deref().and_then(|it| settings::value(it, flag)) == Some(true);
+        let is_job_topic = TOPIC_FLAGS.into_iter().any(has_flag);
+
+        let has_group = own.as_ref().map_or(dead_letter_topic.is_some(), |own| own.is_share_group);
+        let Usage { has_members, topics, .. } = own.unwrap_or_default();
+        let other_topic = topics.iter().find(|topic| **topic != name.topic);
+        if !has_group || (other_topic.is_some() && !topics.contains(&name.topic)) {
+            return Err(queues::Error::UnknownQueue(name.clone()).into());
+        }
+        if has_members {
+            return Err(Error::ActiveGroup(name.group.clone()));
+        }
+
+        let mut parts = Vec::new();
+        let mut add =
+            |kind, name: &str, kept_because| parts.push(QueuePart { kind, name: name.to_owned(), kept_because });
+        if let Some(configs) = &topic_configs {
+            let reasons =
+                [(keeps_topic, "you asked to keep it"), (!is_job_topic, "it does not have the settings of a queue")];
+            let reason = reasons.into_iter().find_map(|(applies, reason)| applies.then(|| reason.to_owned()));
+            add(PartKind::Topic, &name.topic, reason.or_else(|| other_use(&others, &name.topic, configs)));
+        }
+        if other_topic.is_none() {
+            let mut keeps_letters = false;
+            if let Some(topic) = &dead_letter_topic
+                && let Some(configs) = self.configs_if_exists(topic).await?
+            {
+                let reason = other_use(&others, topic, &configs);
+                keeps_letters = reason.is_some();
+                add(PartKind::DeadLetterTopic, topic, reason);
+            }
+            if has_redrive_group {
+                let reason = keeps_letters.then(|| "it marks the remaining letters as purged".to_owned());
+                add(PartKind::RedriveGroup, &place_group(&name.group), reason);
+            }
+        }
+        add(PartKind::Group, &name.group, other_topic.map(|topic| format!("it also reads topic {topic}")));
+        let is_last_queue = !others.values().any(|other| other.is_share_group && other.topics.contains(&name.topic));
+        Ok(QueueDeletion { name: name.clone(), parts, is_last_queue })
+    }
+
+    /// Deletes the parts of a queue that `plan` does not keep, and the queue's traces in the others.
+    pub async fn delete_queue(&self, plan: &QueueDeletion) -> Result<()> {
+        for QueuePart { kind, name, kept_because } in &plan.parts {
+            match (kind, kept_because) {
+                (PartKind::Topic | PartKind::DeadLetterTopic, None) => {
+                    self.delete_topics_or_fail(std::slice::from_ref(name)).await.map_err(about(name))?;
+                }
+                (PartKind::Topic, Some(_)) => self.leave_topic(plan).await.map_err(about(name))?,
+                // A later queue of the same name must not inherit them.
+                (PartKind::DeadLetterTopic, Some(_)) => _ = self.purge_dead_jobs(&plan.name).await?,
+                (PartKind::RedriveGroup, None) => self.delete_group_if_exists(name).await?,
+                (PartKind::Group, None) => {
+                    self.delete_group_if_exists(name).await?;
+                    self.delete_group_configs(name).await?;
+                }
+                (PartKind::RedriveGroup | PartKind::Group, Some(_)) => {}
+            }
+        }
+        Ok(())
+    }
+
+    async fn usage(&self, listing: GroupListing) -> Result<(String, Usage)> {
+        let group = &listing.group;
+        let members = self.group_membership(group).await?.members;
+        let mut usage =
+            Usage { is_share_group: listing.is_share_group(), has_members: !members.is_empty(), ..Usage::default() };
+        usage.topics.extend(members.into_iter().flat_map(|member| member.partitions.into_keys()));
+        if usage.is_share_group {
+            usage.topics.extend(self.share_offsets(group).await?.into_iter().map(|offset| offset.name.topic));
+            usage.dead_letter_topic = self.visible_settings(group).await?.and_then(|it| it.dead_letter_topic);
+        } else {
+            usage.topics.extend(self.committed_offsets(group).await?.into_keys().map(|name| name.topic));
+        }
+        Ok((listing.group, usage))
+    }
+
+    async fn configs_if_exists(&self, topic: &str) -> Result<Option<Vec<Config>>> {
+        match self.topic(topic).await {
+            Ok(_) => self.describe_configs(&Resource::Topic(topic.to_owned())).await.map(Some),
+            Err(Error::UnknownTopic(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Removes the queue from a topic that stays.
+    async fn leave_topic(&self, plan: &QueueDeletion) -> Result<()> {
+        let QueueName { topic, group } = &plan.name;
+        // Retention would otherwise keep all records for a queue that never comes.
+        if plan.is_last_queue {
+            let operations = TOPIC_FLAGS.map(|name| (name.to_owned(), Operation::Delete));
+            self.alter_configs(&Resource::Topic(topic.clone()), &operations, false).await?;
+        }
+        if plan.parts.iter().any(|part| part.kind == PartKind::Group && part.kept_because.is_some()) {
+            let outcome = self.delete_share_offsets(group, std::slice::from_ref(topic)).await?.pop();
+            if let Some((_, Some(rejection))) = outcome {
+                return Err(rejection.into());
+            }
+        }
+        Ok(())
+    }
+
+    async fn delete_group_if_exists(&self, group: &str) -> Result<()> {
+        let rejection = self.delete_group(group).await?.filter(|it| it.code() != Some(ErrorCode::GroupIdNotFound));
+        rejection.map_or(Ok(()), |rejection| Err(Error::from(rejection).about(format!("group {group}"))))
+    }
+
+    async fn delete_group_configs(&self, group: &str) -> Result<()> {
+        let group = Resource::Group(group.to_owned());
+        let own = self.describe_configs(&group).await?.into_iter().filter(|config| config.source == Source::Group);
+        // An older broker does not list the safeguards, but deletes them.
+        let names = BTreeSet::from_iter(own.map(|config| config.name).chain(SAFEGUARDS.map(str::to_owned)));
+        let operations = Vec::from_iter(names.into_iter().map(|name| (name, Operation::Delete)));
+        self.alter_configs(&group, &operations, false).await
+    }
+}
+
+/// The use that the `others` or Redis clients have for `topic`, which has `configs`, as a reason to keep it.
+fn other_use(others: &BTreeMap<String, Usage>, topic: &str, configs: &[Config]) -> Option<String> {
+    if settings::value(configs, "redis.stream") == Some(true) {
+        return Some("it is a Redis stream".to_owned());
+    }
+    let uses = |usage: &Usage| usage.topics.contains(topic) || usage.dead_letter_topic.as_deref() == Some(topic);
+    others.iter().find(|(_, usage)| uses(usage)).map(|(group, _)| format!("group {group} uses it"))
+}

@@ -61,7 +61,7 @@ impl LogReader {
     /// Source: Kafka `LocalLog.collectAbortedTransactions`.
     ///
     /// Errors: `NotInMemory` if an index needs a check and `may_check` is false, `InvalidFile`, `Disk`.
-    fn find_aborted(
+    pub(super) fn find_aborted(
         &self,
         segments: &[Arc<Segment>],
         offsets: &Range<Offset>,

@@ -234,6 +234,28 @@ fn replicated_batches_may_skip_offsets() {
 }
 
 #[test]
+fn locating_skips_aborted_transactions_over_segments_but_no_record_between_them() {
+    let fixture = Fixture::with_small_segments(20_000);
+    let mut log = fixture.create();
+    let mut append = |batch| log.append(&batch, LeaderEpoch(0), NOW).unwrap();
+    for sequence in 0..600 {
+        append(transactional(1, sequence, &["aborted"]));
+        append(marker(1, TransactionResult::Abort));
+    }
+    append(transactional(1, 600, &["aborted"]));
+    append(transactional(2, 0, &["committed"]));
+    append(marker(2, TransactionResult::Commit));
+    append(marker(1, TransactionResult::Abort));
+    append(transactional(1, 601, &["open"]));
+    let reader = log.reader();
+    let at = |offset| Some(reader.locate(Offset(offset)..Offset(offset + 1)).unwrap().unwrap());
+    let first = |start, end| reader.locate_committed(Offset(start)..Offset(end)).unwrap();
+    assert_eq!([first(0, 1201), first(1202, 1204), first(2000, 1205)], [None; 3]);
+    assert_eq!([first(0, 1205), first(1202, 1205)], [at(1201), at(1204)]);
+    assert_ne!(at(1200), at(1201));
+}
+
+#[test]
 fn an_aborted_transaction_is_listed_and_a_committed_one_is_not() {
     let fixture = Fixture::new();
     let mut log = fixture.create();

@@ -33,7 +33,9 @@ impl RedisListeners {
         broker: &Arc<Broker>,
         security: &Security,
     ) -> anyhow::Result<RedisListeners> {
-        let NodeContext { live_settings, environment: Environment { clock, .. }, .. } = context;
+        let NodeContext { live_settings, environment: Environment { clock, data, .. }, .. } = context;
+        // The acceptor serves Redis clients on the last thread.
+        broker.reports.load_streams_on(&data[data.len() - 1]);
         let (addresses, counts) = (sockets.iter().map(|socket| socket.address).collect(), Arc::<Counts>::default());
         let memory = CommandMemory::new(listeners.memory.total(), counts.clone());
         for socket in sockets {

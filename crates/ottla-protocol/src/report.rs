@@ -18,6 +18,10 @@ pub struct ReportRequest {
     pub topics: Option<Selection>,
     /// The groups that the broker coordinates.
     pub groups: Option<Selection>,
+    /// The topics whose queues are wanted, of the share groups that the broker coordinates.
+    pub queues: Option<Selection>,
+    /// The topics whose Redis groups are wanted, of those in the broker's shards of `__queue_state`.
+    pub redis_groups: Option<Selection>,
     /// The broker's throughput and latency over time.
     pub history: bool,
     /// The broker's clients.
@@ -43,6 +47,10 @@ pub struct Report {
     pub topics: Vec<TopicReport>,
     /// The groups.
     pub groups: Vec<GroupReport>,
+    /// The queues.
+    pub queues: Vec<QueueReport>,
+    /// The Redis groups.
+    pub redis_groups: Vec<RedisGroupReport>,
     /// True if groups may be missing, because a coordinator is loading or waits for its disk.
     pub lacks_groups: bool,
     /// The samples, oldest first.
@@ -63,6 +71,8 @@ pub struct TopicReport {
     pub bytes: u64,
     /// The offsets between log start and high watermark of those partitions.
     pub records: i64,
+    /// True if `cleanup.policy` has `compact`, so that an offset may no longer have its record.
+    pub is_compacted: bool,
     /// The recent traffic.
     pub rates: Rates,
     /// The number and the size of each partition that the broker leads.
@@ -107,6 +117,40 @@ pub struct GroupReport {
     pub topics: Vec<TopicLag>,
     /// The time, the lag in records and the lag in milliseconds at each change, oldest first.
     pub history: Vec<(i64, i64, i64)>,
+}
+
+/// A share group in one topic.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct QueueReport {
+    /// The group's id.
+    pub group: String,
+    /// The topic's name.
+    pub topic: String,
+    /// The number of the group's members.
+    pub members: usize,
+    /// The unfinished jobs that are due, and the age of the oldest that waits.
+    pub lag: Lag,
+    /// The jobs that are not due yet.
+    pub delayed: u64,
+}
+
+/// A group of a Redis stream. Its numbers are those of XINFO GROUPS, and `None` if the leader has not responded.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RedisGroupReport {
+    /// The group's name.
+    pub group: String,
+    /// The name of the stream's topic.
+    pub topic: String,
+    /// The stream's partition.
+    pub partition: i32,
+    /// The number of consumers.
+    pub consumers: Option<i64>,
+    /// The entries that were delivered and not acknowledged.
+    pub pending: Option<i64>,
+    /// The entries that were not delivered yet; also `None` if XINFO GROUPS has no number.
+    pub lag: Option<i64>,
 }
 
 /// A group's lag in one topic.
@@ -178,8 +222,11 @@ pub struct Position {
     pub start: i64,
     /// The high watermark.
     pub end: i64,
-    /// The timestamp of the first unread record, and the bytes from there to the end of the log. Transaction markers are not records.
+    /// The timestamp of the first unread record, and the bytes from there to the end of the log. Transaction markers
+    /// and aborted records do not count.
     pub unread: Option<(i64, u64)>,
+    /// The number of offsets from the committed one on that are known to have had only markers and aborted records.
+    pub void_offsets: i64,
     /// The timestamp of the record at [`Probe::processed`].
     pub processed_at: Option<i64>,
     /// `retention.ms`, if it applies.
@@ -188,6 +235,18 @@ pub struct Position {
     pub retention_bytes: Option<u64>,
     /// True if only the offsets are known, because the log could not be read in time.
     pub is_shallow: bool,
+    /// True if the replica is not the leader, so that the high watermark may be higher.
+    pub is_stale: bool,
+}
+
+impl Selection {
+    /// Returns true if the topic or group `name` is selected.
+    pub fn contains(&self, name: &str) -> bool {
+        match self {
+            Selection::All => true,
+            Selection::One(selected) => selected == name,
+        }
+    }
 }
 
 impl ReportRequest {
@@ -215,6 +274,21 @@ impl Report {
 }
 
 impl Lag {
+    /// The lag in partitions whose leaders have not responded.
+    pub const UNKNOWN: Lag =
+        Lag { records: 0, age_ms: None, processing_ms: None, retention_used: None, lost_records: 0, is_partial: true };
+
+    /// The lag in records. If it is partial, it is a lower bound, and `None` instead of 0, which would mean that all is
+    /// read.
+    pub fn known_records(&self) -> Option<i64> {
+        Some(self.records).filter(|records| !self.is_partial || *records > 0)
+    }
+
+    /// The age of the oldest unread record, by the rule of [`Lag::known_records`].
+    pub fn known_age_ms(&self) -> Option<i64> {
+        self.age_ms.filter(|age_ms| !self.is_partial || *age_ms > 0)
+    }
+
     /// The lag over the partitions of both: counts add up, and of times and shares the worse one counts.
     #[must_use]
     pub fn merge(self, other: Lag) -> Lag {

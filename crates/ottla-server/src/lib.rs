@@ -68,7 +68,7 @@ pub use metrics::request_times::RequestTimes;
 pub use partitions::Partitions;
 pub use queues::{Queues, load_job_queues};
 pub use quotas::{QuotaMetrics, Quotas};
-pub use reports::{Lags, Reports, keep_history, lags_within};
+pub use reports::{Lags, Readers, Reports, keep_history, lags_within, redis_groups_within};
 pub use streams::{StreamClient, UnknownOutcome};
 pub use telemetry::{Report, Series, Telemetry};
 pub use topics::internal::is_internal;

@@ -86,6 +86,14 @@ impl<W: PartitionWriter> QueueStateShard<W> {
         self.journal.end_offset()
     }
 
+    /// Each partition with those of its keys that begin with `prefix`. They need not be durable yet.
+    pub fn keys_with_prefix(&self, prefix: &'static [u8]) -> impl Iterator<Item = (PartitionId, Vec<Bytes>)> {
+        self.partitions.0.iter().map(move |(partition, stored)| {
+            let keys = stored.entries.range(Bytes::from_static(prefix)..).map(|(key, _)| key);
+            (*partition, keys.take_while(|key| key.starts_with(prefix)).cloned().collect())
+        })
+    }
+
     /// Hands the state of `partition` to its leader in `leader_epoch`, which has the metadata up to `metadata_offset`.
     pub fn lease(
         &mut self,

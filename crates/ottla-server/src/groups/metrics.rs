@@ -1,9 +1,11 @@
 //! The progress of the groups that this node coordinates, for metrics and reports.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::TopicPartition;
-use ottla_coordinator::{FetchedOffset, GroupProgress};
+use bytes::Bytes;
+use ottla_base::{TopicId, TopicPartition};
+use ottla_coordinator::{FetchedOffset, GroupProgress, PartitionId};
 use ottla_metadata::Image;
 
 use crate::Coordinators;
@@ -13,6 +15,9 @@ const LOCK_WAIT_MAX: Duration = Duration::from_millis(1);
 
 /// The same on a worker.
 const WORKER_LOCK_WAIT_MAX: Duration = Duration::from_millis(20);
+
+type ShareGroupTopic = (Arc<str>, usize, TopicId);
+type StateKeys = (PartitionId, Vec<Bytes>);
 
 impl Coordinators {
     /// Kafka's name of the state of each group that this node coordinates. The groups of a shard that is loading, or is blocked by a disk,
@@ -49,9 +54,27 @@ impl Coordinators {
         for group in &mut groups {
             group.offsets.retain(|offset| {
                 let topic = image.topics.by_name(offset.topic_partition.topic.as_str());
-                topic.is_some_and(|topic| offset.topic_id.is_none_or(|topic_id| topic_id == topic.topic_id))
+                // OffsetFetch cannot tell a negative offset from none, and consumers take it for none.
+                offset.offset.0 >= 0
+                    && topic.is_some_and(|topic| offset.topic_id.is_none_or(|topic_id| topic_id == topic.topic_id))
             });
         }
         (groups, is_complete)
+    }
+
+    /// Each share group with its member count and one of its topics, by shard; `None` for a shard that is left out.
+    /// Call it on a worker.
+    pub(crate) fn share_group_topics(&self) -> Vec<Option<Vec<ShareGroupTopic>>> {
+        let shards = self.groups.all();
+        shards.iter().map(|shard| shard.inspect(WORKER_LOCK_WAIT_MAX, |it| it.shard.share_group_topics())).collect()
+    }
+
+    /// The keys with `prefix` in `__queue_state`, by shard; `None` for a shard that is left out. Call it on a worker.
+    pub(crate) fn state_keys(&self, prefix: &'static [u8]) -> Vec<Option<Vec<StateKeys>>> {
+        let shards = self.queue_states.all();
+        shards
+            .iter()
+            .map(|shard| shard.inspect(WORKER_LOCK_WAIT_MAX, |it| it.0.keys_with_prefix(prefix).collect()))
+            .collect()
     }
 }

@@ -160,7 +160,16 @@ fn measure(led: &LedQueues, group_id: &str) -> Result<Option<(QueueStatus, Optio
         first_due = ahead.due.first().filter(|key| key.at <= now && key.offset >= floor).map(|key| key.at);
     }
     if status.waiting > 0 {
-        let time_of = |offset| partition.log().locate(offset..status.end_offset).map(|it| it.map(|it| it.timestamp));
+        let is_read_committed = led.with_queue(group_id, |queue, _| queue.policy().is_read_committed) == Some(true);
+        let time_of = |offset| {
+            let offsets = offset..status.end_offset;
+            let first = if is_read_committed {
+                partition.log().locate_committed(offsets)
+            } else {
+                partition.log().locate(offsets)
+            };
+            first.map(|it| it.map(|it| it.timestamp))
+        };
         let times = [first_ready.map(time_of).transpose()?.flatten(), time_of(first_new)?, first_due];
         status.oldest_waiting = times.into_iter().flatten().filter(|time| *time != Timestamp::NONE).min();
     }

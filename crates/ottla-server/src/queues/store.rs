@@ -29,7 +29,7 @@ use crate::{Broker, ClusterView};
 const PART_BYTES_MAX: usize = 1 << 20;
 
 /// A loaded shard of `__queue_state`.
-pub(crate) struct QueueStore(QueueStateShard<ReplicaWriter>);
+pub(crate) struct QueueStore(pub(crate) QueueStateShard<ReplicaWriter>);
 
 /// A load, or a part of a write. [`QueueStateShard`] explains the fields.
 #[derive(Clone, PartialEq, Message)]

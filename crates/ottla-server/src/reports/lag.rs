@@ -15,18 +15,10 @@ use futures_util::future::join;
 use ottla_base::{Lane, Timestamp};
 use ottla_coordinator::{GroupProgress, PartitionProgress};
 use ottla_net::offload;
-use ottla_net::timer::{self, Instant};
 use ottla_protocol::report::{GroupReport, Lag, Position, Probe, TopicLag};
-use parking_lot::Mutex;
-use tokio::sync::Semaphore;
 
 use super::{dead_jobs, positions};
 use crate::Broker;
-
-/// A measurement of all groups that took longer than this is reused for [`REUSE_FACTOR`] times its duration, up to [`REUSE_MAX`].
-const CHEAP_MAX: Duration = Duration::from_millis(50);
-const REUSE_FACTOR: u32 = 10;
-const REUSE_MAX: Duration = Duration::from_secs(5);
 
 /// A partition's processing latency no longer counts for its topic if another one has had a commit this much later.
 const RECENT_MS: i64 = 60_000;
@@ -43,42 +35,20 @@ pub struct Lags {
     pub(super) offset_count: usize,
 }
 
-/// Shares the measurements of all groups between those who ask.
-pub(super) struct LagMonitor {
-    turn: Semaphore,
-    /// The last one, which serves everyone who asks before the time.
-    last: Mutex<Option<(Arc<Lags>, Instant)>>,
-}
-
-impl LagMonitor {
-    pub(super) fn new() -> LagMonitor {
-        LagMonitor { turn: Semaphore::new(1), last: Mutex::default() }
-    }
-}
-
 /// The lag of all groups. If measuring takes longer than `within`, it continues, and this returns the result before.
 pub async fn lags_within(broker: &Arc<Broker>, within: Duration) -> Arc<Lags> {
     let measuring = broker.clone();
-    match timer::timeout(within, broker.inter_broker.scope.spawn(async move { of_all(&measuring).await })).await {
-        Ok(Ok(lags)) => lags,
-        _ => broker.reports.lag.last.lock().as_ref().map(|(lags, _)| lags.clone()).unwrap_or_default(),
-    }
+    let task = broker.inter_broker.scope.spawn(async move { of_all(&measuring).await });
+    broker.reports.lag.within(within, task).await
 }
 
 /// The lag of all groups, without their partitions.
 pub(super) async fn of_all(broker: &Arc<Broker>) -> Arc<Lags> {
-    let (LagMonitor { turn, last }, asked_at) = (&broker.reports.lag, timer::now());
-    let _turn = turn.acquire().await;
-    if let Some((lags, _)) = last.lock().as_ref().filter(|(_, until)| asked_at < *until) {
-        return lags.clone();
-    }
-    let began_at = timer::now();
-    let (lags, dead_jobs) = join(measure(broker, None), dead_jobs::count(broker)).await;
-    let lags = Arc::new(Lags { dead_jobs, ..lags });
-    let took = timer::now() - began_at;
-    let until = if took > CHEAP_MAX { began_at + took + (took * REUSE_FACTOR).min(REUSE_MAX) } else { began_at };
-    *last.lock() = Some((lags.clone(), until));
-    lags
+    let measurement = async {
+        let (lags, dead_jobs) = join(measure(broker, None), dead_jobs::count(broker)).await;
+        Lags { dead_jobs, ..lags }
+    };
+    broker.reports.lag.get(measurement).await
 }
 
 /// Measures one group with its partitions, or all without them.
@@ -151,7 +121,8 @@ fn lag(progress: &PartitionProgress, position: Position, now: Timestamp) -> Lag 
     let committed = progress.offset.0;
     let since = |timestamp: i64, until: Timestamp| (timestamp >= 0).then(|| until.0.saturating_sub(timestamp).max(0));
     let age_ms = match position.unread {
-        Some((timestamp, _)) => since(timestamp, now),
+        // An age of 0 means that all is read, which a producer's clock must not feign.
+        Some((timestamp, _)) => since(timestamp, now).map(|age_ms| age_ms.max(1)),
         None => (!position.is_shallow || committed >= position.end).then_some(0),
     };
     let share = |used: u64, limit: u64| used as f32 / limit.max(1) as f32;
@@ -159,14 +130,14 @@ fn lag(progress: &PartitionProgress, position: Position, now: Timestamp) -> Lag 
     let unread_bytes = position.unread.map_or(0, |(_, bytes)| bytes);
     let by_size = position.retention_bytes.filter(|_| !position.is_shallow).map(|limit| share(unread_bytes, limit));
     // A consumer that has read everything may have committed the offset of a transaction marker, so one offset is no loss.
-    let deleted = if committed < 0 { 0 } else { position.start - committed };
+    let deleted = position.start.saturating_sub(committed);
     Lag {
         records: position.end.saturating_sub(committed).max(0),
         age_ms,
         processing_ms: position.processed_at.zip(progress.advance).and_then(|(timestamp, it)| since(timestamp, it.at)),
         retention_used: by_time.into_iter().chain(by_size).reduce(f32::max),
-        lost_records: if deleted > 1 { deleted } else { 0 },
-        is_partial: false,
+        lost_records: if deleted > 1 { (deleted - position.void_offsets).max(0) } else { 0 },
+        is_partial: position.is_stale,
     }
 }
 
@@ -210,6 +181,25 @@ mod tests {
         let lag = lag(&committed(0, None, 10, 0), position, NOW);
         assert_eq!((lag.records, lag.age_ms, lag.lost_records), (20, Some(600_000), 2));
         assert_eq!(super::lag(&committed(0, None, 11, 0), position, NOW).lost_records, 0);
+    }
+
+    #[test]
+    fn deleted_aborted_records_are_no_loss() {
+        let position = |start| Position { start, end: 30, void_offsets: 5, ..Position::default() };
+        assert_eq!(
+            [13, 15, 16].map(|start| lag(&committed(0, None, 10, 0), position(start), NOW).lost_records),
+            [0, 0, 1]
+        );
+    }
+
+    #[test]
+    fn neither_a_follower_nor_a_future_timestamp_proves_that_all_is_read() {
+        let known = |position| {
+            let lag = lag(&committed(0, None, 10, 0), position, NOW);
+            (lag.known_records(), lag.known_age_ms())
+        };
+        assert_eq!(known(Position { end: 10, is_stale: true, ..Position::default() }), (None, None));
+        assert_eq!(known(Position { end: 11, unread: Some((i64::MAX, 1)), ..Position::default() }), (Some(1), Some(1)));
     }
 
     #[test]

@@ -3,6 +3,8 @@
 //!
 //! - `lag.rs`: measures the lag of the groups that this node coordinates, from the positions of their offsets.
 //! - `positions.rs`: looks those up in this node's logs, or asks the leaders. `dead_jobs.rs`: counts dead jobs in the same way.
+//! - `readers.rs`: measures queues and Redis groups. `monitor.rs`: shares a measurement between those who ask.
+//! - `void_tails.rs`: remembers which logs end with aborted transactions.
 //! - `history.rs`: keeps samples of traffic and lag in bounded rings. `topics.rs`: the sizes and rates of topics.
 //!
 //! A client sees the topics and groups that it may describe. History and clients need DESCRIBE on the cluster.
@@ -10,31 +12,42 @@
 mod dead_jobs;
 mod history;
 mod lag;
+mod monitor;
 mod positions;
+mod readers;
 mod topics;
+mod void_tails;
 
 use std::sync::{Arc, OnceLock};
 
+use futures_util::future::join3;
 use ottla_base::{Instant, Lane};
 use ottla_metadata::AclOperation::{ClusterAction, Describe};
 use ottla_net::{Clients, Forwarded, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::DescribeClusterResponse;
-use ottla_protocol::report::{ClientReport, GroupReport, Report, ReportRequest, Selection};
+use ottla_protocol::report::{
+    ClientReport, GroupReport, QueueReport, RedisGroupReport, Report, ReportRequest, Selection,
+};
 use ottla_security::acl::{Resource, Rights};
 use parking_lot::Mutex;
+use tokio::runtime::Handle;
 
 use self::history::History;
 pub use self::history::keep_history;
-use self::lag::LagMonitor;
 pub use self::lag::{Lags, lags_within};
+use self::monitor::Monitor;
 use self::positions::Positions;
+pub use self::readers::{Readers, redis_groups_within};
 use crate::Broker;
 use crate::api::Call;
 
 /// The state behind the reports of a broker.
 pub struct Reports {
-    lag: LagMonitor,
+    lag: Monitor<Lags>,
+    queues: Monitor<Readers<QueueReport>>,
+    redis_groups: Monitor<Readers<RedisGroupReport>>,
+    redis_thread: OnceLock<Handle>,
     positions: Positions,
     history: Mutex<History>,
     clients: OnceLock<Clients>,
@@ -43,7 +56,20 @@ pub struct Reports {
 impl Reports {
     pub(crate) fn new(now: Instant) -> Reports {
         let history = Mutex::new(History::new(now));
-        Reports { lag: LagMonitor::new(), positions: Positions::new(), history, clients: OnceLock::new() }
+        Reports {
+            lag: Monitor::new(),
+            queues: Monitor::new(),
+            redis_groups: Monitor::new(),
+            redis_thread: OnceLock::new(),
+            positions: Positions::new(),
+            history,
+            clients: OnceLock::new(),
+        }
+    }
+
+    /// Names the thread of Redis clients, on which reports load streams from now on.
+    pub fn load_streams_on(&self, thread: &Handle) {
+        self.redis_thread.get_or_init(|| thread.clone());
     }
 
     /// Lists `clients` in reports from now on.
@@ -76,19 +102,24 @@ pub(crate) async fn add_to(
     if !rights.has_any() {
         return report.add_to(response);
     }
-    let ReportRequest { topics, groups, history, clients, probes } = request;
+    let ReportRequest { topics, groups, queues, redis_groups, history, clients, probes } = request;
     if let Some((_, probes)) = probes {
         report.positions = positions::as_leader(&broker, probes).await;
         // The coordinator does not wait long, and a disk that hangs may hold the worker.
         return report.add_to(response);
     }
-    let lags = match &groups {
-        Some(Selection::All) => Some(lag::of_all(&broker).await),
-        Some(Selection::One(group)) if rights.allows(Describe, Resource::group(group)) => {
-            Some(Arc::new(lag::measure(&broker, Some(group.clone())).await))
+    let lags = async {
+        match &groups {
+            Some(Selection::All) => Some(lag::of_all(&broker).await),
+            Some(Selection::One(group)) if rights.allows(Describe, Resource::group(group)) => {
+                Some(Arc::new(lag::measure(&broker, Some(group.clone())).await))
+            }
+            Some(Selection::One(_)) | None => None,
         }
-        Some(Selection::One(_)) | None => None,
     };
+    let queues = readers::queues(&broker, queues.as_ref());
+    let redis_groups = readers::redis_groups(&broker, redis_groups.as_ref());
+    let (lags, queues, redis_groups) = join3(lags, queues, redis_groups).await;
     let workers = broker.workers().clone();
     let finish = move || {
         if let Some(lags) = lags {
@@ -96,6 +127,13 @@ pub(crate) async fn add_to(
             report.groups = lags.groups.iter().filter_map(|it| visible(&broker, &rights, it, with_history)).collect();
             report.lacks_groups = !lags.is_complete;
         }
+        let is_visible = |group: &str, topic: &str| {
+            rights.allows(Describe, Resource::group(group)) && rights.allows(Describe, Resource::topic(topic))
+        };
+        report.queues = queues.items.iter().filter(|it| is_visible(&it.group, &it.topic)).cloned().collect();
+        report.redis_groups =
+            redis_groups.items.iter().filter(|it| is_visible(&it.group, &it.topic)).cloned().collect();
+        report.lacks_groups |= queues.is_partial || redis_groups.is_partial;
         report.topics = topics.map(|selection| topics::report(&broker, &rights, &selection)).unwrap_or_default();
         report.history = if history { broker.reports.history.lock().samples() } else { Vec::new() };
         report.clients = if clients { connected_clients(&broker) } else { Vec::new() };

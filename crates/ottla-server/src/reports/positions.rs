@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::{BrokerId, Lane, Offset, PartitionIndex};
+use ottla_coordinator::PartitionId;
 use ottla_net::{Client, offload, timer};
 use ottla_protocol::report::{Position, Probe, Report, ReportRequest};
 use ottla_replica::Partition;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+use super::void_tails::VoidTails;
 use crate::Broker;
 
 /// The most probes in one request, which stays below the limit on frames with the longest topic names.
@@ -28,11 +30,12 @@ pub(super) struct Positions {
     connections: Mutex<BTreeMap<BrokerId, Client>>,
     /// Held by the job that reads logs, so that a disk that hangs holds one thread only.
     disk: Arc<Semaphore>,
+    void_tails: Arc<VoidTails>,
 }
 
 impl Positions {
     pub(super) fn new() -> Positions {
-        Positions { connections: Mutex::default(), disk: Arc::new(Semaphore::new(1)) }
+        Positions { connections: Mutex::default(), disk: Arc::new(Semaphore::new(1)), void_tails: Arc::default() }
     }
 }
 
@@ -98,23 +101,28 @@ async fn in_own_logs(broker: &Broker, probes: &[Probe], is_usable: fn(&Partition
         is_usable(&partition).then_some((partition, Offset(probe.committed), probe.processed.map(Offset)))
     };
     let found: Arc<[_]> = probes.iter().map(find).collect();
+    let tails = &broker.reports.positions.void_tails;
+    // A replica that has left this broker, or whose log was truncated, may get other records at the same offsets.
+    tails.retain(|id, end| broker.partitions.get_by_id(id.0, id.1).is_ok_and(|it| it.log().log_end_offset() >= end));
     let reading = async {
+        let tails = tails.clone();
         let (turn, found) = (broker.reports.positions.disk.clone().acquire_owned().await, found.clone());
         offload(&**broker.workers(), Lane::Reports, move || {
             let _turn = turn;
             found
                 .iter()
-                .map(|it| it.as_ref().map(|(partition, at, processed)| read(partition, *at, *processed)))
+                .map(|it| it.as_ref().map(|(partition, at, processed)| read(partition, *at, *processed, &tails)))
                 .collect()
         })
         .await
     };
-    let shallow = |_| found.iter().map(|it| it.as_ref().map(|(partition, ..)| bounds(partition))).collect();
+    let shallow =
+        |_| found.iter().map(|it| it.as_ref().map(|(partition, at, _)| bounds(partition, *at, tails))).collect();
     timer::timeout(READ_TIME_MAX, reading).await.unwrap_or_else(shallow)
 }
 
 /// The part of a position that needs no disk.
-fn bounds(partition: &Partition) -> Position {
+fn bounds(partition: &Partition, committed: Offset, tails: &VoidTails) -> Position {
     let config = partition.config();
     let deletes = config.log.delete_old_segments;
     Position {
@@ -122,20 +130,31 @@ fn bounds(partition: &Partition) -> Position {
         end: partition.high_watermark().0,
         retention_ms: config.log.retention_ms.filter(|_| deletes),
         retention_bytes: config.log.retention_bytes.filter(|_| deletes),
+        void_offsets: tails.skip(id_of(partition), committed) - committed,
         is_shallow: true,
+        is_stale: partition.leader_epoch().is_err(),
         ..Position::default()
     }
 }
 
-fn read(partition: &Partition, committed: Offset, processed: Option<Offset>) -> Position {
-    let (bounds, log) = (bounds(partition), partition.log());
-    let Ok(unread) = log.locate(committed..Offset(bounds.end)) else { return bounds };
+fn read(partition: &Partition, committed: Offset, processed: Option<Offset>, tails: &VoidTails) -> Position {
+    let bounds = bounds(partition, committed, tails);
+    let log = partition.log();
+    let from = committed + bounds.void_offsets;
+    let Ok(unread) = log.locate_committed(from..Offset(bounds.end)) else { return bounds };
+    if unread.is_none() {
+        tails.add(id_of(partition), from.max(log.log_start_offset())..Offset(bounds.end));
+    }
     let processed = processed.filter(|offset| offset.0 >= bounds.start);
-    let processed = processed.and_then(|offset| log.locate(offset..committed).ok().flatten());
+    let processed = processed.and_then(|offset| log.locate_committed(offset..committed).ok().flatten());
     Position {
         unread: unread.map(|record| (record.timestamp.0, record.bytes_to_end)),
         processed_at: processed.map(|record| record.timestamp.0),
         is_shallow: false,
         ..bounds
     }
+}
+
+fn id_of(partition: &Partition) -> PartitionId {
+    (partition.topic_id(), partition.topic_partition().partition)
 }

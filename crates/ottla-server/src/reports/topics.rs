@@ -15,12 +15,14 @@ pub(super) fn report(broker: &Broker, rights: &Rights, selection: &Selection) ->
     let baseline = broker.reports.history.lock().baseline();
     let report = |replicas: &[Arc<Partition>]| {
         let topic = &replicas[0].topic_partition().topic;
-        let is_selected = !matches!(selection, Selection::One(name) if name != topic.as_str());
-        if !is_selected || !rights.allows(AclOperation::Describe, Resource::topic(topic.as_str())) {
+        if !selection.contains(topic.as_str())
+            || !rights.allows(AclOperation::Describe, Resource::topic(topic.as_str()))
+        {
             return None;
         }
         let rates = baseline.rates_of(topic, traffic(replicas), now);
-        let mut report = TopicReport { topic: topic.to_string(), rates, ..TopicReport::default() };
+        let is_compacted = replicas[0].config().rules.is_compacted;
+        let mut report = TopicReport { topic: topic.to_string(), rates, is_compacted, ..TopicReport::default() };
         for led in replicas.iter().filter(|replica| replica.leader_epoch().is_ok()) {
             let bytes = led.log().size_in_bytes();
             report.bytes += bytes;

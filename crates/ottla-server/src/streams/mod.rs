@@ -10,10 +10,12 @@
 //! - `remote.rs`: both ends of a call to another broker.
 //! - `led.rs`: [`LedStream`], the inbox of one stream. `driver.rs`: its task. `watchers.rs`: the blocked reads that the task wakes.
 //! - `partition_log.rs`: the partition as the rules see it. `errors.rs`: Redis' errors for Kafka's.
+//! - `groups.rs`: the groups of a stream, for reports.
 
 mod client;
 mod driver;
 mod errors;
+pub(crate) mod groups;
 mod keys;
 mod led;
 mod partition_log;

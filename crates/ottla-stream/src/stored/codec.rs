@@ -23,6 +23,9 @@ use crate::group::{Name, PENDING_PAGE_OFFSETS, Pending, Progress, Times};
 /// No log gets this far, and sums of offsets below it do not overflow.
 const OFFSET_MAX: i64 = i64::MAX / 4;
 
+/// The start of a group's key in `__queue_state`. The rest is the group's name.
+pub const GROUP_KEY_PREFIX: &[u8] = &[2];
+
 /// The subject of a value. Each sorts after those that it refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Key<'a> {

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_base::Timestamp;
 
+pub use self::codec::GROUP_KEY_PREFIX;
 use self::codec::Key;
 use crate::Error;
 use crate::entries::Entries;

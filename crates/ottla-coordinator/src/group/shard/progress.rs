@@ -43,6 +43,14 @@ impl<W: PartitionWriter> GroupShard<W> {
             None => self.groups.iter().map(progress_of).collect(),
         }
     }
+
+    /// The id and the member count of each share group, once for each topic in which it may have queues.
+    pub fn share_group_topics(&self) -> Vec<(Arc<str>, usize, TopicId)> {
+        let shares = self.groups.iter().filter_map(|(group_id, group)| Some((group_id, group.share.as_ref()?)));
+        shares
+            .flat_map(|(id, share)| share.known_topics().map(move |topic| (id.clone(), share.member_count(), topic)))
+            .collect()
+    }
 }
 
 fn progress_of((group_id, group): (&Arc<str>, &Group)) -> GroupProgress {

@@ -16,11 +16,11 @@ type LagFamily = (&'static str, &'static str, fn(&Lag) -> Option<String>);
 const LAG: [LagFamily; 5] = [
     (
         "ottla_group_lag_records",
-        "Consumer lag: records between a group's committed offsets and the high watermarks, summed by topic.",
-        |lag| Some(lag.records.to_string()),
+        "Consumer lag: offsets between a group's committed offsets and the high watermarks, summed by topic.",
+        |lag| lag.known_records().map(|records| records.to_string()),
     ),
     ("ottla_group_lag_seconds", "Age of the oldest record that a group has not committed.", |lag| {
-        lag.age_ms.map(seconds)
+        lag.known_age_ms().map(seconds)
     }),
     (
         "ottla_group_processing_latency_seconds",
@@ -49,9 +49,7 @@ pub(super) fn write(text: &mut Exposition, node: &NodeView, groups: &[GroupRepor
 fn write_lags(text: &mut Exposition, groups: &[GroupReport]) {
     let all = groups.iter().flat_map(|group| group.topics.iter().map(move |topic| (group, topic)));
     // A lag of which no part is known is not 0.
-    let lags = Vec::from_iter(
-        all.filter(|(_, topic)| topic.lag != Lag { is_partial: true, ..Lag::default() }).take(SERIES_MAX),
-    );
+    let lags = Vec::from_iter(all.filter(|(_, topic)| topic.lag != Lag::UNKNOWN).take(SERIES_MAX));
     for (name, help, value) in LAG {
         let mut family =
             text.family(name, Kind::Gauge, &format!("{help} For the first {SERIES_MAX} groups and topics by name."));
@@ -75,7 +73,7 @@ mod tests {
     fn what_is_unknown_has_no_series() {
         let topic = |topic: &str, lag| TopicLag { topic: topic.to_owned(), lag, partitions: Vec::new() };
         let known = topic("a", Lag { records: 10, age_ms: Some(1500), ..Lag::default() });
-        let topics = vec![known, topic("b", Lag { is_partial: true, ..Lag::default() })];
+        let topics = vec![known, topic("b", Lag::UNKNOWN)];
         let mut text = Exposition::default();
         write_lags(&mut text, &[GroupReport { group: "g".to_owned(), topics, ..GroupReport::default() }]);
         let expected = [

@@ -173,13 +173,24 @@ impl Admin {
         request: &R,
         read: impl Fn(R::Response) -> Result<Option<T>>,
     ) -> Result<Gathered<T>> {
+        self.gather_within(self.timeout(), versions, request, read).await
+    }
+
+    /// The same, with `time` for each broker's response.
+    pub(crate) async fn gather_within<R: Request, T>(
+        &self,
+        time: Duration,
+        versions: RangeInclusive<i16>,
+        request: &R,
+        read: impl Fn(R::Response) -> Result<Option<T>>,
+    ) -> Result<Gathered<T>> {
         let brokers = self.describe_cluster().await?.brokers;
         self.cluster.metadata(Topics::None).await?;
         let call = |id| {
             let versions = versions.clone();
             async move { self.cluster.broker(BrokerId(id)).await.ok()??.call(versions, request).await.ok() }
         };
-        let responses = join_all(brokers.iter().map(|broker| timer::timeout(self.timeout(), call(broker.id)))).await;
+        let responses = join_all(brokers.iter().map(|broker| timer::timeout(time, call(broker.id)))).await;
         let mut gathered = Gathered { results: Vec::new(), unresponsive: Vec::new() };
         for (broker, response) in brokers.iter().zip(responses) {
             match response.ok().flatten().map(&read).transpose()?.flatten() {

@@ -19,7 +19,7 @@ impl Admin {
 
     /// Commits `offsets`, which the coordinator accepts only while the group is empty. Errors: [`Error::ActiveGroup`], or else the first
     /// rejection; the offsets of other partitions may have been committed.
-    pub(super) async fn commit_offsets(&self, group: &str, offsets: &ByPartition<i64>) -> Result<()> {
+    pub(crate) async fn commit_offsets(&self, group: &str, offsets: &ByPartition<i64>) -> Result<()> {
         let offsets = offsets.iter().map(|(name, offset)| ((name.topic.clone(), name.partition), *offset)).collect();
         self.retrying(|| async {
             let coordinator = self.connect_to_group_coordinator(group).await?;

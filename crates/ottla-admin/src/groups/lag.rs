@@ -25,7 +25,7 @@ pub struct GroupDescription {
     pub protocol_type: String,
     /// The protocol that the members agreed on: for consumers, the assignor.
     pub protocol: String,
-    /// The sum over all partitions; `None` if the lag of one is unknown.
+    /// The sum over all partitions; if the lag of one is unknown, a lower bound, and `None` instead of 0.
     pub lag: Option<i64>,
     /// The lag in time, in the worst partition. Only Ottla's brokers report it.
     #[serde(flatten)]
@@ -77,16 +77,23 @@ impl Admin {
         });
         let measured = ByPartition::from_iter(measured);
         for partition in &mut partitions {
-            partition.delay = measured.get(&partition.name).copied().map(Delay::from).unwrap_or_default();
+            let Some(lag) = measured.get(&partition.name) else { continue };
+            partition.delay = Delay::from(*lag);
+            // Without a leader, the coordinator may still have a replica.
+            partition.lag = partition.lag.or(lag.known_records().filter(|_| partition.committed_offset.is_some()));
         }
+        let delay = match membership.group_type {
+            GroupType::Share => self.share_group_delay(group).await,
+            _ => report.lag().map(Delay::from),
+        };
         Ok(GroupDescription {
             group: group.to_owned(),
             state: membership.state,
             group_type: membership.group_type,
             protocol_type: membership.protocol_type,
             protocol: membership.protocol,
-            lag: partitions.iter().map(|partition| partition.lag).sum(),
-            delay: report.lag().map(Delay::from).unwrap_or_default(),
+            lag: total_lag(&partitions),
+            delay: delay.unwrap_or_default(),
             history: report.history.into_iter().map(LagPoint::from).collect(),
             partitions,
             members: membership.members,
@@ -133,5 +140,29 @@ impl PartitionLag {
     /// The one of `members` to which the partition is assigned.
     pub fn owner<'a>(&self, members: &'a [Member]) -> Option<&'a Member> {
         members.iter().find(|member| Some(&member.member_id) == self.member_id.as_ref())
+    }
+}
+
+/// The sum that the coordinator reports, unless it is 0 although a partition may have unread records.
+fn total_lag(partitions: &[PartitionLag]) -> Option<i64> {
+    let sum = partitions.iter().filter_map(|partition| partition.lag).sum();
+    // Most clients commit nothing for a partition that has never had a record.
+    let is_complete = partitions.iter().all(|partition| partition.lag.is_some() || partition.end_offset == Some(0));
+    (is_complete || sum > 0).then_some(sum)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_partition_without_a_lag_hides_no_other_and_does_not_pass_for_read() {
+        let partition = |lag, end_offset| {
+            let name = TopicPartition::new("t", 0);
+            PartitionLag { name, committed_offset: None, end_offset, lag, delay: Delay::default(), member_id: None }
+        };
+        let total = |lag, other_end| total_lag(&[partition(Some(lag), Some(9)), partition(None, other_end)]);
+        assert_eq!([total(3, None), total(3, Some(5)), total(0, Some(0))], [Some(3), Some(3), Some(0)]);
+        assert_eq!([total(0, None), total(0, Some(5))], [None, None]);
     }
 }

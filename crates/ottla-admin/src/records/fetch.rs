@@ -11,7 +11,7 @@ use ottla_protocol::messages::{BrokerId, FetchRequest};
 use ottla_protocol::{ApiKey, ErrorCode, FetchWindow};
 use ottla_records::{Batch, Excerpt, HEADER_LEN, Header, excerpts};
 
-use super::{Isolation, Query, ReadLimits, Record};
+use super::{Isolation, Query, ReadLimits, Record, Visibility};
 use crate::offsets::OffsetSpec;
 use crate::text::{size, with_causes};
 use crate::{Admin, Error, Rejection, Result, TopicPartition};
@@ -76,6 +76,19 @@ impl TopicReader<'_> {
         if is_large {
             drop(data);
             data = fetch(self.limits.batch_bytes_max).await?;
+        }
+        // Only a response for read_committed lists the aborted transactions. This one needs none of its records.
+        if query.isolation == Isolation::ReadUncommitted && data.records.as_deref().is_some_and(has_transactions) {
+            let no_records = FetchWindow { skip: 0, len: 0 };
+            let stable =
+                match self.fetch(partition, offsets.start, Isolation::ReadCommitted, wanted_bytes, no_records).await {
+                    Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                        return self.skip_deleted(partition, offsets.start).await;
+                    }
+                    stable => stable?,
+                };
+            data.aborted_transactions = stable.aborted_transactions;
+            data.last_stable_offset = stable.last_stable_offset;
         }
         let decoder = Decoder { partition, offsets, query: query.clone(), bytes_max: self.limits.batch_bytes_max };
         Ok(self.limits.run((turn, large_turn), move || decoder.decode(data)).await)
@@ -153,6 +166,16 @@ pub(super) fn request(
         .with_topics(vec![topic])
 }
 
+fn has_transactions(mut records: &[u8]) -> bool {
+    while let Ok(header) = Header::read(records) {
+        if header.attributes.is_transactional() {
+            return true;
+        }
+        records = records.get(header.size_in_bytes()..).unwrap_or_default();
+    }
+    false
+}
+
 /// Turns the data of a fetch into a [`Chunk`].
 struct Decoder {
     partition: i32,
@@ -169,8 +192,16 @@ impl Decoder {
         // Only the first batch is read in part. Any other is the first of the next fetch.
         while let Some(header) = Header::read(&rest).ok().filter(|it| is_first || it.size_in_bytes() <= rest.len()) {
             let batch = rest.split_to(header.size_in_bytes().min(rest.len()));
-            let is_hidden = aborted.hides(&header, &batch[HEADER_LEN..]) || header.attributes.is_control();
-            if !is_hidden && self.decode_batch(&header, batch, &mut chunk, &mut page_bytes).is_break() {
+            let is_aborted = aborted.hides(&header, &batch[HEADER_LEN..]);
+            let is_unstable = header.attributes.is_transactional() && header.base_offset.0 >= data.last_stable_offset;
+            let visibility = match (is_aborted, is_unstable) {
+                (true, _) => Visibility::Aborted,
+                (false, true) => Visibility::Unstable,
+                (false, false) => Visibility::Committed,
+            };
+            let is_hidden =
+                header.attributes.is_control() || (is_aborted && self.query.isolation == Isolation::ReadCommitted);
+            if !is_hidden && self.decode_batch(&header, batch, visibility, &mut chunk, &mut page_bytes).is_break() {
                 break;
             }
             chunk.next_offset = header.next_offset().0.clamp(chunk.next_offset, self.offsets.end);
@@ -187,6 +218,7 @@ impl Decoder {
         &self,
         header: &Header,
         batch: Bytes,
+        visibility: Visibility,
         chunk: &mut Chunk,
         page_bytes: &mut usize,
     ) -> ControlFlow<()> {
@@ -200,7 +232,7 @@ impl Decoder {
                 if filter.as_ref().is_none_or(|filter| filter.matches(excerpt)) {
                     let record = Record::new(self.partition, header.crc, excerpt, *record_bytes_max);
                     *page_bytes += record.size();
-                    chunk.records.push(record);
+                    chunk.records.push(Record { visibility, ..record });
                 } else if !excerpt.is_whole {
                     let fault = format!("only the first {} of this record were searched", size(self.bytes_max as u64));
                     chunk.records.push(self.fault(header, excerpt.offset.0, fault));

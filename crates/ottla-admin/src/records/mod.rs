@@ -65,8 +65,22 @@ pub struct Record {
     pub is_truncated: bool,
     /// If set, this is no record: it says why records from `offset` on, at most to the end of their batch, were not read or searched.
     pub fault: Option<String>,
+    /// The way in which `read_committed` consumers treat the record.
+    pub visibility: Visibility,
     /// The checksum of the record's batch.
     batch_crc: u32,
+}
+
+/// The way in which `read_committed` consumers treat a record.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Visibility {
+    /// They get it: it is in no transaction, or in a committed one.
+    #[default]
+    Committed,
+    /// They skip it.
+    Aborted,
+    /// It is transactional and not below the last stable offset, so the leader does not tell yet.
+    Unstable,
 }
 
 /// The start of a key or a value.
@@ -95,7 +109,8 @@ impl Record {
         let value = excerpt.value.map(|value| Part::new(value, &mut budget.max(bytes_max / 2)));
         let is_truncated = !excerpt.is_whole || headers.len() < excerpt.headers.len();
         let (offset, timestamp) = (excerpt.offset.0, excerpt.timestamp.0);
-        let record = Record { partition, offset, timestamp, key, value, headers, is_truncated, fault: None, batch_crc };
+        let record =
+            Record { partition, offset, timestamp, key, value, headers, is_truncated, batch_crc, ..Record::default() };
         Record { is_truncated: is_truncated || record.parts().any(Part::is_truncated), ..record }
     }
 

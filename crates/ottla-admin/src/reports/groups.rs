@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_protocol::report::{GroupReport, Lag, Report, ReportRequest, Selection};
+use ottla_protocol::report::{GroupReport, Lag, QueueReport, Report, ReportRequest, Selection};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -36,9 +36,9 @@ pub struct GroupSummary {
     pub state: String,
     /// The number of members.
     pub members: usize,
-    /// The topics in which the group has committed offsets.
+    /// The topics in which the group has committed offsets or queues.
     pub topics: Vec<String>,
-    /// The lag in records; null without a committed offset, or if a leader did not respond.
+    /// The lag in records; null without a committed offset. If a leader did not respond, it is a lower bound, or null.
     pub lag: Option<i64>,
     /// The lag in time, in the worst partition.
     #[serde(flatten)]
@@ -59,18 +59,37 @@ pub struct LagPoint {
 impl Admin {
     /// Lists the groups with their lag, sorted by id.
     pub async fn summarize_groups(&self) -> Result<Listing<GroupSummary>> {
-        let request = ReportRequest { groups: Some(Selection::All), ..ReportRequest::default() };
+        let request =
+            ReportRequest { groups: Some(Selection::All), queues: Some(Selection::All), ..Default::default() };
         let Gathered { results, unresponsive } = self.reports(request).await?;
-        let items = distinct_groups(&results).map(|group| GroupSummary::new(group, group.lag())).collect();
+        let queues =
+            results.iter().flat_map(|(_, report)| report.queues.chunk_by(|one, other| one.group == other.group));
+        let queues = BTreeMap::from_iter(queues.map(|of_group| (&of_group[0].group, of_group)));
+        let summary = |group: &GroupReport| match queues.get(&group.group) {
+            Some(queues) => GroupSummary::of_share_group(group, queues),
+            None => GroupSummary::new(group, group.lag()),
+        };
+        let items = distinct_groups(&results).map(summary).collect();
         Ok(Listing { items, unresponsive })
     }
 
     /// The report of the coordinator on `group`; `None` if it sends none.
     pub(crate) async fn group_report(&self, group: &str) -> Option<GroupReport> {
         let request = ReportRequest { groups: Some(Selection::One(group.to_owned())), ..ReportRequest::default() };
+        self.coordinator_report(group, request).await?.groups.pop()
+    }
+
+    /// The age of the oldest job that waits for the share group `group`, if its coordinator reports it.
+    pub(crate) async fn share_group_delay(&self, group: &str) -> Option<Delay> {
+        let request = ReportRequest { queues: Some(Selection::All), ..ReportRequest::default() };
+        let queues = self.coordinator_report(group, request).await?.queues;
+        queues.iter().filter(|it| it.group == group).map(|it| it.lag).reduce(Lag::merge).map(Delay::of_queue)
+    }
+
+    async fn coordinator_report(&self, group: &str, request: ReportRequest) -> Option<Report> {
         let response =
             self.connect_to_group_coordinator(group).await.ok()?.call(0..=0, &request.to_wire()).await.ok()?;
-        Report::of(&response)?.groups.pop()
+        Report::of(&response)
     }
 }
 
@@ -87,13 +106,27 @@ impl GroupSummary {
             state: group.state.clone(),
             members: group.members,
             topics: group.topics.iter().map(|topic| topic.topic.clone()).collect(),
-            lag: lag.filter(|lag| !lag.is_partial).map(|lag| lag.records),
+            lag: lag.and_then(|lag| lag.known_records()),
             delay: lag.map(Delay::from).unwrap_or_default(),
+        }
+    }
+
+    fn of_share_group(group: &GroupReport, queues: &[QueueReport]) -> GroupSummary {
+        let lag = queues.iter().map(|queue| queue.lag).reduce(Lag::merge);
+        GroupSummary {
+            topics: queues.iter().map(|queue| queue.topic.clone()).collect(),
+            delay: lag.map(Delay::of_queue).unwrap_or_default(),
+            ..GroupSummary::new(group, lag)
         }
     }
 }
 
 impl Delay {
+    /// Only the age is measured for a queue.
+    pub(super) fn of_queue(lag: Lag) -> Delay {
+        Delay { lag_seconds: lag.known_age_ms().map(seconds), ..Delay::default() }
+    }
+
     /// A sentence for the operator if retention has deleted unread records, or is about to.
     pub fn retention_warning(&self) -> Option<String> {
         if let Some(lost @ 1..) = self.lost_records {
@@ -112,7 +145,7 @@ impl Delay {
 impl From<Lag> for Delay {
     fn from(lag: Lag) -> Delay {
         Delay {
-            lag_seconds: lag.age_ms.map(seconds),
+            lag_seconds: lag.known_age_ms().map(seconds),
             processing_latency_seconds: lag.processing_ms.map(seconds),
             retention_used: lag.retention_used,
             lost_records: Some(lag.lost_records),

@@ -4,7 +4,10 @@
 
 mod groups;
 mod history;
+mod readers;
 mod topics;
+
+use std::time::Duration;
 
 use ottla_protocol::report::{Report, ReportRequest};
 use schemars::JsonSchema;
@@ -12,9 +15,13 @@ use serde::Serialize;
 
 pub use self::groups::{Delay, GroupSummary, LagPoint};
 pub use self::history::Sample;
+pub use self::readers::{Reader, ReaderKind};
 pub use self::topics::{Rates, TopicActivity, TopicSummary};
 use crate::admin::Gathered;
 use crate::{Admin, Rejection, Result};
+
+/// The longest wait for a report. A broker waits less for the leaders that it asks.
+const REPORT_TIME_MAX: Duration = Duration::from_secs(4);
 
 /// Items from all brokers that responded.
 #[derive(Debug)]
@@ -69,7 +76,8 @@ impl Admin {
             Rejection::check(response.error_code, None)?;
             Ok(Report::of(&response))
         };
-        let mut gathered = self.gather(0..=0, &request.to_wire(), read).await?;
+        let mut gathered =
+            self.gather_within(self.timeout().min(REPORT_TIME_MAX), 0..=0, &request.to_wire(), read).await?;
         let incomplete = gathered.results.iter().filter(|(_, report)| report.lacks_groups);
         gathered.unresponsive.extend(incomplete.map(|(broker, _)| *broker));
         gathered.unresponsive.sort_unstable();

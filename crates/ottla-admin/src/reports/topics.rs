@@ -1,4 +1,4 @@
-//! The sizes and rates of topics, with the lag of their groups.
+//! The sizes and rates of topics, with the lag of their readers.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +7,13 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::groups::distinct_groups;
-use super::{GroupSummary, Listing};
+use super::readers::{self, readers};
+use super::{GroupSummary, Listing, Reader, ReaderKind};
 use crate::admin::Gathered;
 use crate::topics::Topic;
 use crate::{Admin, Result};
 
-/// A topic with its size, its traffic and the lag of its groups.
+/// A topic with its size, its traffic and the lag of its readers.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct TopicSummary {
     /// The topic's name.
@@ -31,14 +32,18 @@ pub struct TopicSummary {
     pub bytes: u64,
     /// The number of offsets in the logs. Compaction and transaction markers make it higher than that of the records.
     pub records: i64,
+    /// True if `cleanup.policy` has `compact`.
+    pub compacted: bool,
     /// The traffic of the last 10 to 20 seconds.
     #[serde(flatten)]
     pub rates: Rates,
     /// The number of groups with committed offsets.
     pub groups: usize,
-    /// The highest lag of a group, in records.
+    /// The number of those groups, of queues and of Redis groups.
+    pub readers: usize,
+    /// The highest lag of a reader, in records.
     pub lag: Option<i64>,
-    /// The highest lag of a group, in seconds.
+    /// The highest lag of a reader, in seconds.
     pub lag_seconds: Option<f64>,
 }
 
@@ -62,6 +67,8 @@ pub struct TopicActivity {
     pub partition_bytes: BTreeMap<i32, u64>,
     /// The groups with committed offsets, each with its lag in this topic.
     pub groups: Listing<GroupSummary>,
+    /// Those groups, the queues and the Redis groups.
+    pub readers: Vec<Reader>,
 }
 
 impl Admin {
@@ -83,13 +90,14 @@ impl Admin {
         Ok(TopicActivity {
             summary: summaries(&[topic], &results).remove(0),
             partition_bytes: reports.flat_map(|report| report.partitions.iter().copied()).collect(),
+            readers: readers(&results).into_iter().filter(|reader| reader.topic == name).collect(),
             groups: Listing { items: groups.collect(), unresponsive },
         })
     }
 }
 
 fn request(topics: Selection) -> ReportRequest {
-    ReportRequest { topics: Some(topics), groups: Some(Selection::All), ..ReportRequest::default() }
+    ReportRequest { topics: Some(topics.clone()), ..readers::request(topics) }
 }
 
 /// A summary for each of `topics`, which are sorted by name.
@@ -100,14 +108,19 @@ fn summaries(topics: &[Topic], reports: &[(i32, Report)]) -> Vec<TopicSummary> {
         let Some(summary) = index_of(&report.topic).map(|index| &mut summaries[index]) else { continue };
         summary.bytes += report.bytes;
         summary.records += report.records;
+        summary.compacted |= report.is_compacted;
         summary.rates.add(report.rates);
     }
-    for lag in distinct_groups(reports).flat_map(|group| &group.topics) {
-        let Some(summary) = index_of(&lag.topic).map(|index| &mut summaries[index]) else { continue };
-        let seconds = super::Delay::from(lag.lag).lag_seconds;
-        summary.groups += 1;
-        summary.lag = summary.lag.max((!lag.lag.is_partial).then_some(lag.lag.records));
-        summary.lag_seconds = summary.lag_seconds.into_iter().chain(seconds).reduce(f64::max);
+    for readers in readers(reports).chunk_by(|one, other| one.topic == other.topic) {
+        let Some(summary) = index_of(&readers[0].topic).map(|index| &mut summaries[index]) else { continue };
+        summary.readers = readers.len();
+        summary.groups = readers.iter().filter(|reader| reader.kind == ReaderKind::Group).count();
+        // A reader that has caught up must not hide one whose lag is unknown.
+        let has_all_lags = readers.iter().all(|it| it.lag.is_some());
+        let has_all_ages = readers.iter().all(|it| it.delay.lag_seconds.is_some() || it.lag == Some(0));
+        let oldest = readers.iter().filter_map(|it| it.delay.lag_seconds).reduce(f64::max);
+        summary.lag = readers.iter().filter_map(|it| it.lag).max().filter(|lag| has_all_lags || *lag > 0);
+        summary.lag_seconds = oldest.filter(|seconds| has_all_ages || *seconds > 0.0);
     }
     summaries
 }

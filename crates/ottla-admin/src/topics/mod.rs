@@ -5,6 +5,7 @@ mod create;
 mod delete;
 mod delete_records;
 mod describe;
+mod growth;
 mod internal;
 
 use ottla_client::Topics;
@@ -19,6 +20,7 @@ pub use self::alter::{AlteredTopic, NewPartitions};
 pub use self::create::{CreatedTopic, NewTopic};
 pub use self::delete_records::{LowWatermarks, RecordDeletion};
 pub use self::describe::{PartitionDescription, TopicDescription};
+pub use self::growth::{GroupAtRisk, Growth};
 pub use self::internal::Hazard;
 use crate::{Admin, Error, Partitions, Rejection, Result};
 

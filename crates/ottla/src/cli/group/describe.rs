@@ -12,7 +12,8 @@ use crate::cli::terminal::table::{Table, or_dash};
 #[command(
     after_help = "COMMITTED is the next offset that the group reads, END the high watermark, and LAG their difference.
 BEHIND is the age of the oldest unread record, and LATENCY the time from a record's timestamp to the commit that covered it.
-The lag of a partition without a committed offset is unknown.
+LAG includes transaction markers and aborted records, and BEHIND does not: at 0s, all is read.
+The lag of a partition without a committed offset is unknown, and is missing from the sum.
 In a share group, all records before START are finished, and LAG counts the unfinished ones that are due.
 
 Example:
@@ -95,7 +96,7 @@ fn share_offsets_table(group: &GroupDescription) -> Table {
 }
 
 /// A span as one word, so that scripts can split a row at spaces.
-fn compact_span(seconds: f64) -> String {
+pub(in crate::cli) fn compact_span(seconds: f64) -> String {
     span(seconds).replace(' ', "")
 }
 

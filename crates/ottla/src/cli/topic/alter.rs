@@ -6,20 +6,20 @@ use anyhow::ensure;
 use ottla_admin::configs::{ConfigChange, Resource};
 use ottla_admin::reassignments::Goal;
 use ottla_admin::text::counted;
-use ottla_admin::topics::{AlteredTopic, Hazard};
+use ottla_admin::topics::{AlteredTopic, GroupAtRisk, Growth, Hazard};
 use serde::Serialize;
 
 use crate::cli::config::alter::{Changes, VALIDATED, describe_change, warn_of_ignored};
 use crate::cli::connect::Connect;
 use crate::cli::moves::{self, PlanOptions};
-use crate::cli::terminal::confirm::confirm_hazard;
-use crate::cli::terminal::output::Output;
+use crate::cli::terminal::confirm::{ask, can_ask, confirm_hazard};
+use crate::cli::terminal::output::{Output, note};
 
 /// The arguments of `ottla topic alter`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
     ottla topic alter orders --set retention.ms=86400000 --delete retention.bytes
-    ottla topic alter orders --partitions 12
+    ottla topic alter orders --partitions 12 --start-groups
     ottla topic alter orders --replication-factor 3 --throttle 50M")]
 pub(super) struct Alter {
     /// The topic's name
@@ -28,6 +28,11 @@ pub(super) struct Alter {
     /// New partition count; it can only grow, and keys may then map to other partitions
     #[arg(short, long, allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
+
+    /// Start the topic's stopped groups at the beginning of the new partitions, so that they skip no record [default:
+    /// ask on a terminal]
+    #[arg(long, requires = "partitions", conflicts_with = "replication_factor")]
+    start_groups: bool,
 
     #[command(flatten)]
     changes: Changes,
@@ -54,6 +59,7 @@ struct Report<'a> {
     partitions: i32,
     previous_partitions: i32,
     settings: Vec<ConfigChange>,
+    groups_at_risk: &'a [GroupAtRisk],
 }
 
 pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
@@ -75,17 +81,56 @@ pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
         confirm_hazard(topic, hazard, alter.plan.yes || dry_run)?;
     }
     alter.connect.run(async |admin| {
+        let mut growth = admin.plan_growth(topic, alter.partitions).await?;
+        let mut starts_groups = false;
+        if let Some(growth) = &growth {
+            // A change that the cluster rejects needs no warning and no question.
+            admin.alter_topic(topic, alter.partitions, &operations, true).await?;
+            starts_groups = alter.warn_and_offer(growth)?;
+        }
         let AlteredTopic { partitions, previous_partitions, configs } =
             admin.alter_topic(topic, alter.partitions, &operations, dry_run).await?;
         warn_of_ignored(&Resource::Topic(topic.to_owned()), &operations);
-        let report = Report { topic, dry_run, partitions, previous_partitions, settings: configs };
-        alter.output.show(&report, &report)
+        if let Some(growth) = growth.as_mut().filter(|_| !dry_run) {
+            if starts_groups {
+                admin.start_groups(growth).await;
+            }
+            if let Some(names) = growth.names(|group| !group.started) {
+                note(format_args!(
+                    "to have {names} read the new partitions from their beginning, run for each while it is stopped: \
+                     ottla group reset-offsets GROUP --topic {} --to beginning --execute",
+                    growth.selection()
+                ));
+            }
+        }
+        let groups_at_risk = growth.as_ref().map_or(&[][..], |growth| &growth.groups);
+        let report = Report { topic, dry_run, partitions, previous_partitions, settings: configs, groups_at_risk };
+        alter.output.show(&report, &report)?;
+        let failures = growth.as_ref().map(Growth::failures).unwrap_or_default();
+        ensure!(failures.is_empty(), failures.join("; "));
+        Ok(())
     })
+}
+
+impl Alter {
+    /// Returns true if the stopped groups are to start at the beginning of the new partitions. A script only gets the
+    /// warnings.
+    fn warn_and_offer(&self, growth: &Growth) -> anyhow::Result<bool> {
+        growth.warnings(self.start_groups).iter().for_each(|warning| note(format_args!("warning: {warning}")));
+        let Some(stopped) = growth.names(GroupAtRisk::can_start).filter(|_| !self.start_groups) else {
+            return Ok(self.start_groups);
+        };
+        if self.plan.dry_run {
+            note(format_args!("add --start-groups to start {stopped} at the beginning of the new partitions"));
+            return Ok(false);
+        }
+        Ok(!self.plan.yes && can_ask() && ask(&format!("Start {stopped} at the beginning of the new partitions?"))?)
+    }
 }
 
 impl fmt::Display for Report<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Report { topic, dry_run, partitions, previous_partitions, settings } = self;
+        let Report { topic, dry_run, partitions, previous_partitions, settings, groups_at_risk } = self;
         if *dry_run {
             return f.write_str(VALIDATED);
         }
@@ -95,6 +140,9 @@ impl fmt::Display for Report<'_> {
                 "topic {topic} has {}, had {previous_partitions}",
                 counted(partitions, "partition", "partitions")
             )?;
+        }
+        for GroupAtRisk { group, .. } in groups_at_risk.iter().filter(|group| group.started) {
+            writeln!(f, "group {} starts at the beginning of the new partitions", group.escape_debug())?;
         }
         settings.iter().try_for_each(|change| f.write_str(&describe_change(change)))
     }

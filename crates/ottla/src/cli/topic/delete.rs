@@ -34,6 +34,7 @@ pub(super) struct Delete {
 pub(super) fn run(delete: &Delete) -> anyhow::Result<()> {
     delete.topics.iter().try_for_each(|topic| confirm_hazard(topic, Hazard::Delete, delete.yes))?;
     delete.connect.run(async |admin| {
+        super::readers::warn_of_backlog(admin, &delete.topics).await;
         let outcomes = admin.delete_topics(&delete.topics).await?;
         let deletion = |(topic, rejection)| Deletion::new(Kind::Topic, topic, rejection, delete.if_exists);
         deletion::show(&Vec::from_iter(outcomes.into_iter().map(deletion)), delete.output)

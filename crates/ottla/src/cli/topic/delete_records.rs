@@ -68,6 +68,9 @@ pub(super) fn run(delete: &DeleteRecords) -> anyhow::Result<()> {
                 Error::OffsetBeyondEnd { .. } => anyhow!("{error}: nothing was deleted"),
                 other => other.into(),
             })?;
+        if plan.records_max > 0 {
+            super::readers::warn_of_backlog(admin, std::slice::from_ref(topic)).await;
+        }
         if plan.records_max > 0 && !delete.yes {
             confirm(&format!(
                 "This permanently deletes up to {} of {topic}",

@@ -1,15 +1,20 @@
 //! `ottla topic describe`.
 
+use ottla_admin::reports::Reader;
 use ottla_admin::text::list;
 use ottla_admin::topics::{PartitionDescription, TopicDescription};
+use serde::Serialize;
 
 use crate::cli::connect::Connect;
+use crate::cli::group::describe::compact_span;
 use crate::cli::terminal::output::Output;
 use crate::cli::terminal::table::{Table, or_dash};
 
 /// The arguments of `ottla topic describe`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "START is a partition's log start offset, END its high watermark.
+The readers are groups, queues and Redis groups. PENDING counts the unfinished records that LAG leaves out: the delayed jobs of a
+queue, or the entries that a Redis group has not acknowledged.
 
 Example:
     ottla topic describe orders payments")]
@@ -25,14 +30,28 @@ pub(super) struct Describe {
     output: Output,
 }
 
+/// The output for one topic.
+#[derive(Debug, Serialize)]
+struct Report {
+    #[serde(flatten)]
+    topic: TopicDescription,
+    readers: Vec<Reader>,
+}
+
 pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
     describe.connect.run(async |admin| {
         let topics = admin.for_each(&describe.topics, async |topic| admin.describe_topic(topic).await).await;
-        describe.output.show_each(topics, render)
+        let found = Vec::from_iter(topics.iter().flatten().map(|topic| topic.topic.clone()));
+        let readers = if found.is_empty() { Vec::new() } else { super::readers::find(admin, &found).await };
+        let report = |topic: TopicDescription| Report {
+            readers: readers.iter().filter(|it| it.topic == topic.topic).cloned().collect(),
+            topic,
+        };
+        describe.output.show_each(topics.into_iter().map(|topic| topic.map(report)).collect(), render)
     })
 }
 
-fn render(topic: &TopicDescription) -> String {
+fn render(Report { topic, readers }: &Report) -> String {
     let mut text = format!("topic {}, id {}\n", topic.topic, topic.topic_id);
     for (name, value) in &topic.settings {
         text += &format!("  {name}={}\n", value.as_deref().unwrap_or("(hidden)"));
@@ -49,5 +68,20 @@ fn render(topic: &TopicDescription) -> String {
             or_dash(*end_offset),
         ]);
     }
-    format!("{text}{table}")
+    if readers.is_empty() { format!("{text}{table}") } else { format!("{text}{table}\n{}", readers_table(readers)) }
+}
+
+fn readers_table(readers: &[Reader]) -> Table {
+    let mut table = Table::new(["reader", "partition", "members", "lag", "pending", "behind"]);
+    for reader in readers {
+        table.row([
+            reader.to_string(),
+            reader.partition.map_or_else(|| "all".to_owned(), |partition| partition.to_string()),
+            or_dash(reader.members),
+            or_dash(reader.lag),
+            or_dash(reader.pending),
+            or_dash(reader.delay.lag_seconds.map(compact_span)),
+        ]);
+    }
+    table
 }

@@ -6,6 +6,7 @@ mod delete;
 mod delete_records;
 mod describe;
 mod list;
+mod readers;
 
 /// The arguments of `ottla topic`.
 #[derive(Debug, clap::Args)]
@@ -20,7 +21,7 @@ enum Action {
     Create(create::Create),
     /// List topics
     List(list::List),
-    /// Show the partitions, leaders, offsets and config overrides of topics
+    /// Show the partitions, leaders, offsets, config overrides and readers of topics
     Describe(describe::Describe),
     /// Change a topic's configs, partition count or replication factor
     Alter(alter::Alter),

@@ -54,11 +54,13 @@ async function topicDialogs(tab, fixture, replicas) {
   });
   await tab.follow("Open the topic");
 
+  await fixture.ottla(["group", "reset-offsets", "stopped", "--topic", "made", "--to", "end", "--execute"]);
+  await eventually(async () => assert.equal((await fixture.api("/topics/made")).readers.length, 1));
   await tab.follow("Alter");
   assert.equal(await tab.field("Settings").inputValue(), "retention.ms=86400000\n");
   await complete(tab, {
     fields: { Partitions: 3, Settings: "max.message.bytes=500000" },
-    preview: ["Partitions 2 3", "retention.ms 86400000 default"],
+    preview: ["Partitions 2 3", "retention.ms 86400000 default", "66% of the keys", "beginning of the new partitions: stopped"],
     verb: "Alter topic",
     state: settings,
     before: [2, "retention.ms=86400000"],
@@ -66,6 +68,17 @@ async function topicDialogs(tab, fixture, replicas) {
   });
   await tab.follow("Show the settings");
   await tab.shows(/max\.message\.bytes 500000 .{0,12} topic/);
+
+  await tab.open("/group?id=stopped");
+  await tab.follow("Delete");
+  await complete(tab, {
+    preview: ["stopped will be deleted with its committed offsets", "made-2 0 0"],
+    verb: "Delete group",
+    state: async () => (await fixture.api("/groups/stopped"))?.partitions.length,
+    before: 3,
+    after: undefined,
+  });
+  await tab.open("/topics/made");
 
   const typed = [`key${MARKUP}`, `\n${MARKUP}\n\u202e`];
   await tab.follow("Produce");
@@ -113,7 +126,7 @@ async function groupDialogs(tab, fixture) {
   await tab.follow("Reset offsets");
   await complete(tab, {
     fields: { "To(?!pic)": "beginning", Topic: "hostile" },
-    preview: [shown("group"), "reads 9 records again", "hostile-0 9 0"],
+    preview: [shown("group"), "reads up to 9 records again", "hostile-0 9 0"],
     verb: "Reset offsets",
     state: committed,
     before: 9,

@@ -45,7 +45,7 @@ export async function pages(tab, fixture) {
     await tab.shows([shown("client"), "hostile 0"], tab.table("Members"));
   });
   await tab.open("/topics/hostile");
-  await tab.shows(shown("group"), tab.table("Groups"));
+  await tab.shows(shown("group"), tab.table("Readers"));
 
   await tab.follow("Transactions");
   await tab.follow(shown("id"));
@@ -89,7 +89,7 @@ export async function lists(tab, fixture) {
   await tab.follow("wide");
   await tab.shows(["No records yet", "curl -d hello"]);
 
-  await tab.follow("Partitions and groups");
+  await tab.follow("Partitions and readers");
   await tab.shows("1–100 of 105");
   await tab.follow("Next");
   assert.deepEqual(await firstCells("partitions"), ["100", "101", "102", "103", "104"]);

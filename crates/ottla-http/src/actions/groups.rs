@@ -1,9 +1,10 @@
-//! Resets the offsets of a group, and skips a record for it.
+//! Resets the offsets of a group, skips a record for it, and deletes it.
 
 use hyper::StatusCode;
 use ottla_admin::TopicPartition;
-use ottla_admin::groups::{GroupType, OffsetChange, ResetTarget, Selection, SkipPlan, SkippedRecord};
+use ottla_admin::groups::{GroupDescription, GroupType, OffsetChange, ResetTarget, Selection, SkipPlan, SkippedRecord};
 use ottla_admin::offsets::OffsetSpec;
+use ottla_protocol::ErrorCode;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -86,6 +87,21 @@ impl SkipRecord {
         };
         Ok((plan, skipped))
     }
+}
+
+/// Deletes an empty group of any type, and returns it as it was.
+pub(crate) async fn delete_group(call: &Call, group: &str, dry_run: bool) -> Result<GroupDescription> {
+    let description = call.changes().describe_group(group).await?;
+    if !description.members.is_empty() {
+        return Err(ottla_admin::Error::ActiveGroup(group.to_owned()).into());
+    }
+    if !dry_run && let Some(rejection) = call.changes().delete_group(group).await? {
+        return Err(Error::from(match rejection.code() {
+            Some(ErrorCode::GroupIdNotFound) => ottla_admin::Error::UnknownGroup(group.to_owned()),
+            _ => ottla_admin::Error::from(rejection),
+        }));
+    }
+    Ok(description)
 }
 
 /// Fails a preview as the change would fail.

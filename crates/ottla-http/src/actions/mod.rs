@@ -9,7 +9,7 @@ mod topics;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-pub(crate) use self::groups::{OffsetReset, ResetOffsets, SkipRecord};
+pub(crate) use self::groups::{OffsetReset, ResetOffsets, SkipRecord, delete_group};
 pub(crate) use self::queues::{JobChoice, Redrive, Retry};
 pub(crate) use self::rebalance::{Rebalance, RebalancePlan, RebalanceStatus, Rebalancer};
 pub(crate) use self::records::{Resend, Resent};

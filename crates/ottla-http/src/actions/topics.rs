@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use hyper::StatusCode;
 use ottla_admin::configs::{Operation, Resource};
-use ottla_admin::reports::TopicSummary;
-use ottla_admin::topics::{Hazard, NewTopic};
+use ottla_admin::reports::{Reader, TopicSummary};
+use ottla_admin::topics::{GroupAtRisk, Hazard, NewTopic};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +43,10 @@ pub(crate) struct CreatedTopic {
 pub(crate) struct AlterTopic {
     /// The new partition count, which cannot be lower. Keys then go to other partitions.
     pub(crate) partitions: Option<i32>,
+    /// True to start the topic's stopped groups at the beginning of the new partitions, so that they skip no record. It
+    /// needs READ on the topic and on each group.
+    #[serde(default)]
+    pub(crate) start_groups: bool,
     /// The settings to change. Null returns one to its default.
     #[serde(default)]
     pub(crate) configs: BTreeMap<String, Option<String>>,
@@ -54,6 +58,10 @@ pub(crate) struct AlteredTopic {
     pub(crate) previous_partitions: i32,
     pub(crate) partitions: i32,
     pub(crate) configs: Vec<SettingChange>,
+    /// The groups that may skip the first records of the new partitions, unless they are started there.
+    pub(crate) groups_at_risk: Vec<GroupAtRisk>,
+    /// The risks of the new partitions, in words.
+    pub(crate) risks: Vec<String>,
     /// The settings that have no effect in Ottla, each with the reason.
     pub(crate) warnings: Vec<String>,
 }
@@ -75,6 +83,10 @@ pub(crate) struct DeletedTopic {
     pub(crate) summary: TopicSummary,
     /// The groups that lose their committed offsets in it.
     pub(crate) group_ids: Vec<String>,
+    /// The groups, queues and Redis groups that lose their progress in it.
+    pub(crate) affected_readers: Vec<Reader>,
+    /// The brokers that did not respond, whose readers may be missing.
+    pub(crate) unresponsive_brokers: Vec<i32>,
 }
 
 impl CreateTopic {
@@ -122,7 +134,12 @@ impl AlterTopic {
             true => Vec::new(),
             false => call.changes().describe_configs(&Resource::Topic(topic.to_owned())).await?,
         };
+        let mut growth = call.views().plan_growth(topic, self.partitions).await?;
         let altered = call.changes().alter_topic(topic, self.partitions, &operations, dry_run).await?;
+        if let Some(growth) = growth.as_mut().filter(|_| self.start_groups && !dry_run) {
+            call.changes().start_groups(growth).await;
+        }
+        let risks = growth.as_ref().map(|it| [it.warnings(self.start_groups && dry_run), it.failures()].concat());
         let change = |(name, after): (String, Option<String>)| {
             let before = current.iter().find(|config| config.name == name).and_then(|config| config.value.clone());
             SettingChange { name, before, after }
@@ -131,6 +148,8 @@ impl AlterTopic {
             previous_partitions: altered.previous_partitions,
             partitions: altered.partitions,
             configs: self.configs.into_iter().map(change).collect(),
+            groups_at_risk: growth.map(|growth| growth.groups).unwrap_or_default(),
+            risks: risks.unwrap_or_default(),
             warnings: warnings(topic, &operations),
         })
     }
@@ -155,7 +174,13 @@ pub(crate) async fn delete_topic(
         call.changes().delete_topics_or_fail(&[topic.to_owned()]).await?;
     }
     let group_ids = activity.groups.items.into_iter().map(|group| group.group).collect();
-    Ok(DeletedTopic { topic_id: id, summary: activity.summary, group_ids })
+    Ok(DeletedTopic {
+        topic_id: id,
+        summary: activity.summary,
+        group_ids,
+        affected_readers: activity.readers,
+        unresponsive_brokers: activity.groups.unresponsive,
+    })
 }
 
 fn reject_if_internal(topic: &str, hazard: Hazard) -> Result<()> {

@@ -1,6 +1,6 @@
 //! The routes that change something. With `?dry_run=true` each returns its result without the change.
 
-use ottla_admin::groups::SkippedRecord;
+use ottla_admin::groups::{GroupDescription, SkippedRecord};
 
 use crate::actions::{
     self, AlterTopic, AlteredTopic, CreateTopic, CreatedTopic, DeletedTopic, DryRun, OffsetReset, Rebalance,
@@ -32,6 +32,11 @@ pub(crate) async fn reset_offsets(call: Call) -> Result<OffsetReset> {
 
 pub(crate) async fn skip_record(call: Call) -> Result<SkippedRecord> {
     Ok(call.json::<SkipRecord>()?.run(&call, call.param("group"), is_dry_run(&call)?).await?.1)
+}
+
+pub(crate) async fn delete_group(call: Call) -> Result<GroupDescription> {
+    call.check_no_body()?;
+    actions::delete_group(&call, call.param("group"), is_dry_run(&call)?).await
 }
 
 pub(crate) async fn rebalance(call: Call) -> Result<RebalancePlan> {

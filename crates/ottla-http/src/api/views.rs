@@ -6,7 +6,7 @@ use ottla_admin::acls::AclFilter;
 use ottla_admin::cluster::Health;
 use ottla_admin::configs::{Config, Resource};
 use ottla_admin::groups::GroupDescription;
-use ottla_admin::reports::{ClientConnection, GroupSummary, LagPoint, Listing, Sample, TopicSummary};
+use ottla_admin::reports::{ClientConnection, GroupSummary, LagPoint, Listing, Reader, Sample, TopicSummary};
 use ottla_admin::text::problems;
 use ottla_admin::topics::PartitionDescription;
 use ottla_admin::transactions::{TransactionDescription, TransactionFilter, TransactionListing};
@@ -49,6 +49,8 @@ pub(crate) struct Topic {
     pub(crate) partitions: Vec<Partition>,
     /// The groups with committed offsets, each with its lag in this topic.
     pub(crate) groups: Vec<GroupSummary>,
+    /// Those groups, the queues and the Redis groups.
+    pub(crate) readers: Vec<Reader>,
     /// The brokers that did not respond.
     pub(crate) unresponsive_brokers: Vec<i32>,
 }
@@ -147,7 +149,14 @@ pub(crate) async fn describe_topic(call: &Call) -> Result<Topic> {
     };
     let partitions = partitions.into_iter().map(partition).collect();
     let Listing { items: groups, unresponsive: unresponsive_brokers } = activity.groups;
-    Ok(Topic { topic_id: topic.id.to_string(), summary: activity.summary, partitions, groups, unresponsive_brokers })
+    Ok(Topic {
+        topic_id: topic.id.to_string(),
+        summary: activity.summary,
+        partitions,
+        groups,
+        readers: activity.readers,
+        unresponsive_brokers,
+    })
 }
 
 pub(crate) async fn configs(call: Call) -> Result<List<Config>> {

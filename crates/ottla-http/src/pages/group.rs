@@ -86,15 +86,15 @@ const COLUMNS: [Column<Row>; 8] = [
         key: "next",
         label: "Next record",
         class: "number",
-        order: |one, other| highest_first(one.0.lag > Some(0), other.0.lag > Some(0)),
-        cell: |(PartitionLag { name, lag, .. }, group, _), call| {
+        order: |one, other| highest_first(has_unread(&one.0), has_unread(&other.0)),
+        cell: |(partition @ PartitionLag { name, .. }, group, _), call| {
             let url = format!(
                 "{}&topic={}&partition={}",
                 call.links().group(group, "/skip"),
                 encode(&name.topic),
                 name.partition
             );
-            html! { @if *lag > Some(0) { (call.action("small", "Skip", url)) } }
+            html! { @if has_unread(partition) { (call.action("small", "Skip", url)) } }
         },
     },
 ];
@@ -111,9 +111,13 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
     let has_offsets = !rows.is_empty();
     let partitions = Listed::new(&call, &COLUMNS, rows, |_| Vec::new())?;
     let reset = call.action("", "Reset offsets", call.links().group(&group.group, "/reset"));
-    Ok(call.layout("Groups", &group.group).under("Groups", call.links().to("/groups")).with_tools(reset).render(live(html! {
+    let tools = html! { (reset) (delete(&call, &group)) };
+    Ok(call.layout("Groups", &group.group).under("Groups", call.links().to("/groups")).with_tools(tools).render(live(html! {
         @if let Some(warning) = group.delay.retention_warning() {
             (notice(if group.delay.lost_records > Some(0) { Tone::Bad } else { Tone::Warning }, sentence(&warning)))
+        }
+        @if group.lag > Some(0) && group.delay.lag_seconds == Some(0.0) && group.delay.lost_records == Some(0) {
+            (notice(Tone::Plain, "No record waits. The lag counts offsets, such as those of transaction markers and aborted records."))
         }
         dl.tiles {
             (tile("State", super::groups::state(&group.state)))
@@ -139,7 +143,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
 fn share_group(call: &Call, group: &GroupDescription) -> Response {
     let topics = BTreeSet::from_iter(group.partitions.iter().map(|partition| &partition.name.topic));
     let queue = |topic: &str| call.links().queue(&QueueName::new(topic, Some(&group.group)), "", &[]);
-    call.layout("Groups", &group.group).under("Groups", call.links().to("/groups")).render(live(html! {
+    call.layout("Groups", &group.group).under("Groups", call.links().to("/groups")).with_tools(delete(call, group)).render(live(html! {
         dl.tiles {
             (tile("Type", "Share group"))
             (tile("State", super::groups::state(&group.state)))
@@ -158,6 +162,15 @@ fn share_group(call: &Call, group: &GroupDescription) -> Response {
     }))
 }
 
+fn delete(call: &Call, group: &GroupDescription) -> Markup {
+    call.action("danger", "Delete", call.links().group(&group.group, "/delete"))
+}
+
+/// Returns false if the lag consists only of transaction markers and aborted records.
+fn has_unread(partition: &PartitionLag) -> bool {
+    partition.lag > Some(0) && partition.delay.lag_seconds != Some(0.0)
+}
+
 fn charts(call: &Call, group: &GroupDescription) -> Markup {
     let now = call.console.now();
     let chart = |title, value: fn(&LagPoint) -> f64, current: Option<f64>, format| {
@@ -173,7 +186,7 @@ fn charts(call: &Call, group: &GroupDescription) -> Markup {
         Chart { title, series: vec![Series { label: "", points }], format, is_binary: false, now }.render()
     };
     html! {
-        (chart("Lag in records", |point| point.lag as f64, group.lag.map(|lag| lag as f64), |lag| count(lag.round())))
+        (chart("Lag in offsets", |point| point.lag as f64, group.lag.map(|lag| lag as f64), |lag| count(lag.round())))
         (chart("Age of the oldest unread record", |point| point.lag_seconds, group.delay.lag_seconds, span))
     }
 }

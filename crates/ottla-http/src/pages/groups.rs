@@ -9,7 +9,7 @@ use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::live;
 use crate::html::list::{Column, Listed, highest_first};
-use crate::html::{Tone, badge, count, empty, or_dash, retention_badge, seconds, table, text, unresponsive};
+use crate::html::{Tone, badge, count, empty, or_dash, retention_badge, seconds, text, unresponsive};
 
 const COLUMNS: [Column<GroupSummary>; 7] = [
     Column {
@@ -77,13 +77,6 @@ pub(crate) async fn list(call: Call) -> Result<Response> {
         (unresponsive(&groups.unresponsive))
         @if is_empty { (empty("No groups yet", advice)) } @else { (listed.table("groups")) }
     })))
-}
-
-/// The groups of one topic.
-pub(super) fn of_topic(call: &Call, groups: &[GroupSummary]) -> Markup {
-    let columns = || COLUMNS.iter().filter(|column| column.key != "topics");
-    let rows = html! { @for group in groups { tr { @for column in columns() { td class=(column.class) { ((column.cell)(group, call)) } } } } };
-    table("Groups", html! { @for column in columns() { th class=(column.class) { (column.label) } } }, rows)
 }
 
 pub(super) fn state(state: &str) -> Markup {

@@ -10,6 +10,7 @@ pub(crate) mod login;
 pub(crate) mod overview;
 pub(crate) mod queue;
 pub(crate) mod queues;
+mod readers;
 pub(crate) mod reassignments;
 pub(crate) mod record;
 pub(crate) mod records;

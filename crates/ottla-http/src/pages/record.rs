@@ -2,14 +2,14 @@
 
 use axum::response::Response;
 use maud::{Markup, html};
-use ottla_admin::records::{Part, Record};
+use ottla_admin::records::{Part, Record, Visibility};
 use ottla_admin::text::size;
 use serde::Deserialize;
 
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::value::{self, View};
-use crate::html::{Tone, notice, or_dash, sentence, table, tile, timestamp};
+use crate::html::{Tone, badge, integer, notice, or_dash, sentence, table, tile, timestamp};
 
 /// The most bytes of a record that its page shows.
 const SHOWN_BYTES_MAX: usize = 256 << 10;
@@ -54,7 +54,33 @@ pub(super) fn fields(record: &Record, view: Option<View>) -> Markup {
     if let Some(fault) = &record.fault {
         return notice(Tone::Warning, sentence(&format!("the record cannot be shown: {fault}")));
     }
-    parts(record.key.as_ref(), &record.headers, record.value.as_ref(), view)
+    html! {
+        @if let Some((_, _, explanation)) = mark(record) { (notice(Tone::Warning, explanation)) }
+        (parts(record.key.as_ref(), &record.headers, record.value.as_ref(), view))
+    }
+}
+
+/// A mark for a record that `read_committed` consumers do not get.
+pub(super) fn transaction_badge(record: &Record) -> Markup {
+    html! { @if let Some((tone, label, explanation)) = mark(record) { span title=(explanation) { (badge(tone, label)) } " " } }
+}
+
+fn mark(record: &Record) -> Option<(Tone, &'static str, &'static str)> {
+    match record.visibility {
+        Visibility::Committed => None,
+        Visibility::Aborted => {
+            Some((Tone::Bad, "aborted", "This record's transaction was aborted, so read_committed consumers skip it."))
+        }
+        Visibility::Unstable => Some((
+            Tone::Warning,
+            "undecided",
+            "This record's transaction, or an earlier one, is open, so read_committed consumers wait.",
+        )),
+    }
+}
+
+fn as_integer(part: Option<&Part>) -> Markup {
+    html! { @if let Some(number) = part.and_then(integer::show) { p { "As a big-endian integer: " span.mono { (number) } } } }
 }
 
 pub(super) fn parts(
@@ -69,8 +95,8 @@ pub(super) fn parts(
         }
     };
     html! {
-        section { h2 { "Key" } (value::full(key, view)) }
+        section { h2 { "Key" } (value::full(key, view)) (as_integer(key)) }
         @if !headers.is_empty() { section { h2 { "Headers" } (table("Headers", html! { th { "Name" } th { "Value" } }, rows)) } }
-        section { h2 { "Value" @if value.is_none() { " " span.faint { "tombstone" } } } (value::full(value, view)) }
+        section { h2 { "Value" @if value.is_none() { " " span.faint { "tombstone" } } } (value::full(value, view)) (as_integer(value)) }
     }
 }

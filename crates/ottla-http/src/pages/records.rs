@@ -14,12 +14,12 @@ use ottla_admin::text::{counted, list, size};
 use ottla_net::timer;
 use serde::Deserialize;
 
-use super::record::ViewChoice;
+use super::record::{ViewChoice, transaction_badge};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::links::with_query;
 use crate::html::value::{self, View};
-use crate::html::{Tone, count, empty, notice, or_dash, sentence, timestamp};
+use crate::html::{Tone, count, empty, integer, notice, or_dash, sentence, timestamp};
 use crate::records::events::{SILENCE_MAX, report_failure};
 use crate::records::query::{IsolationLevel, NEWEST, Parameters, Step};
 use crate::stream::{self, EVENTS, Sink};
@@ -227,13 +227,18 @@ fn rows(call: &Call, records: &[Record], view: Option<View>) -> Markup {
                     td.time { (timestamp(record.timestamp)) }
                     td.number.partition { (record.partition) }
                     td.number.offset { a href=(call.links().record(call.param("topic"), record.partition, record.offset, "")) { (record.offset) } }
-                    td.mono.key { (value::preview(record.key.as_ref(), view)) }
-                    td.mono.value { (value::preview(record.value.as_ref(), view)) }
+                    td.mono.key { (key(record, view)) }
+                    td.mono.value { (transaction_badge(record)) (value::preview(record.value.as_ref(), view)) }
                     td.number.size { (or_dash(record.value.as_ref().map(|value| size(value.len as u64)))) }
                 }
             }
         }
     }
+}
+
+fn key(record: &Record, view: Option<View>) -> Markup {
+    let number = record.key.as_ref().filter(|_| view.is_none()).and_then(integer::show);
+    number.unwrap_or_else(|| value::preview(record.key.as_ref(), view))
 }
 
 fn note(text: &str) -> Markup {

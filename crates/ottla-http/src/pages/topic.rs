@@ -1,4 +1,4 @@
-//! The pages of one topic: its partitions and groups, and its settings.
+//! The pages of one topic: its partitions and readers, and its settings.
 
 use axum::response::Response;
 use maud::{Markup, html};
@@ -6,16 +6,13 @@ use ottla_admin::configs::{Config, Source};
 use ottla_admin::text::{size, span};
 use ottla_admin::topics::Hazard;
 
-use super::groups;
+use super::readers;
 use crate::api::views::{Partition, describe_topic, topic_configs};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::{live, tabs};
 use crate::html::list::{Column, Listed, highest_first};
 use crate::html::{Tone, badge, byte_rate, count, or_dash, rate, table, text, tile, unresponsive};
-
-/// The most groups that the page of a topic lists.
-const GROUPS_MAX: usize = 100;
 
 const COLUMNS: [Column<Partition>; 6] = [
     Column {
@@ -85,20 +82,19 @@ pub(super) fn frame(call: &Call, tab: &str, content: Markup) -> Response {
         (call.action("", "Alter", links.topic(topic, "/alter")))
         @if Hazard::Delete.consequence(topic).is_none() { (call.action("danger", "Delete", links.topic(topic, "/delete"))) }
     };
-    let all = [("Records", "/records"), ("Partitions and groups", ""), ("Settings", "/settings")];
+    let all = [("Records", "/records"), ("Partitions and readers", ""), ("Settings", "/settings")];
     let layout = call.layout("Topics", topic).under("Topics", links.to("/topics")).with_tools(tools);
     layout.render(html! { (tabs(tab, &all.map(|(label, rest)| (label, links.topic(topic, rest))))) (content) })
 }
 
 pub(crate) async fn partitions(call: Call) -> Result<Response> {
-    let mut topic = describe_topic(&call).await?;
+    let topic = describe_topic(&call).await?;
     let partitions = Listed::new(&call, &COLUMNS, topic.partitions, |_| Vec::new())?;
-    topic.groups.sort_by(|one, other| highest_first(one.lag, other.lag));
     let summary = &topic.summary;
     let content = html! {
         (unresponsive(&topic.unresponsive_brokers))
         dl.tiles {
-            (tile("Records", count(summary.records)))
+            (tile(if summary.compacted { "Offsets (compacted)" } else { "Records" }, count(summary.records)))
             (tile("Size", size(summary.bytes)))
             (tile("Records in", rate(summary.rates.records_in_per_second)))
             (tile("Bytes in", byte_rate(summary.rates.bytes_in_per_second)))
@@ -106,14 +102,13 @@ pub(crate) async fn partitions(call: Call) -> Result<Response> {
             (tile("Replication factor", summary.replication_factor))
         }
         section {
-            h2 { "Groups" }
-            @if topic.groups.is_empty() { p.faint { "No group has committed an offset in this topic." } }
-            @else { (groups::of_topic(&call, &topic.groups[..topic.groups.len().min(GROUPS_MAX)])) }
-            @if topic.groups.len() > GROUPS_MAX { p.faint { "These are the " (GROUPS_MAX) " of " (count(topic.groups.len())) " with the most lag." } }
+            h2 { "Readers" }
+            @if topic.readers.is_empty() { p.faint { "No group has committed an offset in this topic, and it has no queue and no Redis group." } }
+            @else { (readers::list(&call, &topic.readers, summary.partitions)) }
         }
         section { h2 { "Partitions" (super::topics::badges(summary)) } (partitions.table("partitions")) }
     };
-    Ok(frame(&call, "Partitions and groups", live(content)))
+    Ok(frame(&call, "Partitions and readers", live(content)))
 }
 
 pub(crate) async fn settings(call: Call) -> Result<Response> {

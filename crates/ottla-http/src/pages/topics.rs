@@ -38,7 +38,12 @@ const COLUMNS: [Column<TopicSummary>; 10] = [
         label: "Records",
         class: "number wide",
         order: |one, other| highest_first(one.records, other.records),
-        cell: |topic, _| html! { (count(topic.records)) },
+        cell: |topic, _| {
+            html! {
+                (count(topic.records))
+                @if topic.compacted { span.faint title="The topic is compacted, so it may have far fewer records" { " offsets" } }
+            }
+        },
     },
     Column {
         key: "size",
@@ -63,10 +68,10 @@ const COLUMNS: [Column<TopicSummary>; 10] = [
     },
     Column {
         key: "groups",
-        label: "Groups",
+        label: "Readers",
         class: "number wide",
-        order: |one, other| highest_first(one.groups, other.groups),
-        cell: |topic, _| html! { (count(topic.groups)) },
+        order: |one, other| highest_first(one.readers, other.readers),
+        cell: |topic, _| html! { (count(topic.readers)) },
     },
     Column {
         key: "lag",

@@ -2,7 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
-use ottla_admin::records::{Part, Record};
+use ottla_admin::records::{Part, Record, Visibility};
 use ottla_client::AcquiredRecord;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -21,6 +21,9 @@ pub(crate) struct RecordJson {
     #[serde(flatten)]
     fields: KeyAndValue,
     headers: Vec<KeyAndValue>,
+    /// Present if the record's transaction is known to be aborted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    aborted: Option<bool>,
     /// Present if the record is too large to be returned whole.
     #[serde(skip_serializing_if = "Option::is_none")]
     truncated: Option<Truncation>,
@@ -58,6 +61,7 @@ impl From<Record> for RecordJson {
             timestamp: record.timestamp,
             fields: KeyAndValue::new(record.key.as_ref(), record.value.as_ref()),
             headers: record.headers.iter().map(|(key, value)| KeyAndValue::new(Some(key), value.as_ref())).collect(),
+            aborted: (record.visibility == Visibility::Aborted).then_some(true),
             truncated: record
                 .is_truncated
                 .then(|| Truncation { key_bytes: len(&record.key), value_bytes: len(&record.value) }),
@@ -77,6 +81,7 @@ impl From<AcquiredRecord> for RecordJson {
             timestamp: record.timestamp.0,
             fields: fields(record.key, record.value),
             headers: record.headers.into_iter().map(|header| fields(Some(header.key), header.value)).collect(),
+            aborted: None,
             truncated: None,
             error: None,
         }

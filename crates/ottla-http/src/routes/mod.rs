@@ -34,6 +34,7 @@ const WRITE: &[&str] = &["WRITE on topic"];
 const CREATE: &[&str] = &["CREATE on topic"];
 const ALTER: &[&str] = &["ALTER on topic", "ALTER_CONFIGS on topic"];
 const DELETE: &[&str] = &["DELETE on topic"];
+const DELETE_GROUP: &[&str] = &["DELETE on group"];
 const RESEND: &[&str] = &["READ on topic", "WRITE on topic"];
 const RESET: &[&str] = &["READ on group", "READ on topic"];
 const SKIP: &[&str] = &["READ on group", "READ on topic", "WRITE on topic", "CREATE on topic"];
@@ -67,7 +68,7 @@ fn views() -> Vec<Route> {
         Route::json(GET, "/api/v1/cluster", cluster).about("Health, brokers, controllers and disks.", DESCRIBE_CLUSTER),
         Route::json(GET, "/api/v1/cluster/history", history).about("Throughput and latency of the last three hours.", DESCRIBE_CLUSTER),
         Route::json(GET, "/api/v1/topics", topics).about("Topics with size, rates and lag.", NOTHING),
-        Route::json(GET, "/api/v1/topics/{topic}", topic).about("A topic with its partitions and groups.", DESCRIBE_TOPIC),
+        Route::json(GET, "/api/v1/topics/{topic}", topic).about("A topic with its partitions and readers.", DESCRIBE_TOPIC),
         Route::json(GET, "/api/v1/topics/{topic}/configs", configs).about("A topic's settings with their source.", DESCRIBE_CONFIGS),
         Route::json(GET, "/api/v1/groups", groups).about("Groups with their lag.", NOTHING),
         Route::json(GET, "/api/v1/groups/{group}", group).about("A group with its members, offsets and lag curve.", DESCRIBE_GROUP),
@@ -148,6 +149,7 @@ fn actions() -> Vec<Route> {
             .about("Reset the offsets of an empty group.", RESET),
         Route::json(POST, "/api/v1/groups/{group}/skip", skip_record).takes::<SkipRecord>(JSON)
             .about("Skip the record that an empty group is stuck at, and keep a copy.", SKIP),
+        Route::json(Method::DELETE, "/api/v1/groups/{group}", delete_group).about("Delete an empty group.", DELETE_GROUP),
         Route::json(POST, "/api/v1/rebalance", rebalance).takes::<Rebalance>(JSON)
             .about("Begin to balance replicas and leaders over all brokers.", REBALANCE),
     ];
@@ -164,7 +166,7 @@ fn console() -> Vec<Route> {
         Route::page(POST, "/logout", login::log_out).public().about("End a session.", NOTHING),
         Route::page(GET, "/", overview::page).about("Overview. A user who may not see it is sent to the topics.", NOTHING),
         Route::page(GET, "/topics", topics::list).about("Topics.", NOTHING),
-        Route::page(GET, "/topics/{topic}", topic::partitions).about("A topic's partitions and groups.", DESCRIBE_TOPIC),
+        Route::page(GET, "/topics/{topic}", topic::partitions).about("A topic's partitions and readers.", DESCRIBE_TOPIC),
         Route::page(GET, "/topics/{topic}/settings", topic::settings).about("A topic's settings.", DESCRIBE_CONFIGS),
         Route::page(GET, "/topics/{topic}/records", records::page).about("Browse and search records.", READ),
         Route::page(GET, "/topics/{topic}/tail", records::tail).with_own_limits().about("The events of the live tail.", READ),
@@ -198,15 +200,17 @@ fn dialogs() -> Vec<Route> {
             .about("Send a record again.", RESEND),
         Route::page(method.clone(), "/group/reset", groups::reset).about("Reset the offsets of the group `?id=`.", RESET),
         Route::page(method.clone(), "/group/skip", groups::skip).about("Skip a record of the group `?id=`.", SKIP),
+        Route::page(method.clone(), "/group/delete", groups::delete).about("Delete the group `?id=`.", DELETE_GROUP),
         Route::page(method.clone(), "/queues/{topic}/retry", queues::retry).about("End the backoff of one job or of all.", WORK),
         Route::page(method.clone(), "/queues/{topic}/redrive", queues::redrive).about("Retry one dead job or all.", REDRIVE),
         Route::page(method, "/rebalance", rebalance::dialog).about("Rebalance the cluster.", REBALANCE),
     ];
     let forms = dialogs(GET).map(|route| {
-        // These forms show the topic or the queue as it is.
+        // These forms show the topic, the group or the queue as it is.
         let needs = match route.path {
             "/topics/{topic}/alter" => DESCRIBE_CONFIGS,
             "/topics/{topic}/delete" => DESCRIBE_TOPIC,
+            "/group/delete" => DESCRIBE_GROUP,
             "/queues/{topic}/retry" => DESCRIBE_QUEUE,
             "/queues/{topic}/redrive" => READ_DEAD,
             _ => NOTHING,

@@ -1,13 +1,13 @@
-//! The dialogs that reset the offsets of a group, and skip a record.
+//! The dialogs that reset the offsets of a group, skip a record, and delete the group.
 
 use axum::response::Response;
 use maud::html;
-use ottla_admin::groups::SkippedRecord;
+use ottla_admin::groups::{GroupType, SkippedRecord};
 use ottla_admin::text::counted;
 use serde::Deserialize;
 
 use super::{Dialog, Outcome, field, input, tense};
-use crate::actions::{ResetOffsets, SkipRecord};
+use crate::actions::{self, ResetOffsets, SkipRecord};
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::html::{count, or_dash, table, text};
@@ -49,8 +49,8 @@ pub(crate) async fn reset(call: Call) -> Result<Response> {
             (steps().filter(|step| *step > 0).sum(), steps().filter(|step| *step < 0).sum());
         let summary = html! {
             "The offsets of " (counted(changes.len(), "partition", "partitions")) (tense(dry_run, " will be", " were")) " reset."
-            @if skipped > 0 { " The group skips " (counted(count(skipped), "record", "records")) "." }
-            @if repeated < 0 { " The group reads " (counted(count(-repeated), "record", "records")) " again." }
+            @if skipped > 0 { " The group skips up to " (counted(count(skipped), "record", "records")) "." }
+            @if repeated < 0 { " The group reads up to " (counted(count(-repeated), "record", "records")) " again." }
         };
         let rows = html! {
             @for change in &changes {
@@ -87,4 +87,31 @@ pub(crate) async fn skip(call: Call) -> Result<Response> {
         Ok(Outcome { summary, details: record::fields(&plan.record, None), pinned, next })
     };
     Dialog { fields, ..of_group(call, group, "Skip record") }.respond(run).await
+}
+
+pub(crate) async fn delete(call: Call) -> Result<Response> {
+    let call = &call;
+    let group = &id(call)?;
+    let run = |dry_run| async move {
+        let deleted = actions::delete_group(call, group, dry_run).await?;
+        let summary = html! {
+            "Group " code { (text::name(group)) } (tense(dry_run, " will be", " was")) " deleted with its "
+            @if deleted.group_type == GroupType::Share { "progress. Retention no longer waits for its unfinished jobs." }
+            @else { "committed offsets. Its consumers start again where " code { "auto.offset.reset" } " says." }
+            @if dry_run { " This cannot be undone." }
+        };
+        let rows = html! {
+            @for partition in &deleted.partitions {
+                tr {
+                    td.name { (text::line(partition.name.to_string())) }
+                    td.number { (or_dash(partition.committed_offset)) }
+                    td.number { (or_dash(partition.lag.map(count))) }
+                }
+            }
+        };
+        let head = html! { th { "Partition" } th.number { "Offset" } th.number { "Lag" } };
+        let details = html! { @if !deleted.partitions.is_empty() { (table("Offsets", head, rows)) } };
+        Ok(Outcome { summary, details, pinned: Vec::new(), next: ("Show the groups", call.links().to("/groups")) })
+    };
+    of_group(call, group, "Delete group").respond(run).await
 }

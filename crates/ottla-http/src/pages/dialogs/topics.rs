@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use axum::response::Response;
 use maud::html;
 use ottla_admin::configs::Source;
-use ottla_admin::text::{counted, first_few, size};
+use ottla_admin::text::{counted, size};
 use serde::Deserialize;
 
 use super::{Dialog, Outcome, field, input, tense, text_area, warnings};
@@ -13,7 +13,8 @@ use crate::actions::{self, AlterTopic, CreateTopic};
 use crate::api::views::topic_configs;
 use crate::call::Call;
 use crate::error::{Error, Result};
-use crate::html::{Tone, count, notice, or_dash, table, text};
+use crate::html::{Tone, count, notice, or_dash, table, text, unresponsive};
+use crate::pages::readers;
 
 const SETTINGS_HINT: &str = "One NAME=VALUE on each line, such as retention.ms=86400000 or cleanup.policy=compact.";
 
@@ -23,6 +24,7 @@ struct Fields {
     topic: String,
     partitions: Option<i32>,
     replication_factor: Option<i16>,
+    start_groups: bool,
     configs: String,
     /// The settings that the form was filled in with. Only the user's edits are applied, so a change of somebody else's stays.
     shown_configs: String,
@@ -78,13 +80,17 @@ pub(crate) async fn alter(call: Call) -> Result<Response> {
         String::from_iter(overrides.map(|config| format!("{}={}\n", config.name, config.value.unwrap_or_default())));
     let fields = Some(html! {
         (input(call, "Partitions", "partitions", "number", &partition_count, "The count can only grow."))
+        label.check {
+            input type="checkbox" name="start_groups" value="true" checked[call.body.is_empty() || field(call, "start_groups").is_some()];
+            "Start stopped groups at the beginning of new partitions, so that they skip no record"
+        }
         (text_area(call, "Settings", "configs", 8, &overrides, &format!("{SETTINGS_HINT} Remove a line to return to the default.")))
         input type="hidden" name="shown_configs" value=(field(call, "shown_configs").unwrap_or(overrides));
     });
     let run = |dry_run| async move {
-        let Fields { partitions, configs, shown_configs, .. } = call.form()?;
+        let Fields { partitions, start_groups, configs, shown_configs, .. } = call.form()?;
         let configs = edits(parse_settings(&shown_configs)?, parse_settings(&configs)?);
-        let altered = AlterTopic { partitions, configs }.run(call, topic, dry_run).await?;
+        let altered = AlterTopic { partitions, start_groups, configs }.run(call, topic, dry_run).await?;
         let grows = altered.partitions > altered.previous_partitions;
         if !grows && altered.configs.is_empty() {
             return Err(Error::invalid("nothing would change"));
@@ -99,12 +105,18 @@ pub(crate) async fn alter(call: Call) -> Result<Response> {
                 }
             }
         };
+        let started =
+            altered.groups_at_risk.iter().filter(|it| it.started || (dry_run && start_groups && it.can_start()));
+        let started = Vec::from_iter(started.map(|it| it.group.as_str())).join(", ");
         let details = html! {
-            @if grows && dry_run { (notice(Tone::Warning, "With more partitions, a key may go to another partition than before. This cannot be undone.")) }
+            (warnings(&altered.risks))
+            @if !started.is_empty() {
+                (notice(Tone::Plain, html! { "These stopped groups " (tense(dry_run, "will start", "start")) " at the beginning of the new partitions: " (text::line(&started)) "." }))
+            }
             (warnings(&altered.warnings))
             (table("Changes", html! { th { "Setting" } th { "Before" } th { "After" } }, rows))
         };
-        let summary = html! { "Topic " code { (topic) } (tense(dry_run, " will be", " was")) " altered." };
+        let summary = html! { "Topic " code { (topic) } (tense(dry_run, " will be", " was")) " altered." @if grows && dry_run { " Partitions cannot be removed again." } };
         Ok(Outcome {
             summary,
             details,
@@ -120,11 +132,16 @@ pub(crate) async fn delete(call: Call) -> Result<Response> {
     let run = |dry_run| async move {
         let deleted = actions::delete_topic(call, topic, field(call, "topic_id").as_deref(), dry_run).await?;
         let summary = html! {
-            "Topic " code { (topic) } (tense(dry_run, " will be", " was")) " deleted with its " (count(deleted.summary.records))
-            " records (" (size(deleted.summary.bytes)) ")." @if dry_run { " This cannot be undone." }
+            "Topic " code { (topic) } (tense(dry_run, " will be", " was")) " deleted with its "
+            @if deleted.summary.compacted { "records" } @else { (counted(count(deleted.summary.records), "record", "records")) }
+            " (" (size(deleted.summary.bytes)) ")." @if dry_run { " This cannot be undone." }
         };
         let details = html! {
-            @if dry_run && !deleted.group_ids.is_empty() { p { "These groups lose their offsets in it: " (text::line(first_few(&deleted.group_ids))) "." } }
+            @if dry_run { (unresponsive(&deleted.unresponsive_brokers)) }
+            @if dry_run && !deleted.affected_readers.is_empty() {
+                p { "These readers lose their progress, and the records that they have not finished:" }
+                (readers::list(call, &deleted.affected_readers, deleted.summary.partitions))
+            }
         };
         Ok(Outcome {
             summary,

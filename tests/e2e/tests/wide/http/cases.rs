@@ -24,8 +24,8 @@ pub(super) const QUEUE_SETTINGS: [&str; 4] = [
 /// The receipt in a request until [`Case::set_up`] has taken a job.
 const NO_RECEIPT: &str = "0-0-0-0";
 
-/// The routes whose request has a query or a body, or is about another topic: the route, the suffix of `{topic}`, the query, the body.
-/// Each change has an effect after all that come before it in the table of routes.
+/// The routes whose request has a query or a body, or is about another topic: the route, the suffix of its name, the
+/// query, the body. Each change has an effect after all that come before it in the table of routes.
 #[rustfmt::skip]
 const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("POST /api/v1/topics/{topic}/records", "", "?partition=0", "plain"),
@@ -44,6 +44,7 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("POST /api/v1/topics/{topic}/partitions/{partition}/records/{offset}/resend", "", "", "{}"),
     ("POST /api/v1/groups/{group}/reset", "", "", r#"{"to":"1","topic":"{topic}","partition":0}"#),
     ("POST /api/v1/groups/{group}/skip", "", "", r#"{"topic":"{topic}","partition":0}"#),
+    ("DELETE /api/v1/groups/{group}", "-old-1", "", ""),
     ("POST /api/v1/rebalance", "", "", r#"{"throttle":100000000,"min_replication_factor":2}"#),
     ("POST /login", "", "", "user={user}&password={password}"),
     ("GET /group", "", "?id={group}", ""),
@@ -55,6 +56,7 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("GET /transaction", "", "?id={id}", ""),
     ("GET /group/reset", "", "?id={group}", ""),
     ("GET /group/skip", "", "?id={group}", ""),
+    ("GET /group/delete", "", "?id={group}", ""),
     ("POST /create-topic", "", "", "step=confirm&topic={topic}-new-2&replication_factor=1"),
     ("POST /topics/{topic}/alter", "", "", "step=confirm&partitions=5&configs=retention.ms%3D200000000"),
     ("POST /topics/{topic}/delete", "-old-2", "", "step=confirm"),
@@ -62,6 +64,7 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("POST /topics/{topic}/partitions/{partition}/records/{offset}/resend", "", "", "step=confirm"),
     ("POST /group/reset", "", "?id={group}", "step=confirm&to=0&topic={topic}&partition=0"),
     ("POST /group/skip", "", "?id={group}", "step=confirm&topic={topic}&partition=0&copy_topic={topic}-copies"),
+    ("POST /group/delete", "-old-2", "?id={group}", "step=confirm"),
     ("POST /queues/{topic}/retry", "-jobs", "", "step=confirm"),
     ("POST /queues/{topic}/redrive", "-jobs", "", "step=confirm"),
     ("POST /rebalance", "", "", "step=confirm&throttle_mib=100&min_replication_factor=3"),
@@ -138,7 +141,7 @@ pub(super) fn all(subject: &str) -> Vec<Case> {
         let (_, suffix, query, body) = found.unwrap_or_else(|| panic!("the route {name} needs a case in {}", file!()));
         let values = [
             ("{topic}", &*format!("{subject}{suffix}")),
-            ("{group}", subject),
+            ("{group}", &*format!("{subject}{suffix}")),
             ("{id}", TRANSACTION),
             ("{partition}", "0"),
             ("{offset}", "0"),
@@ -212,7 +215,9 @@ pub(super) fn prepare(nodes: &[HttpClient], subject: &str, ottla: impl Fn(&str) 
         nodes[0].call("POST", &format!("/api/v1/topics/{subject}/records?partition={partition}"), "record")?.json()?;
     }
     let reset = json!({ "to": "beginning", "topic": subject }).to_string();
-    nodes[0].call("POST", &format!("/api/v1/groups/{subject}/reset"), reset)?.json()?;
+    for suffix in ["-old-1", "-old-2", ""] {
+        nodes[0].call("POST", &format!("/api/v1/groups/{subject}{suffix}/reset"), &reset)?.json()?;
+    }
     on_all(&format!("/api/v1/groups/{subject}"));
     ottla(&format!("queue create {subject}-jobs --backoff 1h --dead-letter-topic {subject}-dead"))?;
     on_all(&format!("/api/v1/queues/{subject}-jobs/dead"));
@@ -232,5 +237,6 @@ pub(super) fn state(client: &HttpClient, api: &str, subject: &str) -> Result<Val
     let retention = elements(&configs["items"]).iter().find(|it| it["name"] == "retention.ms").map(|it| &it["value"]);
     let queue = get(&format!("/queues/{subject}-jobs"))?;
     let jobs = ["waiting", "active", "retrying", "dead"].map(|state| &queue[state]);
-    Ok(json!([Vec::from_iter(topics), Vec::from_iter(offsets), retention, jobs]))
+    let old_groups = [1, 2].map(|number| get(&format!("/groups/{subject}-old-{number}")).is_ok());
+    Ok(json!([Vec::from_iter(topics), old_groups, Vec::from_iter(offsets), retention, jobs]))
 }

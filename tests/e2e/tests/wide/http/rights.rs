@@ -239,6 +239,9 @@ fn lists_show_what_the_user_may_describe(secured: &Secured) -> Result<()> {
     let topic = secured.user(1, &user_with(&["DESCRIBE on topic"])).get(&format!("/api/v1/topics/{SHARED}"))?.json()?;
     let group = secured.user(1, &user_with(&["DESCRIBE on group"])).get(&format!("/api/v1/groups/{SHARED}"))?.json()?;
     assert_eq!([&topic["groups"], &group["partitions"]], [&json!([]); 2]);
+    let jobs =
+        secured.user(1, &user_with(&["DESCRIBE on topic"])).get(&format!("/api/v1/topics/{SHARED}-jobs"))?.json()?;
+    assert_eq!([&topic["readers"], &jobs["readers"]], [&json!([]); 2]);
     Ok(())
 }
 

@@ -16,7 +16,7 @@
 //! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
 //! - `group.rs`, `share_group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics.
 //! - `security_properties.rs`: the settings of one listener, or of a client.
-//! - `pattern.rs`: regular expressions in settings.
+//! - `pattern.rs`: regular expressions in settings. `span.rs`: spans of time, in settings and in options.
 //! - `value.rs` parses a value, and `typed/` gives it its Rust type.
 //! - `error.rs` and `warning.rs`: messages.
 //!
@@ -52,6 +52,7 @@ mod rules;
 mod security_properties;
 mod share_group;
 mod sources;
+mod span;
 mod spec;
 mod subscription;
 mod table;
@@ -87,6 +88,7 @@ pub use reference::{ignored_reference, reference};
 pub use resp::RespLogin;
 pub use security_properties::Properties;
 pub use share_group::{OffsetReset, ShareGroupSettings};
+pub use span::parse_span;
 pub use spec::Kind;
 pub use subscription::Subscription;
 pub use table::authorization::Authorization;

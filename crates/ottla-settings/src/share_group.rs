@@ -10,6 +10,7 @@ use crate::group::HEARTBEATS_PER_SESSION;
 use crate::layers::{Layers, View};
 use crate::pattern::Pattern;
 use crate::rules::Values;
+use crate::span::parse_span;
 use crate::table::GROUP;
 use crate::table::share_groups::ShareGroups;
 use crate::value::Value;
@@ -126,20 +127,8 @@ impl OffsetReset {
 
 /// The length of a duration that [`is_duration`] has accepted, in whole milliseconds.
 fn duration_of(text: &str) -> Option<Duration> {
-    let mut millis = 0.0;
-    for part in text.split_inclusive(|letter: char| letter.is_ascii_alphabetic()) {
-        let (number, unit) = part.split_at_checked(part.len() - 1)?;
-        let unit_millis = match unit {
-            "P" | "p" | "T" | "t" => continue,
-            "D" | "d" => 86_400_000.0,
-            "H" | "h" => 3_600_000.0,
-            "M" | "m" => 60_000.0,
-            "S" | "s" => 1000.0,
-            _ => return None,
-        };
-        millis += number.replace(',', ".").parse::<f64>().ok()? * unit_millis;
-    }
-    Some(Duration::from_millis((millis.round() as i64).unsigned_abs()))
+    // Only one of many millennia is valid and still fails to parse.
+    parse_span(text).or_else(|| is_duration(text).then_some(Duration::from_millis(i64::MAX.unsigned_abs())))
 }
 
 /// The contradictions between the share settings of a group with these configs, and between them and the broker's.

@@ -60,14 +60,15 @@ pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
 
 /// Parses `beginning`, `end`, an offset, or a [time](time::parse). The error is one line with the whole explanation.
 pub fn parse_position(text: &str, now: Timestamp) -> Result<OffsetSpec, String> {
-    match text {
+    match text.trim() {
         "beginning" | "earliest" => Ok(OffsetSpec::Earliest),
         "end" | "latest" => Ok(OffsetSpec::Latest),
         offset if !offset.is_empty() && offset.bytes().all(|byte| byte.is_ascii_digit()) => {
             offset.parse().map(OffsetSpec::Offset).map_err(|error| format!("larger than any offset: {error}"))
         }
         moment => time::parse(moment, now)
-            .map(OffsetSpec::Timestamp)
+            // In ListOffsets, negative timestamps have other meanings: -1 is the end.
+            .map(|time| if time.0 < 0 { OffsetSpec::Earliest } else { OffsetSpec::Timestamp(time) })
             .map_err(|error| format!("expected beginning, end, an offset or a time: {error}")),
     }
 }

@@ -1,9 +1,15 @@
 //! Points in time as a user writes and reads them.
 
-use ottla_base::Timestamp;
+use std::time::Duration;
 
-const MS_PER_SECOND: i64 = 1000;
-const MS_PER_DAY: i64 = 86_400 * MS_PER_SECOND;
+use jiff::SignedDuration;
+use jiff::civil::{self, DateTime, Time};
+use jiff::fmt::temporal::Pieces;
+use ottla_base::Timestamp;
+use ottla_settings::parse_span;
+
+const EPOCH: DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
+const DAY: SignedDuration = SignedDuration::from_hours(24);
 
 /// A text that is no time.
 #[derive(Debug, thiserror::Error)]
@@ -12,96 +18,65 @@ const MS_PER_DAY: i64 = 86_400 * MS_PER_SECOND;
 )]
 pub struct InvalidTime(String);
 
-/// Parses RFC 3339 (`2026-11-24T10:00:00Z`, with `+01:00` for another zone, or a day alone, which begins in UTC), a span before `now`
-/// (`90s`, `15m`, `2h`, `7d`), or milliseconds as records have them (`@1797545431445`).
+/// Parses an [absolute time](parse_absolute), or one relative to `now`: a [span](parse_span) before it (`15m`,
+/// `3.2 h ago`), the latest such time of day (`10:00:00 UTC`), or `now`.
 pub fn parse(text: &str, now: Timestamp) -> Result<Timestamp, InvalidTime> {
-    if let Some(ms) = text.strip_prefix('@').and_then(|ms| ms.parse::<u64>().ok()?.try_into().ok()) {
-        return Ok(Timestamp(ms));
-    }
-    if let Some(span_ms) = span_ms(text) {
-        return Ok(Timestamp(now.0.saturating_sub(span_ms)));
-    }
-    let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00:00Z"));
-    let ms = date_ms(date).zip(time_ms(time)).map(|(date, time)| date + time);
-    ms.map(Timestamp).ok_or_else(|| InvalidTime(text.to_owned()))
+    let relative = || age(text.trim(), now).map(|age| before(now, age));
+    parse_absolute(text).or_else(relative).ok_or_else(|| InvalidTime(text.to_owned()))
 }
 
-/// Writes `timestamp` in RFC 3339, in UTC and with milliseconds.
+/// Parses ISO 8601 (`2026-11-24T10:00:00+01:00`, `2026-11-24 10:00`, `2026-11-24`), which is in UTC unless it has an
+/// offset, or milliseconds as records have them (`@1797545431445`).
+pub fn parse_absolute(text: &str) -> Option<Timestamp> {
+    let text = text.trim();
+    if let Some(ms) = text.strip_prefix('@') {
+        return ms.parse().ok().filter(|ms| *ms >= 0).map(Timestamp);
+    }
+    let text = with_milliseconds(text.trim_end_matches(" UTC")).replace(" +", "+").replace(" -", "-");
+    let pieces = Pieces::parse(&text).ok()?;
+    let offset = match pieces.to_numeric_offset() {
+        Some(offset) => SignedDuration::from_secs(offset.seconds().into()),
+        // There is no database in which to look up the name of a zone.
+        None if pieces.time_zone_annotation().is_some() => return None,
+        None => SignedDuration::ZERO,
+    };
+    let local = pieces.date().to_datetime(pieces.time().unwrap_or(Time::midnight()));
+    let ms = (local.duration_since(EPOCH) - offset).as_millis().try_into().ok()?;
+    (offset.abs() < DAY).then_some(Timestamp(ms))
+}
+
+/// The time that is `span` before `now`.
+pub fn before(now: Timestamp, span: Duration) -> Timestamp {
+    Timestamp(now.0.saturating_sub(span.as_millis().try_into().unwrap_or(i64::MAX)))
+}
+
+/// Writes `timestamp` in RFC 3339, in UTC and with milliseconds. One beyond the year 9999 is `@` and its number.
 pub fn format(timestamp: Timestamp) -> String {
-    let (days, ms) = (timestamp.0.div_euclid(MS_PER_DAY), timestamp.0.rem_euclid(MS_PER_DAY));
-    // The estimate is the year or the one after it.
-    let year = 1970 + ((days + 2) as f64 / 365.2425).floor() as i64;
-    let year = if days_since_epoch(year, 1, 1) > days { year - 1 } else { year };
-    let month = (1..=12).rfind(|month| days_since_epoch(year, *month, 1) <= days).unwrap_or(1);
-    let (day, seconds) = (days - days_since_epoch(year, month, 1) + 1, ms / MS_PER_SECOND);
-    let (hour, minute, second, ms) = (seconds / 3600, seconds / 60 % 60, seconds % 60, ms % MS_PER_SECOND);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z")
+    utc(timestamp).map_or_else(|| format!("@{}", timestamp.0), |time| format!("{time:.3}Z"))
 }
 
-fn span_ms(text: &str) -> Option<i64> {
-    let unit = match text.chars().last()? {
-        's' => MS_PER_SECOND,
-        'm' => 60 * MS_PER_SECOND,
-        'h' => 3600 * MS_PER_SECOND,
-        'd' => MS_PER_DAY,
-        _ => return None,
-    };
-    text[..text.len() - 1].parse::<u32>().ok().map(|count| i64::from(count) * unit)
+fn utc(timestamp: Timestamp) -> Option<DateTime> {
+    EPOCH.checked_add(SignedDuration::from_millis(timestamp.0)).ok()
 }
 
-fn date_ms(text: &str) -> Option<i64> {
-    let mut parts = text.splitn(3, '-');
-    let (year, month, day) = (number(parts.next()?, 4)?, number(parts.next()?, 2)?, number(parts.next()?, 2)?);
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let days_of_month = match month {
-        2 => 28 + i64::from(is_leap),
-        4 | 6 | 9 | 11 => 30,
-        1..=12 => 31,
-        _ => return None,
-    };
-    (1..=days_of_month).contains(&day).then(|| days_since_epoch(year, month, day) * MS_PER_DAY)
-}
-
-/// Days from 1970-01-01 in the Gregorian calendar. Years are counted from March, so that the leap day is a year's last.
-fn days_since_epoch(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    365 * year + year / 4 - year / 100 + year / 400 + day_of_year - 719_468
-}
-
-/// Parses hours, minutes and optional seconds, with a zone.
-fn time_ms(text: &str) -> Option<i64> {
-    let zone_at = text.find(['Z', 'z', '+', '-'])?;
-    let (time, zone) = text.split_at(zone_at);
-    let (seconds, fraction) = time.split_once('.').unwrap_or((time, ""));
-    let mut parts = seconds.splitn(3, ':');
-    let (hour, minute) = (number(parts.next()?, 2)?, number(parts.next()?, 2)?);
-    let second = parts.next().map_or(Some(0), |second| number(second, 2))?;
-    let ms = fraction_ms(fraction)?;
-    let in_range = hour < 24 && minute < 60 && second <= 60;
-    let seconds = hour * 3600 + minute * 60 + second;
-    in_range.then_some(seconds * MS_PER_SECOND + ms - zone_ms(zone)?)
-}
-
-fn fraction_ms(digits: &str) -> Option<i64> {
-    let is_number = digits.bytes().all(|digit| digit.is_ascii_digit());
-    let digits: String = digits.chars().chain("000".chars()).take(3).collect();
-    is_number.then(|| digits.parse().ok())?
-}
-
-fn zone_ms(zone: &str) -> Option<i64> {
-    if zone.eq_ignore_ascii_case("z") {
-        return Some(0);
+fn age(text: &str, now: Timestamp) -> Option<Duration> {
+    if let Some(time_of_day) = text.strip_suffix(" UTC").filter(|time| !time.contains(['+', '-'])) {
+        let age = utc(now)?.time().duration_since(time_of_day.parse().ok()?);
+        return Some(if age.is_negative() { age + DAY } else { age }.unsigned_abs());
     }
-    let sign = if zone.starts_with('-') { -1 } else { 1 };
-    let (hours, minutes) = zone[1..].split_once(':')?;
-    Some(sign * (number(hours, 2)? * 60 + number(minutes, 2)?) * 60 * MS_PER_SECOND)
+    match text {
+        "now" => Some(Duration::ZERO),
+        // As a time, a bare zero could also mean 1970.
+        _ if text.ends_with('0') => None,
+        _ => parse_span(text.trim_end_matches(" ago")),
+    }
 }
 
-/// Parses a number of exactly `digits` digits.
-fn number(text: &str, digits: usize) -> Option<i64> {
-    let is_number = text.len() == digits && text.bytes().all(|digit| digit.is_ascii_digit());
-    is_number.then(|| text.parse().ok())?
+/// Gives the fraction of a second three digits. RFC 3339 allows any number of them, and jiff only nine.
+fn with_milliseconds(text: &str) -> String {
+    let Some((seconds, rest)) = text.split_once('.') else { return text.to_owned() };
+    let (digits, zone) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
+    format!("{seconds}.{digits:0<3.3}{zone}")
 }
 
 #[cfg(test)]
@@ -121,6 +96,8 @@ mod tests {
         check("2001-09-09T03:46:40.25+02:00", 1_000_000_000_250);
         check("2001-09-08T20:16:40-05:30", 1_000_000_000_000);
         check("2000-02-29 12:00Z", 951_825_600_000);
+        check("2001-09-09t01:46:40.1239999999z", 1_000_000_000_123);
+        check("2001-09-09 03:46:40 +0200", 1_000_000_000_000);
         check("2024-12-31", 1_735_603_200_000);
     }
 
@@ -142,12 +119,12 @@ mod tests {
         #[test]
         fn a_formatted_time_parses_to_itself(ms in 0..253_402_300_800_000_i64, any: i64) {
             check(&format(Timestamp(ms)), ms);
-            assert!(format(Timestamp(any)).ends_with('Z'));
+            assert!(any < 0 || parse_absolute(&format(Timestamp(any))) == Some(Timestamp(any)));
         }
     }
 
     #[test]
-    fn invalid_times_are_refused() {
+    fn invalid_times_are_rejected() {
         for wrong in [
             "",
             "yesterday",
@@ -156,7 +133,14 @@ mod tests {
             "@",
             "@-1",
             "@9223372036854775808",
-            "2026-11-24T10:00:00",
+            "0",
+            "10:00:00",
+            "01/02/2026",
+            "2026-11-24T10:00:00+99:99",
+            "2026-11-24T10:00:00+24:00",
+            "2026-11-24T10:00:00+01:60",
+            "2026-11-24T10:00:00 01:00",
+            "2026-11-24T10:00:00[Europe/Berlin]",
             "2026-11-31",
             "2025-02-29",
             "2026-13-01",
@@ -166,6 +150,21 @@ mod tests {
             "ü",
         ] {
             assert!(parse(wrong, NOW).is_err(), "{wrong:?}");
+        }
+    }
+
+    #[test]
+    fn times_and_spans_are_read_as_the_console_prints_them() {
+        assert_eq!(format(NOW), "2001-09-09T01:46:40.000Z");
+        for text in ["2001-09-09 01:46:40.000", "2001-09-09 01:46:40 UTC", "01:46:40 UTC", "now"] {
+            check(text, NOW.0);
+        }
+        check("01:46:41 UTC", NOW.0 - 86_399_000);
+        for ms in [0, 250, 1500, 90_000, 11_520_000, 129_600_000, 604_800_000] {
+            let span = crate::text::span(ms as f64 / 1000.0);
+            for text in [format!("{span} ago"), span.replace(' ', ""), span] {
+                check(&text, NOW.0 - ms);
+            }
         }
     }
 }

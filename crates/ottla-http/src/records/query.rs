@@ -147,9 +147,5 @@ pub(crate) fn limit(limit: Option<usize>) -> Result<usize> {
 
 /// Parses the parameter `name` as a position in a partition.
 pub(crate) fn position(call: &Call, name: &str, text: &str) -> Result<OffsetSpec> {
-    match parse_position(text.trim(), call.console.now()) {
-        // ListOffsets takes negative timestamps for something else.
-        Ok(OffsetSpec::Timestamp(time)) if time.0 < 0 => Ok(OffsetSpec::Earliest),
-        parsed => parsed.map_err(|error| Error::invalid(format_args!("{name}: {error}"))),
-    }
+    parse_position(text, call.console.now()).map_err(|error| Error::invalid(format_args!("{name}: {error}")))
 }

@@ -72,7 +72,7 @@ impl Table {
         let meant = |end: &str| {
             let other = OTHER_NAMES.iter().find(|(other, _)| *other == end).map(|(_, kafkas)| *kafkas);
             let meant = other.or_else(|| self.meant_by(end, origin))?;
-            Some((edits(end, meant), format!("{}{meant}", &name[..name.len() - end.len()]), meant))
+            Some((strsim::levenshtein(end, meant), format!("{}{meant}", &name[..name.len() - end.len()]), meant))
         };
         let (_, name, meant) = [rest.or(Some(name)), behind_mechanism].into_iter().flatten().filter_map(meant).min()?;
         Some((name, self.broker(meant)?))
@@ -118,26 +118,10 @@ pub(crate) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>, shar
     // A client may send a name of any length, and the comparison takes time for each character.
     let name = Some(name).filter(|name| name.len() <= NAME_BYTES_MAX)?.to_lowercase();
     known
-        .map(|candidate| (edits(&name, candidate), candidate))
+        .map(|candidate| (strsim::levenshtein(&name, candidate), candidate))
         .min_by_key(|(distance, _)| *distance)
         .filter(|(distance, candidate)| *distance * share <= candidate.len())
         .map(|(_, candidate)| candidate)
-}
-
-/// The number of single-byte insertions, deletions and substitutions that turn `from` into `to` (Levenshtein distance).
-fn edits(from: &str, to: &str) -> usize {
-    let to = to.as_bytes();
-    let mut row: Vec<usize> = (0..=to.len()).collect();
-    for (i, a) in from.bytes().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for (j, b) in to.iter().enumerate() {
-            let substituted = diagonal + usize::from(a != *b);
-            diagonal = row[j + 1];
-            row[j + 1] = substituted.min(row[j] + 1).min(diagonal + 1);
-        }
-    }
-    row[to.len()]
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ mod tests {
     fn a_position_is_a_word_an_offset_or_a_time() {
         let check = |text: &str, spec| assert_eq!(parse(text).unwrap(), spec, "{text}");
         check("beginning", OffsetSpec::Earliest);
+        check("1969-12-31T23:59:59.999Z", OffsetSpec::Earliest);
         check("latest", OffsetSpec::Latest);
         check("0", OffsetSpec::Offset(0));
         check("9223372036854775807", OffsetSpec::Offset(i64::MAX));

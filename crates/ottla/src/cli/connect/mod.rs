@@ -163,7 +163,8 @@ pub(super) fn endpoint(text: &str) -> anyhow::Result<Endpoint> {
 }
 
 fn seconds(text: &str) -> anyhow::Result<Duration> {
-    let seconds: f64 = text.parse().context("expected a number of seconds")?;
+    let span = || ottla_settings::parse_span(text).map(|span| span.as_secs_f64());
+    let seconds = text.parse().ok().or_else(span).context("expected a number of seconds, or a span such as 2m")?;
     if seconds <= 0.0 {
         bail!("must be more than 0 seconds");
     }
@@ -192,6 +193,7 @@ mod tests {
     #[test]
     fn time_is_given_in_seconds() {
         assert_eq!(seconds("2").unwrap(), Duration::from_secs(2));
+        assert_eq!(seconds("1m30s").unwrap(), Duration::from_secs(90));
         assert_eq!(seconds("0.5").unwrap(), Duration::from_millis(500));
         for wrong in ["0", "-1", "soon", "1e400", "NaN"] {
             assert!(seconds(wrong).is_err(), "{wrong}");

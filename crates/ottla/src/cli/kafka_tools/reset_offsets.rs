@@ -1,5 +1,7 @@
 //! `kafka-consumer-groups.sh --reset-offsets`.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, bail, ensure};
 use ottla_admin::groups::{OffsetChange, ResetTarget, Selection};
 use ottla_admin::offsets::OffsetSpec;
@@ -118,11 +120,11 @@ impl Target {
             Target { to_current: true, .. } | Target { shift_by: Some(0), .. } => ResetTarget::Current,
             Target { to_offset: Some(offset), .. } => ResetTarget::To(OffsetSpec::Offset(*offset)),
             Target { shift_by: Some(count), .. } => ResetTarget::ShiftBy(*count),
-            Target { to_datetime: Some(text), .. } => ResetTarget::To(OffsetSpec::Timestamp(datetime(text, now)?)),
+            Target { to_datetime: Some(text), .. } => ResetTarget::To(OffsetSpec::Timestamp(datetime(text)?)),
             Target { by_duration: Some(text), .. } => {
-                let span_ms = duration_ms(text)
-                    .with_context(|| format!("{text:?} is not a duration: expected PT1H30M or P7D"))?;
-                ResetTarget::To(OffsetSpec::Timestamp(Timestamp(now.0.saturating_sub(span_ms))))
+                let span =
+                    duration(text).with_context(|| format!("{text:?} is not a duration: expected PT1H30M or P7D"))?;
+                ResetTarget::To(OffsetSpec::Timestamp(time::before(now, span).max(Timestamp(0))))
             }
             Target { from_file: Some(_), .. } => bail!("--from-file is not supported yet"),
             _ => bail!(
@@ -134,29 +136,14 @@ impl Target {
 }
 
 /// Reads a time as Kafka's tool does, but in UTC where it names no zone.
-pub(super) fn datetime(text: &str, now: Timestamp) -> anyhow::Result<Timestamp> {
-    let time = text.split_once('T').map_or("", |(_, time)| time);
-    let has_zone = time.contains(['Z', '+', '-']);
-    Ok(time::parse(&format!("{text}{}", if has_zone { "" } else { "Z" }), now)?)
+pub(super) fn datetime(text: &str) -> anyhow::Result<Timestamp> {
+    let time = time::parse_absolute(text).filter(|_| text.contains(':')).map(|time| time.max(Timestamp(0)));
+    time.with_context(|| format!("{text:?} is not a time: expected 2030-01-31T10:00:00.000"))
 }
 
-/// Reads a duration of ISO 8601 with days, hours, minutes and seconds.
-fn duration_ms(text: &str) -> Option<i64> {
-    let (days, time) = text.strip_prefix('P')?.split_once('T').unwrap_or((text.strip_prefix('P')?, ""));
-    let mut span_ms = 0;
-    for (part, units) in [(days, &[('D', 86_400_000)][..]), (time, &[('H', 3_600_000), ('M', 60_000), ('S', 1000)])] {
-        let mut rest = part;
-        for (unit, unit_ms) in units {
-            if let Some((count, behind)) = rest.split_once(*unit) {
-                span_ms += i64::from(count.parse::<u32>().ok()?) * unit_ms;
-                rest = behind;
-            }
-        }
-        if !rest.is_empty() {
-            return None;
-        }
-    }
-    (text.len() > 2).then_some(span_ms)
+/// Reads a duration of ISO 8601, the only form that Kafka's tool takes.
+fn duration(text: &str) -> Option<Duration> {
+    ottla_settings::parse_span(text).filter(|_| text.starts_with(['P', 'p']))
 }
 
 #[cfg(test)]
@@ -165,15 +152,15 @@ mod tests {
 
     #[test]
     fn times_are_read_as_kafkas_tool_reads_them() {
-        let time = |text| datetime(text, Timestamp(0)).unwrap().0;
+        let time = |text| datetime(text).unwrap().0;
         assert_eq!(time("2001-09-09T01:46:40.000"), 1_000_000_000_000);
         assert_eq!(time("2001-09-09T03:46:40.000+02:00"), 1_000_000_000_000);
-        assert!(datetime("yesterday", Timestamp(0)).is_err());
+        assert!(datetime("yesterday").is_err());
     }
 
     #[test]
     fn durations_are_those_of_iso_8601() {
-        let check = |text, expected| assert_eq!(duration_ms(text), expected, "{text}");
+        let check = |text, expected| assert_eq!(duration(text).map(|span| span.as_millis()), expected, "{text}");
         check("PT1H", Some(3_600_000));
         check("P1DT2H3M4S", Some(93_784_000));
         check("P7D", Some(604_800_000));

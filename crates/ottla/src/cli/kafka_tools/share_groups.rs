@@ -4,7 +4,6 @@ use anyhow::{Context as _, bail, ensure};
 use ottla_admin::groups::{GroupListing, GroupType, Membership, ResetTarget, Selection};
 use ottla_admin::offsets::OffsetSpec;
 use ottla_admin::{Admin, Error};
-use ottla_base::{Clock as _, SystemClock};
 use ottla_protocol::ErrorCode;
 
 use super::columns::Columns;
@@ -177,7 +176,7 @@ impl ShareGroups {
             "--reset-offsets takes one of these options: --all-topics, --topic"
         );
         let position = match &self.to_datetime {
-            Some(text) => OffsetSpec::Timestamp(datetime(text, SystemClock::new().wall())?),
+            Some(text) => OffsetSpec::Timestamp(datetime(text)?),
             None if self.to_earliest => OffsetSpec::Earliest,
             None if self.to_latest => OffsetSpec::Latest,
             None => bail!("--reset-offsets takes one of these options: --to-earliest, --to-latest, --to-datetime"),

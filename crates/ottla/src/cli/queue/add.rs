@@ -162,6 +162,5 @@ fn due_time(text: &str) -> Result<Timestamp, &'static str> {
     if duration::parse(text).is_ok() {
         return Err("this is a span: use --delay");
     }
-    time::parse(text, Timestamp(0))
-        .map_err(|_| "write a time as in 2030-01-31T10:00:00Z, or @ and the milliseconds since 1970")
+    time::parse_absolute(text).ok_or("write a time as in 2030-01-31T10:00:00Z, or @ and the milliseconds since 1970")
 }

@@ -1,5 +1,7 @@
 //! [`Filter`]: the condition of a search. It is data and no script, and takes time in proportion to the record.
 
+use std::borrow::Cow;
+
 use memchr::memmem::Finder;
 use ottla_records::Excerpt;
 use regex_automata::Input;
@@ -10,6 +12,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::json_path::JsonPath;
+use crate::text::escapes;
 
 /// The longest text of a filter, in bytes.
 const TEXT_BYTES_MAX: usize = 4096;
@@ -36,7 +39,8 @@ pub struct Filter(Matcher);
 
 #[derive(Debug)]
 enum Matcher {
-    Text(Box<Finder<'static>>),
+    /// The text as it was typed, and with its JSON escapes decoded if it has any.
+    Text(Box<Finder<'static>>, Option<Box<Finder<'static>>>),
     Regex(Box<dense::DFA<Vec<u32>>>),
     JsonPath(JsonPath),
 }
@@ -51,7 +55,11 @@ impl Filter {
     pub fn new(kind: FilterKind, text: &str) -> Result<Filter, InvalidFilter> {
         let matcher = match kind {
             _ if text.len() > TEXT_BYTES_MAX => Err(format!("a search has at most {TEXT_BYTES_MAX} bytes")),
-            FilterKind::Text => Ok(Matcher::Text(Box::new(Finder::new(text).into_owned()))),
+            FilterKind::Text => {
+                let finder = |text: &[u8]| Box::new(Finder::new(text).into_owned());
+                let decoded = text.contains('\\').then(|| finder(&escapes::decode(text.as_bytes())));
+                Ok(Matcher::Text(finder(text.as_bytes()), decoded))
+            }
             FilterKind::Regex => compile(text).map(|table| Matcher::Regex(Box::new(table))),
             FilterKind::JsonPath => text.parse().map(Matcher::JsonPath),
         };
@@ -62,13 +70,26 @@ impl Filter {
         let headers = record.headers.iter().flat_map(|(key, value)| [key].into_iter().chain(value));
         let mut fields = record.value.iter().chain(&record.key).chain(headers).map(|field| field.bytes);
         match &self.0 {
-            Matcher::Text(finder) => fields.any(|bytes| finder.find(bytes).is_some()),
+            Matcher::Text(typed, decoded) => fields.any(|field| {
+                holds_in_any_spelling(field, |bytes| typed.find(bytes).is_some())
+                    || decoded.as_ref().is_some_and(|text| {
+                        escapes::looks_like_json(field) && text.find(&escapes::decode(field)).is_some()
+                    })
+            }),
             Matcher::Regex(table) => {
-                fields.any(|bytes| matches!(table.try_search_fwd(&Input::new(bytes).earliest(true)), Ok(Some(_))))
+                let is_match =
+                    |bytes: &[u8]| matches!(table.try_search_fwd(&Input::new(bytes).earliest(true)), Ok(Some(_)));
+                fields.any(|field| holds_in_any_spelling(field, is_match))
             }
             Matcher::JsonPath(path) => record.value.is_some_and(|value| path.matches(value.bytes)),
         }
     }
+}
+
+/// Tests `field` as it is stored, and JSON also with its escapes decoded.
+fn holds_in_any_spelling(field: &[u8], holds: impl Fn(&[u8]) -> bool) -> bool {
+    holds(field)
+        || escapes::looks_like_json(field) && matches!(escapes::decode(field), Cow::Owned(text) if holds(&text))
 }
 
 fn compile(expression: &str) -> Result<dense::DFA<Vec<u32>>, String> {
@@ -95,12 +116,16 @@ mod tests {
     use super::*;
 
     fn matches(kind: FilterKind, text: &str) -> bool {
+        matches_value(kind, text, b"\xff Gr\xc3\xbc\xc3\x9fe")
+    }
+
+    fn matches_value(kind: FilterKind, text: &str, value: &'static [u8]) -> bool {
         let field = |bytes: &'static [u8]| Field { bytes, len: bytes.len(), position: 0 };
         let record = Excerpt {
             offset: Offset(0),
             timestamp: Timestamp(0),
             key: Some(field(b"user-42")),
-            value: Some(field(b"\xff Gr\xc3\xbc\xc3\x9fe")),
+            value: Some(field(value)),
             headers: vec![(field(b"trace"), Some(field(b"abc")))],
             is_whole: true,
         };
@@ -119,5 +144,17 @@ mod tests {
         let error = |text| Filter::new(FilterKind::Regex, text).unwrap_err().to_string();
         assert_eq!(error("a("), "invalid regular expression: unclosed group");
         assert!(error("(a{1000}){1000}").contains("too complex"));
+    }
+
+    #[test]
+    fn json_matches_however_it_is_escaped() {
+        for json in [r#"{"a": "Müller/😀 \"x\""}"#, r#"{"a": "M\u00FCller\/\ud83d\ude00 \u0022x\u0022"}"#] {
+            for text in ["Müller/😀", r"M\u00fcller\/", r#""x""#, r#"\"x\""#] {
+                assert!(matches_value(FilterKind::Text, text, json.as_bytes()), "{text} in {json}");
+            }
+            assert!(matches_value(FilterKind::Regex, "Mül+er/", json.as_bytes()), "{json}");
+        }
+        assert!(!matches_value(FilterKind::Text, "ü", br#""\\u00fc""#));
+        assert!(!matches_value(FilterKind::Regex, r"\n", br"C:\new"));
     }
 }

@@ -4,7 +4,7 @@
 //! $.user.id == 42      $.items[*].sku != "a-1"      $["first name"]      $.total >= 9.5
 //! ```
 //!
-//! The value is not parsed into a tree, so memory does not grow with it, and whole numbers keep all their digits.
+//! The value is not parsed into a tree, so memory does not grow with it, and numbers keep all their digits.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,6 +12,9 @@ use std::str::FromStr;
 
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
+
+use super::number::Number;
+use crate::text::escapes;
 
 /// The most steps of a path. The value is read once for each.
 const STEPS_MAX: usize = 16;
@@ -36,7 +39,7 @@ pub(super) struct JsonPath {
 
 #[derive(Debug, PartialEq)]
 enum Step {
-    Member(String),
+    Member(Vec<u8>),
     Element(usize),
     /// Any member or element.
     Any,
@@ -44,9 +47,8 @@ enum Step {
 
 #[derive(Debug)]
 enum Scalar {
-    Whole(i128),
-    Decimal(f64),
-    Text(String),
+    Number(Number),
+    Text(Vec<u8>),
     /// `true`, `false` or `null`.
     Word(&'static str),
 }
@@ -94,8 +96,8 @@ impl<'de> Visitor<'de> for Children<'_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<bool, A::Error> {
         let mut holds = false;
-        while let Some(name) = members.next_key::<String>()? {
-            match !holds && (*self.step == Step::Any || *self.step == Step::Member(name)) {
+        while let Some(name) = members.next_key::<&RawValue>()? {
+            match !holds && (*self.step == Step::Any || *self.step == Step::Member(content(name))) {
                 true => holds = self.path.holds_at(self.rest, members.next_value()?),
                 false => drop(members.next_value::<IgnoredAny>()?),
             }
@@ -117,25 +119,32 @@ impl<'de> Visitor<'de> for Children<'_> {
 impl Scalar {
     fn read(json: &str) -> Option<Scalar> {
         if json.starts_with('"') {
-            return serde_json::from_str(json).ok().map(Scalar::Text);
+            return serde_json::from_str(json).ok().map(content).map(Scalar::Text);
         }
         let word = ["true", "false", "null"].into_iter().find(|word| *word == json).map(Scalar::Word);
-        word.or_else(|| json.parse().ok().map(Scalar::Whole))
-            .or_else(|| serde_json::from_str(json).ok().map(Scalar::Decimal))
+        word.or_else(|| Number::parse(json).map(Scalar::Number))
     }
 
     /// Returns `None` for values of different types.
     fn compare(&self, other: &Scalar) -> Option<Ordering> {
         match (self, other) {
-            (Scalar::Whole(one), Scalar::Whole(other)) => Some(one.cmp(other)),
-            (Scalar::Whole(one), Scalar::Decimal(other)) => (*one as f64).partial_cmp(other),
-            (Scalar::Decimal(one), Scalar::Whole(other)) => one.partial_cmp(&(*other as f64)),
-            (Scalar::Decimal(one), Scalar::Decimal(other)) => one.partial_cmp(other),
+            (Scalar::Number(one), Scalar::Number(other)) => Some(one.cmp(other)),
             (Scalar::Text(one), Scalar::Text(other)) => Some(one.cmp(other)),
             (Scalar::Word(one), Scalar::Word(other)) => (one == other).then_some(Ordering::Equal),
             _ => None,
         }
     }
+}
+
+/// The text of a JSON string. Reading it as a `String` would fail at half a surrogate pair.
+fn content(string: &RawValue) -> Vec<u8> {
+    let quoted = string.get().as_bytes();
+    escapes::decode(&quoted[1..quoted.len() - 1]).into_owned()
+}
+
+/// A text of the path that is no JSON string. `\u00fc` is decoded, but `C:\new` keeps its backslash.
+fn unquoted(text: &str) -> Vec<u8> {
+    escapes::normalize(text).into_bytes()
 }
 
 impl FromStr for JsonPath {
@@ -167,7 +176,7 @@ fn parse(text: &str) -> Option<JsonPath> {
     let (operator, orderings) = OPERATORS.into_iter().find(|(operator, _)| rest.starts_with(operator))?;
     let literal = rest[operator.len()..].trim();
     let single_quoted = literal.strip_prefix('\'').and_then(|text| text.strip_suffix('\''));
-    let expected = single_quoted.map(|text| Scalar::Text(text.to_owned())).or_else(|| Scalar::read(literal))?;
+    let expected = single_quoted.map(|text| Scalar::Text(unquoted(text))).or_else(|| Scalar::read(literal))?;
     Some(JsonPath { steps, comparison: Some((operator, orderings, expected)) })
 }
 
@@ -178,13 +187,19 @@ fn parse_step(text: &str) -> Option<(Step, &str)> {
         return match text.split_at(end) {
             ("", _) => None,
             ("*", rest) => Some((Step::Any, rest)),
-            (name, rest) => Some((Step::Member(name.to_owned()), rest)),
+            (name, rest) => Some((Step::Member(unquoted(name)), rest)),
         };
     }
     let text = text.strip_prefix('[')?;
+    if text.starts_with('"')
+        && let Some(Ok(name)) = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>().next()
+        && let Some(rest) = text[name.get().len()..].strip_prefix(']')
+    {
+        return Some((Step::Member(content(name)), rest));
+    }
     if let Some(quote) = text.chars().next().filter(|c| matches!(c, '"' | '\'')) {
         let (name, rest) = text[1..].split_once(&format!("{quote}]"))?;
-        return Some((Step::Member(name.to_owned()), rest));
+        return Some((Step::Member(unquoted(name)), rest));
     }
     let (index, rest) = text.split_once(']')?;
     Some((if index == "*" { Step::Any } else { Step::Element(index.parse().ok()?) }, rest))
@@ -240,5 +255,22 @@ mod tests {
         let path: JsonPath = "$[0][0]".parse().unwrap();
         assert!(!path.matches(b"\xff[[1]]") && !path.matches(&[b'['; 100_000]));
         assert!(path.matches(&[[b'['; 100_000], [b']'; 100_000]].concat()));
+    }
+
+    #[test]
+    fn names_and_values_match_however_they_are_escaped() {
+        for json in [
+            r#"{"ü": "/😀", "\"]": "C:\\new"}"#,
+            r#"{"\ud83d": 0, "\u00FC": "\/\ud83d\ude00", "\u0022]": "C:\u005cnew"}"#,
+        ] {
+            for path in [
+                "ü == '/😀'",
+                r#"$["\u00fc"] == "\/\uD83D\uDE00""#,
+                r"$['\u00fc'] == '\/😀'",
+                r#"$["\"]"] == 'C:\new'"#,
+            ] {
+                assert!(path.parse::<JsonPath>().unwrap().matches(json.as_bytes()), "{path} in {json}");
+            }
+        }
     }
 }

@@ -3,13 +3,15 @@
 //! - `fetch.rs`: [`TopicReader`], which fetches and decodes one chunk of a partition. `limits.rs`: the [`ReadLimits`] on that.
 //! - `pages.rs`: pages of records over many partitions, forward and backward. `tail.rs`: [`Tail`], which waits for new ones.
 //! - `cursor.rs`: [`Cursor`], the offsets that are left to read. It is all the state of a search, so the caller can stop at any page.
-//! - `filter.rs`, `json_path.rs`: [`Filter`], which runs in linear time. `single.rs`: one record, and its value in pieces.
+//! - `filter.rs`, `json_path.rs`, `number.rs`: [`Filter`], which runs in linear time.
+//! - `single.rs`: one record, and its value in pieces.
 
 mod cursor;
 mod fetch;
 mod filter;
 mod json_path;
 mod limits;
+mod number;
 mod pages;
 mod single;
 mod tail;

@@ -1,5 +1,6 @@
 //! The wording that all fronts share, so that the command line and the console say the same thing in the same way.
 
+pub mod escapes;
 pub mod problems;
 pub mod time;
 

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use ottla_admin::records::Part;
-use ottla_admin::text::size;
+use ottla_admin::text::{escapes, size};
 use serde::Deserialize;
 
 use super::text;
@@ -52,15 +52,15 @@ pub(crate) fn preview(part: Option<&Part>, view: Option<View>) -> Markup {
         None => &part.bytes[..part.bytes.len().min(limit)],
     };
     html! {
-        @if part.len == 0 { span.faint { "(empty)" } } @else if is_hex { (hex(shown)) } @else { bdi { (text::line(shown)) } }
+        @if part.len == 0 { span.faint { "(empty)" } } @else if is_hex { (hex(shown)) } @else { bdi { (text::line(readable(shown, view))) } }
         @if shown.len() < part.len { "…" }
     }
 }
 
 /// All that was read of a field. JSON that is not valid is shown as text.
-pub(crate) fn full(part: Option<&Part>, view: Option<View>) -> Markup {
+pub(crate) fn full(part: Option<&Part>, chosen: Option<View>) -> Markup {
     let Some(part) = part else { return html! { p.faint { "null" } } };
-    let view = view.unwrap_or_else(|| View::of(part));
+    let view = chosen.unwrap_or_else(|| View::of(part));
     let indentable =
         as_text(part).filter(|text| view == View::Json && json::is_valid(text) && json::depth(text) <= INDENT_MAX);
     let shown = if view == View::Hex { &part.bytes[..part.bytes.len().min(HEX_BYTES_MAX)] } else { &part.bytes };
@@ -69,11 +69,17 @@ pub(crate) fn full(part: Option<&Part>, view: Option<View>) -> Markup {
             code {
                 @if let Some(text) = indentable { (indented(text)) }
                 @else if view == View::Hex { (text::block(hex_dump(shown))) }
-                @else { (text::block(shown)) }
+                @else { (text::block(readable(shown, chosen))) }
             }
         }
         @if shown.len() < part.len { p.faint { "These are the first " (size(shown.len() as u64)) " of " (size(part.len as u64)) "." } }
     }
+}
+
+/// Removes needless escapes from JSON, which may be truncated, unless the user has chosen to see the stored text.
+fn readable(bytes: &[u8], chosen: Option<View>) -> Vec<u8> {
+    let json = str::from_utf8(bytes).ok().filter(|_| chosen != Some(View::Text) && escapes::looks_like_json(bytes));
+    json.map_or_else(|| bytes.to_vec(), |json| escapes::normalize(json).into_bytes())
 }
 
 fn indented(text: &str) -> Markup {
@@ -96,7 +102,7 @@ fn indented(text: &str) -> Markup {
             }
             _ => "literal",
         };
-        out.push_str(&html! { span class=(class) { (text::line(token)) } }.into_string());
+        out.push_str(&html! { span class=(class) { (text::line(escapes::normalize(token))) } }.into_string());
     }
     maud::PreEscaped(out)
 }
@@ -140,5 +146,16 @@ mod tests {
             [View::Json, View::Text, View::Hex, View::Hex]
         );
         assert_eq!(hex_dump(b"hi\xff"), format!("00000000  68 69 ff{}hi.\n", " ".repeat(41)));
+    }
+
+    #[test]
+    fn only_the_text_view_shows_needless_escapes() {
+        for json in [r#"["M\u00fcller \u003cb"]"#, r#""M\u00fcller \u003cb""#, r#"{"M\u00fcller \u003cb"#] {
+            let part = Part::from(bytes::Bytes::from(json));
+            for show in [preview, full] {
+                assert!(text_of(show(Some(&part), None)).contains("Müller &lt;b"), "{json}");
+                assert_eq!(text_of(show(Some(&part), Some(View::Text))), json);
+            }
+        }
     }
 }

@@ -1,6 +1,5 @@
 //! [`Call`]: a request that has passed the gate, with its user and its body.
 
-use std::fmt::Display;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -17,7 +16,7 @@ use crate::connection::Peer;
 use crate::error::{Error, Result};
 use crate::gate::User;
 use crate::sessions::Session;
-use crate::{Console, json};
+use crate::{Console, input};
 
 /// A request.
 pub(crate) struct Call {
@@ -87,26 +86,17 @@ impl Call {
 
     /// The parameters of the query. An empty one counts as absent, because that is how forms send a field that is not filled in.
     pub(crate) fn query<T: DeserializeOwned>(&self) -> Result<T> {
-        from_pairs(self.query_string().as_bytes())
+        input::from_pairs(self.query_string().as_bytes())
     }
 
     /// The fields of a form in the body, read like [`Call::query`].
     pub(crate) fn form<T: DeserializeOwned>(&self) -> Result<T> {
-        from_pairs(&self.body)
+        input::from_pairs(&self.body)
     }
 
     /// The body as JSON. An empty one is an empty object.
     pub(crate) fn json<'a, T: serde::Deserialize<'a>>(&'a self) -> Result<T> {
-        let text = str::from_utf8(&self.body).map_err(|_| Error::invalid("the body is not UTF-8"))?;
-        // Windows tools begin a file with a byte order mark.
-        let text =
-            Some(text.trim_start_matches('\u{feff}')).filter(|text| !text.trim_ascii().is_empty()).unwrap_or("{}");
-        if json::depth(text) > json::DEPTH_MAX {
-            return Err(Error::invalid(format_args!("the body is nested deeper than {} levels", json::DEPTH_MAX)));
-        }
-        let mut reader = serde_json::Deserializer::from_str(text);
-        let value = serde_path_to_error::deserialize(&mut reader).map_err(|error| invalid("body", error))?;
-        reader.end().map(|()| value).map_err(|error| invalid("body", error))
+        input::from_json(&self.body)
     }
 
     /// Errors: the body has any field, such as a parameter in the wrong place.
@@ -115,36 +105,5 @@ impl Call {
         #[serde(deny_unknown_fields)]
         struct NoBody {}
         self.json::<NoBody>().map(drop)
-    }
-}
-
-fn from_pairs<T: DeserializeOwned>(encoded: &[u8]) -> Result<T> {
-    let is_filled = |pair: &&[u8]| pair.iter().position(|byte| *byte == b'=').is_some_and(|at| at + 1 < pair.len());
-    let filled = Vec::from_iter(encoded.split(|byte| *byte == b'&').filter(is_filled)).join(&b'&');
-    let pairs = serde_urlencoded::Deserializer::new(form_urlencoded::parse(&filled));
-    serde_path_to_error::deserialize(pairs).map_err(|error| invalid("parameter", error))
-}
-
-fn invalid(what: &str, error: impl Display) -> Error {
-    Error::invalid(format_args!("invalid {what}: {error}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[derive(Debug, PartialEq, serde::Deserialize)]
-    struct Fields {
-        count: Option<u32>,
-        text: Option<String>,
-    }
-
-    #[test]
-    fn an_empty_field_is_absent_and_a_wrong_one_is_named() {
-        assert_eq!(
-            from_pairs::<Fields>(b"count=&text=a%20b=").unwrap(),
-            Fields { count: None, text: Some("a b=".into()) }
-        );
-        assert!(from_pairs::<Fields>(b"count=x").unwrap_err().message.starts_with("invalid parameter: count: "));
     }
 }

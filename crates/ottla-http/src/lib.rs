@@ -7,6 +7,7 @@
 //!
 //! - `console.rs`: [`Console`], with its [`Options`] and [`Seams`]. `sessions.rs`: the Kafka clients that act for each user.
 //! - `call.rs`: a request that has passed the gate. `error.rs`: failures, and their status codes. `stream.rs`: bodies without an end.
+//! - `input.rs`: reads queries, forms and JSON bodies, and rejects misspelt fields.
 //! - `workers/`: takes and acknowledges the jobs of queues. It has the only state that a client depends on.
 //! - `html/`: the layout, and hostile text as markup. `assets.rs`: the style sheet and the script. `json.rs`: JSON as text.
 //!
@@ -23,6 +24,7 @@ mod console;
 mod error;
 mod gate;
 mod html;
+mod input;
 mod json;
 mod pages;
 mod produce;

@@ -1,6 +1,7 @@
 //! The wording that all fronts share, so that the command line and the console say the same thing in the same way.
 
 pub mod escapes;
+pub mod fields;
 pub mod problems;
 pub mod time;
 

@@ -1,7 +1,7 @@
 //! Produces records for HTTP requests, with `acks=all`.
 //!
 //! Each session has one idempotent producer for each topic. The records of requests that arrive while it waits for the broker go out
-//! together, so concurrent requests share a batch and a sync. `plain.rs` and `v2.rs` read the two forms of request.
+//! together, so concurrent requests share a batch and a sync. `plain.rs` and `v2/` read the two forms of request.
 
 pub(crate) mod plain;
 pub(crate) mod v2;

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
+use ottla_admin::text::fields;
 use ottla_base::Timestamp;
 use ottla_client::ProducerRecord;
 use percent_encoding::percent_decode_str;
@@ -11,6 +12,9 @@ use schemars::JsonSchema;
 use super::Written;
 use crate::call::Call;
 use crate::error::{Error, Result};
+
+/// The fields of [`Parameters`].
+const NAMES: [&str; 5] = ["key", "header", "partition", "timestamp", "tombstone"];
 
 /// The rest of the record.
 #[derive(Debug, Default, PartialEq, JsonSchema)]
@@ -60,9 +64,11 @@ impl Parameters {
                 }
                 "tombstone" => parameters.tombstone = Some(parse(name, &value)?),
                 _ => {
-                    return Err(Error::invalid(format_args!(
-                        "unknown parameter {name:?}: use key, header, partition, timestamp or tombstone"
-                    )));
+                    let advice = fields::near(name, &NAMES).map_or_else(
+                        || format!("use one of {}", NAMES.join(", ")),
+                        |meant| format!("did you mean {meant}?"),
+                    );
+                    return Err(Error::invalid(format_args!("unknown parameter {name:?}: {advice}")));
                 }
             }
         }

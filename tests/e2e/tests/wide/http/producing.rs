@@ -58,6 +58,8 @@ fn v2_takes_json_and_base64(node: &Broker) -> Result<()> {
         post("binary", "/topics/v2/partitions/1", r#"{"records": [{"key": "/wA=", "value": null}]}"#)?.json()?;
     assert_eq!(written["offsets"], json!([{ "partition": 1, "offset": 2, "error_code": null, "error": null }]));
     assert_fails(&post("binary", "/topics/v2", r#"{"records": [{"value": "aGk="}, {"value": "!"}]}"#)?, 422, "base64");
+    assert_fails(&post("json", "/topics/v2", r#"{"records": [{"value": 1}, {"Value": 2}]}"#)?, 422, "mean `value`");
+    assert_fails(&client_of(node).get("/api/v1/topics/v2/records?isolation_level=x")?, 400, "mean `isolation`");
     assert_fails(&post("avro", "/topics/v2", records)?, 415, "schema registry");
     assert_fails(&post("json", "/topics/missing", records)?, 404, "40401");
 

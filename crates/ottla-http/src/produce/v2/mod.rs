@@ -1,6 +1,6 @@
 //! Produce as in v2 of Confluent's REST proxy, with the embedded formats `json` and `binary`.
 
-use std::fmt;
+mod request;
 
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
@@ -8,12 +8,14 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
+use ottla_admin::text::escapes;
 use ottla_client::ProducerRecord;
 use schemars::JsonSchema;
-use serde::de::{self, SeqAccess, Visitor};
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::Serialize;
 use serde_json::value::RawValue;
 
+use self::request::NewRecord;
+pub(crate) use self::request::ProduceRequest;
 use super::Written;
 use crate::call::Call;
 use crate::error::{Error, Result};
@@ -22,9 +24,6 @@ use crate::json;
 pub(crate) const JSON_TYPE: &str = "application/vnd.kafka.json.v2+json";
 pub(crate) const BINARY_TYPE: &str = "application/vnd.kafka.binary.v2+json";
 pub(crate) const RESPONSE_TYPE: &str = "application/vnd.kafka.v2+json";
-
-/// The most records of a request.
-const RECORDS_MAX: usize = 50_000;
 
 /// Confluent's code for a request that is JSON, and is not valid.
 const INVALID_PAYLOAD: u32 = 42205;
@@ -37,26 +36,6 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
-
-/// Records to produce.
-#[derive(Deserialize, JsonSchema)]
-pub(crate) struct ProduceRequest<'a> {
-    /// At most 50,000.
-    #[serde(borrow, deserialize_with = "bounded")]
-    records: Vec<NewRecord<'a>>,
-}
-
-/// A record. Key and value are any JSON in the format `json`, and strings in base64 in the format `binary`.
-#[derive(Deserialize, JsonSchema)]
-struct NewRecord<'a> {
-    #[serde(borrow)]
-    #[schemars(with = "Option<serde_json::Value>")]
-    key: Option<&'a RawValue>,
-    #[serde(borrow)]
-    #[schemars(with = "Option<serde_json::Value>")]
-    value: Option<&'a RawValue>,
-    partition: Option<i32>,
-}
 
 /// The outcome of each record, in order.
 #[derive(Serialize, JsonSchema)]
@@ -79,15 +58,17 @@ struct RecordOutcome {
 }
 
 pub(crate) async fn produce(call: Call) -> Result<Response> {
-    let encode = encoding(call.header(CONTENT_TYPE).unwrap_or_default())?;
+    let format = Format::of(call.header(CONTENT_TYPE).unwrap_or_default())?;
     let in_path = call.optional_param("partition").map(|_| call.number("partition")).transpose()?;
-    let (request, timestamp): (ProduceRequest<'_>, _) = (call.json()?, call.console.now());
+    let request = ProduceRequest::parse(call.query_string(), &call.body)?;
+    let timestamp = call.console.now();
     if request.records.is_empty() {
         return Err(unprocessable("records must not be empty"));
     }
     let headers = std::sync::Arc::<[_]>::from([]);
     let record = |NewRecord { key, value, partition }| {
-        let (key, value) = (key.map(encode).transpose()?, value.map(encode).transpose()?);
+        let key = key.map(|key| format.key(key)).transpose()?;
+        let value = value.map(|value| format.value(value.get())).transpose()?;
         Ok(ProducerRecord { id: 0, partition: in_path.or(partition), timestamp, key, value, headers: headers.clone() })
     };
     let records = request.records.into_iter().map(record).collect::<Result<_>>()?;
@@ -100,54 +81,48 @@ pub(crate) async fn produce(call: Call) -> Result<Response> {
     Ok((status, [(CONTENT_TYPE, HeaderValue::from_static(RESPONSE_TYPE))], body).into_response())
 }
 
-/// The function that turns a key or a value into bytes, for a request with this `Content-Type`.
-fn encoding(content_type: &str) -> Result<fn(&RawValue) -> Result<Bytes>> {
-    let media_type = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
-    match media_type.as_str() {
-        JSON_TYPE => Ok(|value| Ok(String::from_iter(json::tokens(value.get())).into())),
-        BINARY_TYPE | RESPONSE_TYPE => Ok(|value| {
-            let bytes = serde_json::from_str::<String>(value.get()).ok().and_then(|text| BASE64.decode(text).ok());
-            bytes
-                .map(Bytes::from)
-                .ok_or_else(|| unprocessable(format_args!("a key or value is not base64; for JSON, send {JSON_TYPE}")))
-        }),
-        _ => Err(Error::new(
-            StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            format_args!(
-                "Content-Type must be {JSON_TYPE} or {BINARY_TYPE}; formats with a schema registry are not supported"
-            ),
-        )),
+/// The way in which keys and values become bytes.
+#[derive(Clone, Copy)]
+enum Format {
+    Json,
+    Binary,
+}
+
+impl Format {
+    fn of(content_type: &str) -> Result<Format> {
+        let media_type = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+        match media_type.as_str() {
+            JSON_TYPE => Ok(Format::Json),
+            BINARY_TYPE | RESPONSE_TYPE => Ok(Format::Binary),
+            _ => Err(Error::new(
+                StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                format_args!(
+                    "Content-Type must be {JSON_TYPE} or {BINARY_TYPE}; formats with a schema registry are not supported"
+                ),
+            )),
+        }
+    }
+
+    /// Partitioning and compaction compare the bytes of keys, so those must not depend on the client's escapes.
+    fn key(self, key: &RawValue) -> Result<Bytes> {
+        self.value(&escapes::normalize(key.get()))
+    }
+
+    fn value(self, value: &str) -> Result<Bytes> {
+        match self {
+            Format::Json => Ok(String::from_iter(json::tokens(value)).into()),
+            Format::Binary => {
+                let bytes = serde_json::from_str::<String>(value).ok().and_then(|text| BASE64.decode(text).ok());
+                bytes.map(Bytes::from).ok_or_else(|| {
+                    unprocessable(format_args!("a key or value is not base64; for JSON, send {JSON_TYPE}"))
+                })
+            }
+        }
     }
 }
 
 fn unprocessable(message: impl ToString) -> Error {
     Error::new(StatusCode::UNPROCESSABLE_ENTITY, message).with_code(INVALID_PAYLOAD)
-}
-
-/// Stops at [`RECORDS_MAX`], because a record takes far more memory than the two bytes of `{}`.
-fn bounded<'de: 'a, 'a, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<NewRecord<'a>>, D::Error> {
-    struct Records;
-
-    impl<'de> Visitor<'de> for Records {
-        type Value = Vec<NewRecord<'de>>;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("an array of records")
-        }
-
-        fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Self::Value, A::Error> {
-            let mut records = Vec::new();
-            while let Some(record) = elements.next_element()? {
-                if records.len() == RECORDS_MAX {
-                    return Err(de::Error::custom(format_args!("a request has at most {RECORDS_MAX} records")));
-                }
-                records.push(record);
-            }
-            Ok(records)
-        }
-    }
-
-    deserializer.deserialize_seq(Records)
 }
 
 impl From<Result<Written>> for RecordOutcome {
@@ -178,7 +153,7 @@ mod tests {
     use super::*;
 
     fn encode(content_type: &str, value: &str) -> Result<Bytes, u16> {
-        let encoded = encoding(content_type).and_then(|encode| encode(serde_json::from_str(value).unwrap()));
+        let encoded = Format::of(content_type).and_then(|format| format.value(value));
         encoded.map_err(|error| error.status.as_u16())
     }
 
@@ -197,5 +172,12 @@ mod tests {
             [encode(BINARY_TYPE, "{}"), encode("application/vnd.kafka.avro.v2+json", "1")],
             [Err(422), Err(415)]
         );
+    }
+
+    #[test]
+    fn escapes_change_neither_a_key_nor_base64() {
+        let key = serde_json::from_str(r#"{"\u00fc": "\/\ud83d\ude00\u000A"}"#).unwrap();
+        assert_eq!(Format::Json.key(key).unwrap(), r#"{"ü":"/😀\n"}"#);
+        assert_eq!(encode(BINARY_TYPE, r#""\/wA\u003d""#).unwrap(), b"\xff\0"[..]);
     }
 }

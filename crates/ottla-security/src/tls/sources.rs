@@ -132,7 +132,7 @@ impl Source {
     }
 
     fn line(&self) -> String {
-        String::from_utf8_lossy(&self.content).trim_start_matches('\u{feff}').trim().to_owned()
+        super::store::text_of(&self.content).trim().to_owned()
     }
 
     fn parse(&self, passwords: Passwords<'_>) -> Result<Store, Error> {

@@ -15,6 +15,7 @@ use serde::Serialize;
 
 use super::connect::client_settings::{ClientSettings, read_text};
 use super::connect::{Connect, Session};
+use super::produce::utf16::FromUtf16;
 use super::secure::client_files::{Client, plain_name};
 use super::secure::private_files::NewFiles;
 use super::terminal::confirm::{can_ask, confirm};
@@ -200,7 +201,10 @@ pub(super) fn parse_iterations(text: &str) -> anyhow::Result<u32> {
 fn read_password() -> anyhow::Result<String> {
     ensure!(!can_ask(), "--password-stdin reads from a pipe or a file: a terminal would show the password");
     let mut text = String::new();
-    io::stdin().take(2 * PASSWORD_BYTES_MAX as u64).read_to_string(&mut text).context("read the password")?;
+    FromUtf16::new(io::stdin())
+        .take(2 * PASSWORD_BYTES_MAX as u64)
+        .read_to_string(&mut text)
+        .context("read the password")?;
     let password = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
     let is_one_line = (1..=PASSWORD_BYTES_MAX).contains(&password.len()) && !password.contains(['\n', '\0']);
     ensure!(is_one_line, "standard input must be one line with the password, of at most {PASSWORD_BYTES_MAX} bytes");

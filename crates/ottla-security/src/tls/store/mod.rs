@@ -57,7 +57,12 @@ impl Store {
             [der::SEQUENCE, 0x81..=0x84, ..] => {
                 pkcs12::parse(bytes, passwords.store.or(passwords.key).unwrap_or_default())?
             }
-            _ => pem::parse(&String::from_utf8_lossy(bytes), passwords.key)?,
+            _ => pem::parse(&text_of(bytes), passwords.key)?,
         })
     }
+}
+
+/// The text of a file, in any encoding that editors write. PEM may also stand between bytes that are no text.
+pub(super) fn text_of(bytes: &[u8]) -> String {
+    ottla_settings::decode_text(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned())
 }

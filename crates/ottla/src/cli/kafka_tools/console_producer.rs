@@ -95,9 +95,7 @@ pub(super) fn run(tool: &ConsoleProducer) -> anyhow::Result<()> {
     let client = ClientSettings::of_client(tool.server.command_config.as_deref(), &tool.command_property)?;
     let reader = ClientSettings::read(tool.reader_config.as_deref(), &tool.reader_property)?;
     let mut produce = Translated::try_parse_from(tool.translated(&client, &reader)?)?.produce;
-    // Kafka's tool prints nothing about what it has written.
-    produce.is_silent = true;
-    produce.has_universal_newlines = true;
+    produce.is_console_producer = true;
     tool.server.run_with(&client, async |_| Ok(()))?;
     produce.connect.client_settings = Some(client);
     produce::run(&produce)

@@ -7,11 +7,10 @@ use std::path::PathBuf;
 use anyhow::{Context as _, ensure};
 use ottla_admin::Rejection;
 use ottla_protocol::ErrorCode;
-use ottla_storage::disk::{OsDisk, read_file};
 use serde::Deserialize;
 
 use super::exception::ApiException;
-use super::partitions_file::FILE_LEN_MAX;
+use super::partitions_file::read_json;
 use super::server::Server;
 use crate::cli::terminal::output::write_to_stdout;
 
@@ -41,9 +40,8 @@ struct ListedOffset {
 }
 
 pub(super) fn run(tool: &DeleteRecords) -> anyhow::Result<()> {
-    let (path, name) = (&tool.offset_json_file, tool.offset_json_file.display());
-    let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
-    let topics = parse(&content).with_context(|| name.to_string())?;
+    let path = &tool.offset_json_file;
+    let topics = offsets(read_json(path)?).with_context(|| path.display().to_string())?;
     tool.server.run(async |admin| {
         write_to_stdout(b"Executing records delete operation\nRecords delete operation completed:\n")?;
         for (topic, offsets) in &topics {
@@ -73,8 +71,7 @@ fn as_exception(rejection: &Rejection) -> ApiException {
 }
 
 /// The offsets in the file, by topic and partition.
-fn parse(content: &[u8]) -> anyhow::Result<BTreeMap<String, BTreeMap<i32, i64>>> {
-    let file: OffsetsFile = serde_json::from_slice(content)?;
+fn offsets(file: OffsetsFile) -> anyhow::Result<BTreeMap<String, BTreeMap<i32, i64>>> {
     let version = file.version.unwrap_or(1);
     ensure!(version == 1, "Not supported version field value {version}");
     let mut topics: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();

@@ -5,12 +5,21 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use ottla_admin::TopicPartition;
+use ottla_admin::text::fields::{self, Misspelt};
+use ottla_settings::decode_text;
 use ottla_storage::disk::{OsDisk, read_file};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::tell;
+
+/// The fields in the JSON files of all tools.
+const FIELDS: &[&str] = &["version", "partitions", "topics"];
+const ENTRY_FIELDS: &[&str] = &["topic", "partition", "replicas", "log_dirs", "offset"];
 
 /// The largest file that is read, in bytes.
-pub(super) const FILE_LEN_MAX: u64 = 64 << 20;
+const FILE_LEN_MAX: u64 = 64 << 20;
 
 /// The directory of a replica whose broker chooses it.
 pub(super) const ANY_LOG_DIR: &str = "any";
@@ -88,7 +97,18 @@ impl ListedPartition {
 pub(super) fn read_json<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
     let name = path.display();
     let content = read_file(&OsDisk, path, FILE_LEN_MAX)?.with_context(|| format!("{name}: no such file"))?;
-    serde_json::from_slice(&content).with_context(|| name.to_string())
+    let text = decode_text(&content).with_context(|| format!("{name} is not a text file"))?;
+    // Kafka's tools ignore unknown fields, so this is no error.
+    if let Err(misspelt) = check_names(&serde_json::from_str(&text).unwrap_or_default(), FIELDS) {
+        tell(format_args!("WARN {name}: ignoring {misspelt}"));
+    }
+    serde_json::from_str(&text).with_context(|| name.to_string())
+}
+
+fn check_names(json: &Value, known: &[&'static str]) -> Result<(), Misspelt> {
+    let Value::Object(object) = json else { return Ok(()) };
+    fields::check(&Vec::from_iter(object.keys()), known)?;
+    object.values().filter_map(Value::as_array).flatten().try_for_each(|entry| check_names(entry, ENTRY_FIELDS))
 }
 
 #[cfg(test)]
@@ -114,5 +134,11 @@ mod tests {
         assert!(partition(r#","replicas":[3,1],"log_dirs":["/data"]"#).is_err());
         assert!(parse(r#"{"version":2,"partitions":[]}"#).is_err());
         assert!(parse("t-3").is_err());
+    }
+
+    #[test]
+    fn a_misspelt_field_is_named() {
+        let file = serde_json::json!({ "partitions": [{ "topic": "t", "logDirs": ["/data"] }] });
+        assert!(check_names(&file, FIELDS).unwrap_err().to_string().ends_with("(did you mean `log_dirs`?)"));
     }
 }

@@ -4,15 +4,24 @@ use anyhow::{Context as _, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
+use ottla_admin::text::fields;
 use ottla_base::Timestamp;
 use ottla_client::ProducerRecord;
 use serde_json::Value;
 
 use super::lines::Line;
 
+const RECORD_FIELDS: &[&str] = &["key", "value", "key_base64", "value_base64", "timestamp", "headers"];
+const HEADER_FIELDS: &[&str] = &["key", "value", "value_base64"];
+
 /// The record of `line`, with the time `now` unless it has a timestamp.
 pub(super) fn parse(line: &Line, partition: Option<i32>, now: Timestamp) -> anyhow::Result<ProducerRecord> {
     let record: Value = serde_json::from_slice(&line.text)?;
+    check_names(&record, RECORD_FIELDS)?;
+    // The console's downloads mark the records that they do not have in full.
+    ensure!(!record["truncated"].is_object(), "it has the field `truncated`, so a part of it is missing");
+    let is_placeholder = record["error"].is_string() && record.get("value") == Some(&Value::Null);
+    ensure!(!is_placeholder, "it has the field `error` in place of a value");
     // Any other object would become a tombstone.
     ensure!(record.get("value").or(record.get("value_base64")).is_some(), "it has neither value nor value_base64");
     let timestamp = match &record["timestamp"] {
@@ -34,8 +43,13 @@ pub(super) fn parse(line: &Line, partition: Option<i32>, now: Timestamp) -> anyh
 }
 
 fn header(header: &Value) -> anyhow::Result<(String, Option<Bytes>)> {
+    check_names(header, HEADER_FIELDS)?;
     let key = header["key"].as_str().context("the key of a header is not a string")?;
     Ok((key.to_owned(), bytes(header, "value")?))
+}
+
+fn check_names(object: &Value, known: &[&'static str]) -> Result<(), fields::Misspelt> {
+    fields::check(&Vec::from_iter(object.as_object().into_iter().flat_map(|object| object.keys())), known)
 }
 
 fn bytes(object: &Value, name: &str) -> anyhow::Result<Option<Bytes>> {
@@ -44,5 +58,34 @@ fn bytes(object: &Value, name: &str) -> anyhow::Result<Option<Bytes>> {
         (Value::String(text), Value::Null) => Ok(Some(text.clone().into())),
         (Value::Null, Value::String(text)) => Ok(Some(BASE64.decode(text).context("decode base64")?.into())),
         _ => bail!("expected a string in either {name} or {name}_base64"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(text: &'static str) -> anyhow::Result<ProducerRecord> {
+        parse(&Line { number: 1, text: text.into() }, None, Timestamp(0))
+    }
+
+    #[test]
+    fn escapes_and_fields_about_the_origin_change_nothing() {
+        let read =
+            record(r#"{"topic":"t","offset":1,"timestamp":2,"timestampType":0,"k\u0065y":"\u00fc","value":null}"#);
+        assert_eq!(read.map(|it| (it.key, it.value)).unwrap(), (Some("ü".into()), None));
+    }
+
+    #[test]
+    fn a_record_that_would_be_misread_is_rejected() {
+        for (text, expected) in [
+            (r#"{"Key":"k","value":"v"}"#, "`Key` (did you mean `key`?)"),
+            (r#"{"value":"v","header":[]}"#, "did you mean `headers`?"),
+            (r#"{"value":"v","headers":[{"key":"k","val":"v"}]}"#, "did you mean `value`?"),
+            (r#"{"value":"v","truncated":{"value_bytes":9000000}}"#, "`truncated`"),
+            (r#"{"value":null,"error":"corrupt batch"}"#, "`error`"),
+        ] {
+            assert!(record(text).is_err_and(|error| error.to_string().contains(expected)), "{text}");
+        }
     }
 }

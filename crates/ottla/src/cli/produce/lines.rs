@@ -14,6 +14,9 @@ use ottla_base::{Completion, Lane, Workers};
 use ottla_net::timer;
 use tokio::sync::mpsc;
 
+use super::newlines::UniversalNewlines;
+use super::utf16::FromUtf16;
+
 /// Number of bytes that are read at once: the capacity of a pipe.
 const CHUNK: usize = 64 * 1024;
 
@@ -25,6 +28,19 @@ const HELD_MAX: usize = 64 << 20;
 
 /// The longest line, in bytes: a record must fit into a request, of `socket.request.max.bytes`.
 const LINE_MAX: usize = 100 << 20;
+
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
+/// The way in which input becomes lines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::cli) enum Mode {
+    /// As editors save text: `\r\n` ends a line too, byte order marks are dropped, and UTF-16 becomes UTF-8.
+    Text,
+    /// Every byte but `\n` is data.
+    Raw,
+    /// As Kafka's console producer reads: `\n`, `\r\n` and `\r` end a line, and all else is data.
+    Kafka,
+}
 
 /// One line.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,11 +66,17 @@ pub(in crate::cli) struct Lines {
     /// Number of bytes of `rest` that are known to hold no newline.
     searched: usize,
     lines: u64,
+    mode: Mode,
 }
 
 impl Lines {
     /// Starts to read `source` on `workers`.
-    pub(in crate::cli) fn read(mut source: impl Read + Send + 'static, workers: &dyn Workers) -> Lines {
+    pub(in crate::cli) fn read(source: impl Read + Send + 'static, mode: Mode, workers: &dyn Workers) -> Lines {
+        let mut source: Box<dyn Read + Send> = match mode {
+            Mode::Text => Box::new(FromUtf16::new(source)),
+            Mode::Raw => Box::new(source),
+            Mode::Kafka => Box::new(UniversalNewlines::new(source)),
+        };
         let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
         let job = move || -> Completion {
             loop {
@@ -76,7 +98,7 @@ impl Lines {
             Box::new(|| ())
         };
         workers.submit(Lane::Background, Box::new(job)).expect("it is the only job");
-        Lines { chunks, held: VecDeque::new(), held_bytes: 0, rest: BytesMut::new(), searched: 0, lines: 0 }
+        Lines { chunks, held: VecDeque::new(), held_bytes: 0, rest: BytesMut::new(), searched: 0, lines: 0, mode }
     }
 
     /// Waits for a line, and returns it with all further lines that have been read already; `None` at the end.
@@ -181,7 +203,7 @@ impl Lines {
             let text = self.rest.split_to(self.searched + newline).freeze();
             self.rest.advance(1);
             self.searched = 0;
-            lines.push(self.numbered(text));
+            lines.push(self.numbered(self.mode.trim(text)));
         }
         self.searched = self.rest.len();
         lines
@@ -189,7 +211,7 @@ impl Lines {
 
     /// The last line, which may have no newline.
     fn last(&mut self) -> Option<Vec<Line>> {
-        let text = self.rest.split().freeze();
+        let text = self.mode.trim(self.rest.split().freeze());
         self.searched = 0;
         (!text.is_empty()).then(|| vec![self.numbered(text)])
     }
@@ -197,6 +219,22 @@ impl Lines {
     fn numbered(&mut self, text: Bytes) -> Line {
         self.lines += 1;
         Line { number: self.lines, text }
+    }
+}
+
+impl Mode {
+    fn trim(self, mut line: Bytes) -> Bytes {
+        if self == Mode::Text {
+            // Files that were joined have marks in later lines too.
+            if line.starts_with(BYTE_ORDER_MARK) {
+                line.advance(BYTE_ORDER_MARK.len());
+            }
+            // Python's `csv` ends lines with `\r\r\n` on Windows.
+            while line.ends_with(b"\r") {
+                line.truncate(line.len() - 1);
+            }
+        }
+        line
     }
 }
 
@@ -220,9 +258,9 @@ mod tests {
         }
     }
 
-    async fn all(source: Trickle) -> anyhow::Result<Vec<Vec<u8>>> {
+    async fn all(mode: Mode, source: Trickle) -> anyhow::Result<Vec<Vec<u8>>> {
         let workers = ThreadWorkers::new(1);
-        let mut lines = Lines::read(source, &workers);
+        let mut lines = Lines::read(source, mode, &workers);
         let mut all = Vec::new();
         while let Some(some) = lines.next().await? {
             for line in some {
@@ -236,15 +274,16 @@ mod tests {
     #[tokio::test]
     async fn lines_come_whole_however_they_are_read() {
         for size in [1, 2, 5, 1000] {
-            let read = all(Trickle(b"one\n\nthree\r\nlast".to_vec(), size, None)).await.expect("no error");
+            let read = all(Mode::Raw, Trickle(b"one\n\nthree\r\nlast".to_vec(), size, None)).await.expect("no error");
             assert_eq!(read, [&b"one"[..], b"", b"three\r", b"last"], "{size} bytes at a time");
         }
-        assert!(all(Trickle(Vec::new(), 1, None)).await.expect("no error").is_empty());
+        assert!(all(Mode::Raw, Trickle(Vec::new(), 1, None)).await.expect("no error").is_empty());
     }
 
     #[tokio::test]
     async fn a_source_that_fails_is_an_error() {
-        let failure = all(Trickle(b"one\n".to_vec(), 10, Some(ErrorKind::IsADirectory))).await.expect_err("it fails");
+        let failure =
+            all(Mode::Raw, Trickle(b"one\n".to_vec(), 10, Some(ErrorKind::IsADirectory))).await.expect_err("it fails");
         assert_eq!(failure.to_string(), "read standard input");
     }
 
@@ -266,14 +305,15 @@ mod tests {
     #[tokio::test]
     async fn lines_that_were_read_ahead_are_returned_or_skipped() {
         let text = b"one\n\nthree\r\nlast";
-        let mut lines = Lines::read(Trickle(text.to_vec(), 3, None), &ThreadWorkers::new(1));
+        let mut lines = Lines::read(Trickle(text.to_vec(), 3, None), Mode::Raw, &ThreadWorkers::new(1));
         until_waiting(&mut lines).await;
         let read = lines.next().await.expect("no error").expect("lines");
         assert_eq!(read.iter().map(|line| line.text.len()).collect::<Vec<_>>(), [3, 0, 6]);
         assert!(lines.skip(Duration::from_secs(30)).await);
         assert_eq!(lines.count(), 4);
 
-        let mut lines = Lines::read(Trickle(text.to_vec(), 3, Some(ErrorKind::Other)), &ThreadWorkers::new(1));
+        let mut lines =
+            Lines::read(Trickle(text.to_vec(), 3, Some(ErrorKind::Other)), Mode::Raw, &ThreadWorkers::new(1));
         until_waiting(&mut lines).await;
         assert!(!lines.skip(Duration::from_secs(30)).await, "the rest cannot be read");
         assert_eq!(lines.count(), 3);
@@ -281,13 +321,38 @@ mod tests {
 
     #[tokio::test]
     async fn an_endless_source_waits_and_an_idle_one_does_not() {
-        let mut endless = Lines::read(std::io::repeat(b'\n'), &ThreadWorkers::new(1));
+        let mut endless = Lines::read(std::io::repeat(b'\n'), Mode::Raw, &ThreadWorkers::new(1));
         until_waiting(&mut endless).await;
         assert!(!endless.skip(Duration::ZERO).await);
 
         let (idle, _writer) = std::io::pipe().expect("a pipe");
-        let mut idle = Lines::read(idle, &ThreadWorkers::new(1));
+        let mut idle = Lines::read(idle, Mode::Raw, &ThreadWorkers::new(1));
         read_ahead(&mut idle).await;
         assert!(!idle.are_waiting());
+    }
+
+    #[tokio::test]
+    async fn text_has_the_same_lines_however_it_was_saved() {
+        let text = "\u{feff}上😀\r\n\r\n\u{feff}a\rü\nlast\r\n";
+        let utf16 = |order: fn(u16) -> [u8; 2]| Vec::from_iter(text.encode_utf16().flat_map(order));
+        for saved in [text.into(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
+            for size in [1, 2, 3, 1000] {
+                let read = all(Mode::Text, Trickle(saved.clone(), size, None)).await.expect("no error");
+                assert_eq!(read, ["上😀", "", "a\rü", "last"].map(str::as_bytes), "{size} bytes at a time");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn binary_data_is_kept_and_broken_utf16_is_an_error() {
+        let read = |mode, bytes: &[u8]| all(mode, Trickle(bytes.to_vec(), 1, None));
+        for bytes in [&b"\xff"[..], b"\xff\xfe binary", b"\xff\xfe\0\0a\0", b"M\xfcller"] {
+            assert_eq!(read(Mode::Text, bytes).await.expect("no error"), [bytes]);
+        }
+        for bytes in [&b"\xff\xfea\0b"[..], b"\xff\xfea\0\0\xd8b\0c\0"] {
+            assert!(read(Mode::Text, bytes).await.is_err());
+            assert_eq!(read(Mode::Raw, bytes).await.expect("no error"), [bytes]);
+        }
+        assert_eq!(read(Mode::Kafka, BYTE_ORDER_MARK).await.expect("no error"), [BYTE_ORDER_MARK]);
     }
 }

@@ -4,6 +4,7 @@ mod json;
 pub(super) mod lines;
 mod newlines;
 mod report;
+pub(super) mod utf16;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +21,7 @@ use ottla_protocol::ErrorCode;
 use ottla_records::Compression;
 use serde::Serialize;
 
-use self::lines::{Line, Lines};
-use self::newlines::UniversalNewlines;
+use self::lines::{Line, Lines, Mode};
 use self::report::{Tally, describe_lines};
 use super::args::name_value;
 use super::connect::{Connect, Session};
@@ -59,6 +59,10 @@ pub(super) struct Produce {
     #[arg(long, conflicts_with_all = ["key_separator", "header"])]
     from_json: bool,
 
+    /// Keep every byte of a line: carriage returns and byte order marks stay, and UTF-16 is not converted
+    #[arg(long)]
+    raw: bool,
+
     /// Write to this partition only
     #[arg(short, long, allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
@@ -81,13 +85,9 @@ pub(super) struct Produce {
     #[command(flatten)]
     output: Output,
 
-    /// Print no summary, like Kafka's console producer.
+    /// Read lines as Kafka's console producer does, and print no summary.
     #[arg(skip)]
-    pub(super) is_silent: bool,
-
-    /// End lines at carriage returns too, like Kafka's console producer.
-    #[arg(skip)]
-    pub(super) has_universal_newlines: bool,
+    pub(super) is_console_producer: bool,
 }
 
 /// `acks`.
@@ -168,13 +168,10 @@ async fn send_input(
     tally: &mut Tally,
 ) -> anyhow::Result<End> {
     let workers = ThreadWorkers::new(1);
-    let mut lines = if produce.has_universal_newlines {
-        Lines::read(UniversalNewlines::new(std::io::stdin()), &workers)
-    } else {
-        Lines::read(std::io::stdin(), &workers)
-    };
+    let mut lines = Lines::read(std::io::stdin(), produce.mode(), &workers);
     let clock = SystemClock::new();
-    while let Some(available) = lines.next().await? {
+    while let Some(mut available) = lines.next().await? {
+        tally.skipped += available.extract_if(.., |line| produce.skips(line)).count() as u64;
         let mut records = Vec::with_capacity(available.len());
         let parsed = produce.parse(available, clock.wall(), &mut records);
         let mut timeout_reason = None;
@@ -218,13 +215,13 @@ fn account(session: &Session, report: DeliveryReport, tally: &mut Tally) -> Opti
 
 /// Counts those of the first `lines` lines as failed that `tally` does not have yet.
 fn fail_unsent(lines: u64, tally: &mut Tally) {
-    let first = tally.total() + 1;
-    match lines.saturating_sub(tally.total()) {
+    let first = tally.lines() + 1;
+    match lines.saturating_sub(tally.lines()) {
         0 => return,
         1 => note(format_args!("line {first}: not sent")),
         count => note(format_args!("{count} lines from {first} to {lines}: not sent")),
     }
-    tally.failed = lines - tally.written;
+    tally.failed = lines - tally.written - tally.skipped;
 }
 
 impl Produce {
@@ -252,6 +249,20 @@ impl Produce {
         ProducerOptions { acks, enable_idempotence: !self.no_idempotence, compression: self.compression.into() }
     }
 
+    fn mode(&self) -> Mode {
+        match self {
+            Produce { is_console_producer: true, .. } => Mode::Kafka,
+            Produce { raw: true, .. } => Mode::Raw,
+            _ => Mode::Text,
+        }
+    }
+
+    /// Returns true for a blank line that cannot be a record. Kafka's console producer fails at one.
+    fn skips(&self, line: &Line) -> bool {
+        let is_blank = line.text.trim_ascii().is_empty();
+        is_blank && !self.is_console_producer && (self.from_json || self.key_and_value(line).is_err())
+    }
+
     /// Appends a record for each of `lines`, with the line's number as its id. Errors: a line is invalid; all before it are appended.
     fn parse(&self, lines: Vec<Line>, timestamp: Timestamp, records: &mut Vec<ProducerRecord>) -> anyhow::Result<()> {
         let headers: Arc<[_]> =
@@ -270,10 +281,10 @@ impl Produce {
     }
 
     fn show(&self, tally: Tally) -> anyhow::Result<()> {
-        if self.is_silent {
+        if self.is_console_producer {
             return Ok(());
         }
-        let Tally { written, failed, in_doubt } = tally;
+        let Tally { written, failed, in_doubt, .. } = tally;
         let shown = Written { topic: &self.topic, written, failed, in_doubt };
         self.output.show(&shown, &format_args!("{}\n", self.summary(tally)))
     }
@@ -289,7 +300,7 @@ impl Produce {
         let words = tally.failure_and_success(&self.topic, verb);
         match is_counted {
             true => words,
-            false => format!("{words}; the input after line {} was not read", tally.total()),
+            false => format!("{words}; the input after line {} was not read", tally.lines()),
         }
     }
 
@@ -352,5 +363,14 @@ mod tests {
         assert_eq!(produce(&["--acks", "-1"]).options().acks, ottla_client::Acks::All);
         assert_eq!(produce(&["--acks", "1"]).options().acks, ottla_client::Acks::Leader);
         assert!(!produce(&["--no-idempotence"]).options().enable_idempotence);
+    }
+
+    #[test]
+    fn a_blank_line_is_skipped_only_if_it_cannot_be_a_record() {
+        assert!(produce(&["-k", ":"]).skips(&line(1, "")));
+        assert!(produce(&["--from-json"]).skips(&line(1, " ")));
+        assert!(!produce(&[]).skips(&line(1, "")));
+        assert!(!produce(&["-k", "\t"]).skips(&line(1, "\t")));
+        assert!(!Produce { is_console_producer: true, ..produce(&["-k", ":"]) }.skips(&line(1, "")));
     }
 }

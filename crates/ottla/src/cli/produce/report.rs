@@ -30,6 +30,8 @@ pub(super) struct Tally {
     pub(super) failed: u64,
     /// The failed records that may have been written nevertheless.
     pub(super) in_doubt: u64,
+    /// Blank lines that are no records.
+    pub(super) skipped: u64,
 }
 
 impl Tally {
@@ -39,8 +41,13 @@ impl Tally {
         self.in_doubt += if batch.in_doubt { count } else { 0 };
     }
 
+    /// The number of lines that are accounted for.
+    pub(super) fn lines(self) -> u64 {
+        self.total() + self.skipped
+    }
+
     /// The number of all records.
-    pub(super) fn total(self) -> u64 {
+    fn total(self) -> u64 {
         self.written + self.failed
     }
 
@@ -91,7 +98,7 @@ mod tests {
     #[test]
     fn records_in_doubt_are_not_counted_as_lost() {
         let check = |failed, in_doubt, failure, with_success| {
-            let tally = Tally { written: 5, failed, in_doubt };
+            let tally = Tally { written: 5, failed, in_doubt, skipped: 1 };
             assert_eq!(tally.failure("t"), failure);
             assert_eq!(tally.failure_and_success("t", "were"), with_success);
         };
@@ -108,7 +115,7 @@ mod tests {
             "3 of 8 records may not have been written to t",
             "3 of 8 records may not have been written to t, and 5 were",
         );
-        let none = Tally { written: 0, failed: 3, in_doubt: 0 };
+        let none = Tally { failed: 3, ..Tally::default() };
         assert_eq!(none.failure_and_success("t", "were"), "3 of 3 records were not written to t");
     }
 }

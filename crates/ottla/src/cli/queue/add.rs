@@ -15,7 +15,7 @@ use serde::Serialize;
 use super::advise;
 use crate::cli::args::{duration, name_value};
 use crate::cli::connect::Connect;
-use crate::cli::produce::lines::Lines;
+use crate::cli::produce::lines::{Lines, Mode};
 use crate::cli::terminal::output::{Output, note};
 
 /// The largest job of `--whole-input`: a record must fit into a request, of `socket.request.max.bytes`.
@@ -41,9 +41,13 @@ pub(super) struct Add {
     #[arg(value_name = "JOB")]
     jobs: Vec<OsString>,
 
-    /// Add all of standard input as one job
+    /// Add all of standard input as one job, byte for byte
     #[arg(long, conflicts_with = "jobs")]
     whole_input: bool,
+
+    /// Keep every byte of a line: carriage returns and byte order marks stay, and UTF-16 is not converted
+    #[arg(long)]
+    raw: bool,
 
     /// Deliver after this time, as in 90s, 15m, 2h or 7d
     #[arg(short, long, value_name = "SPAN", allow_hyphen_values = true, value_parser = duration::parse)]
@@ -124,7 +128,7 @@ pub(super) fn run(add: &Add) -> anyhow::Result<()> {
 impl Add {
     async fn add_lines(&self, producer: &mut JobProducer<'_>, added: &mut usize) -> anyhow::Result<()> {
         let workers = ThreadWorkers::new(1);
-        let mut lines = Lines::read(io::stdin(), &workers);
+        let mut lines = Lines::read(io::stdin(), if self.raw { Mode::Raw } else { Mode::Text }, &workers);
         while let Some(available) = lines.next().await? {
             let values = available.into_iter().map(|line| line.text).filter(|text| !text.is_empty());
             *added += self.add(producer, values.collect()).await?.len();

@@ -179,9 +179,10 @@ fn produce_writes_the_lines_before_one_without_a_key() {
     let target = Target::start();
     let cli = OttlaCli::new(target.bootstrap());
     let topic = target.create_topic("cut", 1, &[]);
-    let ended = cli.run_to_end(&["produce", &topic, "-k", ":"], b"a:1\nb:2\nnone\nc:3\n").expect("it ends");
+    let saved_on_windows = "\u{feff}a:1\r\n\r\nb:2\r\nnone\r\nc:3\r\n";
+    let ended = cli.run_to_end(&["produce", &topic, "-k", ":"], saved_on_windows.as_bytes()).expect("it ends");
     assert_eq!((ended.code, ended.stdout), (Some(1), format!("wrote 2 records to {topic}\n")));
-    let expected = format!("ottla: wrote 2 records to {topic}, then stopped: line 3 has no \":\"");
+    let expected = format!("ottla: wrote 2 records to {topic}, then stopped: line 4 has no \":\"");
     assert!(ended.stderr.starts_with(&expected), "{}", ended.stderr);
     assert_eq!(cli.run(&["consume", &topic, "-e", "-k", "="], b"").expect("read"), "a=1\nb=2\n");
 }

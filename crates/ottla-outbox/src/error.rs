@@ -1,6 +1,7 @@
 //! [`Error`]: the reason that a relay stops, or starts over.
 
 use std::io;
+use std::time::Duration;
 
 use ottla_client::ClusterError;
 use ottla_protocol::ErrorCode;
@@ -45,6 +46,8 @@ pub enum Error {
         cause: String,
         /// True if a later attempt may succeed.
         is_transient: bool,
+        /// True if the content of a single row can cause it.
+        may_blame_row: bool,
     },
     /// The cluster cannot be reached, or has rejected a request.
     #[error(transparent)]
@@ -52,8 +55,23 @@ pub enum Error {
 }
 
 impl Error {
+    pub(crate) fn transient(operation: &str, cause: String) -> Error {
+        Error::Database { operation: operation.to_owned(), cause, is_transient: true, may_blame_row: false }
+    }
+
+    pub(crate) fn timed_out(operation: &str, timeout: Duration) -> Error {
+        Error::transient(operation, format!("no response within {timeout:?}"))
+    }
+
     pub(crate) fn of_socket(operation: &str, error: &io::Error) -> Error {
-        Error::Database { operation: operation.to_owned(), cause: error.to_string(), is_transient: may_pass(error) }
+        let blames_settings = error.kind() == io::ErrorKind::InvalidInput && error.raw_os_error().is_none();
+        let is_transient = may_pass(error) && !blames_settings;
+        Error::Database {
+            operation: operation.to_owned(),
+            cause: error.to_string(),
+            is_transient,
+            may_blame_row: false,
+        }
     }
 
     pub(crate) fn of_postgres(operation: &str, error: &tokio_postgres::Error) -> Error {
@@ -65,7 +83,8 @@ impl Error {
             }
             None => (with_causes(error), error.is_closed() || socket_error.is_some_and(may_pass)),
         };
-        Error::Database { operation: operation.to_owned(), cause, is_transient }
+        let may_blame_row = error.code().is_some_and(concerns_value);
+        Error::Database { operation: operation.to_owned(), cause, is_transient, may_blame_row }
     }
 
     /// The text with all causes, for the log.
@@ -103,6 +122,12 @@ fn may_pass(error: &io::Error) -> bool {
 fn is_temporary(state: &SqlState) -> bool {
     ["08", "40", "53", "55", "57", "58"].iter().any(|class| state.code().starts_with(class))
         || *state == SqlState::READ_ONLY_SQL_TRANSACTION
+}
+
+/// A value that cannot be converted or exceeds a limit, and a large object that is missing or may not be read.
+fn concerns_value(state: &SqlState) -> bool {
+    ["22", "54"].iter().any(|class| state.code().starts_with(class))
+        || [SqlState::UNDEFINED_OBJECT, SqlState::INSUFFICIENT_PRIVILEGE].contains(state)
 }
 
 /// Fencing, a transaction or an id that has timed out, a topic that was created again, and brokers that are missing for now.

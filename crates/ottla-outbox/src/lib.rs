@@ -5,7 +5,7 @@
 //! - `publisher.rs`: the winner's work. It reads unpublished rows, commits them as one transaction, and marks them. `topics.rs` decides on
 //!   their topics.
 //! - `table/`: finds the meaning of a table's columns, and has all statements on it.
-//! - `postgres/`: [`Database`], with libpq's URLs and TLS modes.
+//! - `postgres/`: [`Database`], with libpq's connection parameters.
 //! - `backlog.rs` measures the age of the oldest unpublished row, and `metrics.rs` serves it with the other [`Metrics`].
 //!
 //! A relay keeps no position, because rows commit in another order than they are numbered. It always begins with the first unpublished

@@ -1,36 +1,57 @@
-//! [`TlsSettings`]: libpq's `sslmode`, `sslrootcert`, `sslcert` and `sslkey`.
+//! [`TlsSettings`]: libpq's `ssl…` parameters, and the negotiation of TLS.
 //!
-//! A server is verified by the [`Connector`] that verifies brokers. Like libpq, that accepts the certificates of PostgreSQL's manual: of
-//! X.509 version 1, self-signed, or with the host as their common name. It cannot be told to verify nothing, as `require` does.
+//! A server is verified as the [`Connector`] verifies brokers. Like libpq, that accepts the certificates of PostgreSQL's
+//! manual: of X.509 version 1, self-signed, or with the host as their common name.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ottla_net::transport::Stream;
-use ottla_security::files;
 use ottla_security::tls::Connector;
 use ottla_settings::Properties;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::CryptoProvider;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio_rustls::TlsConnector;
 
-use super::Socket;
-use crate::{Error, Result};
+use super::certificate::{self, AnyServer};
+use super::channel::{Channel, Encryption, rejection};
+use super::login::Login;
+use super::parameters::{Parameters, label};
+
+/// PostgreSQL's SSLRequest: its length, and the number that stands for it.
+const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
+
+/// The protocol's name in ALPN, which replaces the SSLRequest in a direct negotiation.
+const PROTOCOL: &[u8] = b"postgresql";
 
 /// The value of `sslrootcert` that stands for the system's authorities.
 const SYSTEM: &str = "system";
 
+const NO_REVOCATION: &str = "certificate revocation lists are not supported";
+
+const MODES: [(&str, SslMode); 6] = [
+    ("disable", SslMode::Disable),
+    ("allow", SslMode::Allow),
+    ("prefer", SslMode::Prefer),
+    ("require", SslMode::Require),
+    ("verify-ca", SslMode::VerifyCa),
+    ("verify-full", SslMode::VerifyFull),
+];
+
+/// The versions of TLS, with their minor numbers. rustls has the last two.
+const VERSIONS: [(&str, u8); 4] = [("TLSv1", 0), ("TLSv1.1", 1), ("TLSv1.2", 2), ("TLSv1.3", 3)];
+
 /// The [`Connector`]'s messages name Kafka's settings. These are the words for PostgreSQL.
-const WORDS: [(&str, &str); 6] = [
+const WORDS: [(&str, &str); 8] = [
     ("ssl.ca.location", "sslrootcert"),
     ("ssl.truststore.location", "sslrootcert"),
     ("ssl.certificate.location", "sslcert"),
     ("ssl.keystore.location", "sslcert"),
     ("ssl.key.location", "sslkey"),
+    ("ssl.key.password", "sslpassword"),
+    ("ssl.enabled.protocols", "ssl_min_protocol_version, ssl_max_protocol_version"),
     (", also in advertised.listeners", ""),
 ];
 
@@ -44,75 +65,124 @@ pub(super) enum SslMode {
     VerifyFull,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(super) struct TlsSettings {
     pub(super) mode: SslMode,
     root: Option<String>,
-    /// The client's certificate and its key.
-    identity: [Option<String>; 2],
+    certificate: Option<String>,
+    key: Option<String>,
+    key_password: Option<String>,
+    sends_certificate: bool,
+    sends_host: bool,
+    /// True if the handshake begins without an SSLRequest.
+    is_direct: bool,
+    /// The enabled versions, with commas between them.
+    versions: String,
     /// `~/.postgresql`, whose files are the defaults.
     defaults: Option<PathBuf>,
 }
 
-/// Begins TLS on a connection.
-pub(super) enum Handshake {
-    Verifying(Connector),
-    Trusting(Arc<ClientConfig>),
-}
-
-impl SslMode {
-    pub(super) fn parse(text: &str) -> Result<SslMode, &'static str> {
-        Ok(match text {
-            "disable" => SslMode::Disable,
-            "allow" => SslMode::Allow,
-            "prefer" => SslMode::Prefer,
-            "require" => SslMode::Require,
-            "verify-ca" => SslMode::VerifyCa,
-            "verify-full" => SslMode::VerifyFull,
-            _ => return Err("sslmode is disable, allow, prefer, require, verify-ca or verify-full"),
+impl TlsSettings {
+    pub(super) fn take(parameters: &mut Parameters, home: Option<&Path>) -> Result<TlsSettings, String> {
+        let root = parameters.take("sslrootcert");
+        let is_system = root.as_deref() == Some(SYSTEM);
+        let default = if is_system { SslMode::VerifyFull } else { SslMode::Prefer };
+        let mode = parameters.choose("sslmode", &MODES)?.unwrap_or(default);
+        if is_system && mode != SslMode::VerifyFull {
+            let reason = "anybody gets a certificate from those authorities";
+            return Err(format!("sslrootcert=system needs sslmode=verify-full, because {reason}"));
+        }
+        for name in ["sslcrl", "sslcrldir"] {
+            if parameters.take(name).is_some() && mode != SslMode::Disable {
+                return Err(format!("{} is set, but {NO_REVOCATION}", label(name)));
+            }
+        }
+        let is_direct = parameters.choose("sslnegotiation", &[("postgres", false), ("direct", true)])? == Some(true);
+        if is_direct && mode < SslMode::Require {
+            return Err(format!("a direct {} needs at least sslmode=require", label("sslnegotiation")));
+        }
+        let oldest = parameters.choose("ssl_min_protocol_version", &VERSIONS)?.unwrap_or(0).max(2);
+        let newest = parameters.choose("ssl_max_protocol_version", &VERSIONS[usize::from(oldest)..])?.unwrap_or(3);
+        Ok(TlsSettings {
+            mode,
+            root,
+            certificate: parameters.take("sslcert"),
+            key: parameters.take("sslkey"),
+            key_password: parameters.take("sslpassword"),
+            sends_certificate: parameters
+                .choose("sslcertmode", &[("disable", false), ("allow", true)])?
+                .unwrap_or(true),
+            sends_host: parameters.choose("sslsni", &[("0", false), ("1", true)])?.unwrap_or(true),
+            is_direct,
+            versions: Vec::from_iter((oldest..=newest).map(|minor| format!("TLSv1.{minor}"))).join(","),
+            defaults: home.map(|home| home.join(".postgresql")),
         })
     }
-}
 
-impl TlsSettings {
-    pub(super) fn new(
-        mode: Option<SslMode>,
-        root: Option<String>,
-        identity: [Option<String>; 2],
-        defaults: Option<PathBuf>,
-    ) -> Result<TlsSettings, &'static str> {
-        let is_system = root.as_deref() == Some(SYSTEM);
-        let mode = mode.unwrap_or(if is_system { SslMode::VerifyFull } else { SslMode::Prefer });
-        if is_system && mode != SslMode::VerifyFull {
-            return Err(
-                "sslrootcert=system needs sslmode=verify-full, because anybody gets a certificate from those authorities",
-            );
+    /// Asks `host` for TLS. The channel is unencrypted if the server offers none, and the mode allows that.
+    ///
+    /// Errors: `PermissionDenied` if one side does not accept the other, and `InvalidInput` for unusable settings.
+    pub(super) async fn negotiate(
+        &self,
+        mut stream: Box<dyn Stream>,
+        host: &str,
+        login: &Login,
+    ) -> io::Result<Channel> {
+        if !self.is_direct {
+            stream.write_all(&SSL_REQUEST).await?;
+            // One byte only: whatever follows it has to be encrypted.
+            match stream.read_u8().await? {
+                b'S' => {}
+                b'N' if self.mode < SslMode::Require => {
+                    return Ok(Channel::new(stream, Encryption::None, &login.methods));
+                }
+                b'N' => return Err(rejection("it offers no TLS, which this sslmode requires")),
+                _ => return Err(io::Error::other("it is not a PostgreSQL server, or cannot start a session")),
+            }
         }
-        Ok(TlsSettings { mode, root, identity, defaults })
+        let config = self.config(login).map_err(|defect| io::Error::new(io::ErrorKind::InvalidInput, defect))?;
+        let host = match ServerName::try_from(host.to_owned()) {
+            Ok(host) => host,
+            Err(_) if self.mode < SslMode::VerifyFull => stream.peer_address().ip().into(),
+            Err(error) => return Err(io::Error::new(io::ErrorKind::InvalidInput, error)),
+        };
+        let stream = TlsConnector::from(Arc::new(config)).connect(host, stream).await.map_err(explained)?;
+        let (_, session) = stream.get_ref();
+        if self.is_direct && session.alpn_protocol() != Some(PROTOCOL) {
+            return Err(rejection("it does not support sslnegotiation=direct"));
+        }
+        let binding = session.peer_certificates().and_then(|chain| certificate::binding(chain.first()?));
+        Ok(Channel::new(stream, Encryption::Tls(binding), &login.methods))
     }
 
-    /// Reads the files, which may have been renewed since the last connection. With a root certificate, every mode verifies the chain.
-    pub(super) fn handshake(&self) -> Result<Handshake> {
-        let identity =
-            match (self.file(&self.identity[0], "postgresql.crt"), self.file(&self.identity[1], "postgresql.key")) {
-                (Some(certificate), Some(key)) => Some([certificate, key]),
-                (Some(_), None) => return Err(Error::Settings("sslcert needs sslkey".to_owned())),
-                (None, _) => None,
-            };
-        let Some(root) = self.file(&self.root, "root.crt") else {
-            if self.mode >= SslMode::VerifyCa {
-                return Err(Error::Settings("this sslmode needs sslrootcert=FILE, or sslrootcert=system".to_owned()));
-            }
-            return trusting(identity).map(|config| Handshake::Trusting(Arc::new(config))).map_err(Error::Settings);
-        };
-        let mut settings = Vec::from_iter((root != SYSTEM).then_some(("ssl.ca.location", root)));
-        settings
-            .extend(["ssl.certificate.location", "ssl.key.location"].into_iter().zip(identity.into_iter().flatten()));
+    /// Reads the files, which may have been renewed. With a root certificate, every mode verifies the chain.
+    fn config(&self, login: &Login) -> Result<ClientConfig, String> {
+        let root = self.file(&self.root, "root.crt");
+        if root.is_none() && self.mode >= SslMode::VerifyCa {
+            return Err("this sslmode needs sslrootcert=FILE, or sslrootcert=system".to_owned());
+        }
+        if let Some(list) = self.file(&None, "root.crl").filter(|_| root.is_some()) {
+            return Err(format!("{list} exists, but {NO_REVOCATION}"));
+        }
+        let mut settings = vec![("ssl.enabled.protocols", self.versions.clone())];
+        settings.extend(root.clone().filter(|root| root != SYSTEM).map(|root| ("ssl.ca.location", root)));
+        if let Some(certificate) = self.file(&self.certificate, "postgresql.crt").filter(|_| self.sends_certificate) {
+            settings.push(("ssl.certificate.location", certificate));
+            settings.push(("ssl.key.location", self.file(&self.key, "postgresql.key").ok_or("sslcert needs sslkey")?));
+            settings.extend(self.key_password.clone().map(|password| ("ssl.key.password", password)));
+        }
         if self.mode != SslMode::VerifyFull {
             settings.push(("ssl.endpoint.identification.algorithm", "none".to_owned()));
         }
-        let connector = Connector::of_client(&Properties::from_iter(settings));
-        connector.map(Handshake::Verifying).map_err(|error| Error::Settings(reworded(&error)))
+        let mut config = Connector::of_client(&Properties::from_iter(settings)).map_err(|it| reworded(&it))?.config();
+        if root.is_none() {
+            let algorithms = config.crypto_provider().signature_verification_algorithms;
+            let verifier = AnyServer { algorithms, checks_signature: login.binds_channel() };
+            config.dangerous().set_certificate_verifier(Arc::new(verifier));
+        }
+        config.enable_sni = self.sends_host;
+        config.alpn_protocols.extend(self.is_direct.then(|| PROTOCOL.to_vec()));
+        Ok(config)
     }
 
     fn file(&self, named: &Option<String>, default: &str) -> Option<String> {
@@ -121,84 +191,14 @@ impl TlsSettings {
     }
 }
 
-impl Handshake {
-    /// Errors: `PermissionDenied` if one side does not accept the other.
-    pub(super) async fn run(&self, stream: Box<dyn Stream>, host: &str) -> io::Result<Box<dyn Socket>> {
-        match self {
-            Handshake::Verifying(connector) => match connector.connect(stream, host).await {
-                Ok(stream) => Ok(Box::new(stream)),
-                Err(error) => Err(io::Error::new(error.kind(), format!("TLS: {}", reworded(&error)))),
-            },
-            Handshake::Trusting(config) => {
-                let host = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-                match tokio_rustls::TlsConnector::from(config.clone()).connect(host, stream).await {
-                    Ok(stream) => Ok(Box::new(stream)),
-                    Err(error) if error.kind() != io::ErrorKind::InvalidData => Err(error),
-                    Err(error) => Err(io::Error::new(io::ErrorKind::PermissionDenied, format!("TLS: {error}"))),
-                }
-            }
-        }
+/// Turns the error of a handshake into a [`rejection`] that says what to do. That of a socket stays as it is.
+pub(super) fn explained(error: io::Error) -> io::Error {
+    match error.downcast::<rustls::Error>() {
+        Ok(error) => rejection(format!("TLS: {}", reworded(&Connector::explain(error)))),
+        Err(error) => error,
     }
 }
 
 fn reworded(error: &impl ToString) -> String {
     WORDS.iter().fold(error.to_string(), |text, (kafkas, ours)| text.replace(kafkas, ours))
-}
-
-/// The configuration that encrypts, but takes any server for the right one.
-fn trusting(identity: Option<[String; 2]>) -> Result<ClientConfig, String> {
-    #[expect(deprecated, reason = "ring is the provider of the whole binary")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
-    let builder = builder.expect("ring has suites for both versions").dangerous();
-    let builder = builder.with_custom_certificate_verifier(Arc::new(AnyServer(provider.clone())));
-    let Some([certificate, key]) = identity else { return Ok(builder.with_no_client_auth()) };
-    let read = |name: &str, path: &str| files::read(Path::new(path)).map_err(|error| format!("{name}={path}: {error}"));
-    let chain = CertificateDer::pem_slice_iter(&read("sslcert", &certificate)?).collect::<Result<Vec<_>, _>>().ok();
-    let chain = chain
-        .filter(|chain| !chain.is_empty())
-        .ok_or_else(|| format!("sslcert={certificate}: it has no PEM certificate"))?;
-    let signer = PrivateKeyDer::from_pem_slice(&read("sslkey", &key)?).ok();
-    let signer = signer.and_then(|signer| provider.key_provider.load_private_key(signer).ok());
-    let signer = signer.ok_or_else(|| format!("sslkey={key}: it has no usable PEM key without a password"))?;
-    Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, signer)))))
-}
-
-/// Accepts every certificate. A signature with a key that nobody vouches for proves nothing, so none is checked.
-#[derive(Debug)]
-struct AnyServer(Arc<CryptoProvider>);
-
-impl ServerCertVerifier for AnyServer {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(HandshakeSignatureValid::assertion())
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(HandshakeSignatureValid::assertion())
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
-    }
 }

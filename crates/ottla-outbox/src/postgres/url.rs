@@ -1,168 +1,57 @@
-//! [`DatabaseUrl`]: libpq's connection URI, with the defaults of its environment variables.
-//!
-//! No error quotes the URL: a password with an unescaped character can end up in any part of it.
+//! [`DatabaseUrl`]: the meaning of a connection string. A parameter about security or the choice of the server is
+//! honoured or rejected, never ignored.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use ottla_net::transport::Endpoint;
-use percent_encoding::percent_decode_str;
-
-use super::tls::{SslMode, TlsSettings};
+use super::login::Login;
+use super::parameters::Parameters;
+use super::servers::Servers;
+use super::tls::TlsSettings;
 use crate::{Error, Result};
 
-const DEFAULT_PORT: u16 = 5432;
-
-/// The parameters that are understood, each with the variable that gives its default.
-const PARAMETERS: [(&str, &str); 13] = [
-    ("host", "PGHOST"),
-    ("port", "PGPORT"),
-    ("dbname", "PGDATABASE"),
-    ("user", "PGUSER"),
-    ("password", "PGPASSWORD"),
-    ("options", "PGOPTIONS"),
-    ("application_name", "PGAPPNAME"),
-    ("sslmode", "PGSSLMODE"),
-    ("sslrootcert", "PGSSLROOTCERT"),
-    ("sslcert", "PGSSLCERT"),
-    ("sslkey", "PGSSLKEY"),
-    ("channel_binding", "PGCHANNELBINDING"),
-    ("gssencmode", "PGGSSENCMODE"),
-];
-
-/// Parameters of libpq and Prisma that an application's URL often has. The relay has one host, one timeout for everything and no pool.
-const WITHOUT_EFFECT: [&str; 14] = [
-    "client_encoding",
-    "connect_timeout",
-    "connection_limit",
-    "fallback_application_name",
-    "keepalives",
-    "keepalives_count",
-    "keepalives_idle",
-    "keepalives_interval",
-    "load_balance_hosts",
-    "pgbouncer",
-    "pool_timeout",
-    "sslcompression",
-    "target_session_attrs",
-    "tcp_user_timeout",
-];
-
-/// The way to a database. It is shown as its address and name only.
+/// The way to a database. It is shown as its addresses and name only.
 #[derive(Clone)]
 pub struct DatabaseUrl {
-    pub(super) address: Address,
-    pub(super) database: Option<String>,
-    pub(super) user: Option<String>,
-    pub(super) password: Option<String>,
-    pub(super) options: Option<String>,
-    pub(super) application_name: String,
+    pub(super) servers: Servers,
+    pub(super) login: Login,
     pub(super) tls: TlsSettings,
+    /// The timeout for each address.
+    pub(super) connect_timeout: Option<Duration>,
 }
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Address {
-    Tcp(Endpoint),
-    Unix(PathBuf),
-}
-
-type Parameters = BTreeMap<&'static str, String>;
 
 impl DatabaseUrl {
-    /// Reads `postgres://[USER[:PASSWORD]@][HOST][:PORT][/DATABASE][?NAME=VALUE&…]`. `variable` looks up an environment variable.
-    pub fn parse(url: &str, variable: impl Fn(&str) -> Option<String>) -> Result<DatabaseUrl> {
-        let mut parameters = parameters_of(url).map_err(invalid)?;
-        let mut take = |name: &str| {
-            let default =
-                || PARAMETERS.iter().find(|(known, _)| *known == name).and_then(|(_, default)| variable(default));
-            parameters.remove(name).filter(|value| !value.is_empty()).or_else(default).filter(|value| !value.is_empty())
+    /// Reads what psql takes: a URL, `name=value` pairs or a database's name. `variable` looks up an environment
+    /// variable. Waits for the disk if a service is named.
+    pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<DatabaseUrl> {
+        let variable = |name: &str| variable(name).filter(|value| !value.is_empty());
+        Parameters::read(text, &variable)
+            .and_then(|parameters| DatabaseUrl::new(parameters, variable("HOME").map(PathBuf::from)))
+            .map_err(|defect| Error::Settings(format!("invalid database URL: {defect}")))
+    }
+
+    fn new(mut parameters: Parameters, home: Option<PathBuf>) -> Result<DatabaseUrl, String> {
+        parameters.choose("gssencmode", &[("disable", ()), ("prefer", ())])?;
+        parameters.choose("min_protocol_version", &[("3.0", ())])?;
+        parameters.choose("replication", &["false", "off", "no", "0"].map(|word| (word, ())))?;
+        let seconds = parameters.take("connect_timeout").and_then(|text| text.parse::<u64>().ok());
+        let url = DatabaseUrl {
+            servers: Servers::take(&mut parameters)?,
+            login: Login::take(&mut parameters, home.as_deref())?,
+            tls: TlsSettings::take(&mut parameters, home.as_deref())?,
+            // As in libpq, 0 sets no limit, and 1 means 2.
+            connect_timeout: seconds.filter(|it| *it > 0).map(|it| Duration::from_secs(it.max(2))),
         };
-        if take("channel_binding").is_some_and(|value| value == "require") {
-            return Err(invalid(
-                "channel_binding=require is not supported: authenticate the server with sslmode=verify-full",
-            ));
-        }
-        if take("gssencmode").is_some_and(|value| value == "require") {
-            return Err(invalid("gssencmode=require is not supported: encrypt with sslmode=verify-full"));
-        }
-        let tls = TlsSettings::new(
-            take("sslmode").map(|mode| SslMode::parse(&mode)).transpose().map_err(invalid)?,
-            take("sslrootcert"),
-            [take("sslcert"), take("sslkey")],
-            variable("HOME").map(|home| PathBuf::from(home).join(".postgresql")),
-        );
-        Ok(DatabaseUrl {
-            address: address(take("host"), take("port")).map_err(invalid)?,
-            database: take("dbname"),
-            user: take("user"),
-            password: take("password"),
-            options: take("options"),
-            application_name: take("application_name").unwrap_or_else(|| "ottla outbox".to_owned()),
-            tls: tls.map_err(invalid)?,
-        })
+        parameters.finish()?;
+        Ok(url)
     }
-}
-
-fn invalid(defect: impl fmt::Display) -> Error {
-    Error::Settings(format!("invalid database URL: {defect}"))
-}
-
-fn parameters_of(url: &str) -> Result<Parameters, String> {
-    let rest = ["postgres://", "postgresql://"].iter().find_map(|scheme| url.strip_prefix(scheme));
-    let rest = rest.ok_or("expected postgres://USER@HOST:PORT/DATABASE")?;
-    let (authority, rest) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-    if rest.contains('@') {
-        return Err("write / and ? in a password as %2F and %3F, and an @ after the host as %40".to_owned());
-    }
-    let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let (login, server) = authority.rsplit_once('@').unwrap_or(("", authority));
-    let (user, password) = login.split_once(':').unwrap_or((login, ""));
-    let (host, port) = server.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).unwrap_or((server, ""));
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    let database = path.strip_prefix('/').unwrap_or(path);
-    let mut parts = vec![("user", user), ("password", password), ("host", host), ("port", port), ("dbname", database)];
-    for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
-        match parameter.split_once('=') {
-            Some((name, _)) if WITHOUT_EFFECT.contains(&name) => continue,
-            // Prisma's. To ignore another schema could publish the wrong table.
-            Some(("schema", "public")) => continue,
-            Some(("schema", _)) => return Err("leave out its schema, and pass --table SCHEMA.TABLE".to_owned()),
-            _ => {}
-        }
-        let known = parameter.split_once('=').and_then(|(name, value)| {
-            PARAMETERS.iter().find(|(known, _)| *known == name).map(|(known, _)| (*known, value))
-        });
-        let names = || PARAMETERS.map(|(name, _)| name).join(", ");
-        parts.push(known.ok_or_else(|| format!("it has an unknown parameter; the known ones are {}", names()))?);
-    }
-    let decode = |(name, value): (&'static str, &str)| match percent_decode_str(value).decode_utf8() {
-        Ok(value) => Ok((name, value.into_owned())),
-        Err(_) => Err(format!("its {name} is not UTF-8")),
-    };
-    parts.into_iter().map(decode).collect()
-}
-
-fn address(host: Option<String>, port: Option<String>) -> Result<Address, &'static str> {
-    let host = host.unwrap_or_else(|| "localhost".to_owned());
-    if host.contains(',') {
-        return Err("several hosts are not supported: name the primary server, or run a relay for each");
-    }
-    let port =
-        port.map_or(Ok(DEFAULT_PORT), |port| port.parse()).map_err(|_| "its port is not a number up to 65535")?;
-    Ok(match host.starts_with('/') {
-        true => Address::Unix(PathBuf::from(host).join(format!(".s.PGSQL.{port}"))),
-        false => Address::Tcp(Endpoint::new(host, port)),
-    })
 }
 
 impl fmt::Display for DatabaseUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.address {
-            Address::Tcp(endpoint) => write!(f, "{endpoint}")?,
-            Address::Unix(path) => write!(f, "{}", path.display())?,
-        }
-        self.database.iter().try_for_each(|database| write!(f, "/{database}"))
+        f.write_str(&Vec::from_iter(self.servers.listed.iter().map(ToString::to_string)).join(","))?;
+        self.login.database.iter().try_for_each(|database| write!(f, "/{database}"))
     }
 }
 
@@ -174,60 +63,82 @@ impl fmt::Debug for DatabaseUrl {
 
 #[cfg(test)]
 mod tests {
+    use super::super::servers::DEFAULT_DIRECTORY;
+    use super::super::tls::SslMode;
     use super::*;
 
-    fn parse(url: &str) -> Result<DatabaseUrl> {
-        DatabaseUrl::parse(url, |_| None)
+    fn parse(text: &str, variables: &[(&str, &str)]) -> Result<DatabaseUrl> {
+        let variables = [variables, &[("PGUSER", "me")]].concat();
+        DatabaseUrl::parse(text, |name| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned()))
     }
 
     #[test]
-    fn a_url_has_libpqs_parts_and_is_shown_without_its_login() {
-        let url = parse("postgresql://a%20b:p@ss:%2F@db.example:6432/shop?options=-c%20search_path%3Dapp").unwrap();
-        assert_eq!((url.user.as_deref(), url.password.as_deref()), (Some("a b"), Some("p@ss:/")));
-        assert_eq!(url.options.as_deref(), Some("-c search_path=app"));
-        assert_eq!(format!("{url} {url:?}"), "db.example:6432/shop db.example:6432/shop");
-        for (url, shown) in [
+    fn a_database_is_shown_as_its_servers_without_its_login() {
+        for (text, shown) in [
             ("postgres://", "localhost:5432"),
-            ("postgres://[::1]/shop", "[::1]:5432/shop"),
-            ("postgres://me@[::1]:5", "[::1]:5"),
-            (
-                "postgres://db/shop?schema=public&target_session_attrs=read-write&keepalives=1&gssencmode=disable",
-                "db:5432/shop",
-            ),
+            ("postgres://me:secret@[::1]/shop", "[::1]:5432/shop"),
+            ("postgres://a:1,b/shop?target_session_attrs=read-write&gssencmode=disable", "a:1,b:5432/shop"),
             ("postgres:///shop?host=/run/postgresql", "/run/postgresql/.s.PGSQL.5432/shop"),
+            ("host=a,@b hostaddr=::1, port=7", "[::1]:7,@b/.s.PGSQL.7"),
+            ("shop", &format!("{DEFAULT_DIRECTORY}/.s.PGSQL.5432/shop")),
         ] {
-            assert_eq!(parse(url).unwrap().to_string(), shown);
+            assert_eq!(format!("{:?}", parse(text, &[]).unwrap()), shown);
         }
     }
 
     #[test]
     fn variables_fill_in_what_the_url_lacks() {
-        let variables = [("PGPASSWORD", "secret"), ("PGHOST", "other"), ("PGPORT", "7"), ("PGSSLMODE", "require")];
-        let variable =
-            |name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| value.to_string());
-        let url = DatabaseUrl::parse("postgres://me@db/shop", variable).unwrap();
-        assert_eq!((url.to_string().as_str(), url.password.as_deref()), ("db:7/shop", Some("secret")));
+        let url = parse("postgres://db/shop", &[("PGHOST", "other"), ("PGPORT", "7"), ("PGREQUIRESSL", "1")]).unwrap();
+        assert_eq!(url.to_string(), "db:7/shop");
         assert_eq!(url.tls.mode, SslMode::Require);
+    }
+
+    #[test]
+    fn a_variable_that_cannot_be_honoured_is_rejected_by_its_name() {
+        for (name, value) in [
+            ("PGCHANNELBINDING", "required"),
+            ("PGCLUSTER", "15/main"),
+            ("PGGSSENCMODE", "require"),
+            ("PGHOSTADDR", "db"),
+            ("PGLOADBALANCEHOSTS", "yes"),
+            ("PGMINPROTOCOLVERSION", "3.2"),
+            ("PGREQUIREAUTH", "md5,!password"),
+            ("PGREQUIREAUTH", "scram"),
+            ("PGSERVICE", "not-defined"),
+            ("PGSSLCERTMODE", "require"),
+            ("PGSSLCRL", "ca.crl"),
+            ("PGSSLCRLDIR", "lists"),
+            ("PGSSLMAXPROTOCOLVERSION", "TLSv1.1"),
+            ("PGSSLNEGOTIATION", "direct"),
+            ("PGTARGETSESSIONATTRS", "standby"),
+        ] {
+            let error = parse("postgres://", &[(name, value)]).unwrap_err().to_string();
+            assert!(error.contains(name), "{name}: {error}");
+        }
     }
 
     #[test]
     fn no_error_shows_a_part_of_the_url() {
         for (url, defect) in [
             ("mysql://me:secret@db", "expected postgres://"),
-            ("host=db password=secret", "expected postgres://"),
+            ("jdbc:postgresql://db?password=secret", "expected postgres://"),
+            ("password=a secret", "expected postgres://"),
+            ("password='secret", "closing quote"),
+            ("user= password=secret", "contains other parameters"),
+            ("host=db;Password=secret", "contains other parameters"),
+            ("dbname=postgres://me:secret@db", "contains other parameters"),
+            ("host=a,b port=1,2,secret", "differ in length"),
+            ("scram_client_key=secret", "is not supported"),
             ("postgres://me:secret/secret@db/shop", "%2F"),
             ("postgres://me:12?secret@db/shop", "%3F"),
             ("postgres://me:secret", "port"),
             ("postgres://db?password=a&secret=b", "unknown parameter"),
             ("postgres://db?sslmode=secret", "verify-full"),
-            ("postgres://me:secret%ff@db", "password is not UTF-8"),
-            ("postgres://me:secret@one,two/shop", "several hosts"),
-            ("postgres://me:secret@db?channel_binding=require", "not supported"),
-            ("postgres://me:secret@db?gssencmode=require", "not supported"),
+            ("postgres://me:secret%ff@db", "not UTF-8"),
             ("postgres://db?schema=secret", "--table SCHEMA.TABLE"),
             ("postgres://me:secret@db?sslmode=require&sslrootcert=system", "needs sslmode=verify-full"),
         ] {
-            let error = parse(url).unwrap_err().to_string();
+            let error = parse(url, &[]).unwrap_err().to_string();
             assert!(error.contains(defect) && !error.contains("secret"), "{url}: {error}");
         }
     }

@@ -12,6 +12,7 @@ use rustls::{ClientConfig, ClientConnection};
 
 use super::Error;
 use super::config::Material;
+use super::failure::Failure;
 use super::sources::Sources;
 use super::stream::TlsStream;
 
@@ -24,6 +25,16 @@ impl Connector {
     /// Waits for the disk.
     pub fn of_client(properties: &Properties) -> Result<Connector, Error> {
         Ok(Connector::new(Material::of(&Sources::read(properties)?, Arc::new(SystemClock::new()))?.client()?.into()))
+    }
+
+    /// A copy of the configuration, for a protocol that adapts it and runs the handshake itself.
+    pub fn config(&self) -> ClientConfig {
+        ClientConfig::clone(&self.0.load_full())
+    }
+
+    /// The error of such a handshake, as [`Connector::connect`] would report it.
+    pub fn explain(error: rustls::Error) -> io::Error {
+        Failure::from(error).into()
     }
 
     pub(super) fn new(config: Arc<ClientConfig>) -> Connector {

@@ -49,18 +49,23 @@ struct Init {
     after_help = "Each committed row is published at least once, with its primary key in the header `id`, and the rows of a key in order.
 Further relays for the same table stand by, and one takes over if this one fails. Ctrl-C or SIGTERM finishes the rows under way.
 
-The URL is libpq's, with sslmode, sslrootcert, sslcert and sslkey. PGPASSWORD and libpq's other variables fill in what it lacks.
+The database is named as for psql. Its PG* variables, service files and ~/.pgpass fill in the rest.
 
 Examples:
     ottla outbox run postgres://app@localhost/shop
     ottla outbox run 'postgres://relay@db/shop?sslmode=verify-full&sslrootcert=ca.pem' --password-file db.password
+    ottla outbox run 'host=db1,db2 dbname=shop user=relay channel_binding=require'
     ottla outbox run postgres:///shop --table billing.events --topics 'invoice.*' --delete-after 7d --metrics 9645"
 )]
 struct Run {
-    /// The database, as postgres://USER@HOST:PORT/DATABASE
+    /// The database, as postgres://USER@HOST:PORT/DATABASE or 'host=HOST dbname=DATABASE'
     // Parsed later, because clap would quote an invalid value with its password.
     #[arg(value_name = "URL")]
     url: String,
+
+    // The rest of a connection string that lacks its quotes, which clap would show too.
+    #[arg(hide = true)]
+    unquoted: Vec<String>,
 
     /// The table, perhaps as SCHEMA.TABLE; case counts
     #[arg(long, value_name = "NAME", default_value = "outbox")]
@@ -149,6 +154,10 @@ pub(super) fn run(outbox: Outbox) -> anyhow::Result<()> {
     match outbox.action {
         Action::Init(init) => write_to_stdout(init.table.definition().as_bytes()),
         Action::Run(run) => {
+            if !run.unquoted.is_empty() {
+                let message = "expected one database: put quotes around a connection string\n";
+                clap::Error::raw(clap::error::ErrorKind::TooManyValues, message).exit();
+            }
             let format = logging::Format::from_environment()?;
             logging::init(format)?;
             run.connect.run(async |session| relay(&run, session).await).inspect_err(|error| format.exit_if_json(error))
@@ -158,13 +167,9 @@ pub(super) fn run(outbox: Outbox) -> anyhow::Result<()> {
 
 async fn relay(run: &Run, session: &Session) -> anyhow::Result<()> {
     let scope = TaskScope::new("outbox", Handle::current(), Arc::new(OsEntropy));
-    let database = Database {
-        url: DatabaseUrl::parse(&run.url, |name| std::env::var(name).ok())?,
-        password_file: run.password_file.clone(),
-        timeout: session.timeout(),
-        transport: Arc::new(TcpTransport),
-        scope: scope.clone(),
-    };
+    let url = DatabaseUrl::parse(&run.url, variable)?;
+    let database =
+        Database::new(url, run.password_file.clone(), session.timeout(), Arc::new(TcpTransport), scope.clone());
     let relay = Relay::new(database, run.options());
     if let Some(address) = run.metrics {
         let listener = TcpTransport.bind(address).with_context(|| format!("listen on {address} for --metrics"))?;
@@ -184,6 +189,12 @@ async fn relay(run: &Run, session: &Session) -> anyhow::Result<()> {
     })?;
     tracing::info!("stopped");
     Ok(())
+}
+
+/// An environment variable. Like libpq, this finds the home directory without `HOME` too, which a service may lack.
+fn variable(name: &str) -> Option<String> {
+    let value = if name == "HOME" { std::env::home_dir()?.into_os_string() } else { std::env::var_os(name)? };
+    Some(value.to_string_lossy().into_owned())
 }
 
 /// A listener that demands SASL just closes the connection, which the relay would take for a restart of the broker.

@@ -1,7 +1,8 @@
 //! Passwords and TLS on the way to the database.
 #![expect(clippy::disallowed_methods, reason = "the files of processes under test, outside of any simulation")]
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
 
 use anyhow::Result;
 use testkit::certificates::Authority;
@@ -69,18 +70,43 @@ fn sslmode_means_what_it_does_in_libpq_and_the_password_is_never_shown() -> Resu
         ("certified@localhost", &format!("sslmode=require&{identity}"), ""),
         ("certified@localhost", &format!("sslmode=verify-full&{ours}&{identity}"), ""),
         ("certified@localhost", "sslmode=require", "requires a valid client certificate"),
+        ("certified@localhost", &format!("sslcertmode=disable&{identity}"), "requires a valid client certificate"),
+        ("plain@127.0.0.1", "ssl=true", "no pg_hba.conf entry"),
+        ("relay@127.0.0.1", "channel_binding=require&require_auth=scram-sha-256", ""),
+        ("relay@127.0.0.1", "channel_binding=require&ssl_max_protocol_version=TLSv1.2", ""),
+        ("plain@127.0.0.1", "channel_binding=require", "did not use channel binding"),
+        ("plain@127.0.0.1", "require_auth=scram-sha-256", "its authentication method is none"),
+        ("relay@db.invalid", &format!("hostaddr=127.0.0.1&sslmode=verify-full&{ours}"), "is for other hosts"),
     ] {
         check(login, query, PASSWORD, &[], error)?;
     }
 
     let file = postgres.directory().join("password").display().to_string();
-    fs::write(&file, format!("{PASSWORD}\r\n"))?;
+    fs::write(&file, format!("\u{feff}{PASSWORD}\r\n"))?;
     check("relay@127.0.0.1", "", "s3cret-wrong", &["--password-file", &file], "")?;
     check("relay@127.0.0.1", "", "", &["--password-file", PASSWORD], "read the password file")?;
     check("relay@127.0.0.1", "", "s3cret-wrong", &[], "password authentication failed")?;
     check("relay@127.0.0.1", "", "", &[], "set PGPASSWORD")?;
     check("relay:s3cret%2Fword@127.0.0.1", "", "", &[], "")?;
     check("relay:s3cret/word@127.0.0.1", "", "", &[], "as %2F")?;
+
+    let home = postgres.directory();
+    let directory = home.display().to_string();
+    let start = |text: &str| Relay::start_with(&[("HOME", &directory), ("PGSERVICE", "shop")], text, &bootstrap, &[]);
+    fs::write(home.join(".pg_service.conf"), format!("[shop]\nhost=127.0.0.1\nport={port}\ndbname=postgres\n"))?;
+    fs::write(home.join(".pgpass"), format!("127.0.0.1:{port}:*:relay:{PASSWORD}\n"))?;
+    fs::set_permissions(home.join(".pgpass"), Permissions::from_mode(0o640))?;
+    start("user=relay")?.wait_for("must be 0600");
+    fs::set_permissions(home.join(".pgpass"), Permissions::from_mode(0o600))?;
+    start(&format!("user=relay host={directory}/missing,127.0.0.1"))?.wait_for("columns: ");
+    start(&format!("user=relay host={directory} requirepeer=root"))?.wait_for("not the user of requirepeer");
+    let read_only = "options='-c default_transaction_read_only=on'";
+    start(&format!("user=relay {read_only} target_session_attrs=read-write"))?.wait_for("it is read-only");
+    start("user=plain")?.wait_for("outbox-plaintext");
+    fs::create_dir(home.join(".postgresql"))?;
+    fs::write(home.join(".postgresql/root.crl"), "")?;
+    assert!(start(&format!("user=plain {ours}"))?.end(1)?.contains("root.crl exists"));
+    assert!(!Relay::start(&postgres.url(), &bootstrap, &["password=s3cret"])?.end(2)?.contains("s3cret"));
 
     postgres.crash()?;
     postgres.write("test.conf", b"")?;

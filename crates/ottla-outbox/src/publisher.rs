@@ -47,6 +47,14 @@ impl<'a> Publisher<'a> {
     pub(crate) async fn run(mut self) -> Result<()> {
         while !self.relay.stop.is_requested() {
             let (rows, has_more) = self.table.read().await?;
+            let (repeated, rows): (Vec<Row>, Vec<Row>) =
+                rows.into_iter().partition(|row| self.relay.unmarked.lock().contains(row));
+            if !repeated.is_empty() {
+                // New rows wait, so that a table that ignores marks gets no more of them published.
+                self.mark(&Vec::from_iter(&repeated)).await?;
+                continue;
+            }
+            self.relay.unmarked.lock().clear();
             if !rows.is_empty() {
                 self.publish(rows).await?;
             }
@@ -58,18 +66,29 @@ impl<'a> Publisher<'a> {
     }
 
     async fn publish(&mut self, rows: Vec<Row>) -> Result<()> {
-        let (ids, events): (Vec<RowId>, Vec<_>) = rows.into_iter().map(|row| (row.id, row.event)).unzip();
+        let (ids, events): (Vec<RowId>, Vec<_>) = rows.iter().cloned().map(|row| (row.id, row.event)).unzip();
         let (records, mut defects) = self.route(&ids, events).await?;
         let after_rejection = if self.sets_aside() { AfterRejection::Continue } else { AfterRejection::Withhold };
         let mut committed = self.producer.commit(records, after_rejection).await?;
         // In the table's order, which is that of its pages.
         committed.written.sort_unstable();
-        let written: Vec<&RowId> = committed.written.iter().map(|position| &ids[*position as usize]).collect();
-        self.table.mark(&written).await?;
-        self.relay.metrics.on_published(written.len());
+        let written: Vec<&Row> = committed.written.iter().map(|position| &rows[*position as usize]).collect();
+        self.mark(&written).await?;
         defects
             .extend(committed.rejected.iter().map(|(position, rejection)| (*position as usize, rejection.to_string())));
         self.on_defects(&ids, defects).await
+    }
+
+    async fn mark(&mut self, rows: &[&Row]) -> Result<()> {
+        let is_certain = self.table.mark(&Vec::from_iter(rows.iter().map(|row| &row.id))).await;
+        let mut unmarked = self.relay.unmarked.lock();
+        for row in rows {
+            match is_certain {
+                Ok(true) => unmarked.remove(*row),
+                Ok(false) | Err(_) => unmarked.insert(Row::clone(row)),
+            };
+        }
+        is_certain.map(|_| self.relay.metrics.on_published(rows.len()))
     }
 
     /// Turns events into records. Unless rows are set aside, the first one with a defect ends the batch.
@@ -111,7 +130,7 @@ impl<'a> Publisher<'a> {
         ProducerRecord { id: position as u64, partition: None, timestamp, key: event.key, value, headers }
     }
 
-    async fn on_defects(&self, ids: &[RowId], defects: Defects) -> Result<()> {
+    async fn on_defects(&mut self, ids: &[RowId], defects: Defects) -> Result<()> {
         let (ids, reasons): (Vec<&RowId>, Vec<&str>) =
             defects.iter().map(|(position, reason)| (&ids[*position], reason.as_str())).unzip();
         let Some((id, reason)) = ids.first().zip(reasons.first()) else { return Ok(()) };

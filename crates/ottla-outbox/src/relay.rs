@@ -9,6 +9,7 @@
 //! The id is taken only once for each win, and a relay that is fenced has to win again. So two relays never fence each other in turns. A
 //! relay that cannot reach the database stays out of the group, and lets another publish.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
@@ -16,11 +17,12 @@ use std::time::Duration;
 
 use ottla_client::{ClusterClient, Election};
 use ottla_net::timer::{self, Instant};
+use parking_lot::Mutex;
 use tracing::{info, warn};
 
 use crate::publisher::Publisher;
 use crate::stop::Stop;
-use crate::table::{Table, Visibility};
+use crate::table::{Row, Table, Visibility};
 use crate::{Database, Metrics, Options, Result, backlog};
 
 /// The bounds of the pause before the relay starts over. It doubles with each failure in a row.
@@ -43,12 +45,15 @@ pub struct Relay {
     pub(crate) options: Options,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) stop: Stop,
+    /// Rows whose records are committed, but whose mark has failed or is in doubt. They are marked again, but not
+    /// published again. The content counts too, because after a failover another row can have the same primary key.
+    pub(crate) unmarked: Mutex<BTreeSet<Row>>,
 }
 
 impl Relay {
     /// A relay that has no connection yet.
     pub fn new(database: Database, options: Options) -> Relay {
-        Relay { database, options, metrics: Arc::default(), stop: Stop::default() }
+        Relay { database, options, metrics: Arc::default(), stop: Stop::default(), unmarked: Mutex::default() }
     }
 
     /// The relay's metrics.
@@ -112,7 +117,7 @@ impl Relay {
 
     /// Returns the name that the table's relays share.
     async fn check_table(&self, is_described: &mut bool) -> Result<String> {
-        let table = Table::open(&self.database, &self.options).await?;
+        let mut table = Table::open(&self.database, &self.options).await?;
         table.check_rights(&self.options).await?;
         let visibility = table.check_visibility().await?;
         let name = match &self.options.name {

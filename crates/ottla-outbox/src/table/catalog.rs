@@ -16,13 +16,16 @@ const NAME: &str = "
 /// A domain has the send function of its base type, and may have a default and NOT NULL. A sequence that counts in larger steps hands out
 /// blocks, which applications use up at their own pace.
 const COLUMNS: &str = "
-    SELECT a.attname::text, format_type(a.atttypid, a.atttypmod), t.typsend::text, NOT (a.attnotnull OR t.typnotnull),
+    SELECT a.attname::text, format_type(a.atttypid, a.atttypmod),
+        concat((SELECT proname FROM pg_proc WHERE oid = coalesce(e.typsend, t.typsend)), CASE WHEN e.oid > 0 THEN '[]' END),
+        NOT (a.attnotnull OR t.typnotnull),
         EXISTS (SELECT FROM pg_constraint WHERE conrelid = a.attrelid AND contype = 'p' AND a.attnum = ANY (conkey)),
         s.seqrelid::regclass::text, s.seqcache > 1,
         coalesce(
             (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = a.attrelid AND adnum = a.attnum),
             pg_get_expr(t.typdefaultbin, 0))
     FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
+    LEFT JOIN pg_type e ON e.typarray IN (t.oid, t.typbasetype) AND e.typarray > 0
     LEFT JOIN LATERAL (
         SELECT * FROM pg_sequence WHERE seqincrement = 1 AND seqrelid IN (
             SELECT objid FROM pg_depend
@@ -74,6 +77,9 @@ pub(super) enum Kind {
     Boolean,
     Bytes,
     Integer,
+    /// An `oid`, which is how a row refers to a large object.
+    LargeObject,
+    LargeObjectArray,
     Text,
     Timestamp,
     Other,
@@ -136,6 +142,8 @@ fn column(row: &Row) -> Result<Column, tokio_postgres::Error> {
         "boolsend" => Kind::Boolean,
         "byteasend" => Kind::Bytes,
         "int2send" | "int4send" | "int8send" => Kind::Integer,
+        "oidsend" => Kind::LargeObject,
+        "oidsend[]" => Kind::LargeObjectArray,
         "textsend" | "varcharsend" => Kind::Text,
         "timestamp_send" | "timestamptz_send" => Kind::Timestamp,
         _ => Kind::Other,

@@ -1,22 +1,23 @@
 //! [`Table`]: an outbox, through one connection.
 //!
 //! `catalog.rs` reads its definition, `shape.rs` finds the meaning of its columns, and `sql.rs` writes the statements for them. `row.rs`
-//! reads their results, and `name.rs` quotes names.
+//! reads their results, `progress.rs` checks their effect, and `name.rs` quotes names.
 
 mod catalog;
 mod name;
+mod progress;
 mod row;
 mod shape;
 mod sql;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio_postgres::types::{ToSql, Type};
 
 pub(crate) use self::catalog::Visibility;
 pub use self::name::TableName;
-use self::row::ROW_BYTES_MAX;
+use self::progress::Progress;
 pub(crate) use self::row::{Event, Row, RowId};
 use self::shape::Shape;
 use crate::postgres::Connection;
@@ -32,11 +33,19 @@ const DELETED_ROWS_MAX: u64 = 5_000;
 /// The beginning of the default name of a table's relays, for prefixed ACLs.
 const NAME_PREFIX: &str = "ottla-outbox-";
 
+// The operations, as errors name them.
+const READ: &str = "read unpublished rows";
+const LOOK: &str = "look for unpublished rows";
+const MARK: &str = "mark published rows";
+const SET_ASIDE: &str = "set rows aside";
+
 pub(crate) struct Table<'a> {
     connection: Connection<'a>,
     shape: Shape,
     /// The number of rows to ask for. It follows their size, because the server converts all of them to measure them.
     rows_max: usize,
+    /// By operation.
+    progress: BTreeMap<&'static str, Progress>,
 }
 
 impl<'a> Table<'a> {
@@ -44,7 +53,7 @@ impl<'a> Table<'a> {
     pub(crate) async fn open(database: &'a Database, options: &Options) -> Result<Table<'a>> {
         let connection = database.connect().await?;
         let (name, columns) = catalog::describe(&connection, &options.table).await?;
-        Ok(Table { shape: Shape::detect(name, &columns, options)?, connection, rows_max: 1 })
+        Ok(Table { shape: Shape::detect(name, &columns, options)?, connection, rows_max: 1, progress: BTreeMap::new() })
     }
 
     pub(crate) fn shape(&self) -> &Shape {
@@ -53,8 +62,8 @@ impl<'a> Table<'a> {
 
     /// Tries the statements on no rows. A relay that may not mark rows would publish them again at each start, and one that stands by
     /// would fail only when it is needed.
-    pub(crate) async fn check_rights(&self, options: &Options) -> Result<()> {
-        self.connection.query("read unpublished rows", &self.shape.select(0, 0, 0), &[], |_| Ok(())).await?;
+    pub(crate) async fn check_rights(&mut self, options: &Options) -> Result<()> {
+        self.connection.query(READ, &self.shape.select(0, 0), &[], |_| Ok(())).await?;
         self.mark(&[]).await?;
         self.set_aside(&[], &[]).await?;
         if let Some(statement) = options.delete_after.and_then(|_| self.shape.delete_marked(0)) {
@@ -92,9 +101,14 @@ impl<'a> Table<'a> {
 
     /// Returns the first unpublished rows in order, and true if there may be more.
     pub(crate) async fn read(&mut self) -> Result<(Vec<Row>, bool)> {
-        let statement = self.shape.select(self.rows_max, BATCH_BYTES_MAX, ROW_BYTES_MAX);
-        let read = |row: &tokio_postgres::Row| Row::read(row, self.shape.primary_key.len());
-        let rows = self.connection.query("read unpublished rows", &statement, &[], read).await?;
+        let rows = loop {
+            match self.rows(&self.shape.select(self.rows_max, BATCH_BYTES_MAX), &[]).await {
+                // The server does not say which row it cannot send, so batches shrink until that row is alone.
+                Err(Error::Database { may_blame_row: true, .. }) if self.rows_max > 1 => self.rows_max /= 2,
+                Err(Error::Database { may_blame_row: true, .. }) => break self.read_first().await?,
+                outcome => break outcome?,
+            }
+        };
         let bytes: usize = rows.iter().map(|row| row.bytes).sum();
         let has_more = rows.len() == self.rows_max || bytes >= BATCH_BYTES_MAX;
         if has_more {
@@ -104,15 +118,34 @@ impl<'a> Table<'a> {
         Ok((rows, has_more))
     }
 
-    /// Marks exactly these rows as published, or deletes them. Rows between them may not have been committed when they were read.
-    pub(crate) async fn mark(&self, ids: &[&RowId]) -> Result<()> {
-        self.finish("mark published rows", &self.shape.mark(), ids, None).await
+    /// Reads the first row by its key, so that an error is not blamed on another that has committed in the meantime.
+    async fn read_first(&self) -> Result<Vec<Row>> {
+        let first = self.ids(&self.shape.select_first(), &[]).await;
+        if let Err(Error::Database { cause, may_blame_row: true, .. }) = &first
+            && let Some(id) = self.ids(&self.shape.select_first_escaped(), &[]).await?.pop()
+        {
+            return Err(self.error(format!("has the unreadable primary key {id}: {cause}. Correct or delete the row.")));
+        }
+        let Some(id) = first?.pop() else { return Ok(Vec::new()) };
+        let outcome = self.rows(&self.shape.select_given(), &self.arrays(&[&id])).await;
+        match outcome {
+            Err(Error::Database { cause, may_blame_row: true, .. }) => {
+                Ok(vec![Row { id, event: Err(format!("it cannot be read: {cause}")), bytes: 0 }])
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Marks exactly these rows as published, or deletes them. Rows between them may not have been committed when they
+    /// were read. Returns false if some of them may be read again.
+    pub(crate) async fn mark(&mut self, ids: &[&RowId]) -> Result<bool> {
+        self.finish(MARK, &self.shape.mark(), ids, None).await
     }
 
     /// Stores why these rows cannot be published, which takes them out of the relay's view. Does nothing without a column for that.
-    pub(crate) async fn set_aside(&self, ids: &[&RowId], reasons: &[&str]) -> Result<()> {
+    pub(crate) async fn set_aside(&mut self, ids: &[&RowId], reasons: &[&str]) -> Result<()> {
         let Some(statement) = self.shape.store_reasons() else { return Ok(()) };
-        self.finish("set rows aside", &statement, ids, Some(reasons)).await
+        self.finish(SET_ASIDE, &statement, ids, Some(reasons)).await.map(drop)
     }
 
     /// Returns those of `ids` that are still unpublished.
@@ -120,18 +153,18 @@ impl<'a> Table<'a> {
         if ids.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let (statement, arrays) = (self.shape.select_waiting(), self.arrays(ids));
-        let read = |row: &tokio_postgres::Row| RowId::read(row, 0..row.len());
-        let found = self.connection.query("look for unpublished rows", &statement, &parameters(&arrays), read).await?;
-        Ok(found.into_iter().collect())
+        Ok(self.ids(&self.shape.select_waiting(), &self.arrays(ids)).await?.into_iter().collect())
     }
 
     /// Returns the first and the last unpublished row, and the higher of their ages, which is zero if the table has no time.
     pub(crate) async fn ends(&self) -> Result<(Vec<RowId>, Duration)> {
-        let read = |row: &tokio_postgres::Row| Ok((row.try_get::<_, Option<f64>>(0)?, RowId::read(row, 1..row.len())?));
-        let ends = self.connection.query("look for unpublished rows", &self.shape.select_ends(), &[], read).await?;
-        let age = ends.iter().filter_map(|(age, _)| Duration::try_from_secs_f64((*age)?).ok()).max();
-        Ok((ends.into_iter().map(|(_, id)| id).collect(), age.unwrap_or_default()))
+        let ends = self.ids(&self.shape.select_ends(), &[]).await?;
+        let Some(statement) = self.shape.select_ages().filter(|_| !ends.is_empty()) else {
+            return Ok((ends, Duration::ZERO));
+        };
+        let ages = self.connection.query(LOOK, &statement, &[], |row| row.try_get::<_, Option<f64>>(0)).await?;
+        let age = ages.into_iter().filter_map(|age| Duration::try_from_secs_f64(age?).ok()).max();
+        Ok((ends, age.unwrap_or_default()))
     }
 
     /// Deletes some marked rows that have reached `age`. Returns their number, and true if there may be more; `None` if rows have no mark.
@@ -143,19 +176,35 @@ impl<'a> Table<'a> {
     }
 
     /// Runs a statement that takes rows out of the relay's view. If it silently did not, they would be published for ever.
-    async fn finish(&self, operation: &str, statement: &str, ids: &[&RowId], reasons: Option<&[&str]>) -> Result<()> {
+    async fn finish(
+        &mut self,
+        operation: &'static str,
+        statement: &str,
+        ids: &[&RowId],
+        reasons: Option<&[&str]>,
+    ) -> Result<bool> {
         let mut arrays = self.arrays(ids);
         arrays.extend(reasons.map(<[&str]>::to_vec));
         let changed = self.connection.execute(operation, statement, &parameters(&arrays)).await?;
-        // Fewer rows are also changed if somebody has deleted some.
-        if changed < ids.len() as u64
-            && let Some(id) = self.unpublished_among(ids).await?.first()
-        {
-            let problem =
-                format!("ignores the relay's change of row {id}: check its row security policies, triggers and rules");
-            return Err(Error::Table { table: self.shape.name.to_string(), problem });
-        }
-        Ok(())
+        // The count proves nothing: it includes a row whose change a trigger has undone.
+        let waiting = self.unpublished_among(ids).await?;
+        self.progress.entry(operation).or_default().on_change(ids, changed, waiting.first()).map_err(|id| {
+            let causes = "its row security policies, triggers and rules, and the type of its primary key";
+            self.error(format!("ignores the relay's change of row {id}: check {causes}"))
+        })
+    }
+
+    async fn rows(&self, statement: &str, arrays: &[Vec<&str>]) -> Result<Vec<Row>> {
+        let id_columns = self.shape.primary_key.len();
+        self.connection.query(READ, statement, &parameters(arrays), |row| Row::read(row, id_columns)).await
+    }
+
+    async fn ids(&self, statement: &str, arrays: &[Vec<&str>]) -> Result<Vec<RowId>> {
+        self.connection.query(LOOK, statement, &parameters(arrays), |row| RowId::read(row, 0..row.len())).await
+    }
+
+    fn error(&self, problem: String) -> Error {
+        Error::Table { table: self.shape.name.to_string(), problem }
     }
 
     /// The values of each column of the primary key.

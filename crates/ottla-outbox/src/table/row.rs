@@ -13,7 +13,7 @@ pub(super) const ROW_BYTES_MAX: usize = 32 << 20;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RowId(pub(crate) Vec<String>);
 
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Row {
     pub(crate) id: RowId,
     /// The content, or the reason that it was not read.
@@ -21,8 +21,8 @@ pub(crate) struct Row {
     pub(super) bytes: usize,
 }
 
-/// The columns that become a record. `bytea` is unchanged, and every other type is PostgreSQL's text for it.
-#[derive(Debug)]
+/// The columns that become a record: the bytes of a `bytea` or a large object, or else PostgreSQL's text.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Event {
     pub(crate) topic: Option<Bytes>,
     pub(crate) key: Option<Bytes>,
@@ -56,7 +56,7 @@ impl Row {
         let first = 1 + id_columns;
         let id = RowId::read(row, 1..first)?;
         if bytes > ROW_BYTES_MAX {
-            let reason = format!("it has {bytes} bytes, and the relay's limit is {} MiB", ROW_BYTES_MAX >> 20);
+            let reason = format!("it has at least {bytes} bytes, and the relay's limit is {} MiB", ROW_BYTES_MAX >> 20);
             return Ok(Row { id, event: Err(reason), bytes });
         }
         let field = |column: usize| row.try_get::<_, Option<Content>>(column).map(|content| content.map(|it| it.0));

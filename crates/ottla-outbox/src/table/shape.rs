@@ -72,6 +72,12 @@ impl Shape {
             headers.extend(detector.find(&None, &[DEBEZIUM_EVENT_TYPE], &[]));
         }
         let mut problems = detector.problems;
+        if let Some(column) = payload.as_ref().filter(|column| column.kind == Kind::LargeObjectArray) {
+            problems.push(format!(
+                "Column {} refers to several large objects, but a record has one value. Name another with --payload-column.",
+                quote(&column.name)
+            ));
+        }
         let is_written = |column: &Column| [&published, &set_aside].iter().any(|it| it.as_ref() == Some(column));
         if [&topic, &key, &payload, &order].into_iter().flatten().chain(&primary_key).any(is_written) {
             problems.push("The relay would overwrite a column that it publishes or orders by.".to_owned());

@@ -4,32 +4,66 @@
 
 use super::catalog::{Column, Index, Kind};
 use super::name::quote;
+use super::row::ROW_BYTES_MAX;
 use super::shape::Shape;
+
+/// A condition that is true, and fixes the settings that shape a value's text until the statement ends. The server
+/// evaluates it once, before it returns a row. Unlike `SET` or startup options, that works behind every pooler.
+///
+/// Such text reads back alike under all settings, so statements that write do without it: triggers and `timestamp`
+/// columns keep the application's time zone. `lc_monetary` stays too, because it says what a stored amount means.
+const FIX_FORMATS: &str = "(SELECT concat(
+    set_config('DateStyle', 'ISO', true), set_config('IntervalStyle', 'postgres', true),
+    set_config('TimeZone', 'UTC', true), set_config('extra_float_digits', '3', true),
+    set_config('bytea_output', 'hex', true), set_config('quote_all_identifiers', 'off', true)) IS NOT NULL)";
 
 impl Shape {
     /// Selects the first unpublished rows: the size, the primary key, topic, key, payload and headers. The server ends the result with the
-    /// row that reaches `bytes_max`, and leaves out the content of one above `row_bytes_max`.
-    pub(super) fn select(&self, rows_max: usize, bytes_max: usize, row_bytes_max: usize) -> String {
+    /// row that reaches `bytes_max`, and leaves out the content of one above [`ROW_BYTES_MAX`].
+    pub(super) fn select(&self, rows_max: usize, bytes_max: usize) -> String {
+        self.select_contents(&self.waiting_rows(), rows_max, bytes_max)
+    }
+
+    /// Selects one given row like [`Shape::select`], if it is unpublished.
+    pub(super) fn select_given(&self) -> String {
+        self.select_contents(&self.given_waiting_rows(), 1, 1)
+    }
+
+    fn select_contents(&self, rows: &str, rows_max: usize, bytes_max: usize) -> String {
         let fields = [Some(&self.topic), self.key.as_ref(), Some(&self.payload)].into_iter();
         let fields: Vec<Option<&Column>> = fields.chain(self.headers.iter().map(Some)).collect();
         let values = list(&fields, ", ", |n, field| match field {
-            Some(column) if column.kind == Kind::Bytes => format!("{}::bytea AS f{n}", of_row(column)),
-            Some(column) => format!("{}::text AS f{n}", of_row(column)),
+            Some(column) => format!("{} AS f{n}", self.content(column)),
             None => format!("NULL::text AS f{n}"),
         });
         let size = list(&fields, " + ", |n, _| format!("coalesce(octet_length(f{n}), 0)::int8"));
-        let contents = list(&fields, ", ", |n, _| format!("CASE WHEN size <= {row_bytes_max} THEN f{n} END"));
+        let contents = list(&fields, ", ", |n, _| format!("CASE WHEN size <= {ROW_BYTES_MAX} THEN f{n} END"));
         let ids = list(&self.primary_key, ", ", |n, _| format!("id{n}"));
-        let (table, order) = (&self.name, of_row(&self.order));
+        let order = of_row(&self.order);
         format!(
             "SELECT size, {ids}, {contents} FROM (
                 SELECT *, {size} AS size, sum({size}) OVER (ORDER BY place ROWS UNBOUNDED PRECEDING) AS total FROM (
-                    SELECT {order} AS place, {}, {values} FROM {table} o WHERE {} ORDER BY {order} LIMIT {rows_max}
+                    SELECT {order} AS place, {}, {values} FROM {rows} ORDER BY {order} LIMIT {rows_max}
                 ) first_rows
             ) sized WHERE total - size < {bytes_max} ORDER BY place",
-            self.ids_as_text(),
-            self.is_waiting()
+            self.ids_as_text()
         )
+    }
+
+    /// The value of `column` for a record, as `text` or `bytea`.
+    fn content(&self, column: &Column) -> String {
+        let value = of_row(column);
+        let object = format!("lo_get({value}, 0, {})", ROW_BYTES_MAX + 1);
+        match column.kind {
+            Kind::Bytes => format!("{value}::bytea"),
+            Kind::LargeObject if *column == self.payload => object,
+            // A key or a header may well be the number of something else, such as a table.
+            Kind::LargeObject => format!(
+                "CASE WHEN EXISTS (SELECT FROM pg_largeobject_metadata m WHERE m.oid = {value}) THEN {object}
+                ELSE textsend({value}::text) END"
+            ),
+            _ => format!("{value}::text"),
+        }
     }
 
     /// Marks or deletes the given rows.
@@ -57,16 +91,31 @@ impl Shape {
 
     /// Selects the primary keys of those given rows that are unpublished.
     pub(super) fn select_waiting(&self) -> String {
-        let (ids, given) = (self.ids_as_text(), self.given(0));
-        format!("SELECT {ids} FROM {} o, {given} WHERE {} AND {}", self.name, self.is_given(), self.is_waiting())
+        format!("SELECT {} FROM {}", self.ids_as_text(), self.given_waiting_rows())
     }
 
-    /// Selects the age in seconds and the primary key of the first and the last unpublished row.
+    /// Selects the primary key of the first unpublished row.
+    pub(super) fn select_first(&self) -> String {
+        format!("{} LIMIT 1", self.in_order(&self.ids_as_text(), &self.waiting_rows()))
+    }
+
+    /// Like [`Shape::select_first`], with octal escapes for all bytes but ASCII.
+    pub(super) fn select_first_escaped(&self) -> String {
+        let ids = list(&self.primary_key, ", ", |_, column| {
+            format!("encode(convert_to({}::text, 'SQL_ASCII'), 'escape')", of_row(column))
+        });
+        format!("{} LIMIT 1", self.in_order(&ids, &self.waiting_rows()))
+    }
+
+    /// Selects the primary keys of the first and the last unpublished row.
     pub(super) fn select_ends(&self) -> String {
-        let age = self.time.as_ref().map_or("NULL::float8".to_owned(), age_of);
-        let (table, ids, order) = (&self.name, self.ids_as_text(), of_row(&self.order));
-        let select = format!("SELECT {age}, {ids} FROM {table} o WHERE {} ORDER BY {order}", self.is_waiting());
-        format!("({select} LIMIT 1) UNION ALL ({select} DESC LIMIT 1)")
+        both_ends(&self.in_order(&self.ids_as_text(), &self.waiting_rows()))
+    }
+
+    /// Selects their ages in seconds, by the session's own time zone; `None` if the table has no time.
+    pub(super) fn select_ages(&self) -> Option<String> {
+        let rows = format!("{} o WHERE {}", self.name, self.is_waiting());
+        Some(both_ends(&self.in_order(&age_of(self.time.as_ref()?), &rows)))
     }
 
     /// Deletes those of the first `rows_max` marked rows that are `$1` seconds old. It looks no further, so it needs no index on the time.
@@ -101,6 +150,22 @@ impl Shape {
         let predicate = self.published.as_ref().map(|it| format!(" WHERE {}", is_unmarked(it, &quote(&it.name))));
         let (order, predicate) = (quote(&self.order.name), predicate.unwrap_or_default());
         (!indexes.iter().any(serves)).then(|| format!("CREATE INDEX ON {} ({order}){predicate};", self.name))
+    }
+
+    fn in_order(&self, values: &str, rows: &str) -> String {
+        format!("SELECT {values} FROM {rows} ORDER BY {}", of_row(&self.order))
+    }
+
+    /// The unpublished rows, for a statement that turns their values into text.
+    fn waiting_rows(&self) -> String {
+        format!("{} o WHERE {FIX_FORMATS} AND {}", self.name, self.is_waiting())
+    }
+
+    /// The `CASE` hides the partial index. With statistics from before a backlog, the planner would take that for empty,
+    /// and compare each of its rows with each given one.
+    fn given_waiting_rows(&self) -> String {
+        let is_waiting = format!("CASE WHEN {} THEN true END", self.is_waiting());
+        format!("{} o, {} WHERE {FIX_FORMATS} AND {} AND {is_waiting}", self.name, self.given(0), self.is_given())
     }
 
     /// The condition that a row is neither published nor set aside.
@@ -142,6 +207,10 @@ fn is_unmarked(published: &Column, expression: &str) -> String {
 /// In seconds. Subtracting the timestamps themselves would fail for `infinity`.
 fn age_of(time: &Column) -> String {
     format!("(date_part('epoch', now()) - date_part('epoch', {}::timestamptz))", of_row(time))
+}
+
+fn both_ends(ordered: &str) -> String {
+    format!("({ordered} LIMIT 1) UNION ALL ({ordered} DESC LIMIT 1)")
 }
 
 fn of_row(column: &Column) -> String {

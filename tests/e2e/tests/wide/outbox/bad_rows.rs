@@ -109,5 +109,45 @@ fn a_relay_that_cannot_mark_rows_does_not_publish_them_for_ever() -> Result<()> 
     let log = Relay::start(&url, &bootstrap, &[])?.end(1)?;
     assert!(log.contains("outbox-row-security") && log.contains("ignores the relay's change of row 1"), "{log}");
     assert_eq!(records::ids(&bootstrap, "t")?, "1");
+
+    let trigger = |body: &str| {
+        postgres.sql(&format!(
+            "CREATE OR REPLACE FUNCTION on_mark() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {body}; END $$;
+            CREATE OR REPLACE TRIGGER on_mark BEFORE UPDATE ON outbox FOR EACH ROW EXECUTE FUNCTION on_mark()"
+        ))
+    };
+    trigger("RAISE lock_not_available")?;
+    let relay = Relay::start(&postgres.url(), &bootstrap, &[])?;
+    relay.wait_for_metric("interruptions_total", |count| count >= 2.0);
+    trigger("RETURN OLD")?;
+    assert!(relay.end(1)?.contains("ignores the relay's change of row 1"));
+    assert_eq!(records::ids(&bootstrap, "t")?, "1 1", "each process publishes it once");
+    Ok(())
+}
+
+#[test]
+fn records_do_not_depend_on_the_databases_settings_and_an_unreadable_row_is_a_bad_row() -> Result<()> {
+    let postgres = Postgres::start_default()?;
+    let broker = node().start()?;
+    postgres.sql("CREATE DATABASE legacy ENCODING 'SQL_ASCII' TEMPLATE template0")?;
+    let setup = "ALTER DATABASE legacy SET DateStyle = 'SQL, DMY'; ALTER DATABASE legacy SET TimeZone = 'Asia/Kolkata';
+        ALTER DATABASE legacy SET extra_float_digits = -9; ALTER DATABASE legacy SET quote_all_identifiers = on;
+        CREATE TABLE outbox (id serial, at timestamptz DEFAULT '2030-01-02 03:04Z', part float8 DEFAULT 0.123456789,
+            topic text DEFAULT 't', key text, payload oid DEFAULT lo_from_bytea(0, 'event'), published bool, error text,
+            PRIMARY KEY (id, at, part));
+        INSERT INTO outbox (key) VALUES ('a'), ('b'), (chr(233)), ('d'), ('e'), ('f');
+        SELECT lo_unlink(payload) FROM outbox WHERE id = 5";
+    assert!(postgres.client("psql").args(["--dbname", "legacy", "--command", setup]).output()?.status.success());
+    let url = format!("{}?dbname=legacy", postgres.url());
+
+    let log = Relay::start(&url, &broker.bootstrap(), &[])?.end(1)?;
+    assert!(log.contains("row 3,") && log.contains("invalid byte sequence"), "{log}");
+    let relay = Relay::start(&url, &broker.bootstrap(), &["--set-aside", "error"])?;
+    relay.wait_for_metric("published_rows_total", |rows| rows == 2.0);
+    assert_eq!(relay.metric("set_aside_rows_total")?, 2.0);
+    let records = records::all(&broker.bootstrap(), "t")?;
+    let expected = [1, 2, 4, 6].map(|id| format!("{id},2030-01-02 03:04:00+00,0.123456789"));
+    assert_eq!(Vec::from_iter(records.iter().map(|record| record.id().to_owned())), expected);
+    assert!(records.iter().all(|record| record.value.as_deref() == Some(&b"event"[..])));
     Ok(())
 }

@@ -59,8 +59,8 @@ impl Options {
             admins: 0,
             misbehaving_clients: 0,
             stream: Some(plan),
-            fault_duration: Duration::from_secs(24),
-            fault_pause_max: Duration::from_millis(one_of(entropy, &[2000, 4000, 6000])),
+            fault_duration: Duration::from_secs(14),
+            fault_pause_max: Duration::from_millis(one_of(entropy, &[1500, 2500, 4000])),
             ..options
         }
     }

@@ -75,7 +75,9 @@ async fn exchange(connection: &mut Box<dyn Stream>, lines: &[String], replies: &
     let mut input = Vec::with_capacity(16 << 10);
     while replies.len() < lines.len() {
         let mut rest: &[u8] = &input;
-        if let Ok(reply) = Resp::read(&mut rest) {
+        if !rest.is_empty()
+            && let Ok(reply) = Resp::read(&mut rest)
+        {
             replies.push(reply);
             let length = input.len() - rest.len();
             input.drain(..length);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerId, Lane, PartitionIndex, TopicName};
-use ottla_metadata::{CreateTopics, Error, NewTopic};
+use ottla_metadata::{CreateTopics, Error, Image, NewTopic};
 use ottla_net::{Client, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::ProduceRequest;
@@ -21,6 +21,9 @@ use bytes::Bytes;
 /// The time for each step of a write.
 const TIMEOUT_MS: i32 = 10_000;
 const TIMEOUT: Duration = Duration::from_millis(TIMEOUT_MS as u64);
+
+/// The time for which a former leader may still confirm a write, which would otherwise be repeated.
+const FAREWELL_MAX: Duration = Duration::from_secs(1);
 
 const PRODUCE_VERSION: i16 = 9;
 
@@ -61,7 +64,14 @@ impl AuditTopic {
         let batch = batch.build().bytes();
         match self.leader().ok_or(ErrorCode::LeaderNotAvailable)? {
             (index, leader) if leader == self.broker.broker_id() => self.append_here(index, batch).await,
-            (index, leader) => self.send(leader, index, batch).await,
+            (index, leader) => {
+                let deposed = self.deposed(leader, index);
+                tokio::select! {
+                    biased;
+                    sent = self.send(leader, index, batch) => sent,
+                    () = deposed => Err(ErrorCode::NotLeaderOrFollower.into()),
+                }
+            }
         }
     }
 
@@ -99,6 +109,17 @@ impl AuditTopic {
         let (index, partition) =
             image.topics.by_name(self.name.as_str())?.indexed_partitions().take(self.stream as usize + 1).last()?;
         Some((index, partition.leader?))
+    }
+
+    /// Resolves once `leader` has lost the partition, and has had the time to respond unless it is silent.
+    fn deposed(&self, leader: BrokerId, index: PartitionIndex) -> impl Future<Output = ()> + use<> {
+        let broker = self.broker.clone();
+        let name = self.name.clone();
+        let current = move |image: &Image| image.topics.by_name(name.as_str())?.partition(index)?.leader;
+        async move {
+            broker.cluster.published().satisfies(move |image| current(image) != Some(leader)).await;
+            timer::sleep(FAREWELL_MAX).await;
+        }
     }
 
     async fn append_here(&self, index: PartitionIndex, batch: Bytes) -> Result<(), Failure> {

@@ -25,8 +25,8 @@ const CONNECTIONS_MAX: usize = 4;
 /// The most items in a request, each of which may have a transactional id of 32 KiB.
 const ITEMS_MAX: usize = 64;
 
-/// The time to connect. It takes a few milliseconds unless the other broker or the network is gone.
-const CONNECTING_MAX: Duration = Duration::from_secs(1);
+/// The time to connect, which takes six round trips with TLS and SASL.
+const CONNECTING_MAX: Duration = Duration::from_secs(3);
 
 /// The time for a response. It is longer than the other broker waits for its replicas.
 const RESPONSE_MAX: Duration = Duration::from_secs(8);

@@ -154,8 +154,7 @@ impl Admin {
         versions: RangeInclusive<i16>,
         request: &R,
     ) -> Result<Vec<(i32, R::Response)>> {
-        let brokers = self.cluster.metadata(Topics::None).await?.brokers;
-        let ids: Vec<BrokerId> = brokers.iter().map(|broker| broker.node_id).collect();
+        let ids = Vec::from_iter(self.live_brokers().await?.iter().map(|broker| BrokerId(broker.id)));
         let calls = ids.into_iter().map(|id| {
             let versions = versions.clone();
             async move {
@@ -186,11 +185,17 @@ impl Admin {
     ) -> Result<Gathered<T>> {
         let brokers = self.describe_cluster().await?.brokers;
         self.cluster.metadata(Topics::None).await?;
-        let call = |id| {
+        let call = |id, is_fenced: bool| {
             let versions = versions.clone();
-            async move { self.cluster.broker(BrokerId(id)).await.ok()??.call(versions, request).await.ok() }
+            async move {
+                if is_fenced {
+                    return None;
+                }
+                self.cluster.broker(BrokerId(id)).await.ok()??.call(versions, request).await.ok()
+            }
         };
-        let responses = join_all(brokers.iter().map(|broker| timer::timeout(time, call(broker.id)))).await;
+        let responses =
+            join_all(brokers.iter().map(|broker| timer::timeout(time, call(broker.id, broker.fenced)))).await;
         let mut gathered = Gathered { results: Vec::new(), unresponsive: Vec::new() };
         for (broker, response) in brokers.iter().zip(responses) {
             match response.ok().flatten().map(&read).transpose()?.flatten() {

@@ -1,19 +1,17 @@
 //! [`BrokerClient`]: a connection that has asked its broker for the versions it serves, and sends each request in one that both know.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::ops::RangeInclusive;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_protocol::messages::ApiVersionsRequest;
+use ottla_net::CallError;
+use ottla_net::transport::Endpoint;
 use ottla_protocol::{ApiKey, Request};
 
-use ottla_net::transport::{Endpoint, Transport};
-use ottla_net::{CallError, Client, ClientOptions, TaskScope};
-
-/// The version in which ApiVersions is sent. Every broker supports the oldest one, and later ones add nothing that is needed here.
-const API_VERSIONS_VERSION: i16 = 0;
+use crate::brokers::Brokers;
+use crate::connection::Connection;
 
 /// The reason that a broker did not respond.
 #[derive(Debug, thiserror::Error)]
@@ -48,6 +46,14 @@ pub enum BrokerError {
         /// The error of the call.
         source: CallError,
     },
+    /// The broker was silent, and the cluster has gone on without it. It may have carried out the request.
+    #[error("{api} at {endpoint}: the broker has stopped responding")]
+    Abandoned {
+        /// The broker.
+        endpoint: Endpoint,
+        /// The API; ApiVersions if the connection was still being opened.
+        api: ApiKey,
+    },
 }
 
 impl BrokerError {
@@ -61,6 +67,16 @@ impl BrokerError {
                 CallError::TimedOut { .. } | CallError::Closed => true,
                 CallError::Malformed(_) | CallError::Unencodable(_) => false,
             },
+            BrokerError::Abandoned { .. } => true,
+        }
+    }
+
+    /// Returns true if the connection failed before it could carry a request.
+    pub(crate) fn is_connect_failure(&self) -> bool {
+        match self {
+            BrokerError::Unreachable { .. } => true,
+            BrokerError::NotServed { .. } => false,
+            BrokerError::Call { api, .. } | BrokerError::Abandoned { api, .. } => *api == ApiKey::ApiVersions,
         }
     }
 }
@@ -77,58 +93,37 @@ fn served_versions(api: &ApiKey, range: &Option<RangeInclusive<i16>>) -> String 
 }
 
 /// A connection to one broker, with the versions that the broker serves. Clones share it.
+///
+/// A request ends before its timeout, with [`BrokerError::Abandoned`], if the cluster fences the broker meanwhile.
 #[derive(Clone, Debug)]
 pub struct BrokerClient {
-    endpoint: Endpoint,
-    client: Client,
-    /// The served versions by API key.
-    served: Arc<BTreeMap<i16, RangeInclusive<i16>>>,
-    request_max: Duration,
+    connection: Arc<Connection>,
+    brokers: Arc<Brokers>,
 }
 
 impl BrokerClient {
-    /// Connects to `endpoint` and asks for the versions that it serves. Each of the two steps, and each later call, may take `request_max`.
-    pub async fn connect(
-        transport: &dyn Transport,
-        endpoint: &Endpoint,
-        options: ClientOptions,
-        request_max: Duration,
-        scope: &TaskScope,
-    ) -> Result<BrokerClient, BrokerError> {
-        let connected = Client::connect(transport, endpoint, options, request_max, scope).await;
-        let unreachable = |source| BrokerError::Unreachable { endpoint: endpoint.clone(), source };
-        let client = connected.map_err(unreachable)?;
-        let called = client.call(API_VERSIONS_VERSION, &ApiVersionsRequest::default(), request_max).await;
-        let failed = |source| BrokerError::Call { endpoint: endpoint.clone(), api: ApiKey::ApiVersions, source };
-        let response = called.map_err(failed)?;
-        let served = response.api_keys.iter().map(|api| (api.api_key, api.min_version..=api.max_version)).collect();
-        Ok(BrokerClient { endpoint: endpoint.clone(), client, served: Arc::new(served), request_max })
+    pub(crate) fn new(connection: Arc<Connection>, brokers: Arc<Brokers>) -> BrokerClient {
+        BrokerClient { connection, brokers }
     }
 
     /// The broker's endpoint.
     pub fn endpoint(&self) -> &Endpoint {
-        &self.endpoint
+        &self.connection.endpoint
     }
 
-    /// Returns true if the connection is known to be closed.
+    /// Returns true if the connection is known to be closed, or if a request on it has timed out or was abandoned.
     pub fn is_closed(&self) -> bool {
-        self.client.is_closed()
+        self.connection.is_closed()
     }
 
     /// The newest version of `api` that the broker serves and that is in `spoken`.
     pub fn version(&self, api: ApiKey, spoken: RangeInclusive<i16>) -> Result<i16, BrokerError> {
-        let served = self.served.get(&api.code());
-        let newest = served.map_or(-1, |served| *served.end()).min(*spoken.end());
-        let oldest = served.map_or(0, |served| *served.start()).max(*spoken.start());
-        if newest >= oldest {
-            return Ok(newest);
-        }
-        Err(BrokerError::NotServed { endpoint: self.endpoint.clone(), api, served: served.cloned(), spoken })
+        self.connection.version(api, spoken)
     }
 
     /// Sends `request` in the newest version of `spoken` that the broker serves, and waits for the response.
     pub async fn call<R: Request>(&self, spoken: RangeInclusive<i16>, request: &R) -> Result<R::Response, BrokerError> {
-        self.call_within(self.request_max, spoken, request).await
+        self.call_within(self.brokers.options.request_max, spoken, request).await
     }
 
     /// [`BrokerClient::call`] with a timeout of its own, for requests whose response waits for other clients, as JoinGroup's does.
@@ -138,19 +133,26 @@ impl BrokerClient {
         spoken: RangeInclusive<i16>,
         request: &R,
     ) -> Result<R::Response, BrokerError> {
-        let version = self.version(R::KEY, spoken)?;
-        let called = self.client.call(version, request, within).await;
-        called.map_err(|source| self.failed(R::KEY, source))
+        self.watch(R::KEY, pin!(self.connection.call(within, spoken, request))).await
     }
 
     /// Sends a `request` that has no response: a Produce with acks=0.
     pub async fn send<R: Request>(&self, spoken: RangeInclusive<i16>, request: &R) -> Result<(), BrokerError> {
-        let version = self.version(R::KEY, spoken)?;
-        let sent = self.client.send(version, request, self.request_max).await;
-        sent.map_err(|source| self.failed(R::KEY, source))
+        self.watch(R::KEY, pin!(self.connection.send(self.brokers.options.request_max, spoken, request))).await
     }
 
-    fn failed(&self, api: ApiKey, source: CallError) -> BrokerError {
-        BrokerError::Call { endpoint: self.endpoint.clone(), api, source }
+    async fn watch<T>(
+        &self,
+        api: ApiKey,
+        call: impl Future<Output = Result<T, BrokerError>>,
+    ) -> Result<T, BrokerError> {
+        let outcome = self.brokers.unless_lost(self.endpoint(), call).await.unwrap_or_else(|| {
+            self.connection.retire();
+            Err(BrokerError::Abandoned { endpoint: self.endpoint().clone(), api })
+        });
+        if matches!(outcome, Err(BrokerError::Call { source: CallError::TimedOut { .. }, .. })) {
+            self.brokers.demote(self.endpoint());
+        }
+        outcome
     }
 }

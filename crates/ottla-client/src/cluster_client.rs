@@ -3,19 +3,21 @@
 //! It keeps the brokers and the partitions' leaders of the last Metadata response, and one connection to each broker that it has used. It
 //! does not read the errors in responses: after NOT_LEADER_OR_FOLLOWER, say, the caller asks for the metadata again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{ClientOptions, TaskScope};
-use ottla_protocol::Request;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, TopicName};
+use ottla_protocol::{ApiKey, Request};
 use parking_lot::Mutex;
 
 use crate::broker_client::{BrokerClient, BrokerError};
+use crate::brokers::Brokers;
+use crate::connection::Pool;
 use crate::topic_name;
 
 /// The versions of Metadata that are used: from the first that can decline auto-creation to the last without an error for the whole
@@ -52,6 +54,11 @@ impl ClusterError {
             ClusterError::Broker(failure) => failure.is_retriable(),
         }
     }
+
+    /// Returns true if the request went to a broker that has fallen silent, and may have carried it out.
+    pub fn is_abandoned(&self) -> bool {
+        matches!(self, ClusterError::Broker(it @ BrokerError::Abandoned { .. }) if !it.is_connect_failure())
+    }
 }
 
 /// The topics that a Metadata request is about.
@@ -70,65 +77,42 @@ pub enum Topics<'a> {
 /// A client of a whole cluster.
 #[derive(Debug)]
 pub struct ClusterClient {
-    transport: Arc<dyn Transport>,
-    scope: TaskScope,
-    options: ClusterClientOptions,
-    /// True if [`ClusterClient::any`] is always the first bootstrap broker.
-    is_pinned: bool,
-    routes: Mutex<Routes>,
+    pub(crate) brokers: Arc<Brokers>,
+    connections: Pool,
+    leaders: Mutex<Leaders>,
 }
 
-/// The open connections, and the last metadata.
-#[derive(Debug, Default)]
-struct Routes {
-    connections: BTreeMap<Endpoint, BrokerClient>,
-    brokers: BTreeMap<BrokerId, Endpoint>,
-    controller: Option<BrokerId>,
-    leaders: BTreeMap<TopicName, BTreeMap<i32, BrokerId>>,
-}
+/// The leaders in the last metadata, by topic and partition.
+type Leaders = BTreeMap<TopicName, BTreeMap<i32, BrokerId>>;
 
 impl ClusterClient {
     /// A client that has no connections yet. Tasks of `scope` drive them.
     pub fn new(transport: Arc<dyn Transport>, options: ClusterClientOptions, scope: TaskScope) -> ClusterClient {
         assert!(!options.bootstrap.is_empty(), "a client needs a bootstrap broker");
-        ClusterClient { transport, scope, options, is_pinned: false, routes: Mutex::default() }
+        let brokers = Arc::new(Brokers::new(transport, options, scope));
+        ClusterClient { brokers, connections: Pool::default(), leaders: Mutex::default() }
     }
 
     /// The same client, but it sends the requests that any broker serves only to the first bootstrap broker. For a client within that
     /// broker's process, which should not wait for another one that hangs.
     #[must_use]
-    pub fn pinned(self) -> ClusterClient {
-        ClusterClient { is_pinned: true, ..self }
+    pub fn pinned(mut self) -> ClusterClient {
+        Arc::get_mut(&mut self.brokers).expect("a client is pinned before its first use").is_pinned = true;
+        self
     }
 
-    /// A client with the same options and routes to `topic` that shares no connection with this one. For requests that wait long.
+    /// A client with the same options and routes to `topic` that has connections of its own. For requests that wait long.
     #[must_use]
     pub fn detached(&self, topic: &str) -> ClusterClient {
-        let ClusterClient { transport, scope, options, is_pinned, routes } = self;
-        let known = routes.lock();
-        let leaders = known.leaders.get_key_value(&topic_name(topic)).map(|(name, it)| (name.clone(), it.clone()));
-        let routes =
-            Routes { brokers: known.brokers.clone(), leaders: leaders.into_iter().collect(), ..Routes::default() }
-                .into();
-        ClusterClient {
-            transport: transport.clone(),
-            scope: scope.clone(),
-            options: options.clone(),
-            is_pinned: *is_pinned,
-            routes,
-        }
-    }
-
-    /// A client with the same options and brokers that has no connections yet. It gets away from a broker that hangs, whose connection
-    /// stays open.
-    #[must_use]
-    pub fn reconnected(&self) -> ClusterClient {
-        self.detached("")
+        let known = self.leaders.lock();
+        let leaders = known.get_key_value(&topic_name(topic)).map(|(name, it)| (name.clone(), it.clone()));
+        let leaders = Mutex::new(leaders.into_iter().collect());
+        ClusterClient { brokers: self.brokers.clone(), connections: Pool::default(), leaders }
     }
 
     /// The timeout of a request. Producers and consumers retry for as long.
     pub fn timeout(&self) -> Duration {
-        self.options.request_max
+        self.brokers.options.request_max
     }
 
     /// The timeout in milliseconds, as requests carry it.
@@ -136,23 +120,12 @@ impl ClusterClient {
         i32::try_from(self.timeout().as_millis()).unwrap_or(i32::MAX)
     }
 
-    /// A connection to any broker. One that is open is preferred. Otherwise brokers are tried in the order of the bootstrap list, then
-    /// those of the last metadata, until one takes the connection.
+    /// A connection to any broker. Brokers are tried in the order of the bootstrap list, then those of the last metadata,
+    /// and last those that have failed. One that is silent delays the next by a second.
     pub async fn any(&self) -> Result<BrokerClient, ClusterError> {
-        if self.is_pinned {
-            return Ok(self.connection(&self.options.bootstrap[0]).await?);
-        }
-        if let Some(connected) = self.connected() {
-            return Ok(connected);
-        }
-        let mut failures = Vec::new();
-        for endpoint in self.candidates() {
-            match self.connection(&endpoint).await {
-                Ok(client) => return Ok(client),
-                Err(failure) => failures.push(failure),
-            }
-        }
-        Err(ClusterError::NoBroker(failures))
+        let connect = |endpoint: Endpoint| async move { self.brokers.pooled(&self.connections, &endpoint).await };
+        let connection = self.brokers.race(self.brokers.candidates(), connect).await?;
+        Ok(BrokerClient::new(connection, self.brokers.clone()))
     }
 
     /// Asks any broker for the metadata of the cluster and of `topics`, and keeps it for routing. For each topic in the response, the
@@ -170,16 +143,24 @@ impl ClusterClient {
         let request = MetadataRequest::default()
             .with_topics(names.map(|names| names.iter().map(topic).collect()))
             .with_allow_auto_topic_creation(create);
-        let response = self.any().await?.call(METADATA_VERSIONS, &request).await?;
-        self.routes.lock().update(&response);
+        let response = self.look_up(METADATA_VERSIONS, &request).await?;
+        self.update(&response);
         Ok(response)
+    }
+
+    /// Looks up the leaders of `topics` again, after a request has failed. An error is ignored, because the caller's next
+    /// attempt reports it.
+    pub async fn refresh(&self, topics: &[&str]) {
+        let Ok(response) = self.metadata(Topics::Named(topics)).await else { return };
+        if response.topics.iter().flat_map(|topic| &topic.partitions).any(|partition| partition.leader_id.0 < 0) {
+            self.brokers.rotate();
+        }
     }
 
     /// The broker to send requests to that change metadata: the controller if the metadata names one, else any broker.
     pub async fn controller(&self) -> Result<BrokerClient, ClusterError> {
-        self.metadata(Topics::None).await?;
-        let endpoint = self.routes.lock().controller();
-        match endpoint {
+        let controller_id = self.metadata(Topics::None).await?.controller_id;
+        match self.endpoint(controller_id) {
             Some(endpoint) => Ok(self.connection(&endpoint).await?),
             None => self.any().await,
         }
@@ -195,10 +176,10 @@ impl ClusterClient {
 
     /// The leader of a partition by the last metadata about its topic; `None` if that named none.
     pub fn leader(&self, topic: &str, partition: i32) -> Option<BrokerId> {
-        self.routes.lock().leaders.get(&topic_name(topic))?.get(&partition).copied()
+        self.leaders.lock().get(&topic_name(topic))?.get(&partition).copied()
     }
 
-    /// Sends `request` to any broker, in one of the versions `spoken`.
+    /// Sends `request` to any broker, once, in one of the versions `spoken`.
     pub async fn call_any<R: Request>(
         &self,
         spoken: RangeInclusive<i16>,
@@ -209,66 +190,70 @@ impl ClusterClient {
 
     /// The shared connection to `endpoint`. It is opened if there is none.
     pub async fn connection(&self, endpoint: &Endpoint) -> Result<BrokerClient, BrokerError> {
-        let open = self.routes.lock().connections.get(endpoint).filter(|client| !client.is_closed()).cloned();
-        if let Some(open) = open {
-            return Ok(open);
-        }
-        let client = self.dedicated_connection(endpoint).await?;
-        self.routes.lock().connections.insert(endpoint.clone(), client.clone());
-        Ok(client)
+        self.open(&self.connections, endpoint).await
     }
 
     /// Opens a connection to `endpoint` that the caller does not share. Brokers respond to a connection's requests in order, so requests
     /// that may wait long, such as JoinGroup and Fetch, would hold up all others.
     pub async fn dedicated_connection(&self, endpoint: &Endpoint) -> Result<BrokerClient, BrokerError> {
-        let options = &self.options;
-        let client = options.client.clone();
-        BrokerClient::connect(&*self.transport, endpoint, client, options.request_max, &self.scope).await
+        self.open(&Pool::default(), endpoint).await
+    }
+
+    /// Like [`ClusterClient::call_any`], for a request that may be repeated: it goes to further brokers until one responds.
+    pub(crate) async fn look_up<R: Request>(
+        &self,
+        spoken: RangeInclusive<i16>,
+        request: &R,
+    ) -> Result<R::Response, ClusterError> {
+        let spoken = &spoken;
+        let call = |endpoint: Endpoint| async move {
+            let is_busy = self.connections.get(&endpoint).is_some_and(|shared| !shared.is_idle());
+            let pool = if is_busy { &self.brokers.lookups } else { &self.connections };
+            self.brokers.pooled(pool, &endpoint).await?.call(self.timeout(), spoken.clone(), request).await
+        };
+        self.brokers.race(self.brokers.candidates(), call).await
+    }
+
+    /// Those of the first `partition_count` partitions of `topic` that have a leader in the last metadata.
+    pub(crate) fn led_partitions(&self, topic: &str, partition_count: i32) -> Vec<i32> {
+        let known = self.leaders.lock();
+        let leaders = known.get(&topic_name(topic)).into_iter().flat_map(|leaders| leaders.range(..partition_count));
+        leaders.map(|(partition, _)| *partition).collect()
     }
 
     /// The address of the broker with this id; `None` if it is not in the last metadata.
     pub(crate) fn endpoint(&self, broker_id: BrokerId) -> Option<Endpoint> {
-        self.routes.lock().brokers.get(&broker_id).cloned()
+        self.brokers.endpoint(broker_id)
     }
 
     /// Draws an id from the entropy of the client's scope.
     pub(crate) fn random_id(&self) -> ottla_base::Uuid {
-        ottla_base::Uuid::random(&**self.scope.entropy())
+        ottla_base::Uuid::random(&**self.brokers.scope.entropy())
     }
 
-    fn connected(&self) -> Option<BrokerClient> {
-        self.routes.lock().connections.values().find(|client| !client.is_closed()).cloned()
+    async fn open(&self, pool: &Pool, endpoint: &Endpoint) -> Result<BrokerClient, BrokerError> {
+        let opened = self.brokers.unless_lost(endpoint, self.brokers.pooled(pool, endpoint)).await;
+        let abandoned = || BrokerError::Abandoned { endpoint: endpoint.clone(), api: ApiKey::ApiVersions };
+        Ok(BrokerClient::new(opened.ok_or_else(abandoned)??, self.brokers.clone()))
     }
 
-    fn candidates(&self) -> Vec<Endpoint> {
-        let routes = self.routes.lock();
-        let mut seen = BTreeSet::new();
-        let all = self.options.bootstrap.iter().chain(routes.brokers.values());
-        all.filter(|endpoint| seen.insert(*endpoint)).cloned().collect()
-    }
-}
-
-impl Routes {
-    fn update(&mut self, response: &MetadataResponse) {
+    fn update(&self, response: &MetadataResponse) {
         let brokers = response.brokers.iter().filter_map(|broker| {
             let port = u16::try_from(broker.port).ok()?;
             Some((broker.node_id, Endpoint::new(broker.host.as_str(), port)))
         });
-        self.brokers = brokers.collect();
-        self.controller = Some(response.controller_id).filter(|controller| self.brokers.contains_key(controller));
+        let brokers = BTreeMap::from_iter(brokers);
+        let mut known = self.leaders.lock();
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
-            let led = topic.partitions.iter().filter(|partition| self.brokers.contains_key(&partition.leader_id));
+            let led = topic.partitions.iter().filter(|partition| brokers.contains_key(&partition.leader_id));
             let leaders = BTreeMap::from_iter(led.map(|partition| (partition.partition_index, partition.leader_id)));
             match leaders.is_empty() {
-                true => self.leaders.remove(name),
+                true => known.remove(name),
                 // A copy, because the name in the response is a slice that would keep all of the response in memory.
-                false => self.leaders.insert(topic_name(&name.0), leaders),
+                false => known.insert(topic_name(&name.0), leaders),
             };
         }
-    }
-
-    fn controller(&self) -> Option<Endpoint> {
-        self.brokers.get(&self.controller?).cloned()
+        self.brokers.set_advertised(brokers);
     }
 }

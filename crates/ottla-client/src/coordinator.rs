@@ -6,7 +6,7 @@ use std::time::Duration;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{FindCoordinatorRequest, StrBytes};
 
-use crate::{ClusterClient, ClusterError, Retry};
+use crate::{ClusterClient, ClusterError, Retry, Topics};
 use ottla_net::transport::Endpoint;
 
 /// The versions of FindCoordinator that are spoken: from the first that tells groups from transactions to the last that takes one key
@@ -53,11 +53,16 @@ impl ClusterClient {
         let request = FindCoordinatorRequest::default().with_key(key).with_key_type(key_type);
         let mut retry = Retry::within(within);
         loop {
-            let response = self.call_any(VERSIONS, &request).await?;
+            let response = self.look_up(VERSIONS, &request).await?;
             let code = response.error_code;
             if code == ErrorCode::None.code() {
                 let port = u16::try_from(response.port).unwrap_or_default();
-                return Ok(Endpoint::new(response.host.as_str(), port));
+                let endpoint = Endpoint::new(response.host.as_str(), port);
+                if self.brokers.id(&endpoint).is_none() {
+                    // The client needs to know the other brokers in case this one falls silent.
+                    self.metadata(Topics::None).await?;
+                }
+                return Ok(endpoint);
             }
             let may_pass = ErrorCode::from_code(code).is_some_and(ErrorCode::is_retriable);
             if !may_pass || !retry.pause().await {

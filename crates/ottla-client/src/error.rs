@@ -91,6 +91,11 @@ impl Error {
         matches!(self, Error::TimedOut { .. }) || matches!(self, Error::Cluster(error) if error.is_retriable())
     }
 
+    /// See [`ClusterError::is_abandoned`].
+    pub fn is_abandoned(&self) -> bool {
+        matches!(self, Error::Cluster(error) if error.is_abandoned())
+    }
+
     /// Returns true if Kafka's clients retry after this error.
     pub fn is_retriable(&self) -> bool {
         self.is_network_failure() || self.rejection().is_some_and(Rejection::is_retriable)

@@ -1,6 +1,7 @@
 //! A Kafka client, for the command line and for the parts of a node that act as one.
 //!
-//! - `broker_client.rs`: [`BrokerClient`], a connection that negotiates API versions with its broker.
+//! - `broker_client.rs`: [`BrokerClient`], the client of one broker. `connection.rs` negotiates API versions, and
+//!   `brokers.rs` gets requests away from a broker that is silent.
 //! - `cluster_client.rs`: [`ClusterClient`], which routes a request to the right broker. `topics.rs` finds partitions and their leaders,
 //!   `coordinator.rs` finds coordinators.
 //! - `producer/`: [`Producer`], which batches, retries and deduplicates, and [`TransactionalProducer`].
@@ -15,7 +16,9 @@
 //! [`Transport`](ottla_net::transport::Transport), and knows nothing of TLS or SASL. It returns typed results and errors, and never prints.
 
 mod broker_client;
+mod brokers;
 mod cluster_client;
+mod connection;
 mod consumer;
 mod coordinator;
 mod error;

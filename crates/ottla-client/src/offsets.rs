@@ -81,6 +81,9 @@ pub async fn known_in_topics(
 }
 
 async fn list_all(cluster: &ClusterClient, topic: &str, partitions: &[i32], position: Position) -> Result<Offsets> {
+    if partitions.is_empty() {
+        return Ok(Offsets::new());
+    }
     let attempt = || async move {
         cluster.metadata(Topics::Named(&[topic])).await?;
         list(cluster, &[(topic, partitions)], position).await.into_iter().map(|listed| Ok(listed?.1)).collect()

@@ -25,13 +25,16 @@ impl Retry {
 
     /// Waits until the next attempt is due and returns true. Returns false at once if the deadline comes before that.
     pub async fn pause(&mut self) -> bool {
-        let next = timer::now() + self.pause;
-        if next > self.deadline {
-            return false;
-        }
-        self.pause = (2 * self.pause).min(PAUSE_MAX);
-        timer::sleep_until(next).await;
+        let Some(pause) = self.next_pause() else { return false };
+        timer::sleep(pause).await;
         true
+    }
+
+    /// Like [`Retry::pause`], but leaves the wait to the caller.
+    pub(crate) fn next_pause(&mut self) -> Option<Duration> {
+        let pause = self.pause;
+        self.pause = (2 * pause).min(PAUSE_MAX);
+        (timer::now() + pause <= self.deadline).then_some(pause)
     }
 
     /// The time until the deadline, rounded up to whole milliseconds; zero after it. An attempt that may take no longer ends in time.

@@ -40,6 +40,13 @@ impl ClusterClient {
         by_leader
     }
 
+    /// The partitions for records without a key: those of the topic's `partition_count` that have a leader, or all if
+    /// none has.
+    pub(crate) fn available_partitions(&self, topic: &str, partition_count: i32) -> Vec<i32> {
+        let led = self.led_partitions(topic, partition_count);
+        if led.is_empty() { (0..partition_count).collect() } else { led }
+    }
+
     /// The shared connection to `leader`. Errors: `LEADER_NOT_AVAILABLE` if there is none, or if the last metadata lacks its address.
     pub async fn leader_connection(&self, leader: Option<BrokerId>) -> Result<BrokerClient> {
         let no_leader = || Error::Rejected(ErrorCode::LeaderNotAvailable.into());

@@ -16,6 +16,7 @@ use ottla_protocol::messages::StrBytes;
 use ottla_protocol::{Encoded, Malformed, Request, RequestHeader, Unencodable};
 use tokio::io::AsyncReadExt;
 use tokio::sync::{mpsc, oneshot};
+use tokio::task::AbortHandle;
 
 use crate::frame::FrameSizes;
 use crate::outbox::Outbox;
@@ -71,6 +72,7 @@ pub struct Client {
     requests: mpsc::Sender<QueuedRequest>,
     next_correlation_id: Arc<AtomicI32>,
     client_id: StrBytes,
+    task: AbortHandle,
 }
 
 /// A request on its way to the connection's task.
@@ -109,11 +111,16 @@ impl Client {
             in_flight: VecDeque::new(),
             in_flight_max: options.requests_in_flight_max,
         };
-        scope.spawn(async move {
+        let task = scope.spawn(async move {
             let end = driver.run().await;
             tracing::debug!(peer = %driver.stream.peer_address(), reason = ?end.err(), "closed outgoing connection");
         });
-        Client { requests, next_correlation_id: Arc::default(), client_id: options.client_id }
+        Client {
+            requests,
+            next_correlation_id: Arc::default(),
+            client_id: options.client_id,
+            task: task.abort_handle(),
+        }
     }
 
     /// Sends `request` in `version` and waits up to `within` for the response. Requests go out in the order of the calls.
@@ -157,6 +164,11 @@ impl Client {
     /// Returns true if the connection is known to be closed.
     pub fn is_closed(&self) -> bool {
         self.requests.is_closed()
+    }
+
+    /// Closes the connection for all clones, without waiting for unsent requests or outstanding responses.
+    pub fn close(&self) {
+        self.task.abort();
     }
 
     fn next_correlation_id(&self) -> i32 {

@@ -73,16 +73,16 @@ impl Relay {
         tokio::select! {
             biased;
             never = relay_stop => match never {},
-            outcome = self.retry(cluster.reconnected()) => outcome,
+            outcome = self.retry(cluster) => outcome,
             never = backlog::watch(self) => match never {},
         }
     }
 
-    async fn retry(&self, mut cluster: ClusterClient) -> Result<()> {
+    async fn retry(&self, cluster: &ClusterClient) -> Result<()> {
         let (mut pause, mut logged, mut is_described) = (PAUSE_MIN, None::<(String, Instant)>, false);
         loop {
             let published = self.metrics.published();
-            let error = match self.attempt(&cluster, &mut is_described).await {
+            let error = match self.attempt(cluster, &mut is_described).await {
                 Err(error) if error.is_transient() => error.details(),
                 outcome => return outcome,
             };
@@ -97,7 +97,7 @@ impl Relay {
             if self.stop.or(timer::sleep(pause)).await.is_none() {
                 return Ok(());
             }
-            (pause, cluster) = (PAUSE_MAX.min(2 * pause), cluster.reconnected());
+            pause = PAUSE_MAX.min(2 * pause);
         }
     }
 

@@ -81,7 +81,13 @@ impl Admin {
 
     /// Lists the brokers that are not fenced, in the order of the metadata.
     pub async fn live_brokers(&self) -> Result<Vec<Broker>> {
-        let brokers = self.metadata(Topics::None).await?.brokers.into_iter().map(|broker| Broker {
+        let mut listed = self.metadata(Topics::None).await?.brokers;
+        // The metadata keeps a broker for a while after it was fenced.
+        if let Ok(cluster) = self.try_describe_cluster().await {
+            listed
+                .retain(|listed| !cluster.brokers.iter().any(|broker| broker.fenced && broker.id == listed.node_id.0));
+        }
+        let brokers = listed.into_iter().map(|broker| Broker {
             id: broker.node_id.0,
             host: broker.host.to_string(),
             port: broker.port,

@@ -49,7 +49,7 @@ pub struct JobProducer<'a> {
     /// True once the topic is known to obey the headers of queues.
     obeys_headers: bool,
     /// The number of jobs without a key that were added.
-    unkeyed: i64,
+    unkeyed: usize,
 }
 
 impl Admin {
@@ -73,13 +73,10 @@ impl JobProducer<'_> {
             self.check_headers().await?;
         }
         let mut added = vec![AddedJob::default(); jobs.len()];
-        let mut records: Vec<ProducerRecord> = (0..).zip(jobs).map(|(id, job)| job.into_record(id, now)).collect();
-        for record in records.iter_mut().filter(|record| record.key.is_none()) {
-            // The time chooses the first, so that producers of one job each do not all choose the same.
-            let partition = now.0.wrapping_add(self.unkeyed).rem_euclid(self.producer.partition_count().into());
-            record.partition = i32::try_from(partition).ok();
-            self.unkeyed += 1;
-        }
+        let records: Vec<ProducerRecord> = (0..).zip(jobs).map(|(id, job)| job.into_record(id, now)).collect();
+        // The time chooses the first partition, so that producers of one job each do not all choose the same.
+        self.producer.spread((now.0 as usize).wrapping_add(self.unkeyed));
+        self.unkeyed += records.iter().filter(|record| record.key.is_none()).count();
         let mut report = self.producer.send(records).await;
         if let Some(failure) = report.failures.pop() {
             let source = Error::from(failure.error);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::{PartitionIndex, TopicId};
-use ottla_client::{Retry, Topics};
+use ottla_client::Retry;
 use ottla_protocol::messages::BrokerId;
 use ottla_protocol::queue::{self, COMMANDS_MAX, QueueAction, QueueCommand, QueueReply};
 use ottla_protocol::{ApiKey, ErrorCode};
@@ -79,11 +79,14 @@ impl Admin {
             outcomes.extend(join_all(requests).await.into_iter().flatten());
             pending.retain(|partition, _| outcomes.get(partition).is_some_and(Result::is_err));
             let is_hopeless = outcomes.values().any(|outcome| outcome.as_ref().is_err_and(|error| !may_pass(error)));
-            if pending.is_empty() || is_hopeless || !retry.pause().await {
+            let may_run_twice = pending.iter().any(|(partition, action)| {
+                matches!(action, QueueAction::Reopen(_))
+                    && matches!(&outcomes[partition], Err(Error::Network(error)) if error.is_abandoned())
+            });
+            if pending.is_empty() || is_hopeless || may_run_twice || !retry.pause().await {
                 return outcomes;
             }
-            // A failed refresh is ignored, because the next attempt reports the error.
-            let _ = self.cluster.metadata(Topics::Named(&[&topic.name])).await;
+            self.cluster.refresh(&[&topic.name]).await;
         }
     }
 

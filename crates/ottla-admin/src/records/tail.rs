@@ -25,6 +25,9 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 /// The pause before a leader that has failed is looked up again.
 const PAUSE: Duration = Duration::from_millis(200);
 
+/// The time for which records that are ready wait for the next leader to respond.
+const STRAGGLER_MAX: Duration = Duration::from_millis(500);
+
 /// A leader, and the offset up to which each of its partitions can be read.
 type Waited = (Option<BrokerId>, Result<Vec<(i32, i64)>>);
 
@@ -46,7 +49,7 @@ impl<'a> TopicReader<'a> {
     pub async fn tail(self, cursor: Cursor, query: Query) -> Result<Tail<'a>> {
         self.admin.pace.ready().await;
         let partitions = self.admin.topic(self.topic).await?.select(&cursor.partitions())?;
-        let mut ends = self.admin.look_up_available(self.topic, &partitions, OffsetSpec::Latest).await;
+        let mut ends = self.prompt_ends(&partitions, &cursor).await;
         for (partition, offsets) in &cursor.0 {
             // A read finds out if an offset beyond the end is a mistake.
             ends.entry(*partition).and_modify(|end| *end = if offsets.start > *end { offsets.start + 1 } else { *end });
@@ -62,6 +65,21 @@ impl<'a> TopicReader<'a> {
             waits: FuturesUnordered::new(),
             awaited: BTreeSet::new(),
         })
+    }
+
+    /// The ends of `partitions`, without those of a leader that would hold up the records of others.
+    async fn prompt_ends(&self, partitions: &[i32], cursor: &Cursor) -> BTreeMap<i32, i64> {
+        let by_leader = self.admin.cluster.by_leader(self.topic, partitions.iter().copied());
+        let look_up =
+            |led: Vec<i32>| async move { self.admin.look_up_available(self.topic, &led, OffsetSpec::Latest).await };
+        let mut lookups = FuturesUnordered::from_iter(by_leader.into_values().map(look_up));
+        let mut ends = BTreeMap::new();
+        loop {
+            let has_records = cursor.0.iter().any(|(partition, offsets)| ends.get(partition) > Some(&offsets.start));
+            let within = if has_records { STRAGGLER_MAX } else { self.admin.timeout() };
+            let Ok(Some(found)) = timer::timeout(within, lookups.next()).await else { return ends };
+            ends.extend(found);
+        }
     }
 
     /// Fails if the caller may not read the topic, also while it has no records.

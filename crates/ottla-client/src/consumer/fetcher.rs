@@ -1,27 +1,34 @@
 //! [`Fetcher`]: reads the records of any number of partitions of one topic.
+//!
+//! Each leader has one request in flight, which outlives the call that sent it. So no leader waits for another.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{ControlFlow, RangeInclusive};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use ottla_net::timer;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::fetch_response::PartitionData;
-use ottla_protocol::messages::{BrokerId, FetchRequest};
+use ottla_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 use ottla_protocol::{ApiKey, ErrorCode};
 use ottla_records::{Batch, Malformed, Record, batches};
 
 use super::isolation::AbortedTransactions;
 use super::{ConsumerEvent, ConsumerOptions};
+use crate::brokers::PATIENCE;
 use crate::offsets::{self, Offsets, Position};
-use crate::{ClusterClient, Error, Rejection, Result, Retry, Topics, topic_name};
+use crate::{ClusterClient, Error, Rejection, Result, Retry, topic_name};
 
 /// From the first version with record batches to the last that identifies topics by name.
 const VERSIONS: RangeInclusive<i16> = 4..=12;
 
 /// Kafka's `fetch.max.wait.ms`. A fetcher that finds no records sends one request in this time.
 const WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// The pause before the leader of a partition that has failed is looked up again.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// Kafka's `fetch.max.bytes` and `max.partition.fetch.bytes`.
 const FETCH_BYTES_MAX: i32 = 50 << 20;
@@ -37,7 +44,23 @@ pub struct Fetcher<'a> {
     topic: &'a str,
     options: ConsumerOptions,
     partitions: BTreeMap<i32, Cursor>,
-    retry: Retry,
+    /// The partitions whose start or end is still being looked up, each with its start if that was given.
+    unlocated: BTreeMap<i32, Option<i64>>,
+    /// With `stop_at_end`, the end that each partition had when it was first assigned.
+    ends: Offsets,
+    /// The leaders that have a request in flight.
+    in_flight: BTreeSet<Option<BrokerId>>,
+    events: FuturesUnordered<BoxFuture<'a, Event>>,
+    /// The time that is left for any leader to respond; `None` if one just has.
+    retry: Option<Retry>,
+}
+
+/// The end of a wait of some partitions.
+enum Event {
+    /// The missing starts and ends were looked up.
+    Located(Vec<i32>, Result<(Offsets, Offsets)>),
+    Fetched(Option<BrokerId>, Vec<i32>, Result<FetchResponse>),
+    Refreshed(Vec<i32>),
 }
 
 /// The offsets that remain to be read in one partition.
@@ -47,6 +70,8 @@ struct Cursor {
     position: i64,
     /// The offset at which reading ends, exclusive.
     end: i64,
+    /// True while an event is to come for the partition.
+    is_busy: bool,
 }
 
 /// The data of one partition in a Fetch response.
@@ -56,35 +81,123 @@ struct CompletedFetch {
 }
 
 impl<'a> Fetcher<'a> {
-    /// Looks up the offsets at which reading `partitions` starts and ends. Errors: those of [`offsets::find`].
+    /// Looks up the offsets at which reading `partitions` starts and ends. Lookups that take long go on during
+    /// [`Fetcher::fetch`]. Errors: those of [`offsets::find`].
     pub async fn new(
         cluster: &'a ClusterClient,
         topic: &'a str,
         partitions: &[i32],
         options: ConsumerOptions,
     ) -> Result<Fetcher<'a>> {
-        let positions = options.start_offsets(cluster, topic, partitions).await?;
-        let ends = match options.stop_at_end {
-            true => Some(options.end_offsets(cluster, topic, partitions).await?),
-            false => None,
-        };
         let mut fetcher = Fetcher::unassigned(cluster, topic, options);
-        fetcher.assign(positions, ends.as_ref()).await?;
+        fetcher.assign(partitions, &Offsets::new()).await?;
         Ok(fetcher)
     }
 
     /// A fetcher without partitions.
     pub(super) fn unassigned(cluster: &'a ClusterClient, topic: &'a str, options: ConsumerOptions) -> Fetcher<'a> {
-        Fetcher { cluster, topic, options, partitions: BTreeMap::new(), retry: Retry::within(cluster.timeout()) }
+        Fetcher {
+            cluster,
+            topic,
+            options,
+            partitions: BTreeMap::new(),
+            unlocated: BTreeMap::new(),
+            ends: Offsets::new(),
+            in_flight: BTreeSet::new(),
+            events: FuturesUnordered::new(),
+            retry: None,
+        }
     }
 
-    /// Replaces the partitions with those of `positions`. With `ends`, reading stops at these offsets, and skips partitions without one.
-    pub(super) async fn assign(&mut self, positions: Offsets, ends: Option<&Offsets>) -> Result<()> {
-        self.partitions.clear();
-        self.retry = Retry::within(self.cluster.timeout());
-        for (partition, position) in positions {
-            let end = ends.map_or(i64::MAX, |ends| ends.get(&partition).copied().unwrap_or_default());
-            self.partitions.insert(partition, Cursor { position, end });
+    /// Replaces the partitions. Those that are not in `positions` start where the options say.
+    pub(super) async fn assign(&mut self, partitions: &[i32], positions: &Offsets) -> Result<()> {
+        let Fetcher { cluster, topic, options, .. } = *self;
+        let unlocated = partitions.iter().map(|partition| (*partition, positions.get(partition).copied())).collect();
+        let ends = std::mem::take(&mut self.ends);
+        *self = Fetcher { unlocated, ends, ..Fetcher::unassigned(cluster, topic, options) };
+        cluster.refresh(&[topic]).await;
+        let by_leader = cluster.by_leader(topic, self.unlocated.keys().copied());
+        by_leader.into_values().for_each(|led| self.locate(led));
+        while let Ok(Some(Event::Located(partitions, found))) = timer::timeout(PATIENCE, self.events.next()).await {
+            self.on_located(partitions, found).await?;
+        }
+        Ok(())
+    }
+
+    /// The next offset to read in each partition whose start is known. All records before it were delivered or filtered out.
+    pub fn positions(&self) -> Offsets {
+        self.partitions.iter().map(|(partition, cursor)| (*partition, cursor.position)).collect()
+    }
+
+    /// Returns true if every partition was read to its end, which needs [`ConsumerOptions::stop_at_end`].
+    pub fn is_finished(&self) -> bool {
+        self.unlocated.is_empty() && self.partitions.values().all(Cursor::is_finished)
+    }
+
+    /// Waits for the next response of any leader, and passes the records to `on_record` with their partition, each
+    /// partition's in order, until it breaks. There may be no records. If nothing is left to read, this waits as long as
+    /// a leader would.
+    ///
+    /// The future may be dropped: the positions are correct at any time.
+    ///
+    /// If a leader is unreachable or has lost leadership, the metadata is refreshed for a later call. Errors: no leader has responded for
+    /// the client's timeout, a permanent rejection, a corrupt batch, and those of `on_record`, whose record is then delivered again.
+    pub async fn fetch<E: From<Error>>(
+        &mut self,
+        mut on_record: impl FnMut(i32, &Record) -> Result<ControlFlow<()>, E>,
+    ) -> Result<(), E> {
+        // The time that the caller has spent on the last records does not count.
+        self.retry.get_or_insert_with(|| Retry::within(self.cluster.timeout()));
+        self.dispatch();
+        match self.events.next().await {
+            None => timer::sleep(WAIT_MAX).await,
+            Some(Event::Located(partitions, found)) => self.on_located(partitions, found).await?,
+            Some(Event::Refreshed(partitions)) => self.set_busy(&partitions, false),
+            Some(Event::Fetched(leader, partitions, response)) => {
+                self.in_flight.remove(&leader);
+                self.set_busy(&partitions, false);
+                match response {
+                    Ok(response) => self.on_fetched(&partitions, response, &mut on_record).await?,
+                    Err(error) => self.on_failed(partitions, error)?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Begins to look up the starts and ends that `partitions` lack.
+    fn locate(&mut self, partitions: Vec<i32>) {
+        let Fetcher { cluster, topic, options, .. } = *self;
+        let all = || partitions.iter().copied();
+        let without_start = Vec::from_iter(all().filter(|partition| self.unlocated[partition].is_none()));
+        let without_end = Vec::from_iter(all().filter(|it| options.stop_at_end && !self.ends.contains_key(it)));
+        let find = async move {
+            let starts = options.start_offsets(cluster, topic, &without_start).await?;
+            Ok((starts, options.end_offsets(cluster, topic, &without_end).await?))
+        };
+        self.events.push(Box::pin(async move { Event::Located(partitions, find.await) }));
+    }
+
+    async fn on_located(&mut self, partitions: Vec<i32>, found: Result<(Offsets, Offsets)>) -> Result<()> {
+        let follows_others = !self.options.stop_at_end && !self.partitions.is_empty();
+        if follows_others && found.as_ref().is_err_and(Error::is_transient) {
+            for &partition in &partitions {
+                (self.options.on_event)(ConsumerEvent::PartitionUnavailable { partition });
+            }
+            self.cluster.by_leader(self.topic, partitions).into_values().for_each(|led| self.locate(led));
+            return Ok(());
+        }
+        let (starts, ends) = found?;
+        self.retry = None;
+        self.ends.extend(ends);
+        for &partition in &partitions {
+            let position = self.unlocated.remove(&partition).flatten().or(starts.get(&partition).copied());
+            let end = if self.options.stop_at_end { self.ends.get(&partition).copied() } else { Some(i64::MAX) };
+            let (position, end) = position.zip(end).ok_or(Error::IncompleteResponse { api: ApiKey::ListOffsets })?;
+            self.partitions.insert(partition, Cursor { position, end, is_busy: false });
+        }
+        for partition in partitions {
+            let Cursor { position, end, .. } = self.partitions[&partition];
             // Such a partition is never fetched, so no leader would report the offset as out of range.
             if position > end {
                 self.reset_position(partition).await?;
@@ -93,57 +206,75 @@ impl<'a> Fetcher<'a> {
         Ok(())
     }
 
-    /// The next offset to read in each partition. All records before it were delivered or filtered out.
-    pub fn positions(&self) -> Offsets {
-        self.partitions.iter().map(|(partition, cursor)| (*partition, cursor.position)).collect()
-    }
-
-    /// Returns true if every partition was read to its end, which needs [`ConsumerOptions::stop_at_end`].
-    pub fn is_finished(&self) -> bool {
-        self.partitions.values().all(Cursor::is_finished)
-    }
-
-    /// Sends one request to each leader and passes the records to `on_record` with their partition, each partition's in order, until it
-    /// breaks. There may be no records. If nothing is left to read, this waits as long as a leader would.
-    ///
-    /// The future may be dropped: the positions are correct at any time.
-    ///
-    /// If a leader is unreachable or has lost leadership, the metadata is refreshed for the next call. Errors: no leader has responded for
-    /// the client's timeout, a permanent rejection, a corrupt batch, and those of `on_record`, whose record is then delivered again.
-    pub async fn fetch<E: From<Error>>(
-        &mut self,
-        mut on_record: impl FnMut(i32, &Record) -> Result<ControlFlow<()>, E>,
-    ) -> Result<(), E> {
-        if self.is_finished() {
-            timer::sleep(WAIT_MAX).await;
+    /// Sends a request to each leader that has none in flight.
+    fn dispatch(&mut self) {
+        let ready = self.partitions.iter().filter(|(_, cursor)| !cursor.is_finished() && !cursor.is_busy);
+        for (leader, partitions) in self.cluster.by_leader(self.topic, ready.map(|(partition, _)| *partition)) {
+            if self.in_flight.insert(leader) {
+                self.set_busy(&partitions, true);
+                let response = fetch_from(self.cluster, leader, self.request(&partitions));
+                self.events.push(Box::pin(async move { Event::Fetched(leader, partitions, response.await) }));
+            }
         }
+    }
+
+    async fn on_fetched<E: From<Error>>(
+        &mut self,
+        requested: &[i32],
+        response: FetchResponse,
+        on_record: &mut impl FnMut(i32, &Record) -> Result<ControlFlow<()>, E>,
+    ) -> Result<(), E> {
+        let mut failed = Vec::new();
         let mut transient = None;
-        for (partition, fetched) in self.fetch_from_leaders().await {
-            match fetched {
+        let mut all = Vec::from_iter(response.responses.into_iter().flat_map(|topic| topic.partitions));
+        all.retain(|data| requested.binary_search(&data.partition_index).is_ok());
+        for data in all {
+            let partition = data.partition_index;
+            match self.complete(data) {
                 Ok(completed) => {
-                    self.retry = Retry::within(self.cluster.timeout());
-                    if self.deliver(partition, completed, &mut on_record)?.is_break() {
+                    self.retry = None;
+                    if self.deliver(partition, completed, on_record)?.is_break() {
                         return Ok(());
                     }
                 }
                 Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                     self.reset_position(partition).await?
                 }
-                Err(error) if error.is_transient() => transient = Some(error),
-                Err(Error::Rejected(source)) => {
-                    return Err(Error::Partition { topic: self.topic.to_owned(), partition, source }.into());
+                Err(error) if error.is_transient() => {
+                    failed.push(partition);
+                    transient = Some(error);
                 }
-                Err(error) => return Err(error.into()),
+                Err(error) => self.on_failed(vec![partition], error)?,
             }
         }
-        if let Some(error) = transient {
-            if !self.retry.pause().await {
-                return Err(error.into());
+        Ok(transient.map_or(Ok(()), |error| self.on_failed(failed, error))?)
+    }
+
+    /// Has `partitions` wait for new metadata. Errors: `error`, if it is permanent or the time for retries is over.
+    fn on_failed(&mut self, partitions: Vec<i32>, error: Error) -> Result<()> {
+        let Fetcher { cluster, topic, .. } = *self;
+        let remaining = self.retry.as_ref().map_or(cluster.timeout(), Retry::remaining);
+        match error {
+            Error::Rejected(source) if !source.is_transient() => {
+                Err(Error::Partition { topic: topic.to_owned(), partition: partitions[0], source })
             }
-            // A failed refresh is ignored, because the next fetch reports the error.
-            let _ = self.cluster.metadata(Topics::Named(&[self.topic])).await;
+            error if !error.is_transient() || remaining < RETRY_PAUSE => Err(error),
+            _ => {
+                self.set_busy(&partitions, true);
+                self.events.push(Box::pin(async move {
+                    timer::sleep(RETRY_PAUSE).await;
+                    cluster.refresh(&[topic]).await;
+                    Event::Refreshed(partitions)
+                }));
+                Ok(())
+            }
         }
-        Ok(())
+    }
+
+    fn set_busy(&mut self, partitions: &[i32], is_busy: bool) {
+        for partition in partitions {
+            self.partitions.get_mut(partition).expect("the partition is assigned").is_busy = is_busy;
+        }
     }
 
     fn deliver<E: From<Error>>(
@@ -152,7 +283,7 @@ impl<'a> Fetcher<'a> {
         CompletedFetch { batches, mut aborted }: CompletedFetch,
         on_record: &mut impl FnMut(i32, &Record) -> Result<ControlFlow<()>, E>,
     ) -> Result<ControlFlow<()>, E> {
-        let Cursor { position, end } = self.partitions.get_mut(&partition).expect("the partition was requested");
+        let Cursor { position, end, .. } = self.partitions.get_mut(&partition).expect("the partition was requested");
         for batch in batches {
             let header = batch.header();
             let corrupt = |reason| Error::CorruptBatch { partition, offset: header.base_offset.0, reason };
@@ -180,8 +311,8 @@ impl<'a> Fetcher<'a> {
 
     /// Moves a position that is out of range to the start or the end of the log.
     async fn reset_position(&mut self, partition: i32) -> Result<()> {
-        let log_start_offset = self.find_offset(partition, Position::Beginning).await?;
-        let high_watermark = self.find_offset(partition, Position::End).await?;
+        let log_start_offset = find_offset(self.cluster, self.topic, partition, Position::Beginning).await?;
+        let high_watermark = find_offset(self.cluster, self.topic, partition, Position::End).await?;
         let cursor = self.partitions.get_mut(&partition).expect("the partition is assigned");
         let from = cursor.position;
         if !(log_start_offset..=high_watermark).contains(&from) {
@@ -196,34 +327,6 @@ impl<'a> Fetcher<'a> {
             });
         }
         Ok(())
-    }
-
-    async fn find_offset(&self, partition: i32, position: Position) -> Result<i64> {
-        let found = offsets::find(self.cluster, self.topic, &[partition], position).await?;
-        found.get(&partition).copied().ok_or(Error::IncompleteResponse { api: ApiKey::ListOffsets })
-    }
-
-    async fn fetch_from_leaders(&self) -> Vec<(i32, Result<CompletedFetch>)> {
-        let unfinished = self.partitions.iter().filter(|(_, cursor)| !cursor.is_finished());
-        let by_leader = self.cluster.by_leader(self.topic, unfinished.map(|(partition, _)| *partition));
-        let requests = by_leader.into_iter().map(|(leader, partitions)| async move {
-            // One error stands for all partitions of the leader: the next fetch requests all of them again.
-            self.fetch_from(leader, &partitions).await.unwrap_or_else(|error| vec![(partitions[0], Err(error))])
-        });
-        join_all(requests).await.into_iter().flatten().collect()
-    }
-
-    async fn fetch_from(
-        &self,
-        leader: Option<BrokerId>,
-        partitions: &[i32],
-    ) -> Result<Vec<(i32, Result<CompletedFetch>)>> {
-        let broker = self.cluster.leader_connection(leader).await?;
-        let response = broker.call(VERSIONS, &self.request(partitions)).await?;
-        Rejection::check(response.error_code, None)?;
-        let data = response.responses.into_iter().flat_map(|topic| topic.partitions);
-        let requested = data.filter(|data| partitions.binary_search(&data.partition_index).is_ok());
-        Ok(requested.map(|data| (data.partition_index, self.complete(data))).collect())
     }
 
     fn request(&self, partitions: &[i32]) -> FetchRequest {
@@ -265,6 +368,17 @@ impl<'a> Fetcher<'a> {
         let aborted = AbortedTransactions::new(data.aborted_transactions.as_deref().unwrap_or_default());
         Ok(CompletedFetch { batches: whole, aborted })
     }
+}
+
+async fn fetch_from(cluster: &ClusterClient, leader: Option<BrokerId>, request: FetchRequest) -> Result<FetchResponse> {
+    let response = cluster.leader_connection(leader).await?.call(VERSIONS, &request).await?;
+    Rejection::check(response.error_code, None)?;
+    Ok(response)
+}
+
+async fn find_offset(cluster: &ClusterClient, topic: &str, partition: i32, position: Position) -> Result<i64> {
+    let found = offsets::find(cluster, topic, &[partition], position).await?;
+    found.get(&partition).copied().ok_or(Error::IncompleteResponse { api: ApiKey::ListOffsets })
 }
 
 impl Cursor {

@@ -51,6 +51,11 @@ pub enum ConsumerEvent {
         /// The end of the log.
         high_watermark: i64,
     },
+    /// Reading could not start in a partition within the client's timeout. The consumer reads the others, and retries.
+    PartitionUnavailable {
+        /// The partition.
+        partition: i32,
+    },
     /// An open transaction has pending offsets of the group, and the member has been waiting for it for a while.
     WaitingForTransaction,
     /// The coordinator rejected a commit because the group had rebalanced. The records since the last commit will be delivered again.

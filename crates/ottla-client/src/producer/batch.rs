@@ -43,19 +43,32 @@ pub(super) struct ProducerIdAndEpoch {
 pub(super) struct ProducerBatch {
     records: Vec<ProducerRecord>,
     size: usize,
+    is_sealed: bool,
 }
 
 impl ProducerBatch {
-    /// Appends `record` to the last batch of `queue`, or to a new one if that is full.
+    /// Appends `record` to the last batch of `queue`, or to a new one if that is full or sealed.
     pub(super) fn enqueue(queue: &mut VecDeque<ProducerBatch>, record: ProducerRecord) {
         let size = record.size();
-        match queue.back_mut().filter(|last| last.size + size <= BATCH_BYTES_MAX) {
+        match queue.back_mut().filter(|last| !last.is_sealed && last.size + size <= BATCH_BYTES_MAX) {
             Some(last) => {
                 last.records.push(record);
                 last.size += size;
             }
-            None => queue.push_back(ProducerBatch { records: vec![record], size }),
+            None => queue.push_back(ProducerBatch { records: vec![record], size, is_sealed: false }),
         }
+    }
+
+    /// Keeps further records out of the batch. A retry must have the same records as the first attempt.
+    pub(super) fn seal(&mut self) {
+        self.is_sealed = true;
+    }
+
+    /// Removes the records that name neither a key nor a partition. The caller drops the batch if none is left.
+    pub(super) fn take_keyless(&mut self) -> Vec<ProducerRecord> {
+        let keyless = Vec::from_iter(self.records.extract_if(.., |it| it.key.is_none() && it.partition.is_none()));
+        self.size -= keyless.iter().map(ProducerRecord::size).sum::<usize>();
+        keyless
     }
 
     pub(super) fn record_count(&self) -> usize {
@@ -70,8 +83,11 @@ impl ProducerBatch {
     pub(super) fn split(mut self) -> [ProducerBatch; 2] {
         assert!(self.records.len() >= 2, "a batch has at least one record");
         let second = self.records.split_off(self.records.len() / 2);
-        [self.records, second]
-            .map(|records| ProducerBatch { size: records.iter().map(ProducerRecord::size).sum(), records })
+        [self.records, second].map(|records| ProducerBatch {
+            size: records.iter().map(ProducerRecord::size).sum(),
+            records,
+            is_sealed: true,
+        })
     }
 
     /// Encodes the batch, with a producer and base sequence if it is idempotent. The same arguments always give the same bytes.

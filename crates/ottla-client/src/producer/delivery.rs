@@ -1,146 +1,181 @@
 //! [`Delivery`]: sends batches to the leaders of their partitions, in order, and retries after retriable errors.
 //!
-//! Each partition has at most one batch in flight, which keeps the order. A batch without a response is sent again with the same sequence,
-//! so the records of an idempotent producer are written once, however often they are sent.
+//! Each leader has at most one request in flight, and each partition one batch, which keeps the order. Every partition
+//! retries and expires on its own. A batch without a response is sent again with the same sequence, so the records of an
+//! idempotent producer are written once, however often they are sent.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::RangeInclusive;
+use std::time::Duration;
 
-use futures_util::future::join_all;
-use ottla_net::timer;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use ottla_net::timer::{self, Instant};
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use ottla_protocol::messages::produce_response::PartitionProduceResponse;
 use ottla_protocol::messages::{BrokerId, ProduceRequest};
-use ottla_protocol::{ApiKey, ErrorCode};
 
-use super::batch::ProducerBatch;
-use super::{Acks, DeliveryFailure, DeliveryReport, FailedBatch, Producer, WrittenBatch};
-use crate::{BrokerError, ClusterError, Error, Rejection, Result, Retry, Topics, topic_name};
+use super::batch::{ProducerBatch, ProducerIdAndEpoch};
+use super::request::{self, Outcome, Unacknowledged};
+use super::sequences::{Sequences, init_producer_id};
+use super::{Acks, DeliveryFailure, DeliveryReport, FailedBatch, ProducerOptions, ProducerRecord, WrittenBatch};
+use crate::brokers::PATIENCE;
+use crate::{ClusterClient, Error, Result, Retry, topic_name};
 
-/// From the first version with record batches to the last that names topics and leaves transactions to the client.
-pub(super) const VERSIONS: RangeInclusive<i16> = 3..=11;
-
-/// The batches of each partition, in order.
-pub(super) type Queues = BTreeMap<i32, VecDeque<ProducerBatch>>;
-
-/// The state of one [`Producer::send`].
-pub(super) struct Delivery<'p, 'a> {
-    producer: &'p mut Producer<'a>,
-    /// The batches that are neither written nor failed. No queue is empty between two rounds.
-    queues: Queues,
-    /// Partitions whose first batch may have been written, though no response has confirmed it.
-    in_doubt: BTreeSet<i32>,
+/// The batches of a producer that are neither written nor failed.
+#[derive(Debug)]
+pub(super) struct Delivery<'a> {
+    cluster: &'a ClusterClient,
+    topic: &'a str,
+    options: ProducerOptions,
+    /// `None` unless the producer is idempotent.
+    sequences: Option<Sequences>,
+    /// No queue is empty between two steps.
+    queues: BTreeMap<i32, Queue>,
+    /// The leaders that have a request in flight, and its start.
+    in_flight: BTreeMap<BrokerId, Instant>,
+    events: FuturesUnordered<BoxFuture<'a, Event>>,
     report: DeliveryReport,
+    /// The partitions that batches were written to.
+    pub(super) written_to: BTreeSet<i32>,
 }
 
-/// The outcome of sending the first batch of some partitions: its base offset, if that is known.
-type Outcome = (Vec<i32>, Result<Option<i64>, Unacknowledged>);
+/// The batches of one partition, in order.
+#[derive(Debug, Default)]
+struct Queue {
+    batches: VecDeque<ProducerBatch>,
+    /// True while an event is to come for the partition.
+    is_busy: bool,
+    attempts: Attempts,
+}
 
-/// The reason that an attempt was not acknowledged.
-struct Unacknowledged {
-    error: Error,
-    /// True if the batch may have been written nevertheless.
+/// The attempts to write the first batch of a queue.
+#[derive(Debug, Default)]
+struct Attempts {
+    /// `None` before the first one.
+    retry: Option<Retry>,
+    has_failed: bool,
+    /// True if a failed one may have reached a broker.
+    was_sent: bool,
+    /// True if the batch may have been written, though no response has confirmed it.
     in_doubt: bool,
-    /// The index in the batch of the record that caused the failure, if the broker named one.
-    invalid_record: Option<usize>,
 }
 
-impl<'p, 'a> Delivery<'p, 'a> {
-    pub(super) fn new(producer: &'p mut Producer<'a>, queues: Queues) -> Self {
-        Delivery { producer, queues, in_doubt: BTreeSet::new(), report: DeliveryReport::default() }
-    }
+/// The end of a wait of some partitions.
+enum Event {
+    Produced(BrokerId, Vec<Outcome>),
+    ProducerId(Vec<i32>, Result<ProducerIdAndEpoch>),
+    Refreshed(Vec<i32>),
+}
 
-    /// Sends rounds of requests until every batch is written or has failed, and reports after each round.
-    pub(super) async fn run(mut self, mut on_report: impl FnMut(DeliveryReport)) {
-        let (cluster, topic) = (self.producer.cluster, [self.producer.topic]);
-        let mut retry = Retry::within(cluster.timeout());
-        while !self.queues.is_empty() {
-            let round = self.send_round(&retry).await;
-            on_report(std::mem::take(&mut self.report));
-            match round {
-                Ok(()) => retry = Retry::within(cluster.timeout()),
-                Err(error) if !retry.pause().await => self.expire(error),
-                // A failed refresh is ignored, because the next round reports the error.
-                Err(_) => drop(timer::timeout(retry.remaining(), cluster.metadata(Topics::Named(&topic))).await),
-            }
-        }
-        on_report(self.report);
-    }
-
-    /// Sends the first batch of each partition, in one request for each leader. Errors: the last one after which a batch is to be retried.
-    async fn send_round(&mut self, retry: &Retry) -> Result<()> {
-        let cluster = self.producer.cluster;
-        let partitions: Vec<i32> = self.queues.keys().copied().collect();
-        if let Some(sequences) = &mut self.producer.sequences {
-            let reset = timer::timeout(retry.remaining(), sequences.reset_unknown(cluster, &partitions)).await;
-            reset.map_err(|_| Error::TimedOut { awaited: "a producer id" })??;
-        }
-        let by_leader = cluster.by_leader(self.producer.topic, partitions);
-        let outcomes = join_all(by_leader.into_iter().map(|(leader, led)| self.send(leader, led, retry))).await;
-        let mut round = Ok(());
-        for (partitions, outcome) in outcomes.into_iter().flatten() {
-            let failure = match outcome {
-                Ok(base_offset) => {
-                    partitions.into_iter().for_each(|partition| self.on_written(partition, base_offset));
-                    continue;
-                }
-                Err(failure) => failure,
-            };
-            if failure.in_doubt {
-                self.in_doubt.extend(&partitions);
-            }
-            match failure.error.is_retriable() {
-                true => round = Err(failure.error),
-                false => self.on_failed(&partitions, failure),
-            }
-        }
-        self.queues.retain(|_, queue| !queue.is_empty());
-        round
-    }
-
-    /// Sends the first batch of each of `partitions` to `leader`. Each of them is in exactly one outcome.
-    async fn send(&self, leader: Option<BrokerId>, partitions: Vec<i32>, retry: &Retry) -> Vec<Outcome> {
-        match self.call(leader, &partitions, retry).await {
-            Ok(None) => vec![(partitions, Ok(None))],
-            Ok(Some(responses)) => {
-                let responses: BTreeMap<i32, _> = responses.iter().map(|response| (response.index, response)).collect();
-                let outcome = |partition| (vec![partition], acknowledgement(responses.get(&partition).copied()));
-                partitions.into_iter().map(outcome).collect()
-            }
-            Err(error) => {
-                let in_doubt = matches!(
-                    error,
-                    Error::Cluster(ClusterError::Broker(BrokerError::Call { api: ApiKey::Produce, .. }))
-                );
-                vec![(partitions, Err(Unacknowledged { error, in_doubt, invalid_record: None }))]
-            }
+impl<'a> Delivery<'a> {
+    pub(super) fn new(
+        cluster: &'a ClusterClient,
+        topic: &'a str,
+        options: ProducerOptions,
+        sequences: Option<Sequences>,
+    ) -> Self {
+        Delivery {
+            cluster,
+            topic,
+            options,
+            sequences,
+            queues: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
+            events: FuturesUnordered::new(),
+            report: DeliveryReport::default(),
+            written_to: BTreeSet::new(),
         }
     }
 
-    /// Sends one Produce request, and returns by the deadline of `retry`. With `acks=0` there is no response.
-    async fn call(
-        &self,
-        leader: Option<BrokerId>,
-        partitions: &[i32],
-        retry: &Retry,
-    ) -> Result<Option<Vec<PartitionProduceResponse>>> {
-        let connected = timer::timeout(retry.remaining(), self.producer.cluster.leader_connection(leader)).await;
-        let broker = connected.map_err(|_| Error::TimedOut { awaited: "a connection to the partition's leader" })??;
-        let request = self.request(partitions);
-        if self.producer.options.acks == Acks::None {
-            broker.send(VERSIONS, &request).await?;
-            return Ok(None);
-        }
-        let response = broker.call_within(retry.remaining(), VERSIONS, &request).await?;
-        Ok(Some(response.responses.into_iter().flat_map(|topic| topic.partition_responses).collect()))
+    pub(super) fn enqueue(&mut self, partition: i32, record: ProducerRecord) {
+        ProducerBatch::enqueue(&mut self.queues.entry(partition).or_default().batches, record);
     }
 
-    fn request(&self, partitions: &[i32]) -> ProduceRequest {
-        let Producer { cluster, topic, options, sequences, .. } = &*self.producer;
-        let data = partitions.iter().map(|partition| {
-            let sequence = sequences.as_ref().map(|sequences| sequences.next(*partition));
-            let records = self.queues[partition][0].encode(options.compression, sequence);
-            PartitionProduceData::default().with_index(*partition).with_records(Some(records))
+    /// Makes later records begin new batches.
+    pub(super) fn seal(&mut self) {
+        self.queues.values_mut().filter_map(|queue| queue.batches.back_mut()).for_each(ProducerBatch::seal);
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.queues.is_empty()
+    }
+
+    /// Returns true if a new record for `partition` would wait behind a retry, or for a leader that is slow to respond.
+    pub(super) fn is_stalled(&self, partition: i32, now: Instant) -> bool {
+        let mut slow = self.in_flight.iter().filter(|(_, sent_at)| now >= **sent_at + PATIENCE);
+        slow.any(|(leader, _)| self.cluster.leader(self.topic, partition) == Some(*leader))
+            || self.queues.get(&partition).is_some_and(|queue| queue.attempts.has_failed)
+    }
+
+    /// Removes the unsent records that wait in partitions without a leader, though any partition would do.
+    pub(super) fn take_stranded(&mut self) -> Vec<ProducerRecord> {
+        let mut stranded = Vec::new();
+        for (partition, queue) in &mut self.queues {
+            if !queue.is_busy && self.cluster.leader(self.topic, *partition).is_none() {
+                let unsent = queue.batches.iter_mut().skip(queue.attempts.was_sent.into());
+                stranded.extend(unsent.flat_map(ProducerBatch::take_keyless));
+                queue.batches.retain(|batch| batch.record_count() > 0);
+            }
+        }
+        self.queues.retain(|_, queue| !queue.batches.is_empty());
+        stranded
+    }
+
+    /// Sends what can be sent, and handles the next event. The future may be dropped.
+    pub(super) async fn step(&mut self) -> DeliveryReport {
+        self.dispatch();
+        if self.report.failures.is_empty()
+            && let Some(event) = self.events.next().await
+        {
+            self.on_event(event);
+        }
+        self.queues.retain(|_, queue| !queue.batches.is_empty());
+        std::mem::take(&mut self.report)
+    }
+
+    /// Refreshes the metadata after `pause`. `partitions` wait for that.
+    pub(super) fn refresh(&mut self, partitions: Vec<i32>, pause: Duration) {
+        let Delivery { cluster, topic, .. } = *self;
+        let within = self.occupy(&partitions);
+        self.events.push(Box::pin(async move {
+            timer::sleep(pause).await;
+            let _ = timer::timeout(within.saturating_sub(pause), cluster.refresh(&[topic])).await;
+            Event::Refreshed(partitions)
+        }));
+    }
+
+    fn dispatch(&mut self) {
+        let ready = self.queues.iter().filter(|(_, queue)| !queue.is_busy).map(|(partition, _)| *partition);
+        let (unknown, ready): (Vec<i32>, Vec<i32>) =
+            ready.partition(|partition| self.sequences.as_ref().is_some_and(|it| it.is_unknown(*partition)));
+        if !unknown.is_empty() {
+            self.request_producer_id(unknown);
+        }
+        for (leader, partitions) in self.cluster.by_leader(self.topic, ready) {
+            match leader {
+                Some(leader) if self.in_flight.contains_key(&leader) => {}
+                Some(leader) => self.produce(leader, partitions),
+                None => self.on_unsent(partitions, Error::Rejected(ErrorCode::LeaderNotAvailable.into())),
+            }
+        }
+    }
+
+    fn request_producer_id(&mut self, partitions: Vec<i32>) {
+        let init = timer::timeout(self.occupy(&partitions), init_producer_id(self.cluster));
+        self.events.push(Box::pin(async move {
+            Event::ProducerId(partitions, init.await.unwrap_or(Err(Error::TimedOut { awaited: "a producer id" })))
+        }));
+    }
+
+    /// Sends the first batch of each of `partitions`.
+    fn produce(&mut self, leader: BrokerId, partitions: Vec<i32>) {
+        let Delivery { cluster, topic, options, .. } = *self;
+        let data = partitions.iter().map(|&partition| {
+            let sequence = self.sequences.as_ref().map(|sequences| sequences.next(partition));
+            let batch = &mut self.queue(partition).batches[0];
+            batch.seal();
+            let records = batch.encode(options.compression, sequence);
+            PartitionProduceData::default().with_index(partition).with_records(Some(records))
         });
         let topic = TopicProduceData::default().with_name(topic_name(topic)).with_partition_data(data.collect());
         let acks = match options.acks {
@@ -148,90 +183,143 @@ impl<'p, 'a> Delivery<'p, 'a> {
             Acks::Leader => 1,
             Acks::None => 0,
         };
-        ProduceRequest::default().with_acks(acks).with_timeout_ms(cluster.timeout_ms()).with_topic_data(vec![topic])
+        let request = ProduceRequest::default()
+            .with_acks(acks)
+            .with_timeout_ms(cluster.timeout_ms())
+            .with_topic_data(vec![topic]);
+        let outcomes = request::send(cluster, leader, request, self.occupy(&partitions));
+        self.in_flight.insert(leader, timer::now());
+        self.events.push(Box::pin(async move { Event::Produced(leader, outcomes.await) }));
+    }
+
+    /// Makes `partitions` wait for an event. Returns the time until the last of them expires.
+    fn occupy(&mut self, partitions: &[i32]) -> Duration {
+        partitions.iter().for_each(|partition| self.queue(*partition).is_busy = true);
+        let remaining = partitions.iter().map(|partition| self.retry(*partition).remaining()).max();
+        remaining.unwrap_or(self.cluster.timeout())
+    }
+
+    fn release(&mut self, partitions: &[i32]) {
+        partitions.iter().for_each(|partition| self.queue(*partition).is_busy = false);
+    }
+
+    fn on_event(&mut self, event: Event) {
+        match event {
+            Event::Produced(leader, outcomes) => {
+                self.in_flight.remove(&leader);
+                self.on_outcomes(outcomes);
+            }
+            Event::ProducerId(partitions, Ok(producer)) => {
+                self.sequences.as_mut().expect("the producer is idempotent").reset(&partitions, producer);
+                self.release(&partitions);
+            }
+            Event::ProducerId(partitions, Err(error)) => self.on_unsent(partitions, error),
+            Event::Refreshed(partitions) => self.release(&partitions),
+        }
+    }
+
+    fn on_unsent(&mut self, partitions: Vec<i32>, error: Error) {
+        self.on_outcomes(vec![(partitions, Err(error.into()))]);
+    }
+
+    fn on_outcomes(&mut self, outcomes: Vec<Outcome>) {
+        let mut pauses = BTreeMap::new();
+        for (partitions, outcome) in outcomes {
+            self.release(&partitions);
+            match outcome {
+                Ok(base_offset) => partitions.into_iter().for_each(|partition| self.on_written(partition, base_offset)),
+                Err(failure) => pauses.extend(self.on_unacknowledged(partitions, failure)),
+            }
+        }
+        if let Some(pause) = pauses.values().copied().min() {
+            self.refresh(pauses.into_keys().collect(), pause);
+        }
     }
 
     fn on_written(&mut self, partition: i32, base_offset: Option<i64>) {
-        let record_ids = self.pop(partition).record_ids();
-        let record_count = record_ids.len();
-        self.in_doubt.remove(&partition);
-        if let Some(sequences) = &mut self.producer.sequences {
-            sequences.on_written(partition, record_count);
+        let record_ids = self.pop(partition).0.record_ids();
+        if let Some(sequences) = &mut self.sequences {
+            sequences.on_written(partition, record_ids.len());
         }
-        self.producer.written_to.insert(partition);
-        self.report.written += record_count as u64;
+        self.written_to.insert(partition);
+        self.report.written += record_ids.len() as u64;
         self.report.batches.push(WrittenBatch { partition, base_offset, record_ids });
     }
 
-    /// Fails the first batch of each of `partitions`. A batch that is too large for the topic is split instead, and sent again.
-    fn on_failed(&mut self, partitions: &[i32], failure: Unacknowledged) {
+    /// Returns those of `partitions` that are to be retried, each with its pause.
+    fn on_unacknowledged(&mut self, partitions: Vec<i32>, failure: Unacknowledged) -> Vec<(i32, Duration)> {
+        // A silent leader may well have replicated the batch, and without sequences the next one would write it again.
+        let may_duplicate = self.sequences.is_none() && failure.in_doubt && failure.error.is_abandoned();
+        let is_retriable = failure.error.is_retriable() && !may_duplicate;
+        let mut pauses = Vec::new();
         let mut batches = Vec::new();
-        for &partition in partitions {
-            let (batch, in_doubt) = (self.pop(partition), self.take_doubt(partition));
-            if failure.error.code() == Some(ErrorCode::MessageTooLarge) && batch.record_count() > 1 {
-                let queue = self.queues.entry(partition).or_default();
-                batch.split().into_iter().rev().for_each(|half| queue.push_front(half));
-                continue;
+        for &partition in &partitions {
+            let attempts = &mut self.queue(partition).attempts;
+            attempts.has_failed = true;
+            attempts.was_sent |= failure.was_sent;
+            attempts.in_doubt |= failure.in_doubt;
+            if !is_retriable {
+                batches.extend(self.fail(partition, &failure));
+            } else if let Some(pause) = self.retry(partition).next_pause() {
+                pauses.push((partition, pause));
+            } else {
+                batches.extend(self.expire(partition));
             }
-            let record_ids = batch.record_ids();
-            let invalid_record_id = failure.invalid_record.and_then(|index| record_ids.get(index).copied());
-            batches.push(FailedBatch { partition, record_ids, invalid_record_id, in_doubt });
         }
         if !batches.is_empty() {
-            self.report.failures.push(DeliveryFailure { error: failure.error, timed_out: false, batches });
+            self.report.failures.push(DeliveryFailure { error: failure.error, timed_out: is_retriable, batches });
+        }
+        pauses
+    }
+
+    /// Fails the first batch of `partition`. A batch that is too large for the topic is split instead, and sent again.
+    fn fail(&mut self, partition: i32, failure: &Unacknowledged) -> Option<FailedBatch> {
+        let (batch, Attempts { in_doubt, .. }) = self.pop(partition);
+        let code = failure.error.code();
+        if in_doubt || matches!(code, Some(ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId)) {
+            self.forget_sequence(partition);
+        }
+        if code == Some(ErrorCode::MessageTooLarge) && batch.record_count() > 1 {
+            batch.split().into_iter().rev().for_each(|half| self.queue(partition).batches.push_front(half));
+            return None;
+        }
+        let record_ids = batch.record_ids();
+        let invalid_record_id = failure.invalid_record.and_then(|index| record_ids.get(index).copied());
+        Some(FailedBatch { partition, record_ids, invalid_record_id, in_doubt })
+    }
+
+    /// Fails all batches of `partition`. Only the first can be in doubt: the others were never sent.
+    fn expire(&mut self, partition: i32) -> Vec<FailedBatch> {
+        let Queue { batches, attempts, .. } = std::mem::take(self.queue(partition));
+        if attempts.was_sent {
+            self.forget_sequence(partition);
+        }
+        let failed = batches.iter().enumerate().map(|(index, batch)| FailedBatch {
+            partition,
+            record_ids: batch.record_ids(),
+            invalid_record_id: None,
+            in_doubt: attempts.in_doubt && index == 0,
+        });
+        failed.collect()
+    }
+
+    fn forget_sequence(&mut self, partition: i32) {
+        if let Some(sequences) = &mut self.sequences {
+            sequences.forget(partition);
         }
     }
 
-    /// Fails all remaining batches.
-    fn expire(&mut self, error: Error) {
-        let mut batches = Vec::new();
-        for (partition, queue) in std::mem::take(&mut self.queues) {
-            for batch in queue {
-                // Only the first batch can be in doubt: the others were never sent.
-                let in_doubt = self.take_doubt(partition);
-                batches.push(FailedBatch {
-                    partition,
-                    record_ids: batch.record_ids(),
-                    invalid_record_id: None,
-                    in_doubt,
-                });
-            }
-        }
-        self.report.failures.push(DeliveryFailure { error, timed_out: true, batches });
+    fn pop(&mut self, partition: i32) -> (ProducerBatch, Attempts) {
+        let queue = self.queue(partition);
+        (queue.batches.pop_front().expect("no queue is empty"), std::mem::take(&mut queue.attempts))
     }
 
-    fn pop(&mut self, partition: i32) -> ProducerBatch {
-        self.queues.get_mut(&partition).and_then(VecDeque::pop_front).expect("a batch was sent for the partition")
+    fn retry(&mut self, partition: i32) -> &mut Retry {
+        let timeout = self.cluster.timeout();
+        self.queue(partition).attempts.retry.get_or_insert_with(|| Retry::within(timeout))
     }
 
-    /// Returns true if the failed batch of `partition` may have been written, which leaves the partition's next sequence unknown.
-    fn take_doubt(&mut self, partition: i32) -> bool {
-        let in_doubt = self.in_doubt.remove(&partition);
-        if let Some(sequences) = self.producer.sequences.as_mut().filter(|_| in_doubt) {
-            sequences.on_failed_in_doubt(partition);
-        }
-        in_doubt
+    fn queue(&mut self, partition: i32) -> &mut Queue {
+        self.queues.get_mut(&partition).expect("the partition has batches")
     }
-}
-
-/// Interprets the response for one partition.
-fn acknowledgement(response: Option<&PartitionProduceResponse>) -> Result<Option<i64>, Unacknowledged> {
-    let Some(response) = response else {
-        let error = Error::IncompleteResponse { api: ApiKey::Produce };
-        return Err(Unacknowledged { error, in_doubt: true, invalid_record: None });
-    };
-    let Some(rejection) = Rejection::of(response.error_code, response.error_message.as_ref()) else {
-        return Ok(Some(response.base_offset));
-    };
-    if rejection.code() == Some(ErrorCode::DuplicateSequenceNumber) {
-        // The batch was written before, and the response was lost.
-        return Ok(None);
-    }
-    let record_error = response.record_errors.first();
-    Err(Unacknowledged {
-        in_doubt: response.base_offset >= 0
-            || matches!(rejection.code(), Some(ErrorCode::RequestTimedOut | ErrorCode::NotEnoughReplicasAfterAppend)),
-        invalid_record: record_error.and_then(|record| usize::try_from(record.batch_index).ok()),
-        error: rejection.with_detail(record_error.and_then(|record| record.batch_index_error_message.as_ref())).into(),
-    })
 }

@@ -1,25 +1,26 @@
 //! [`Producer`]: writes records to one topic.
 //!
-//! `partitioner.rs` and `batch.rs` sort records into batches, `delivery.rs` sends and retries these, and `sequences.rs` makes the retries
-//! idempotent. `transactional/` has [`TransactionalProducer`], which writes to many topics at once.
+//! `partitioner.rs` and `batch.rs` sort records into batches, `delivery.rs` schedules and retries these, `request.rs`
+//! sends them, and `sequences.rs` makes the retries idempotent. `transactional/` has [`TransactionalProducer`], which
+//! writes to many topics at once.
 
 mod batch;
 mod delivery;
 mod partitioner;
 mod report;
+mod request;
 mod sequences;
 mod transactional;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ottla_net::timer::{self, Instant};
 use ottla_protocol::messages::ApiVersionsRequest;
 use ottla_records::Compression;
 
-use self::batch::ProducerBatch;
 pub use self::batch::ProducerRecord;
-use self::delivery::{Delivery, Queues};
-use self::partitioner::Partitioner;
+use self::delivery::Delivery;
+use self::partitioner::partition_of;
 pub use self::report::{DeliveryFailure, DeliveryReport, FailedBatch, WrittenBatch};
 use self::sequences::Sequences;
 pub use self::transactional::{AfterRejection, Committed, TopicRecords, TransactionalProducer};
@@ -27,6 +28,9 @@ use crate::{ClusterClient, Result};
 
 /// Time to wait for a topic that the broker creates automatically.
 const CREATION_MAX: Duration = Duration::from_secs(5);
+
+/// The interval at which a producer that avoids partitions without a leader checks if they have one again.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Kafka's `acks`: the replicas that must have a record before it counts as written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,17 +60,20 @@ impl Default for ProducerOptions {
     }
 }
 
-/// A producer of one topic. It has no background task and no buffer: the records of one [`Producer::send`] are batched together.
+/// A producer of one topic. It has no background task: records travel only while one of its futures is polled.
 #[derive(Debug)]
 pub struct Producer<'a> {
     cluster: &'a ClusterClient,
     topic: &'a str,
     options: ProducerOptions,
-    partitioner: Partitioner,
-    /// `None` unless the producer is idempotent.
-    sequences: Option<Sequences>,
-    /// The partitions that batches were written to.
-    written_to: BTreeSet<i32>,
+    /// At least 1.
+    partition_count: i32,
+    /// Chooses the partition of records without a key (KIP-480).
+    turn: usize,
+    /// True if the turn passes with each call, and not with each record.
+    is_sticky: bool,
+    recheck_at: Instant,
+    delivery: Delivery<'a>,
 }
 
 impl<'a> Producer<'a> {
@@ -74,29 +81,39 @@ impl<'a> Producer<'a> {
     ///
     /// Errors: those of [`ClusterClient::await_topic`], and the rejection of InitProducerId.
     pub async fn new(cluster: &'a ClusterClient, topic: &'a str, options: ProducerOptions) -> Result<Producer<'a>> {
-        let partitioner = Partitioner::new(cluster.await_topic(topic, CREATION_MAX.min(cluster.timeout())).await?);
+        let partition_count = cluster.await_topic(topic, CREATION_MAX.min(cluster.timeout())).await?;
         let is_idempotent = options.enable_idempotence && options.acks == Acks::All;
         let sequences = if is_idempotent { Some(Sequences::init(cluster).await?) } else { None };
-        Ok(Producer { cluster, topic, options, partitioner, sequences, written_to: BTreeSet::new() })
+        let delivery = Delivery::new(cluster, topic, options, sequences);
+        let recheck_at = timer::now() + RECHECK_INTERVAL;
+        Ok(Producer { cluster, topic, options, partition_count, turn: 0, is_sticky: true, recheck_at, delivery })
     }
 
     /// Looks up the topic again, which may have got more partitions. Errors: those of [`ClusterClient::await_topic`].
     pub async fn refresh(&mut self) -> Result<()> {
-        self.partitioner.set_partition_count(self.cluster.await_topic(self.topic, Duration::ZERO).await?);
+        self.partition_count = self.cluster.await_topic(self.topic, Duration::ZERO).await?;
         Ok(())
     }
 
     /// The number of partitions that the topic had when it was last looked up. Keys are hashed over these.
     pub fn partition_count(&self) -> i32 {
-        self.partitioner.partition_count()
+        self.partition_count
     }
 
-    /// Sends `records`, and returns when each is acknowledged or has failed. Retriable errors are retried until no progress was made for
-    /// the client's timeout. Each partition gets its records in order; a batch that fails does not stop those behind it.
+    /// Spreads the records without a key evenly over the partitions, also within one call. `turn` chooses the next one.
+    pub fn spread(&mut self, turn: usize) {
+        self.turn = turn;
+        self.is_sticky = false;
+    }
+
+    /// Sends `records`, and returns when each is acknowledged or has failed. Retriable errors are retried until a
+    /// partition has made no progress for the client's timeout. Each partition gets its records in order; a batch that is
+    /// rejected does not stop those behind it.
     ///
-    /// Records with a key go to the partition that Kafka's Java producer would choose. Those without go to one partition in each call.
+    /// Records with a key go to the partition that Kafka's Java producer would choose. Those without go to one partition
+    /// in each call, which has a leader if any does.
     ///
-    /// If the future is dropped, the producer must be dropped too: its sequence numbers may be behind those of the brokers.
+    /// If the future is dropped, the records stay queued, and the next call reports them too.
     pub async fn send(&mut self, records: Vec<ProducerRecord>) -> DeliveryReport {
         let mut total = DeliveryReport::default();
         let add = |report: DeliveryReport| {
@@ -109,21 +126,55 @@ impl<'a> Producer<'a> {
     }
 
     /// Like [`Producer::send`], but reports results as they become known: one partition may fail while another is still being retried.
-    pub async fn send_reporting(&mut self, records: Vec<ProducerRecord>, on_report: impl FnMut(DeliveryReport)) {
-        let mut queues = Queues::new();
-        for record in records {
-            let partition = record.partition.unwrap_or_else(|| self.partitioner.partition(record.key.as_deref()));
-            ProducerBatch::enqueue(queues.entry(partition).or_default(), record);
+    pub async fn send_reporting(&mut self, records: Vec<ProducerRecord>, mut on_report: impl FnMut(DeliveryReport)) {
+        self.enqueue(records);
+        while !self.is_idle() {
+            on_report(self.next_report().await);
         }
-        self.partitioner.rotate();
-        Delivery::new(self, queues).run(on_report).await;
+    }
+
+    /// Queues `records` as [`Producer::send`] does, without waiting for them or for earlier ones. The caller bounds their
+    /// number, and calls [`Producer::next_report`] until the producer is idle.
+    pub fn enqueue(&mut self, records: Vec<ProducerRecord>) {
+        let mut choices = None;
+        for record in records {
+            let partition = partition_of(&record, self.partition_count).unwrap_or_else(|| {
+                let choices = choices.get_or_insert_with(|| self.keyless_partitions());
+                let partition = choices[self.turn % choices.len()];
+                self.turn = self.turn.wrapping_add(usize::from(!self.is_sticky));
+                partition
+            });
+            self.delivery.enqueue(partition, record);
+        }
+        self.turn = self.turn.wrapping_add(usize::from(self.is_sticky && choices.is_some()));
+    }
+
+    /// Like [`Producer::enqueue`], but `records` share no batch with others, and so no rejection.
+    pub fn enqueue_apart(&mut self, records: Vec<ProducerRecord>) {
+        self.delivery.seal();
+        self.enqueue(records);
+        self.delivery.seal();
+    }
+
+    /// Returns true if every record has been reported.
+    pub fn is_idle(&self) -> bool {
+        self.delivery.is_idle()
+    }
+
+    /// Sends queued records until a request or a pause ends. The report may be empty. The future may be dropped.
+    pub async fn next_report(&mut self) -> DeliveryReport {
+        if (0..self.partition_count).any(|partition| self.cluster.leader(self.topic, partition).is_some()) {
+            let stranded = self.delivery.take_stranded();
+            self.enqueue(stranded);
+        }
+        self.delivery.step().await
     }
 
     /// Waits until the brokers have received everything that was sent with `acks=0`. They do not respond to such requests, but a response
     /// to a later one on the same connection shows that they have read them. With other `acks` it returns at once.
-    pub async fn flush(&self) -> Result<()> {
+    pub async fn flush(&mut self) -> Result<()> {
         if self.options.acks == Acks::None {
-            let by_leader = self.cluster.by_leader(self.topic, self.written_to.iter().copied());
+            let by_leader = self.cluster.by_leader(self.topic, self.delivery.written_to.iter().copied());
             for (leader, _) in by_leader {
                 let Some(leader) = leader else { continue };
                 let Some(broker) = self.cluster.broker(leader).await? else { continue };
@@ -131,5 +182,18 @@ impl<'a> Producer<'a> {
             }
         }
         Ok(())
+    }
+
+    /// The partitions that are best for records without a key; at least one.
+    fn keyless_partitions(&mut self) -> Vec<i32> {
+        let available = self.cluster.available_partitions(self.topic, self.partition_count);
+        let now = timer::now();
+        if available.len() < self.partition_count as usize && now >= self.recheck_at {
+            self.recheck_at = now + RECHECK_INTERVAL;
+            self.delivery.refresh(Vec::new(), Duration::ZERO);
+        }
+        let prompt =
+            Vec::from_iter(available.iter().copied().filter(|partition| !self.delivery.is_stalled(*partition, now)));
+        if prompt.is_empty() { available } else { prompt }
     }
 }

@@ -1,36 +1,16 @@
-//! [`Partitioner`]: chooses the partition of a record.
+//! Chooses the partition of a record.
 //!
 //! Source: Kafka `BuiltInPartitioner`, `Utils.murmur2`: a key always goes to the partition that Kafka's Java producer would choose.
 
-/// Hashes keys, and sticks to one partition for records without a key (KIP-480).
-#[derive(Debug)]
-pub(super) struct Partitioner {
-    /// At least 1.
-    partition_count: i32,
-    sticky: i32,
+use super::ProducerRecord;
+
+/// The partition that `record` names, or else that of its key; `None` if any will do.
+pub(super) fn partition_of(record: &ProducerRecord, partition_count: i32) -> Option<i32> {
+    record.partition.or_else(|| Some(partition_of_key(record.key.as_deref()?, partition_count)))
 }
 
-impl Partitioner {
-    pub(super) fn new(partition_count: i32) -> Partitioner {
-        Partitioner { partition_count, sticky: 0 }
-    }
-
-    pub(super) fn partition_count(&self) -> i32 {
-        self.partition_count
-    }
-
-    pub(super) fn set_partition_count(&mut self, partition_count: i32) {
-        *self = Partitioner { partition_count, sticky: self.sticky % partition_count };
-    }
-
-    pub(super) fn partition(&self, key: Option<&[u8]>) -> i32 {
-        key.map_or(self.sticky, |key| (murmur2(key) & i32::MAX) % self.partition_count)
-    }
-
-    /// Moves records without a key on to the next partition.
-    pub(super) fn rotate(&mut self) {
-        self.sticky = (self.sticky + 1) % self.partition_count;
-    }
+fn partition_of_key(key: &[u8], partition_count: i32) -> i32 {
+    (murmur2(key) & i32::MAX) % partition_count
 }
 
 fn murmur2(bytes: &[u8]) -> i32 {
@@ -72,17 +52,7 @@ mod tests {
     #[test]
     fn every_key_has_a_partition() {
         for n in 0..1000_u32 {
-            assert!((0..7).contains(&Partitioner::new(7).partition(Some(&n.to_be_bytes()))));
-        }
-    }
-
-    #[test]
-    fn only_records_without_a_key_rotate_over_the_partitions() {
-        let mut partitioner = Partitioner::new(3);
-        for sticky in [0, 1, 2, 0] {
-            assert_eq!(partitioner.partition(None), sticky);
-            assert_eq!(partitioner.partition(Some(b"abc")), 479_470_107 % 3);
-            partitioner.rotate();
+            assert!((0..7).contains(&partition_of_key(&n.to_be_bytes(), 7)));
         }
     }
 }

@@ -30,8 +30,7 @@ pub struct WrittenBatch {
 pub struct DeliveryFailure {
     /// The error; after a timeout, that of the last attempt.
     pub error: Error,
-    /// True if the error is retriable, and the batches expired because retries made no progress for the client's timeout. Only the last
-    /// failure of a report can be such a one.
+    /// True if the error is retriable, and the batches expired because retries made no progress for the client's timeout.
     pub timed_out: bool,
     /// The batches.
     pub batches: Vec<FailedBatch>,

@@ -44,30 +44,33 @@ impl Sequences {
         self.next.insert(partition, (producer, increment_sequence(sequence, record_count)));
     }
 
-    /// Notes that a batch failed which may have been written.
-    pub(super) fn on_failed_in_doubt(&mut self, partition: i32) {
+    /// Notes that the broker may expect another sequence, as after a failed batch that may have been written.
+    pub(super) fn forget(&mut self, partition: i32) {
         self.unknown.insert(partition);
     }
 
-    /// Gives each of `partitions` whose next sequence is unknown a new producer id, whose sequences begin at 0.
-    pub(super) async fn reset_unknown(&mut self, cluster: &ClusterClient, partitions: &[i32]) -> Result<()> {
+    /// Returns true if `partition` needs a [`reset`](Self::reset) before its next batch.
+    pub(super) fn is_unknown(&self, partition: i32) -> bool {
+        self.unknown.contains(&partition)
+    }
+
+    /// Gives `partitions` a new producer id, whose sequences begin at 0.
+    pub(super) fn reset(&mut self, partitions: &[i32], producer: ProducerIdAndEpoch) {
         for partition in partitions {
-            if self.unknown.contains(partition) {
-                self.next.insert(*partition, (init_producer_id(cluster).await?, 0));
-                self.unknown.remove(partition);
-            }
+            self.next.insert(*partition, (producer, 0));
+            self.unknown.remove(partition);
         }
-        Ok(())
     }
 }
 
-async fn init_producer_id(cluster: &ClusterClient) -> Result<ProducerIdAndEpoch> {
+/// Gets a new producer id. A repeated request only leaves an id unused.
+pub(super) async fn init_producer_id(cluster: &ClusterClient) -> Result<ProducerIdAndEpoch> {
     let request = InitProducerIdRequest::default()
         .with_transactional_id(None)
         .with_transaction_timeout_ms(cluster.timeout_ms())
         .with_producer_id(wire::ProducerId(-1))
         .with_producer_epoch(-1);
-    let response = cluster.call_any(INIT_PRODUCER_ID_VERSIONS, &request).await?;
+    let response = cluster.look_up(INIT_PRODUCER_ID_VERSIONS, &request).await?;
     // The code names the cluster, but the right to write to any topic would suffice.
     let is_unauthorized = response.error_code == ErrorCode::ClusterAuthorizationFailed.code();
     let message = is_unauthorized.then(|| "the ACLs allow this user to write to no topic".into());

@@ -2,4 +2,5 @@
 
 mod cluster;
 mod records;
+mod silence;
 mod testing;

@@ -24,11 +24,12 @@ use tokio::runtime::Handle;
 
 use crate::testing::{FnService, PORT, steady};
 
-const TOPIC: &str = "orders";
+pub(crate) const TOPIC: &str = "orders";
 
 /// The APIs that the broker serves, each in one version.
 const APIS: &[(ApiKey, i16)] = &[
     (ApiKey::Metadata, 9),
+    (ApiKey::DescribeCluster, 0),
     (ApiKey::InitProducerId, 4),
     (ApiKey::Produce, 9),
     (ApiKey::Fetch, 12),
@@ -144,11 +145,11 @@ impl Broker {
     }
 }
 
-fn decode<R: Request>(version: i16, body: Bytes) -> R {
+pub(crate) fn decode<R: Request>(version: i16, body: Bytes) -> R {
     R::decode(version, body).expect("a request")
 }
 
-fn api_versions() -> ApiVersionsResponse {
+pub(crate) fn api_versions() -> ApiVersionsResponse {
     let api = |(api, version): &(ApiKey, i16)| {
         api_versions_response::ApiVersion::default()
             .with_api_key(api.code())
@@ -194,11 +195,11 @@ fn spawnable<F: Future + Send>(future: F) -> F {
     future
 }
 
-async fn producer(cluster: &ClusterClient) -> Producer<'_> {
+pub(crate) async fn producer(cluster: &ClusterClient) -> Producer<'_> {
     spawnable(Producer::new(cluster, TOPIC, ProducerOptions::default())).await.expect("the topic exists")
 }
 
-fn records(ids: std::ops::Range<u64>) -> Vec<ProducerRecord> {
+pub(crate) fn records(ids: std::ops::Range<u64>) -> Vec<ProducerRecord> {
     let value = Some(Bytes::from_static(b"x"));
     let record =
         ProducerRecord { id: 0, partition: None, timestamp: Timestamp(1), key: None, value, headers: [].into() };

@@ -44,6 +44,11 @@ impl<'a> GroupCoordinator<'a> {
         GroupCoordinator { cluster, group, connection: None }
     }
 
+    /// Moves the connection to a new client of the same coordinator.
+    pub(super) fn take(&mut self) -> GroupCoordinator<'a> {
+        GroupCoordinator { connection: self.connection.take(), ..*self }
+    }
+
     /// Sends a JoinGroup, which waits until the other members have joined.
     pub(super) async fn join(&mut self, request: &JoinGroupRequest) -> Result<JoinGroupResponse> {
         self.call(REBALANCE_MAX, JOIN_VERSIONS, request, |response| response.error_code).await

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::consumer::Partitions;
 
@@ -32,6 +34,12 @@ const PENDING_EVENT_DELAY: Duration = Duration::from_secs(2);
 /// The number of partitions of each topic.
 type PartitionCounts = BTreeMap<String, i32>;
 
+/// The outcome of a request that was sent beside the member's work.
+enum Reply {
+    Heartbeat(Result<()>),
+    Commit(ByPartition<i64>, Result<()>),
+}
+
 /// A member that subscribes to one topic.
 #[derive(Debug)]
 pub(super) struct GroupMember<'a> {
@@ -41,6 +49,9 @@ pub(super) struct GroupMember<'a> {
     on_event: fn(ConsumerEvent),
     membership: Membership,
     coordinator: GroupCoordinator<'a>,
+    /// At most one request, which has taken the coordinator's connection along. It outlives the call that sent it, so a
+    /// coordinator that is slow or silent holds up no records.
+    in_flight: FuturesUnordered<BoxFuture<'a, (GroupCoordinator<'a>, Reply)>>,
     /// The offsets to be committed.
     stored: Offsets,
     /// The offsets that the group has committed.
@@ -63,6 +74,7 @@ impl<'a> GroupMember<'a> {
             on_event,
             membership: Membership::new(group, topic),
             coordinator: GroupCoordinator::new(cluster, group),
+            in_flight: FuturesUnordered::new(),
             stored: Offsets::new(),
             committed: Offsets::new(),
             assigned_topics: None,
@@ -74,7 +86,8 @@ impl<'a> GroupMember<'a> {
 
     /// Joins or rejoins the group until the member has an assignment. Returns its partitions.
     pub(super) async fn join(&mut self) -> Result<Vec<i32>> {
-        let rejected = |source| Error::Join { group: self.group.to_owned(), source };
+        let group = self.group;
+        let rejected = |source| Error::Join { group: group.to_owned(), source };
         loop {
             let sync = match self.membership.next() {
                 Next::Join(request) => {
@@ -116,6 +129,7 @@ impl<'a> GroupMember<'a> {
                 (self.on_event)(ConsumerEvent::WaitingForTransaction);
             }
             self.keep_alive(timer::sleep(PENDING_PAUSE)).await?;
+            self.settle().await?;
         }
         Ok(None)
     }
@@ -125,9 +139,11 @@ impl<'a> GroupMember<'a> {
         if !self.membership.is_assigned_incrementally() {
             return Ok(true);
         }
+        self.settle().await?;
         let is_reconciling = self.coordinator.is_reconciling().await?;
         // The heartbeat reveals partitions that have become free, and a group that has removed this member.
-        self.heartbeat().await?;
+        self.send_heartbeat();
+        self.settle().await?;
         Ok(!is_reconciling && self.is_stable())
     }
 
@@ -144,9 +160,12 @@ impl<'a> GroupMember<'a> {
     pub(super) async fn keep_alive<T>(&mut self, work: impl Future<Output = T>) -> Result<Option<T>> {
         let mut work = pin!(work);
         while self.is_stable() {
+            let is_idle = self.in_flight.is_empty();
+            let deadline = self.next_deadline();
             tokio::select! {
                 biased;
-                () = timer::sleep_until(self.next_deadline()) => self.on_deadline().await?,
+                Some((coordinator, reply)) = self.in_flight.next() => self.on_reply(coordinator, reply)?,
+                () = timer::sleep_until(deadline), if is_idle => self.on_deadline().await?,
                 done = &mut work => return Ok(Some(done)),
             }
         }
@@ -155,24 +174,25 @@ impl<'a> GroupMember<'a> {
 
     /// Commits the stored offsets. If the group has rebalanced, they are dropped instead, and the member has to rejoin.
     pub(super) async fn commit_or_discard(&mut self) -> Result<()> {
-        if let Err(error) = self.commit().await {
-            self.rejoin_after(error)?;
-            self.stored.clear();
-            (self.on_event)(ConsumerEvent::CommitLost);
-        }
-        Ok(())
+        self.settle().await?;
+        self.send_commit();
+        self.settle().await
     }
 
     /// Commits the stored offsets.
     pub(super) async fn commit(&mut self) -> Result<()> {
-        let offsets: ByPartition<i64> =
-            self.uncommitted().map(|(partition, offset)| ((self.topic.to_owned(), *partition), *offset)).collect();
-        if offsets.is_empty() {
-            return Ok(());
+        // An earlier commit must not overtake this one, which covers its offsets whatever became of it.
+        if let Some((coordinator, reply)) = self.in_flight.next().await {
+            self.coordinator = coordinator;
+            if let Reply::Commit(offsets, Ok(())) = reply {
+                self.on_committed(offsets);
+            }
         }
-        self.coordinator.commit(&self.membership.identity(), &offsets).await?;
-        self.committed.extend(offsets.into_iter().map(|((_, partition), offset)| (partition, offset)));
-        self.commit_at = timer::now() + COMMIT_INTERVAL;
+        let offsets = self.offsets_to_commit();
+        if !offsets.is_empty() {
+            self.coordinator.commit(&self.membership.identity(), &offsets).await?;
+            self.on_committed(offsets);
+        }
         Ok(())
     }
 
@@ -187,6 +207,10 @@ impl<'a> GroupMember<'a> {
         self.stored.iter().filter(|(partition, offset)| self.committed.get(partition) != Some(offset))
     }
 
+    fn offsets_to_commit(&self) -> ByPartition<i64> {
+        self.uncommitted().map(|(partition, offset)| ((self.topic.to_owned(), *partition), *offset)).collect()
+    }
+
     fn next_deadline(&self) -> Instant {
         let commit_at = self.uncommitted().next().is_some().then_some(self.commit_at);
         let metadata_at = self.assigned_topics.is_some().then_some(self.metadata_at);
@@ -195,23 +219,63 @@ impl<'a> GroupMember<'a> {
 
     async fn on_deadline(&mut self) -> Result<()> {
         if timer::now() >= self.heartbeat_at {
-            self.heartbeat().await?;
-        }
-        if self.is_stable() && timer::now() >= self.commit_at {
-            self.commit_or_discard().await?;
-        }
-        if self.is_stable() && timer::now() >= self.metadata_at {
+            self.send_heartbeat();
+        } else if timer::now() >= self.metadata_at {
             self.check_partition_counts().await?;
+        } else {
+            self.send_commit();
         }
         Ok(())
     }
 
-    async fn heartbeat(&mut self) -> Result<()> {
-        if let Err(error) = self.coordinator.heartbeat(&self.membership.heartbeat_request()).await {
-            self.rejoin_after(error)?;
+    fn send_heartbeat(&mut self) {
+        let request = self.membership.heartbeat_request();
+        let mut coordinator = self.coordinator.take();
+        self.in_flight.push(Box::pin(async move {
+            let outcome = coordinator.heartbeat(&request).await;
+            (coordinator, Reply::Heartbeat(outcome))
+        }));
+    }
+
+    fn send_commit(&mut self) {
+        let offsets = self.offsets_to_commit();
+        if offsets.is_empty() {
+            return;
         }
-        self.heartbeat_at = timer::now() + HEARTBEAT_INTERVAL;
+        let identity = self.membership.identity();
+        let mut coordinator = self.coordinator.take();
+        self.in_flight.push(Box::pin(async move {
+            let outcome = coordinator.commit(&identity, &offsets).await;
+            (coordinator, Reply::Commit(offsets, outcome))
+        }));
+    }
+
+    /// Waits for the request in flight, if there is one.
+    async fn settle(&mut self) -> Result<()> {
+        let Some((coordinator, reply)) = self.in_flight.next().await else { return Ok(()) };
+        self.on_reply(coordinator, reply)
+    }
+
+    fn on_reply(&mut self, coordinator: GroupCoordinator<'a>, reply: Reply) -> Result<()> {
+        self.coordinator = coordinator;
+        match reply {
+            Reply::Heartbeat(outcome) => {
+                outcome.or_else(|error| self.rejoin_after(error))?;
+                self.heartbeat_at = timer::now() + HEARTBEAT_INTERVAL;
+            }
+            Reply::Commit(offsets, Ok(())) => self.on_committed(offsets),
+            Reply::Commit(_, Err(error)) => {
+                self.rejoin_after(error)?;
+                self.stored.clear();
+                (self.on_event)(ConsumerEvent::CommitLost);
+            }
+        }
         Ok(())
+    }
+
+    fn on_committed(&mut self, offsets: ByPartition<i64>) {
+        self.committed.extend(offsets.into_iter().map(|((_, partition), offset)| (partition, offset)));
+        self.commit_at = timer::now() + COMMIT_INTERVAL;
     }
 
     /// Revokes the partitions if `error` means that the member has to rejoin. Errors: any other `error`.

@@ -35,13 +35,9 @@ use crate::{ClusterClient, Error, Result};
 /// ```
 #[derive(Debug)]
 pub struct GroupConsumer<'a> {
-    cluster: &'a ClusterClient,
-    topic: &'a str,
     options: ConsumerOptions,
     member: GroupMember<'a>,
     fetcher: Fetcher<'a>,
-    /// With `stop_at_end`, the end that each partition had when this member first got it.
-    ends: Offsets,
 }
 
 impl<'a> GroupConsumer<'a> {
@@ -49,24 +45,16 @@ impl<'a> GroupConsumer<'a> {
     pub fn new(cluster: &'a ClusterClient, group: &'a str, topic: &'a str, options: ConsumerOptions) -> Self {
         let member = GroupMember::new(cluster, group, topic, options.on_event);
         let fetcher = Fetcher::unassigned(cluster, topic, options);
-        GroupConsumer { cluster, topic, options, member, fetcher, ends: Offsets::new() }
+        GroupConsumer { options, member, fetcher }
     }
 
     /// Commits the offsets that were stored for the previous assignment, joins the group, and waits for a new assignment. Reading resumes
     /// at the group's committed offsets. The group may have begun another rebalance when this returns.
     pub async fn join(&mut self) -> Result<()> {
-        let (cluster, topic) = (self.cluster, self.topic);
         self.member.commit_or_discard().await?;
-        let mut partitions = self.member.join().await?;
-        let Some(mut positions) = self.member.committed(&partitions).await? else { return Ok(()) };
-        partitions.retain(|partition| !positions.contains_key(partition));
-        positions.extend(self.options.start_offsets(cluster, topic, &partitions).await?);
-        if self.options.stop_at_end {
-            let new: Vec<i32> =
-                positions.keys().copied().filter(|partition| !self.ends.contains_key(partition)).collect();
-            self.ends.extend(self.options.end_offsets(cluster, topic, &new).await?);
-        }
-        self.fetcher.assign(positions, self.options.stop_at_end.then_some(&self.ends)).await?;
+        let partitions = self.member.join().await?;
+        let Some(positions) = self.member.committed(&partitions).await? else { return Ok(()) };
+        self.fetcher.assign(&partitions, &positions).await?;
         // The start offsets are committed too, so that the group's lag is known from now on.
         self.member.store_offsets(self.fetcher.positions());
         Ok(())

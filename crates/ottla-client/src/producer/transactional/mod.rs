@@ -13,7 +13,7 @@ use ottla_net::timer;
 use self::coordinator::TransactionCoordinator;
 use self::transaction::{Queues, Transaction};
 use super::batch::{ProducerBatch, ProducerIdAndEpoch, ProducerRecord};
-use super::partitioner::Partitioner;
+use super::partitioner::partition_of;
 use crate::{ClusterClient, Rejection, Result};
 
 /// Time for the abort of a transaction that has failed. Otherwise the next producer of the id aborts it, or its timeout.
@@ -58,7 +58,7 @@ pub struct TransactionalProducer<'a> {
     /// The next sequence of each partition that was written to.
     sequences: BTreeMap<(String, i32), i32>,
     /// Counts transactions. It chooses the partition of records without a key.
-    turn: i32,
+    turn: usize,
 }
 
 impl<'a> TransactionalProducer<'a> {
@@ -92,17 +92,18 @@ impl<'a> TransactionalProducer<'a> {
     fn enqueue(&mut self, topics: Vec<TopicRecords>) -> Queues {
         let mut queues = Queues::new();
         for TopicRecords { topic, partition_count, records } in topics {
-            let (partitioner, mut by_partition) = (Partitioner::new(partition_count), BTreeMap::new());
+            let available = self.cluster.available_partitions(&topic, partition_count);
+            let sticky = available[self.turn % available.len()];
+            let mut by_partition = BTreeMap::new();
             for record in records {
-                let by_key = || record.key.as_deref().map(|key| partitioner.partition(Some(key)));
-                let partition = record.partition.or_else(by_key).unwrap_or(self.turn % partition_count);
+                let partition = partition_of(&record, partition_count).unwrap_or(sticky);
                 ProducerBatch::enqueue(by_partition.entry(partition).or_default(), record);
             }
             for (partition, batches) in by_partition {
                 queues.entry((topic.clone(), partition)).or_default().batches.extend(batches);
             }
         }
-        self.turn = self.turn.checked_add(1).unwrap_or(0);
+        self.turn = self.turn.wrapping_add(1);
         queues
     }
 }

@@ -11,8 +11,8 @@ use ottla_records::increment_sequence;
 
 use super::{AfterRejection, Committed, TransactionalProducer};
 use crate::producer::batch::ProducerBatch;
-use crate::producer::delivery::VERSIONS;
-use crate::{Error, Rejection, Result, Retry, Topics, topic_name};
+use crate::producer::request::VERSIONS;
+use crate::{Error, Rejection, Result, Retry, topic_name};
 
 /// A topic and the index of one of its partitions.
 type Partition = (String, i32);
@@ -71,8 +71,7 @@ impl<'p, 'a> Transaction<'p, 'a> {
                 Err(_) => {
                     let topics =
                         Vec::from_iter(BTreeSet::from_iter(self.queues.keys().map(|(topic, _)| topic.as_str())));
-                    // A failed refresh is ignored, because the next round reports the error.
-                    drop(timer::timeout(retry.remaining(), cluster.metadata(Topics::Named(&topics))).await);
+                    let _ = timer::timeout(retry.remaining(), cluster.refresh(&topics)).await;
                 }
             }
         }

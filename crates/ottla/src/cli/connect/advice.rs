@@ -95,7 +95,9 @@ fn broker_advice(failure: BrokerError, bootstrap: &[Endpoint]) -> Error {
         BrokerError::Call { endpoint, api, source: CallError::Closed } => {
             anyhow!("{endpoint} closed the connection before it responded to {api}: see the broker's log")
         }
-        other @ (BrokerError::Call { .. } | BrokerError::NotServed { .. }) => other.into(),
+        other @ (BrokerError::Call { .. } | BrokerError::NotServed { .. } | BrokerError::Abandoned { .. }) => {
+            other.into()
+        }
     }
 }
 
@@ -121,7 +123,7 @@ fn refusing_address(failure: &BrokerError) -> Option<String> {
         BrokerError::Unreachable { endpoint, source } => {
             (source.kind() == io::ErrorKind::ConnectionRefused).then(|| endpoint.to_string())
         }
-        BrokerError::NotServed { .. } | BrokerError::Call { .. } => None,
+        BrokerError::NotServed { .. } | BrokerError::Call { .. } | BrokerError::Abandoned { .. } => None,
     }
 }
 

@@ -154,6 +154,9 @@ fn report(event: ConsumerEvent) {
         ConsumerEvent::OffsetReset { partition, from, to, log_start_offset, high_watermark } => note(format_args!(
             "offset {from} is out of range for partition {partition} ({log_start_offset} to {high_watermark}): reset to {to}"
         )),
+        ConsumerEvent::PartitionUnavailable { partition } => {
+            note(format_args!("partition {partition} is unavailable, and will be read when it has a leader again"));
+        }
         ConsumerEvent::WaitingForTransaction => {
             note(
                 "waiting for an open transaction with pending offsets of the group: see `ottla transaction list --open`",

@@ -175,8 +175,9 @@ async fn send_input(
         let mut records = Vec::with_capacity(available.len());
         let parsed = produce.parse(available, clock.wall(), &mut records);
         let mut timeout_reason = None;
-        // A timeout fails all remaining batches, so it is in the last report.
-        let sending = producer.send_reporting(records, |report| timeout_reason = account(session, report, tally));
+        let sending = producer.send_reporting(records, |report| {
+            timeout_reason = account(session, report, tally).or(timeout_reason.take())
+        });
         lines.read_during(session.timeout() / 2, sending).await;
         if let Some(reason) = timeout_reason
             && lines.are_waiting()
@@ -208,7 +209,7 @@ fn account(session: &Session, report: DeliveryReport, tally: &mut Tally) -> Opti
             tally.add_failed(batch);
             note(describe_lines(batch, timed_out.then(|| session.timeout()), &reason));
         }
-        timeout_reason = timed_out.then_some(reason);
+        timeout_reason = timed_out.then_some(reason).or(timeout_reason);
     }
     timeout_reason
 }

@@ -27,6 +27,9 @@ pub struct LogConfig {
     pub producer_id_expiration_ms: u64,
     /// The settings of compaction, if `cleanup.policy` contains `compact`.
     pub compaction: Option<CompactionConfig>,
+    /// True if a segment that is mostly below the log start offset is rewritten without that part. Streams need it:
+    /// they have no retention that would delete the rest.
+    pub rewrites_trimmed: bool,
 }
 
 /// The settings of a compacted log.
@@ -70,6 +73,7 @@ impl Default for LogConfig {
             file_delete_delay: Duration::from_secs(60),
             producer_id_expiration_ms: DAY_MS,
             compaction: None,
+            rewrites_trimmed: false,
         }
     }
 }

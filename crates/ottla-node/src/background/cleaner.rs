@@ -1,4 +1,4 @@
-//! [`LogCleaner`]: compacts the logs whose `cleanup.policy` asks for it.
+//! [`LogCleaner`]: compacts the logs whose `cleanup.policy` asks for it, and rewrites the trimmed segments of streams.
 //!
 //! Each log directory has a loop of its own, so that a disk that hangs delays no other. The loops share the memory for keys and the rate. A
 //! compaction is many short jobs on the workers, between which other background work can run and the node can stop.
@@ -102,8 +102,7 @@ impl LogCleaner {
                 return;
             }
             let mut partitions = logs.partitions(&self.replicas);
-            partitions
-                .retain(|partition| partition.config().log.compaction.is_some() && partition.log().size_in_bytes() > 0);
+            partitions.retain(|partition| is_cleaned(partition));
             self.skip_uncleanable(&mut partitions);
             if partitions.is_empty() || !self.is_on() {
                 continue;
@@ -233,6 +232,12 @@ impl LogCleaner {
             );
         }
     }
+}
+
+fn is_cleaned(partition: &Partition) -> bool {
+    let config = &partition.config().log;
+    let is_trimmed = config.rewrites_trimmed && partition.log().log_start_offset().0 > 0;
+    (config.compaction.is_some() || is_trimmed) && partition.log().size_in_bytes() > 0
 }
 
 fn key_of(partition: &Partition) -> (TopicId, PartitionIndex) {

@@ -80,6 +80,7 @@ fn log_config(topic: &TopicSettings, broker: &BrokerSettings) -> LogConfig {
         segment_index_bytes: topic.segment_index_bytes,
         index_interval_bytes: topic.index_interval_bytes,
         delete_old_segments: topic.cleanup_policy.delete,
+        rewrites_trimmed: topic.redis_stream,
         retention_ms: topic.retention.map(|span| millis(span).unsigned_abs()),
         retention_bytes: topic.retention_bytes,
         file_delete_delay: topic.file_delete_delay,

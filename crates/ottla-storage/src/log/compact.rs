@@ -12,20 +12,28 @@ use crate::clean::is_older;
 use crate::error::Result;
 use crate::producers::snapshot_file;
 use crate::segment::{Segment, segments_from};
-use crate::{Compaction, CompactionConfig, CompactionOptions};
+use crate::{Compaction, CompactionConfig, CompactionOptions, FileToken};
 
 /// The size from which on [`Log::roll_if_outgrown`] closes an active segment, and the same for one that has had no record for a while.
 const OUTGROWN_BYTES: u64 = 256 << 10;
 const OUTGROWN_AT_REST_BYTES: u64 = 4 << 10;
 const REST_MS: u64 = 10_000;
 
+/// The bytes below the log start offset that are worth a rewrite, unless segments are smaller than four times this.
+const TRIMMED_BYTES_MIN: u32 = 1 << 20;
+
 impl Log {
-    /// Closes the active segment of a compacted log if its first record has waited for `max.compaction.lag.ms`. Returns true if it did.
+    /// Closes the active segment if the cleaner has work in it: its first record has waited for
+    /// `max.compaction.lag.ms`, or it is mostly trimmed. Returns true if it did.
     pub fn roll_if_overdue(&mut self, now: Timestamp) -> Result<bool> {
-        match self.config.compaction {
-            Some(config) if self.is_overdue(&self.active, &config, now)? => self.roll(now).map(|()| true),
-            _ => Ok(false),
+        let is_overdue = match self.config.compaction {
+            Some(config) => self.is_overdue(&self.active, &config, now)?,
+            None => self.active.base_offset() < self.log_start_offset() && self.is_mostly_trimmed()?,
+        };
+        if is_overdue {
+            self.roll(now)?;
         }
+        Ok(is_overdue)
     }
 
     /// Closes the active segment of a compacted log if it is larger than all others together, so that the log's size follows the number
@@ -60,9 +68,9 @@ impl Log {
         high_watermark: Offset,
         options: CompactionOptions,
     ) -> Result<Option<Compaction>> {
-        let Some(config) = self.config.compaction else { return Ok(None) };
         let Some(token) = self.try_token() else { return Ok(None) };
-        let mut segments = self.cleanable_segments(high_watermark, &config, options.now)?;
+        let Some(config) = self.config.compaction else { return self.plan_rewrite(token, high_watermark, &options) };
+        let mut segments = self.cleanable_segments(high_watermark, config.lag_ms_min, options.now)?;
         segments.truncate(self.due_segment_count(&segments, &config, &options)?);
         let first_dirty = self.compacted.first_dirty.max(self.log_start_offset());
         let Some(end) = segments.last().map(|last| last.published().end_offset) else { return Ok(None) };
@@ -71,7 +79,41 @@ impl Log {
         let at_end =
             snapshot_file::read(self.disk(), &self.directory, end)?.map(|then| then.of_those_in(&self.producers));
         let filter = Filter::new(at_end.as_ref().unwrap_or(&self.producers), first_dirty, &config, &options);
-        Ok(Some(Compaction::new(self, token, segments, first_dirty, filter, &options)))
+        Ok(Some(Compaction::new(self, token, segments, first_dirty, Some(filter), &options)))
+    }
+
+    /// Plans a compaction of the first segment that removes only the batches below the log start offset.
+    fn plan_rewrite(
+        &mut self,
+        token: FileToken,
+        high_watermark: Offset,
+        options: &CompactionOptions,
+    ) -> Result<Option<Compaction>> {
+        let Some(first) = self.cleanable_segments(high_watermark, 0, options.now)?.into_iter().next() else {
+            return Ok(None);
+        };
+        if !self.is_mostly_trimmed()? {
+            return Ok(None);
+        }
+        let end = first.published().end_offset;
+        self.leave_journal_below(end)?;
+        Ok(Some(Compaction::new(self, token, vec![first], end, None, options)))
+    }
+
+    /// True if the segment of the log start offset has more bytes below that offset than the whole log has above it.
+    /// A rewrite then frees more than it copies.
+    fn is_mostly_trimmed(&self) -> Result<bool> {
+        let start = self.log_start_offset();
+        let segments = self.segments();
+        let kept = segments_from(&segments, start);
+        let total: u64 = kept.iter().map(|segment| segment.published().size).sum();
+        let trimmed_min = u64::from(TRIMMED_BYTES_MIN.min(self.config.segment_bytes / 4)).max(total / 2);
+        let first = &kept[0];
+        if !self.config.rewrites_trimmed || first.base_offset() >= start || first.published().size <= trimmed_min {
+            return Ok(false);
+        }
+        let file = first.file(self.disk(), &self.environment.segment_cache)?;
+        Ok(first.find(self.disk(), &file, start)?.is_some_and(|batch| batch.position > trimmed_min))
     }
 
     /// The closed and synced segments whose records are decided and old enough. They also lie below the checkpointed recovery point,
@@ -79,7 +121,7 @@ impl Log {
     fn cleanable_segments(
         &mut self,
         high_watermark: Offset,
-        config: &CompactionConfig,
+        lag_ms_min: u64,
         now: Timestamp,
     ) -> Result<Vec<Arc<Segment>>> {
         let end = self.last_stable_offset(high_watermark).min(self.checkpointed).min(self.whole_up_to());
@@ -88,8 +130,8 @@ impl Log {
             segments_from(&segments, self.log_start_offset()).split_last().expect("a log has a segment");
         let mut cleanable = Vec::new();
         for segment in closed.iter().take_while(|it| it.published().end_offset <= end && !self.is_unsynced(it)) {
-            let may_be_young = config.lag_ms_min > 0 && segment.published().end_offset > self.compacted.first_dirty;
-            if may_be_young && self.has_younger_record(segment, config.lag_ms_min, now)? {
+            let may_be_young = lag_ms_min > 0 && segment.published().end_offset > self.compacted.first_dirty;
+            if may_be_young && self.has_younger_record(segment, lag_ms_min, now)? {
                 break;
             }
             cleanable.push(segment.clone());
@@ -139,10 +181,9 @@ impl Log {
         Ok(segment.largest_timestamp(&self.environment)?.is_some_and(|(newest, _)| !is_older(newest, now, age_ms)))
     }
 
-    /// True if the log is still compacted, and `segment` has been neither deleted, nor truncated, nor given up.
+    /// True if `segment` has been neither deleted, nor truncated, nor given up.
     pub(crate) fn may_compact(&self, segment: &Arc<Segment>) -> bool {
-        self.config.compaction.is_some()
-            && Arc::ptr_eq(&segments_from(&self.segments(), segment.base_offset())[0], segment)
+        Arc::ptr_eq(&segments_from(&self.segments(), segment.base_offset())[0], segment)
             && segment.published().end_offset <= self.whole_up_to()
     }
 

@@ -90,7 +90,8 @@ pub struct Compaction {
     /// The last segment with records in the key map. If it is truncated, the map may name records that are gone.
     newest: Arc<Segment>,
     keys: KeyMap,
-    filter: Filter,
+    /// Without one, all batches from the log start offset on are kept as they are.
+    filter: Option<Filter>,
     phase: Phase,
     /// The offset of the next record to copy.
     copy_from: Offset,
@@ -112,7 +113,7 @@ impl Compaction {
         token: FileToken,
         segments: Vec<Arc<Segment>>,
         first_dirty: Offset,
-        filter: Filter,
+        filter: Option<Filter>,
         options: &CompactionOptions,
     ) -> Compaction {
         let reader = log.reader().strict();
@@ -127,8 +128,8 @@ impl Compaction {
             step_bytes: options.step_bytes,
             sources: segments.into(),
             newest,
+            phase: if filter.is_some() { Phase::Map } else { Phase::Copy },
             filter,
-            phase: Phase::Map,
             copy_from: log.log_start_offset(),
             staged: None,
             report: CompactionReport::default(),
@@ -155,7 +156,8 @@ impl Compaction {
     }
 
     fn is_outdated(&self, log: &Log) -> bool {
-        self.token.is_revoked() || !log.may_compact(&self.newest)
+        let is_switched_off = self.filter.is_some() && log.config().compaction.is_none();
+        is_switched_off || self.token.is_revoked() || !log.may_compact(&self.newest)
     }
 
     /// Works through [`CompactionOptions::step_bytes`] of the log. Blocks; needs no lock.
@@ -193,9 +195,9 @@ impl Compaction {
         self.report.bytes_before += staged.replaced().iter().map(|segment| segment.published().size).sum::<u64>();
         self.report.bytes_after += staged.size();
         self.phase = if self.sources.is_empty() { Phase::Done } else { Phase::Copy };
-        if self.phase == Phase::Done {
+        if let (Phase::Done, Some(filter)) = (self.phase, &self.filter) {
             let progress =
-                CleanerCheckpoint { first_dirty: self.keys.end_offset(), delete_horizon: self.filter.next_horizon() };
+                CleanerCheckpoint { first_dirty: self.keys.end_offset(), delete_horizon: filter.next_horizon() };
             lock().on_compacted(progress);
             progress.write(disk, self.token.directory()).map_err(SwapError::Harmless)?;
         }
@@ -273,7 +275,11 @@ impl Compaction {
                 ends_segment = !staged.has_room_for(batch, next)?;
             }
             let aborted = chunk.aborted_transaction(batch.header());
-            if let Some(kept) = self.filter.apply(batch, &self.keys, aborted.is_some(), is_last && ends_segment)? {
+            let kept = match &mut self.filter {
+                Some(filter) => filter.apply(batch, &self.keys, aborted.is_some(), is_last && ends_segment)?,
+                None => Some(batch.clone()),
+            };
+            if let Some(kept) = kept {
                 staged.add(&kept, aborted)?;
             }
         }

@@ -374,3 +374,24 @@ fn a_corrupt_transaction_index_makes_no_compaction_drop_committed_records() {
     table.fixture.disk.rot(&table.fixture.path("00000000000000000000.txnindex"), 17, 2).unwrap();
     assert!(matches!(compact(&table.log, options(NOW)), Err(Error::CorruptBatch { offset: Offset(1) })));
 }
+
+#[test]
+fn a_mostly_trimmed_segment_is_rewritten_with_all_its_other_records() {
+    let fixture = Fixture::with(LogConfig { rewrites_trimmed: true, ..small_segments(10_000) });
+    let table = Table { log: Mutex::new(fixture.create()), fixture };
+    append_numbers(&mut table.log.lock(), 100);
+    let size = table.log.lock().size_in_bytes();
+    for (start, is_rewritten) in [(40, false), (90, true), (99, false)] {
+        table.log.lock().advance_log_start_offset(Offset(start), Offset(100)).unwrap();
+        assert_eq!(table.log.lock().roll_if_overdue(NOW).unwrap(), is_rewritten);
+        table.checkpoint();
+        assert_eq!(compact(&table.log, options(NOW)).unwrap(), is_rewritten);
+        assert_eq!(read_all(&table.log.lock().reader()), numbers(start..100));
+    }
+    assert!(table.log.lock().size_in_bytes() < size / 9);
+    for recovery_point in [0, 100] {
+        let (log, _) = table.fixture.after_power_cut(1).recover(recovery_point);
+        assert_eq!(read_all(&log.reader()), numbers(90..100));
+        assert_eq!(log.whole_up_to().min(Offset(100)), Offset(100));
+    }
+}

@@ -11,7 +11,7 @@ use crate::home::{Home, make_folder};
 use crate::{RespClient, free_port, wait};
 
 /// The version whose streams Ottla serves. Debian's is older.
-const PACKAGE: &str = "redis-server=7.2.8";
+const PACKAGE: &str = "redis-server=7.2.11";
 
 /// A running Redis on a free port of 127.0.0.1. Dropping it kills the process.
 #[derive(Debug)]

@@ -112,7 +112,9 @@ impl Group {
 impl Progress {
     /// The progress once `entry` is delivered.
     fn after(self, entry: Position, entries: &Entries, summary: &Summary) -> Progress {
-        let entries_read = match self.entries_read.filter(|_| !summary.has_deletions_from(self.last_delivered_id)) {
+        let may_have_skipped =
+            self.last_delivered_id < summary.first_id || summary.has_deletions_from(self.last_delivered_id);
+        let entries_read = match self.entries_read.filter(|_| !may_have_skipped) {
             // The stream's counters include markers and aborted records. So must this one, or the lag would never return to 0.
             Some(read) => {
                 let passed = self.next_offset.map_or(0, |next_offset| entries.count_kept(next_offset..entry.offset));

@@ -101,6 +101,15 @@ fn the_lag_is_unknown_while_a_deletion_lies_ahead() {
 }
 
 #[test]
+fn entries_that_were_trimmed_unread_are_no_lag() {
+    with_deliveries().check(
+        "XTRIM s MAXLEN 1 => :4
+         XREADGROUP GROUP g bob STREAMS s > => [[5-0 [n 5]]]
+         XINFO GROUPS s => [{name g consumers :2 pending :4 last-delivered-id 5-0 entries-read :5 lag :0}]",
+    );
+}
+
+#[test]
 fn an_id_that_comes_again_after_xsetid_is_neither_delivered_nor_counted() {
     with_deliveries().check(
         "XTRIM s MAXLEN 0 => :5

@@ -6,11 +6,11 @@ use bytes::Bytes;
 use ottla_base::{Offset, Timestamp};
 
 use crate::command::op::{Deferred, GroupOp, GroupRead, GroupStart, Op};
-use crate::entries::{Addition, Entries, check_group_id, last_usable_id};
+use crate::entries::{Addition, Entries, Position, check_group_id, last_usable_id};
 use crate::group::{Group, Name, Progress};
 use crate::limits::{GROUPS_MAX, REPLY_BYTES_MAX, RUN_BYTES_MAX, check_state};
 use crate::stored::{self, Loaded, Writes};
-use crate::{Change, Command, EntryId, Error, LoadError, Log, Outcome, Protocol, Writer, info};
+use crate::{Change, Command, Error, LoadError, Log, Outcome, Protocol, Writer, info};
 
 /// Commands of one client.
 #[derive(Clone, Copy, Debug)]
@@ -21,6 +21,15 @@ pub struct Job<'a> {
     pub protocol: Protocol,
     /// True for a MULTI: all of its commands run or none, and consecutive XADDs are in one batch if they fit into one.
     pub is_atomic: bool,
+    /// The end of the entries that were confirmed when the job arrived. A blocking read of `$` gets the later ones,
+    /// because it was waiting when they were confirmed.
+    pub confirmed_end: Offset,
+}
+
+impl Job<'_> {
+    fn awaits_new_entries(&self) -> bool {
+        !self.is_atomic && matches!(self.commands, [read] if read.awaits_new_entries())
+    }
 }
 
 /// The state of one stream on its leader.
@@ -65,7 +74,7 @@ impl Stream {
     /// Runs `jobs` in order, and returns the outcomes of each. Consecutive XADDs become one batch, even those of different jobs.
     ///
     /// Once the replies exceed some MiB, no more commands run, except the rest of an atomic job. Lists of outcomes are then short or empty,
-    /// and the caller submits the rest again. The first command always runs.
+    /// and the caller submits the rest again. It does the same with a blocking read of `$` that came before an XADD.
     pub fn run(&mut self, log: &mut dyn Log, jobs: &[Job<'_>], now: Timestamp) -> Vec<Vec<Outcome>> {
         self.entries.observe(log);
         let outcomes = jobs.iter().map(|job| Vec::with_capacity(job.commands.len())).collect();
@@ -86,12 +95,20 @@ impl Stream {
                 let outcome = if run.reply_bytes - bytes_before > REPLY_BYTES_MAX && command.op.has_unbounded_reply() {
                     Err(Error::new(format!("ERR the replies of this MULTI exceed {} MiB", REPLY_BYTES_MAX >> 20)))
                 } else {
-                    self.run_one(log, command, job.protocol, now)
+                    self.run_one(log, command, job, now)
                 };
                 run.push(job_index, outcome.unwrap_or_else(Outcome::from));
             }
         }
         self.add(log, &mut run, now);
+        for (job, outcomes) in jobs.iter().zip(&mut run.outcomes) {
+            // Its time may be up by the end of the sync, and its next `$` would skip what later jobs have added.
+            if matches!(outcomes[..], [Outcome::Empty(_)])
+                && matches!(first_unconfirmed(job, &mut self.entries, log), Ok(Some(_)))
+            {
+                outcomes.clear();
+            }
+        }
         self.entries.shrink_cache();
         run.outcomes
     }
@@ -159,10 +176,10 @@ impl Stream {
         &mut self,
         log: &mut dyn Log,
         command: &Command,
-        protocol: Protocol,
+        job: &Job<'_>,
         now: Timestamp,
     ) -> Result<Outcome, Error> {
-        let (mut out, entries) = (Writer::new(protocol), &mut self.entries);
+        let (mut out, entries) = (Writer::new(job.protocol), &mut self.entries);
         match &command.op {
             Op::Add(_) => unreachable!("XADDs run in batches"),
             Op::Trim(trim) => out.integer(entries.trim(log, trim)?),
@@ -174,8 +191,11 @@ impl Stream {
             Op::Len => out.integer(entries.summary(log)?.length),
             Op::Range(range) => entries.write_range(log, range, &mut out)?,
             Op::Read { after, count } => {
-                // No entry is after `$`.
-                if let Some(first) = entries.first_after(log, after.unwrap_or(EntryId::MAX))? {
+                let first = match after {
+                    Some(id) => entries.first_after(log, *id)?,
+                    None => first_unconfirmed(job, entries, log)?,
+                };
+                if let Some(first) = first {
                     entries.write_from(log, first, *count, &mut out, |_| ())?;
                 }
             }
@@ -244,6 +264,14 @@ impl Run<'_> {
         }
         self.outcomes[job_index].push(outcome);
     }
+}
+
+/// The first entry for `job`, if that is a blocking read of `$`.
+fn first_unconfirmed(job: &Job<'_>, entries: &mut Entries, log: &mut dyn Log) -> Result<Option<Position>, Error> {
+    if !job.awaits_new_entries() || entries.last(log)?.is_none_or(|last| last.offset < job.confirmed_end) {
+        return Ok(None);
+    }
+    entries.first_from(log, job.confirmed_end)
 }
 
 fn run_in_group(

@@ -98,11 +98,15 @@ impl StreamClient {
             return Ok(vec![failed; reads.len()]);
         }
         let mut outcomes = self.run_each(reads, protocol).await?;
+        // A slow round may have used up the time. The next `$` would skip what has become visible meanwhile.
+        let mut is_overdue =
+            reads.iter().any(Command::awaits_new_entries) && ends_at.is_some_and(|ends_at| ends_at <= timer::now());
         let Some(mut reads) = block.and_then(|_| continuations(reads, &outcomes)) else { return Ok(outcomes) };
         loop {
             let wait = ends_at.map_or(Duration::MAX, |ends_at| ends_at.saturating_duration_since(timer::now()));
             // A read at the end of the time could wait for another client's sync.
-            if wait.is_zero() || !self.watch(&reads, wait.min(WATCH_MAX)).await && wait <= WATCH_MAX {
+            let has_timed_out = wait.is_zero() || !self.watch(&reads, wait.min(WATCH_MAX)).await && wait <= WATCH_MAX;
+            if has_timed_out && !std::mem::take(&mut is_overdue) {
                 return Ok(outcomes);
             }
             outcomes = self.run_each(&reads, protocol).await?;
@@ -256,7 +260,10 @@ impl StreamClient {
             return self.run(commands, protocol, false).await;
         }
         let mut outcomes = Vec::with_capacity(commands.len());
-        for some in commands.chunks(STREAMS_AT_A_TIME) {
+        // `$` must stand for the same moment in all streams, and has little to read.
+        let at_a_time =
+            if commands.iter().all(Command::awaits_new_entries) { commands.len() } else { STREAMS_AT_A_TIME };
+        for some in commands.chunks(at_a_time) {
             let runs = some.iter().map(|command| self.run(slice::from_ref(command), protocol, false));
             outcomes.extend(try_join_all(runs).await?.into_iter().flatten());
             if outcomes.iter().map(reply_bytes).sum::<usize>() >= READ_BYTES_MAX {

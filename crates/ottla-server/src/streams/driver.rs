@@ -69,6 +69,7 @@ pub(super) async fn run(broker: Arc<Broker>, led: Arc<LedStream>) {
             Ok(Err(fault)) => return fault,
             Err(_) => return stalled(&led),
         };
+        led.on_loaded();
         let (broker, led, watchers) = (broker.clone(), led.clone(), Watchers::default());
         Driver { broker, led, token, sequence: 0, watchers, next_trim_at: timer::now() }.serve(stream).await
     };
@@ -211,6 +212,7 @@ impl Driver {
         if !changes.is_empty() {
             self.write(changes).await?;
         }
+        self.led.set_unconfirmed_from(None);
         self.led.put_back(round.reply());
         Some(stream)
     }
@@ -243,10 +245,11 @@ impl Round {
     /// Blocks.
     fn run(broker: &Broker, led: &LedStream, stream: &mut Stream, work: Vec<Submitted>) -> Round {
         let (began_at, now) = (broker.clock().now(), broker.clock().wall());
-        let jobs = work.iter().map(|Submitted { work, .. }| Job {
+        let jobs = work.iter().map(|Submitted { work, confirmed_end, .. }| Job {
             commands: &work.commands,
             protocol: work.protocol,
             is_atomic: work.is_atomic,
+            confirmed_end: *confirmed_end,
         });
         let mut log = PartitionLog::new(led, now);
         let outcomes = stream.run(&mut log, &jobs.collect::<Vec<_>>(), now);

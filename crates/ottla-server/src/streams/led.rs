@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::LeaderEpoch;
+use ottla_base::{LeaderEpoch, Offset};
 use ottla_coordinator::PartitionId;
 use ottla_replica::Partition;
 use ottla_stream::{Command, Error, Outcome, Protocol};
@@ -47,6 +47,8 @@ pub(super) enum Fault {
 /// Work, and the way to its client. If that is dropped, the outcome is unknown.
 pub(super) struct Submitted {
     pub(super) work: Work,
+    /// See [`ottla_stream::Job::confirmed_end`].
+    pub(super) confirmed_end: Offset,
     pub(super) reply: oneshot::Sender<Result<Done, Fault>>,
 }
 
@@ -64,6 +66,8 @@ pub(super) struct LedStream {
 struct Inbox {
     work: VecDeque<Submitted>,
     watchers: Vec<Watcher>,
+    /// The first offset that the running round has appended.
+    unconfirmed_from: Option<Offset>,
 }
 
 impl Work {
@@ -110,7 +114,11 @@ impl LedStream {
             }
         }
         let (reply, replied) = oneshot::channel();
-        self.post(|inbox| inbox.work.push_back(Submitted { work, reply }))?;
+        let visible_end = self.partition.last_stable_offset();
+        self.post(|inbox| {
+            let confirmed_end = visible_end.min(inbox.unconfirmed_from.unwrap_or(Offset::MAX));
+            inbox.work.push_back(Submitted { work, confirmed_end, reply });
+        })?;
         replied.await.unwrap_or(Err(Fault::Unknown))
     }
 
@@ -139,6 +147,19 @@ impl LedStream {
         if !work.is_empty() {
             // Only the task calls this, and so the inbox is open.
             let _ = self.post(|inbox| work.into_iter().rev().for_each(|submitted| inbox.work.push_front(submitted)));
+        }
+    }
+
+    /// Notes the first offset that the running round has appended, or with `None` that the round is about to reply.
+    pub(super) fn set_unconfirmed_from(&self, offset: Option<Offset>) {
+        self.inbox.lock().iter_mut().for_each(|inbox| inbox.unconfirmed_from = offset);
+    }
+
+    /// Ends the loading. The waiting work may have arrived before this leader knew what its predecessor had confirmed.
+    pub(super) fn on_loaded(&self) {
+        let visible_end = self.partition.last_stable_offset();
+        for submitted in self.inbox.lock().iter_mut().flat_map(|inbox| &mut inbox.work) {
+            submitted.confirmed_end = visible_end;
         }
     }
 

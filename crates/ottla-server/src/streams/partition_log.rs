@@ -97,7 +97,9 @@ impl Log for PartitionLog<'_> {
         if partition.with_log(|log| log.oldest_transaction_timestamp().is_none()) {
             self.visible.end = appended.end_offset;
         }
-        self.last_append = Some(appended);
+        if self.last_append.replace(appended).is_none() {
+            self.led.set_unconfirmed_from(Some(appended.base_offset));
+        }
         Ok(Appended { base_offset: appended.base_offset, append_time: appended.log_append_time })
     }
 

@@ -155,6 +155,28 @@ fn a_blocked_read_goes_on_with_a_new_leader_from_where_it_began() {
 }
 
 #[test]
+fn dollar_is_the_last_entry_that_was_confirmed_when_the_read_arrived() {
+    run(async {
+        let story = Story::begin().await;
+        let read = "XREAD BLOCK 1 STREAMS s $";
+        // The XADD waits for its entry, or for the state.
+        for synced in [&story.state, &story.stream] {
+            let mut add = pin!(story.send("XADD s MAXLEN 1 * a b"));
+            assert_eq!(after_syncs(&[synced], &mut add).await, None);
+            let replies = story.syncing(join_all([read, "XREAD STREAMS s $"].map(|it| story.send(it)))).await;
+            let id = add.await.unwrap();
+            assert_eq!(replies, [Ok(format!("*1 *2 {id} *2 $1 a $1 b")), Ok("empty".to_owned())]);
+            assert_eq!(story.call(read).await, "empty");
+        }
+        let mut one_round = pin!(join_all([read, "XADD s * c d", read].map(|it| story.send(it))));
+        assert_eq!(after_syncs(&[], &mut one_round).await, None);
+        let replies = story.syncing(one_round).await;
+        assert!(replies[0].as_ref().unwrap().ends_with("c $1 d"), "{replies:?}");
+        assert_eq!(replies[0], replies[2]);
+    });
+}
+
+#[test]
 fn an_entry_reaches_a_blocked_consumer_although_those_before_it_are_gone_or_stalled() {
     run(async {
         let story = Story::begin().await;

@@ -183,14 +183,21 @@ impl Command {
         Outcome::Reply(out.finish())
     }
 
-    /// An XREAD of `$` as one of the entries after `id`. Any other command is cloned.
+    /// Returns true for XREAD with BLOCK and `$`.
+    pub fn awaits_new_entries(&self) -> bool {
+        matches!(self.op, Op::Read { after: None, .. })
+    }
+
+    /// A blocking XREAD of `$` as one of the entries after `id`. Any other command is cloned.
     pub fn after(&self, id: EntryId) -> Command {
         let Op::Read { after: None, count } = self.op else {
             return self.clone();
         };
-        let kept = self.args[..self.args.len() - 1].iter().cloned();
-        let args = kept.chain([Bytes::from(id.to_string())]).collect();
-        Command { args, op: Op::Read { after: Some(id), count }, ..*self }
+        let [name, _block, _timeout, rest @ .., _dollar] = &self.args[..] else {
+            unreachable!("the parser adds BLOCK")
+        };
+        let args = [name].into_iter().chain(rest).cloned().chain([Bytes::from(id.to_string())]).collect();
+        Command { args, key_index: rest.len(), group_index: None, op: Op::Read { after: Some(id), count } }
     }
 
     /// For XREADGROUP, a command that changes nothing: it fails in the same way if key or group is missing, and is otherwise

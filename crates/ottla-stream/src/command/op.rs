@@ -18,7 +18,7 @@ pub(crate) enum Op {
     SetId(SetId),
     Len,
     Range(Range),
-    /// `after` is `None` for `$`.
+    /// `after` is `None` for `$` with BLOCK.
     Read {
         after: Option<EntryId>,
         count: usize,

@@ -98,7 +98,12 @@ impl<'a> Options<'a> {
         let op = match self.group {
             None => {
                 args.push(word("XREAD"));
-                Op::Read { after: read_after(id)?, count }
+                // Without BLOCK, nothing is ever after `$`.
+                let after = read_after(id)?.or(self.block.is_none().then_some(EntryId::MAX));
+                if after.is_none() {
+                    args.extend([word("BLOCK"), word("0")]);
+                }
+                Op::Read { after, count }
             }
             Some((group, consumer)) => {
                 args.extend([word("XREADGROUP"), word("GROUP"), group.clone(), consumer.clone()]);

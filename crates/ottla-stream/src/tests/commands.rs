@@ -141,7 +141,12 @@ fn consecutive_adds_of_all_jobs_are_one_batch_and_change_no_state() {
     let mut leader = Leader::new();
     let (first, second) =
         ([command("XADD s * a 1"), command("XADD s * a 2")], [command("XADD s * a 3"), command("XLEN s")]);
-    let jobs = [&first, &second].map(|commands| Job { commands, protocol: Protocol::Resp2, is_atomic: false });
+    let jobs = [&first, &second].map(|commands| Job {
+        commands,
+        protocol: Protocol::Resp2,
+        is_atomic: false,
+        confirmed_end: ottla_base::Offset::MAX,
+    });
     let replies: Vec<Vec<String>> =
         leader.run_jobs(&jobs).iter().map(|outcomes| outcomes.iter().map(show).collect()).collect();
     assert_eq!(replies, [["1000-0", "1000-1"], ["1000-2", ":3"]]);
@@ -267,7 +272,7 @@ fn a_command_says_what_it_needs_and_what_a_missing_stream_gets() {
 
 #[test]
 fn a_read_is_split_by_stream() {
-    let reads = vec![command("XREAD COUNT 2 STREAMS a 0"), command("XREAD COUNT 2 STREAMS b $")];
+    let reads = vec![command("XREAD COUNT 2 STREAMS a 0"), command("XREAD BLOCK 5 COUNT 2 STREAMS b $")];
     assert_eq!(reads[1].after(EntryId { ms: 1, seq: 2 }), command("XREAD COUNT 2 STREAMS b 1-2"));
     let parsed = parse(&args("xread block 0 count 2 streams a b 0 $"));
     assert_eq!(parsed, Some(Ok(Parsed::Read { reads, block: Some(Duration::ZERO) })));

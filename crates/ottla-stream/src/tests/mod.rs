@@ -67,7 +67,8 @@ impl Leader {
     }
 
     fn run_all(&mut self, commands: &[Command]) -> Vec<String> {
-        let jobs = [Job { commands, protocol: self.protocol, is_atomic: false }];
+        let jobs =
+            [Job { commands, protocol: self.protocol, is_atomic: false, confirmed_end: ottla_base::Offset::MAX }];
         self.run_jobs(&jobs).remove(0).iter().map(show).collect()
     }
 

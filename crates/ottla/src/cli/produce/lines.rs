@@ -16,6 +16,7 @@ use tokio::sync::mpsc;
 
 use super::newlines::UniversalNewlines;
 use super::utf16::FromUtf16;
+use crate::cli::terminal::output::note;
 
 /// Number of bytes that are read at once: the capacity of a pipe.
 const CHUNK: usize = 64 * 1024;
@@ -213,6 +214,10 @@ impl Lines {
     fn last(&mut self) -> Option<Vec<Line>> {
         let text = self.mode.trim(self.rest.split().freeze());
         self.searched = 0;
+        // A carriage return alone may be data, so it ends no line.
+        if self.mode == Mode::Text && self.lines == 0 && text.contains(&b'\r') {
+            note(r"the input is read as one line: if its carriage returns end lines, pipe it through tr '\r' '\n'");
+        }
         (!text.is_empty()).then(|| vec![self.numbered(text)])
     }
 

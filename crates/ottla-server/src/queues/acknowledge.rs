@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use ottla_coordinator::PartitionId;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
-use ottla_queue::Acknowledgement;
+use ottla_queue::{AckError, Acknowledgement};
 use ottla_security::acl::Rights;
 
 use super::led::Write;
@@ -26,11 +26,13 @@ pub(crate) struct Acknowledged {
 }
 
 /// Applies the acknowledgements of the member of `session`. Those of a partition succeed or fail together.
+/// Offsets below the start offset are ignored, as in Kafka, unless the request `is_strict`.
 pub(crate) async fn acknowledge(
     broker: &Arc<Broker>,
     rights: &Rights,
     session: &ShareSession,
     partitions: Vec<PartitionAcks>,
+    is_strict: bool,
 ) -> Acknowledged {
     let (deadline, settings) = (timer::now() + wait_max(broker) / 2, &settings_of(broker, &session.group_id));
     let apply = async |id, acknowledgements: Result<Vec<Acknowledgement>, Failure>| {
@@ -40,6 +42,12 @@ pub(crate) async fn acknowledge(
         let policy = policy_of(broker, settings, &led.partition);
         let applied = led.with_queue(&session.group_id, |queue, now| {
             queue.set_policy(policy);
+            queue.on_time(now);
+            if let Some(first) =
+                acknowledgements.first().filter(|it| is_strict && it.offsets.start < queue.start_offset())
+            {
+                return Err(AckError::NotHeld(first.offsets.start));
+            }
             queue.acknowledge(&session.member_id, &acknowledgements, now)
         });
         match applied {

@@ -82,11 +82,12 @@ fn serve_member(broker: &Arc<Broker>, call: Call<'_>, request: &ShareAcknowledge
         })
     });
     let acks = acknowledgements(batches, request.is_renew_ack());
+    let is_strict = request.unknown_tagged_fields.contains_key(&tags::STRICT_ACKNOWLEDGEMENT);
     let lock_ms = queues::settings_of(broker, member.0).lock_duration.as_millis().try_into().unwrap_or(i32::MAX);
     let (broker, closes, Call { rights, memory, .. }) =
         (broker.clone(), request.share_session_epoch == FINAL_EPOCH, call);
     Ok(Outcome::begun(async move {
-        let mut acknowledged = queues::acknowledge(&broker, &rights, &session, acks).await;
+        let mut acknowledged = queues::acknowledge(&broker, &rights, &session, acks, is_strict).await;
         drop(memory);
         if closes {
             acknowledged.close(&broker, &session);

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ottla_coordinator::PartitionId;
 use ottla_net::{Forwarded, timer};
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::share_fetch_request::FetchPartition;
 use ottla_protocol::messages::share_fetch_response::{
     AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchableTopicResponse,
 };
 use ottla_protocol::messages::{ShareFetchRequest, ShareFetchResponse};
 use ottla_protocol::share::{AcquireMode, RECORD_LIMIT, RenewAck};
+use ottla_protocol::{ErrorCode, tags};
 use ottla_queue::Acquired;
 
 use super::member_request::{acknowledgements, by_topic, member_of, partition_id};
@@ -82,8 +82,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> O
     let (broker, closes, Call { rights, memory, .. }) =
         (broker.clone(), request.share_session_epoch == FINAL_EPOCH, call);
     let opens = request.share_session_epoch == INITIAL_EPOCH;
+    let delivery_limit = request
+        .unknown_tagged_fields
+        .contains_key(&tags::DELIVERY_LIMIT)
+        .then(|| (tags::DELIVERY_LIMIT, Bytes::copy_from_slice(&terms.settings.delivery_count_limit.to_be_bytes())));
     Outcome::begun(async move {
-        let mut acknowledged = queues::acknowledge(&broker, &rights, &session, acks).await;
+        let mut acknowledged = queues::acknowledge(&broker, &rights, &session, acks, false).await;
         drop(memory);
         let mut fetched = Fetched::default();
         if closes {
@@ -123,6 +127,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> O
         ShareFetchResponse::default()
             .with_acquisition_lock_timeout_ms(terms.settings.lock_duration.as_millis().try_into().unwrap_or(i32::MAX))
             .with_responses(by_topic(partitions).into_iter().map(topic).collect())
+            .with_unknown_tagged_fields(delivery_limit.into_iter().collect())
     })
 }
 

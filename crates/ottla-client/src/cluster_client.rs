@@ -151,10 +151,16 @@ impl ClusterClient {
     /// Looks up the leaders of `topics` again, after a request has failed. An error is ignored, because the caller's next
     /// attempt reports it.
     pub async fn refresh(&self, topics: &[&str]) {
-        let Ok(response) = self.metadata(Topics::Named(topics)).await else { return };
+        let _ = self.refreshed(topics).await;
+    }
+
+    /// Like [`ClusterClient::refresh`], but returns the outcome.
+    pub(crate) async fn refreshed(&self, topics: &[&str]) -> Result<MetadataResponse, ClusterError> {
+        let response = self.metadata(Topics::Named(topics)).await?;
         if response.topics.iter().flat_map(|topic| &topic.partitions).any(|partition| partition.leader_id.0 < 0) {
             self.brokers.rotate();
         }
+        Ok(response)
     }
 
     /// The broker to send requests to that change metadata: the controller if the metadata names one, else any broker.
@@ -224,6 +230,11 @@ impl ClusterClient {
     /// The address of the broker with this id; `None` if it is not in the last metadata.
     pub(crate) fn endpoint(&self, broker_id: BrokerId) -> Option<Endpoint> {
         self.brokers.endpoint(broker_id)
+    }
+
+    /// The scope of the client's tasks.
+    pub(crate) fn scope(&self) -> &TaskScope {
+        &self.brokers.scope
     }
 
     /// Draws an id from the entropy of the client's scope.

@@ -10,7 +10,7 @@
 //! - [`offsets`] looks up offsets in partitions, [`group_offsets`] fetches and commits those of groups.
 //! - `error.rs` and `rejection.rs`: [`Error`], and [`Rejection`] for a broker's error code. `retry.rs`: [`Retry`], backoff with a deadline.
 //!
-//! Producers and consumers use a [`ClusterClient`] and spawn no task of their own. Their futures are `Send`.
+//! Producers and consumers use a [`ClusterClient`], and their futures are `Send`. Only a [`ShareConsumer`] spawns tasks.
 //!
 //! **Architecture invariant:** the client speaks only Kafka's public protocol, so it works with any Kafka cluster. It is handed a
 //! [`Transport`](ottla_net::transport::Transport), and knows nothing of TLS or SASL. It returns typed results and errors, and never prints.
@@ -33,8 +33,8 @@ mod topics;
 pub use broker_client::{BrokerClient, BrokerError};
 pub use cluster_client::{ClusterClient, ClusterClientOptions, ClusterError, Topics};
 pub use consumer::{
-    AbortedTransactions, AcknowledgeType, Acknowledgement, AcquiredRecord, ConsumerEvent, ConsumerOptions, Election,
-    Fetcher, GroupConsumer, Isolation, ShareConsumer, StartOffset,
+    AbortedTransactions, AcknowledgeType, Acknowledger, AcquiredRecord, ConsumerEvent, ConsumerOptions, Election,
+    Fetcher, GroupConsumer, Isolation, RecordId, ShareConsumer, StartOffset,
 };
 pub use coordinator::CoordinatorError;
 pub use error::{Error, Result};

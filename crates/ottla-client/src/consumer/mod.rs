@@ -9,7 +9,7 @@ mod share;
 pub use self::fetcher::Fetcher;
 pub use self::group::{Election, GroupConsumer};
 pub use self::isolation::{AbortedTransactions, Isolation};
-pub use self::share::{AcknowledgeType, Acknowledgement, AcquiredRecord, ShareConsumer};
+pub use self::share::{AcknowledgeType, Acknowledger, AcquiredRecord, RecordId, ShareConsumer};
 use crate::offsets::{self, Offsets, Position};
 use crate::{ClusterClient, Result};
 

@@ -1,15 +1,16 @@
 //! [`Holds`]: the takes whose jobs are out with their workers.
 //!
-//! Each has a task that owns its consumer. So an acknowledgement runs to its end although its client hangs up, which would otherwise close
-//! the share session and release the take's other jobs.
+//! Each has a task that owns its consumer and runs its acknowledgements side by side, also if their clients hang up.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use hyper::StatusCode;
 use ottla_base::Principal;
-use ottla_client::{AcknowledgeType, Acknowledgement, AcquiredRecord, Rejection};
+use ottla_client::{AcknowledgeType, Acknowledger, AcquiredRecord, RecordId, Rejection};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use parking_lot::Mutex;
@@ -23,6 +24,9 @@ use crate::error::{Error, Result};
 
 /// The time for which a consumer outlasts its locks. The leader must end them first, because a closed session causes no backoff.
 const LOCK_GRACE: Duration = Duration::from_secs(2);
+
+/// The time that a request waits for its acknowledgement, which is enough for a failover.
+const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 const NOT_HELD: &str = "the receipt is no longer valid: the job was acknowledged, or its lock has ended";
 
@@ -48,7 +52,8 @@ pub(super) fn begin(console: &Arc<Console>, consumer: Consumer, records: &[Acqui
     let (mut state, (sender, orders)) = (console.consumers.holds.0.lock(), mpsc::channel(JOBS_MAX));
     // Numbers follow the clock, so that a receipt from before a restart names no new take.
     state.last_take = (state.last_take + 1).max(console.now().0.unsigned_abs() << 10);
-    let (take, held) = (state.last_take, records.iter().map(|it| (it.partition, it.record.offset.0)).collect());
+    let take = state.last_take;
+    let held = records.iter().map(|it| ((it.partition, it.record.offset.0), it.id())).collect();
     state.by_take.insert(take, (consumer.owner.principal.clone(), sender));
     drop(state);
     console.spawn(run(Hold { console: console.clone(), take, held }, consumer, orders));
@@ -75,18 +80,31 @@ pub(super) async fn acknowledge(call: &Call, receipt: Receipt, kind: Acknowledge
 struct Hold {
     console: Arc<Console>,
     take: u64,
-    held: BTreeSet<(i32, i64)>,
+    held: BTreeMap<(i32, i64), RecordId>,
 }
 
-async fn run(mut hold: Hold, mut consumer: Consumer, mut orders: mpsc::Receiver<Order>) {
-    let end_of_locks = |consumer: &Consumer| timer::now() + consumer.inner.lock_duration() + LOCK_GRACE;
+async fn run(mut hold: Hold, consumer: Consumer, mut orders: mpsc::Receiver<Order>) {
+    let end_of_locks = |consumer: &Consumer| timer::now() + consumer.lock_duration() + LOCK_GRACE;
     let mut until = end_of_locks(&consumer);
-    while let Ok(Some(order)) = timer::timeout(until.saturating_duration_since(timer::now()), orders.recv()).await {
-        let outcome = hold.acknowledge(&mut consumer, order.receipt, order.kind).await;
+    let mut pending = FuturesUnordered::new();
+    loop {
+        let (order, outcome): (Order, _) = tokio::select! {
+            biased;
+            Some(ended) = pending.next() => ended,
+            () = timer::sleep_until(until), if pending.is_empty() => return,
+            Some(order) = orders.recv(), if pending.len() < JOBS_MAX => {
+                match hold.held.get(&(order.receipt.partition, order.receipt.offset)) {
+                    Some(record) => pending.push(send(consumer.inner.acknowledger(), *record, order)),
+                    None => drop(order.outcome.send(Err(Error::new(StatusCode::CONFLICT, NOT_HELD)))),
+                }
+                continue;
+            }
+        };
+        let outcome = hold.on_outcome(&order, outcome).map(|()| consumer.lock(&hold.console));
         if outcome.is_ok() && order.kind == AcknowledgeType::Renew {
             until = end_of_locks(&consumer);
         }
-        if hold.held.is_empty() {
+        if hold.held.is_empty() && pending.is_empty() {
             // Before the response, so that the worker's next take finds the consumer.
             pool::give_back(&hold.console, consumer);
             return drop(order.outcome.send(outcome));
@@ -95,20 +113,19 @@ async fn run(mut hold: Hold, mut consumer: Consumer, mut orders: mpsc::Receiver<
     }
 }
 
+async fn send(acknowledger: Acknowledger, record: RecordId, order: Order) -> (Order, Result<(), Rejection>) {
+    let outcome = timer::timeout(ACKNOWLEDGE_TIMEOUT, acknowledger.acknowledge(record, order.kind)).await;
+    (order, outcome.unwrap_or_else(|_| Err(ErrorCode::RequestTimedOut.into())))
+}
+
 impl Hold {
-    async fn acknowledge(&mut self, consumer: &mut Consumer, receipt: Receipt, kind: AcknowledgeType) -> Result<Lock> {
-        let Receipt { partition, offset, .. } = receipt;
-        if !self.held.contains(&(partition, offset)) {
-            return Err(Error::new(StatusCode::CONFLICT, NOT_HELD));
-        }
-        let acknowledgement = Acknowledgement { topic: consumer.owner.queue.topic.clone(), partition, offset, kind };
-        let outcome = consumer.inner.acknowledge(&[acknowledgement]).await.pop().expect("each has an outcome");
+    fn on_outcome(&mut self, order: &Order, outcome: Result<(), Rejection>) -> Result<()> {
         // A group may forbid renewals, so the rejection of one does not show that the job is gone.
-        if kind != AcknowledgeType::Renew && outcome.as_ref().err().is_none_or(is_not_held) {
-            self.held.remove(&(partition, offset));
+        if order.kind != AcknowledgeType::Renew && outcome.as_ref().err().is_none_or(is_not_held) {
+            self.held.remove(&(order.receipt.partition, order.receipt.offset));
         }
         match outcome {
-            Ok(()) => Ok(consumer.lock(&self.console)),
+            Ok(()) => Ok(()),
             Err(rejection) if is_not_held(&rejection) => Err(Error::new(StatusCode::CONFLICT, rejection)),
             Err(rejection) if rejection.is_retriable() => Err(in_doubt(rejection)),
             Err(rejection) => Err(ottla_admin::Error::from(rejection).into()),

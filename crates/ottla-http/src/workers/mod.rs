@@ -57,6 +57,11 @@ struct Job {
     receipt: String,
     /// The number of this delivery, beginning with 1.
     attempt: u16,
+    /// True if the job is running out of attempts. Take no other job until it has ended, so that a job which crashes
+    /// the worker does not use up the attempts of healthy ones.
+    isolate: bool,
+    /// The id of the job's topic. A topic that is deleted and created again has the same offsets, but another id.
+    topic_id: String,
     #[serde(flatten)]
     lock: Lock,
     #[serde(flatten)]
@@ -101,6 +106,8 @@ pub(crate) async fn take(call: Call) -> Result<Jobs> {
     let job = |acquired: AcquiredRecord| Job {
         receipt: Receipt { node_id, take, partition: acquired.partition, offset: acquired.record.offset.0 }.to_string(),
         attempt: acquired.delivery_count,
+        isolate: acquired.needs_isolation(),
+        topic_id: acquired.topic_id.to_string(),
         record: acquired.into(),
         lock,
     };

@@ -28,6 +28,9 @@ const DECODED_BYTES_MAX: usize = 32 << 20;
 /// The time after which a consumer checks again that its queue exists. Until then, only the leaders that it has asked before would tell.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
+/// The time that a take waits for that check.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The consumers of a node.
@@ -94,9 +97,13 @@ impl Consumers {
 }
 
 impl Consumer {
+    pub(super) fn lock_duration(&self) -> Duration {
+        self.inner.acknowledger().lock_duration()
+    }
+
     /// The lock on a job that the consumer has just acquired or renewed.
     pub(super) fn lock(&self, console: &Console) -> Lock {
-        let lock_ms = self.inner.lock_duration().as_millis() as i64;
+        let lock_ms = self.lock_duration().as_millis() as i64;
         Lock { locked_until: console.now().0 + lock_ms, lock_ms }
     }
 }
@@ -107,7 +114,7 @@ pub(super) async fn borrow(call: &Call, queue: QueueName) -> Result<Consumer> {
     let Some(mut consumer) = call.console.consumers.take_idle(&owner) else { return open(call, owner).await };
     if timer::now() >= consumer.checked_at + CHECK_INTERVAL {
         // Leaders serve the queue also while its coordinator is away.
-        if let Ok(false) = exists(call, &owner.queue).await {
+        if let Ok(Ok(false)) = timer::timeout(CHECK_TIMEOUT, exists(call, &owner.queue)).await {
             return Err(unknown(owner.queue));
         }
         consumer.checked_at = timer::now();
@@ -117,7 +124,7 @@ pub(super) async fn borrow(call: &Call, queue: QueueName) -> Result<Consumer> {
 
 /// Keeps `consumer`, which holds no job, for as long as a lock lasts.
 pub(super) fn give_back(console: &Arc<Console>, consumer: Consumer) {
-    let (mut idle, until) = (console.consumers.idle.lock(), timer::now() + consumer.inner.lock_duration());
+    let (mut idle, until) = (console.consumers.idle.lock(), timer::now() + consumer.lock_duration());
     idle.consumers.push((consumer, until));
     if !std::mem::replace(&mut idle.is_swept, true) {
         console.spawn(sweep(console.clone()));

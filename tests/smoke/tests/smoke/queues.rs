@@ -179,6 +179,7 @@ fn an_interrupted_worker_finishes_its_job_and_takes_no_other() -> Result<()> {
 
     worker.interrupt()?;
     assert!(notes.any(|line| line.contains("stopping after 1 running job")));
+    wait::until("the worker has left its group", || queue.json("queue list").ok().filter(|it| it[0]["workers"] == 0));
     queue.await_counts([1, 1, 0, 0]);
     assert!(std::process::Command::new("sh").args(["-c", &format!("echo ' job' > {gate}")]).status()?.success());
 
@@ -203,6 +204,45 @@ fn a_worker_that_fetches_ahead_holds_the_last_attempt_after_a_crash_alone() -> R
     worker.keep_held();
     assert!(worker.fetch(3)?.is_empty());
     assert_eq!(connect(2)?.take(3)?.len(), 1);
+    Ok(())
+}
+
+#[test]
+fn a_job_that_kills_its_worker_is_the_only_one_to_die() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("queue create mail --attempts 3", "")?;
+    queue.run("queue add mail a b poison c d", "")?;
+    let command = "if [ $(cat) = poison ]; then sleep 0.1; kill -9 $PPID; else sleep 0.2; fi";
+    for _ in 0..3 {
+        assert!(queue.work("--exit --concurrency 5", command).is_err());
+    }
+    queue.work("--exit --concurrency 5", command)?;
+    queue.await_counts([0, 0, 0, 1]);
+    Ok(())
+}
+
+#[test]
+fn a_job_of_a_recreated_topic_runs_beside_the_old_one_with_its_offset() -> Result<()> {
+    let queue = Queue::create()?;
+    let gates = [tempfile::tempdir()?, tempfile::tempdir()?];
+    for gate in &gates {
+        queue.run("queue add mail", &gate.path().display().to_string())?;
+    }
+    let command = "job=$(cat); echo started >&2; while [ -d $job ]; do sleep 0.05; done; printf $job";
+    let arguments = queue.work_arguments("--concurrency 2 --max-jobs 3 --results done", command);
+    let mut worker = OttlaCli::offline().spawn(&arguments)?;
+    let mut starts = BufReader::new(worker.stderr()).lines().map_while(Result::ok).filter(|line| line == "started");
+    assert!(starts.nth(1).is_some());
+    for line in ["topic delete mail", "queue create mail", "queue add mail new"] {
+        queue.run(line, "")?;
+    }
+
+    let [first, second] = gates;
+    second.close()?;
+    queue.await_counts([0, 0, 0, 0]);
+    first.close()?;
+    assert_eq!(worker.end()?.code, Some(0));
+    assert_eq!(queue.run("consume done --exit", "")?, "new\n");
     Ok(())
 }
 

@@ -1,18 +1,71 @@
 //! Picks the acquired records out of a ShareFetch response, whose batches may hold others.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use ottla_protocol::messages::ShareFetchResponse;
+use ottla_base::TopicId;
 use ottla_protocol::messages::share_fetch_response::{AcquiredRecords, PartitionData};
+use ottla_protocol::messages::{ShareFetchResponse, Uuid};
+use ottla_protocol::tags;
 use ottla_records::{Malformed, Record, RecordHeader, batches};
 
+use super::AcknowledgeType;
 use super::session::Ranges;
-use super::{AcknowledgeType, AcquiredRecord, Topic};
 use crate::{Error, Rejection, Result};
 
 /// Kafka's code of the acknowledgement of an offset that has no record.
 const GAP: i8 = 0;
+
+/// The default of `share.delivery.count.limit`, for a broker that does not send the group's.
+const DELIVERY_LIMIT: u16 = 5;
+
+/// A record that the consumer holds until it acknowledges it, or until its lock ends.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AcquiredRecord {
+    /// The record's topic.
+    pub topic: String,
+    /// The id of that topic.
+    pub topic_id: TopicId,
+    /// The record's partition.
+    pub partition: i32,
+    /// The number of this delivery, beginning with 1.
+    pub delivery_count: u16,
+    /// The number of the last delivery that the group allows.
+    pub delivery_limit: u16,
+    /// The record.
+    pub record: Record,
+}
+
+/// The identity of a record. It has the topic's id, because a recreated topic reuses both the name and the offsets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RecordId {
+    /// The id of the record's topic.
+    pub topic_id: TopicId,
+    /// The record's partition.
+    pub partition: i32,
+    /// The record's offset.
+    pub offset: i64,
+}
+
+impl AcquiredRecord {
+    /// The id by which the record is acknowledged.
+    pub fn id(&self) -> RecordId {
+        RecordId { topic_id: self.topic_id, partition: self.partition, offset: self.record.offset.0 }
+    }
+
+    /// Returns true if the caller should acquire nothing more until it has processed this record, which is running out
+    /// of attempts. A record that crashes its consumers would otherwise use up the attempts of all records beside it.
+    pub fn needs_isolation(&self) -> bool {
+        self.delivery_count >= first_isolated_delivery(self.delivery_limit)
+    }
+}
+
+/// The last delivery but one is isolated too, which spares the records that are one attempt ahead of the culprit. A
+/// single failure is too common to pay for with concurrency, unless only one attempt is left.
+fn first_isolated_delivery(limit: u16) -> u16 {
+    if limit > 3 { limit - 1 } else { limit.max(2) }
+}
 
 /// The content of a response.
 #[derive(Debug, Default)]
@@ -25,16 +78,21 @@ pub(super) struct Acquired {
     pub(super) failure: Option<Error>,
     /// The memory of `records`, in bytes.
     size: usize,
+    delivery_limit: u16,
 }
 
 /// Reads the partitions of `topics` in `response`. `bytes_max` bounds both a decompressed batch, and the records beyond the first.
-pub(super) fn read(response: ShareFetchResponse, topics: &[Topic], bytes_max: usize) -> Acquired {
-    let mut acquired = Acquired::default();
+pub(super) fn read(response: ShareFetchResponse, topics: &BTreeMap<Uuid, String>, bytes_max: usize) -> Acquired {
+    let limit =
+        response.unknown_tagged_fields.get(&tags::DELIVERY_LIMIT).and_then(|field| field.first_chunk().copied());
+    let mut acquired =
+        Acquired { delivery_limit: limit.map_or(DELIVERY_LIMIT, u16::from_be_bytes), ..Acquired::default() };
     for fetched in response.responses {
-        let Some(topic) = topics.iter().find(|topic| topic.id == fetched.topic_id) else { continue };
+        let Some(topic) = topics.get(&fetched.topic_id) else { continue };
+        let topic_id = TopicId(ottla_base::Uuid(fetched.topic_id.into_bytes()));
         for data in fetched.partitions {
             let before = acquired.records.len();
-            let is_complete = acquired.read(&topic.name, &data, bytes_max).unwrap_or_else(|error| {
+            let is_complete = acquired.read(topic, topic_id, &data, bytes_max).unwrap_or_else(|error| {
                 acquired.failure = Some(error);
                 false
             });
@@ -43,7 +101,7 @@ pub(super) fn read(response: ShareFetchResponse, topics: &[Topic], bytes_max: us
             for offsets in gaps(&data.acquired_records, offsets) {
                 let was_read = is_complete || Some(*offsets.start()) < last;
                 let code = if was_read { GAP } else { AcknowledgeType::Release.code() };
-                acquired.others.entry((topic.id, data.partition_index)).or_default().push((offsets, code));
+                acquired.others.entry((fetched.topic_id, data.partition_index)).or_default().push((offsets, code));
             }
         }
     }
@@ -52,7 +110,7 @@ pub(super) fn read(response: ShareFetchResponse, topics: &[Topic], bytes_max: us
 
 impl Acquired {
     /// Adds the acquired records of one partition, whose batches and ranges ascend. Returns false if there is no room for all.
-    fn read(&mut self, topic: &str, data: &PartitionData, bytes_max: usize) -> Result<bool> {
+    fn read(&mut self, topic: &str, topic_id: TopicId, data: &PartitionData, bytes_max: usize) -> Result<bool> {
         let (partition, ranges) = (data.partition_index, &data.acquired_records);
         let rejected = |source| Error::Partition { topic: topic.to_owned(), partition, source };
         Rejection::check(data.error_code, data.error_message.as_ref()).map_err(rejected)?;
@@ -87,8 +145,14 @@ impl Acquired {
                 if self.size > bytes_max && !self.records.is_empty() {
                     return Ok(false);
                 }
-                let (topic, delivery_count) = (topic.to_owned(), range.delivery_count.unsigned_abs());
-                self.records.push(AcquiredRecord { topic, partition, delivery_count, record: detached(record) });
+                self.records.push(AcquiredRecord {
+                    topic: topic.to_owned(),
+                    topic_id,
+                    partition,
+                    delivery_count: range.delivery_count.unsigned_abs(),
+                    delivery_limit: self.delivery_limit,
+                    record: detached(record),
+                });
             }
         }
         Ok(true)
@@ -128,7 +192,6 @@ fn gaps(ranges: &[AcquiredRecords], offsets: impl Iterator<Item = i64>) -> Vec<R
 #[cfg(test)]
 mod tests {
     use ottla_base::Timestamp;
-    use ottla_protocol::messages::Uuid;
     use ottla_protocol::messages::share_fetch_response::ShareFetchableTopicResponse;
     use ottla_records::{BatchBuilder, Compression};
 
@@ -144,14 +207,19 @@ mod tests {
             .with_acquired_records([(1, 1), (3, 5)].map(range).into());
         let response = ShareFetchResponse::default()
             .with_responses(vec![ShareFetchableTopicResponse::default().with_partitions(vec![data])]);
-        let topic = Topic { name: "jobs".to_owned(), id: Uuid::nil(), partitions: vec![0] };
-        let Acquired { records, others, .. } = read(response, &[topic], bytes_max);
+        let topics = BTreeMap::from([(Uuid::nil(), "jobs".to_owned())]);
+        let Acquired { records, others, .. } = read(response, &topics, bytes_max);
         (records.iter().map(|it| it.record.offset.0).collect(), others.into_values().flatten().collect())
     }
 
     #[test]
     fn only_acquired_records_are_returned() {
         assert_eq!(read_within(1 << 20), (vec![1, 3, 4], vec![(5..=5, GAP)]));
+    }
+
+    #[test]
+    fn the_last_delivery_is_always_isolated_and_the_first_never() {
+        assert_eq!([1, 2, 3, 4, 5, 10].map(first_isolated_delivery), [2, 2, 3, 3, 4, 9]);
     }
 
     /// A gap would finish them.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use bytes::Bytes;
 use ottla_protocol::messages::share_acknowledge_request::{
     AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch,
 };
@@ -12,8 +13,10 @@ use ottla_protocol::messages::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse, Uuid,
 };
 use ottla_protocol::share::{AcquireMode, RECORD_LIMIT, RenewAck};
+use ottla_protocol::tags;
 
-use super::{AcknowledgeType, Identity, PartitionId};
+use super::context::Identity;
+use super::{AcknowledgeType, PartitionId};
 use crate::{BrokerClient, Rejection, Result};
 
 /// The first version with an exact limit on records, and with renewal.
@@ -23,15 +26,26 @@ const VERSIONS: RangeInclusive<i16> = 2..=2;
 const OPEN: i32 = 0;
 const CLOSE: i32 = -1;
 
+/// Replaces the client's timeout, which may be too short for a write. The callers set timeouts that fit the lock.
+const CALL_TIMEOUT: Duration = Duration::from_secs(600);
+
 /// The acknowledgements of each partition: ascending ranges of offsets, each with Kafka's code of its type.
 pub(super) type Ranges = BTreeMap<PartitionId, Vec<(RangeInclusive<i64>, i8)>>;
 
-/// A share session. After an error of any method it must be dropped, which closes its connection.
+/// The terms of one fetch.
+#[derive(Debug)]
+pub(super) struct Fetch {
+    pub(super) partitions: BTreeSet<PartitionId>,
+    pub(super) records_max: usize,
+    pub(super) bytes_max: usize,
+    pub(super) wait: Duration,
+}
+
+/// A share session. After a request that has failed or was abandoned, it must be replaced.
 #[derive(Debug)]
 pub(super) struct Session {
     connection: BrokerClient,
     identity: Identity,
-    fetch_bytes_max: i32,
     /// The epoch of the next request.
     epoch: i32,
     /// The partitions that the leader fetches from.
@@ -39,10 +53,14 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// A session that its first request opens.
-    pub(super) fn new(connection: BrokerClient, identity: Identity, fetch_bytes_max: usize) -> Session {
-        let fetch_bytes_max = i32::try_from(fetch_bytes_max).unwrap_or(i32::MAX);
-        Session { connection, identity, fetch_bytes_max, epoch: OPEN, partitions: BTreeSet::new() }
+    /// Opens a session in place of any that the member has with this broker. The member keeps its records.
+    pub(super) async fn open(connection: BrokerClient, identity: Identity) -> Result<Session> {
+        let mut session = Session { connection, identity, epoch: OPEN, partitions: BTreeSet::new() };
+        // Only a fetch opens a session, and one without partitions acquires nothing.
+        session
+            .fetch(Fetch { partitions: BTreeSet::new(), records_max: 1, bytes_max: 1, wait: Duration::ZERO })
+            .await?;
+        Ok(session)
     }
 
     /// Returns false if the connection is known to be closed, and the session with it.
@@ -50,30 +68,22 @@ impl Session {
         !self.connection.is_closed()
     }
 
-    /// Acquires records of `partitions`. The response may take `timeout` longer than `wait`. Errors of partitions are in the response.
-    pub(super) async fn fetch(
-        &mut self,
-        partitions: BTreeSet<PartitionId>,
-        records_max: usize,
-        wait: Duration,
-        timeout: Duration,
-    ) -> Result<ShareFetchResponse> {
-        let request = self.fetch_request(partitions, records_max, wait);
-        let response = self.connection.call_within(wait + timeout, VERSIONS, &request).await?;
-        Rejection::check(response.error_code, response.error_message.as_ref())?;
-        Ok(response)
+    /// Acquires records. The future may outlive the session. Errors of partitions are in the response.
+    pub(super) fn fetch(&mut self, fetch: Fetch) -> impl Future<Output = Result<ShareFetchResponse>> + use<> {
+        let request = self.fetch_request(fetch);
+        let connection = self.connection.clone();
+        async move {
+            let response = connection.call_within(CALL_TIMEOUT, VERSIONS, &request).await?;
+            Rejection::check(response.error_code, response.error_message.as_ref())?;
+            Ok(response)
+        }
     }
 
     /// Sends acknowledgements. Errors of partitions are in the response.
     pub(super) async fn acknowledge(&mut self, ranges: &Ranges) -> Result<ShareAcknowledgeResponse> {
-        // Only a fetch opens a session, and one without partitions acquires nothing.
-        if self.epoch == OPEN {
-            let request = self.fetch_request(BTreeSet::new(), 1, Duration::ZERO);
-            let response = self.connection.call(VERSIONS, &request).await?;
-            Rejection::check(response.error_code, response.error_message.as_ref())?;
-        }
         let epoch = self.next_epoch();
-        let response = self.connection.call(VERSIONS, &self.acknowledge_request(epoch, ranges)).await?;
+        let response =
+            self.connection.call_within(CALL_TIMEOUT, VERSIONS, &self.acknowledge_request(epoch, ranges)).await?;
         Rejection::check(response.error_code, response.error_message.as_ref())?;
         Ok(response)
     }
@@ -83,12 +93,7 @@ impl Session {
         let _ = self.connection.call(VERSIONS, &self.acknowledge_request(CLOSE, &Ranges::new())).await;
     }
 
-    fn fetch_request(
-        &mut self,
-        partitions: BTreeSet<PartitionId>,
-        records_max: usize,
-        wait: Duration,
-    ) -> ShareFetchRequest {
+    fn fetch_request(&mut self, Fetch { partitions, records_max, bytes_max, wait }: Fetch) -> ShareFetchRequest {
         let added = by_topic(partitions.difference(&self.partitions)).into_iter().map(|(topic_id, indexes)| {
             let partitions = indexes.into_iter().map(|index| FetchPartition::default().with_partition_index(index));
             FetchTopic::default().with_topic_id(topic_id).with_partitions(partitions.collect())
@@ -96,7 +101,6 @@ impl Session {
         let forgotten = by_topic(self.partitions.difference(&partitions))
             .into_iter()
             .map(|(topic_id, indexes)| ForgottenTopic::default().with_topic_id(topic_id).with_partitions(indexes));
-        let (added, forgotten) = (added.collect(), forgotten.collect());
         let records_max = i32::try_from(records_max).unwrap_or(i32::MAX);
         self.partitions = partitions;
         ShareFetchRequest::default()
@@ -105,12 +109,13 @@ impl Session {
             .with_share_session_epoch(self.next_epoch())
             .with_max_wait_ms(i32::try_from(wait.as_micros().div_ceil(1000)).unwrap_or(i32::MAX))
             .with_min_bytes(1)
-            .with_max_bytes(self.fetch_bytes_max)
+            .with_max_bytes(i32::try_from(bytes_max).unwrap_or(i32::MAX))
             .with_max_records(records_max)
             .with_batch_size(records_max)
             .with_acquire_mode(RECORD_LIMIT)
-            .with_topics(added)
-            .with_forgotten_topics_data(forgotten)
+            .with_topics(added.collect())
+            .with_forgotten_topics_data(forgotten.collect())
+            .with_unknown_tagged_field(tags::DELIVERY_LIMIT, Bytes::new())
     }
 
     fn acknowledge_request(&self, epoch: i32, ranges: &Ranges) -> ShareAcknowledgeRequest {
@@ -135,6 +140,7 @@ impl Session {
             .with_share_session_epoch(epoch)
             .with_is_renew_ack(ranges.values().flatten().any(|(_, code)| *code == AcknowledgeType::Renew.code()))
             .with_topics(by_topic(ranges.keys()).into_iter().map(topic).collect())
+            .with_unknown_tagged_field(tags::STRICT_ACKNOWLEDGEMENT, Bytes::new())
     }
 
     /// Source of the wrap to 1: Kafka `ShareRequestMetadata.nextEpoch`.

@@ -4,8 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use ottla_client::{AcknowledgeType, ShareConsumer};
+use ottla_client::{AcknowledgeType, Acknowledger, AcquiredRecord, RecordId, ShareConsumer};
 use ottla_net::timer;
+use ottla_protocol::ErrorCode;
+use tokio::task::JoinSet;
 
 use super::console_consumer::{TOPIC_MAX, check_formatter, timestamp_type, wait_for_topic};
 use super::console_format::Console;
@@ -110,6 +112,8 @@ impl ConsoleShareConsumer {
         };
         let total = self.max_messages.and_then(|count| u64::try_from(count).ok()).unwrap_or(u64::MAX);
         let mut signals = StopSignal::listen()?;
+        // They run in the background, so that a hung leader does not delay the records of the others.
+        let mut acknowledgements = JoinSet::new();
         while console.shown() < total
             && !console.is_idle()
             && timer::timeout(Duration::ZERO, signals.received()).await.is_err()
@@ -118,10 +122,26 @@ impl ConsoleShareConsumer {
             let mut output = Vec::new();
             records.iter().for_each(|record| console.print_acquired(&mut output, record));
             write_to_stdout(&output)?;
-            let outcomes =
-                consumer.acknowledge(&Vec::from_iter(records.iter().map(|it| it.acknowledgement(kind)))).await;
-            outcomes.into_iter().collect::<Result<(), _>>().context("acknowledge the records")?;
+            acknowledgements.spawn(acknowledge(
+                consumer.acknowledger(),
+                records.iter().map(AcquiredRecord::id).collect(),
+                kind,
+            ));
+            while let Some(outcome) = acknowledgements.try_join_next() {
+                outcome??;
+            }
         }
-        Ok(())
+        acknowledgements.join_all().await.into_iter().collect()
+    }
+}
+
+/// Errors: a permanent rejection. A lost lock is only reported, because the group delivers its record again.
+async fn acknowledge(acknowledger: Acknowledger, records: Vec<RecordId>, kind: AcknowledgeType) -> anyhow::Result<()> {
+    match acknowledger.acknowledge_all(&records, kind).await.into_iter().collect::<Result<(), _>>() {
+        Err(rejection) if rejection.is_retriable() || rejection.code() == Some(ErrorCode::InvalidRecordState) => {
+            tell(format_args!("Some records may be delivered again: {rejection}"));
+            Ok(())
+        }
+        outcome => outcome.context("acknowledge the records"),
     }
 }

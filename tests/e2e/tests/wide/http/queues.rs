@@ -24,6 +24,7 @@ fn a_worker_needs_only_http() -> Result<()> {
     a_job_is_retried_given_up_redriven_and_accepted(&node)?;
     a_waiting_take_holds_up_no_other_request(&node)?;
     a_job_comes_again_when_its_lock_ends(&node)?;
+    a_job_that_is_gone_cannot_be_acknowledged(&node)?;
     mistakes_are_named_and_change_nothing(&node)?;
     a_waiting_worker_does_not_revive_a_deleted_queue(&node)?;
     a_full_queue_asks_for_a_retry(&node)?;
@@ -123,12 +124,32 @@ fn a_waiting_take_holds_up_no_other_request(node: &Broker) -> Result<()> {
 }
 
 fn a_job_comes_again_when_its_lock_ends(node: &Broker) -> Result<()> {
-    let queue = Queue::create(node, "slow", "--lock 1s --backoff 0s")?;
+    let queue = Queue::create(node, "slow", "--lock 1s --backoff 0s --attempts 2")?;
     queue.add("", "forgotten")?;
     let (first, second) = (queue.take()?, queue.take()?);
     assert_eq!((place(&second), number(&second["attempt"])), (place(&first), 2));
+    assert_eq!(json!([first["isolate"], second["isolate"]]), json!([false, true]));
     assert_eq!(queue.end(&first, "accept")?.status, 409);
     Ok(())
+}
+
+fn a_job_that_is_gone_cannot_be_acknowledged(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "gone", "--lock 1h")?;
+    queue.add_many(2, None)?;
+    let old = queue.take()?;
+    let purged = queue.take()?;
+    ottla(&node.bootstrap(), "queue purge gone --yes")?;
+    for verb in ["renew", "accept"] {
+        assert_fails(&queue.end(&purged, verb)?, 409, "does not hold");
+    }
+
+    ottla(&node.bootstrap(), "topic delete gone")?;
+    Queue::create(node, "gone", "--lock 1h")?.add("", "new")?;
+    let new = queue.take()?;
+    assert_eq!(place(&new), place(&old));
+    assert_ne!(new["topic_id"], old["topic_id"]);
+    assert_fails(&queue.end(&old, "accept")?, 409, "has been deleted");
+    queue.end(&new, "accept")?.json().map(drop)
 }
 
 fn mistakes_are_named_and_change_nothing(node: &Broker) -> Result<()> {

@@ -21,6 +21,7 @@ pub(super) fn variables(job: &AcquiredRecord) -> Vec<(String, OsString)> {
     let facts = [
         ("ID", job_id(job)),
         ("TOPIC", job.topic.clone()),
+        ("TOPIC_ID", job.topic_id.to_string()),
         ("PARTITION", job.partition.to_string()),
         ("OFFSET", job.record.offset.0.to_string()),
         ("ATTEMPT", job.delivery_count.to_string()),
@@ -48,7 +49,7 @@ fn header_name(key: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use ottla_base::{Offset, Timestamp};
+    use ottla_base::{Offset, Timestamp, TopicId, Uuid};
     use ottla_records::{Record, RecordHeader};
 
     use super::*;
@@ -59,7 +60,14 @@ mod tests {
         let headers = vec![header("large", vec![b'x'; BYTES_MAX]), header("trace-id=", b"7".to_vec())];
         let key = Some(Bytes::from_static(b"a\0b"));
         let record = Record { offset: Offset(17), timestamp: Timestamp(9), key, value: None, headers };
-        let job = AcquiredRecord { topic: "mail".to_owned(), partition: 2, delivery_count: 3, record };
+        let job = AcquiredRecord {
+            topic: "mail".to_owned(),
+            topic_id: TopicId(Uuid([0; 16])),
+            partition: 2,
+            delivery_count: 3,
+            delivery_limit: 5,
+            record,
+        };
         let shown =
             variables(&job).into_iter().map(|(name, value)| format!("{}={}", &name[PREFIX.len()..], value.display()));
         assert_eq!(
@@ -67,6 +75,7 @@ mod tests {
             [
                 "ID=mail:2:17",
                 "TOPIC=mail",
+                "TOPIC_ID=AAAAAAAAAAAAAAAAAAAAAA",
                 "PARTITION=2",
                 "OFFSET=17",
                 "ATTEMPT=3",

@@ -1,15 +1,16 @@
 //! `ottla queue work`: runs a command for each job.
 //!
-//! `worker.rs` takes jobs, renews their locks and acknowledges them. `runner.rs` runs the command for one job, and `environment.rs` has its
-//! variables.
+//! `worker.rs` takes jobs, `jobs.rs` renews their locks and acknowledges them, and `report.rs` prints their ends.
+//! `runner.rs` runs the command for one job, and `environment.rs` has its variables.
 
 mod environment;
+mod jobs;
+mod report;
 mod runner;
 mod worker;
 
 use std::ffi::OsString;
 use std::num::{NonZeroU16, NonZeroU64};
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{anyhow, ensure};
@@ -39,7 +40,7 @@ const SAME_SIGNAL: Duration = Duration::from_millis(500);
     others   the job is retried after its backoff, and is dead after its last attempt
 
 It also gets OTTLA_JOB_ID (TOPIC:PARTITION:OFFSET), OTTLA_JOB_TOPIC, OTTLA_JOB_PARTITION, OTTLA_JOB_OFFSET, OTTLA_JOB_ATTEMPT (from 1),
-OTTLA_JOB_TIMESTAMP, OTTLA_JOB_KEY, and OTTLA_JOB_HEADER_NAME for each header.
+OTTLA_JOB_TOPIC_ID, OTTLA_JOB_TIMESTAMP, OTTLA_JOB_KEY, and OTTLA_JOB_HEADER_NAME for each header.
 
 A job's lock is renewed for as long as its command runs. Ctrl-C or SIGTERM lets the running commands finish; a second signal kills them.
 With --json, each finished job is a line on standard output, and the commands' output goes to standard error.
@@ -111,7 +112,7 @@ pub(super) fn run(work: &Work) -> anyhow::Result<()> {
         };
         let (signals, (stop, is_stopping)) = (StopSignal::listen()?, watch::channel(false));
         note(format_args!("waiting for jobs of {}, {} at a time", topics.join(", "), work.concurrency));
-        let mut worker = Worker::new(work, session, &queues, consumer, Arc::new(runner), is_stopping);
+        let mut worker = Worker::new(work, session, &queues, consumer, runner, is_stopping);
         tokio::select! {
             biased;
             () = second_signal(signals, stop) => {}

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use ottla_admin::text::size;
 use ottla_base::{Clock as _, SystemClock};
-use ottla_client::{AcknowledgeType, AcquiredRecord, ClusterClient, Producer, ProducerOptions, ProducerRecord};
+use ottla_client::{AcknowledgeType, AcquiredRecord, ClusterClient, Producer, ProducerOptions, ProducerRecord, Topics};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{Access, FileType, access, stat};
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -28,6 +28,9 @@ const REJECT: i32 = 65;
 
 /// The most output of a command that is kept as its result.
 const RESULT_BYTES_MAX: u64 = 16 << 20;
+
+/// The header of a result that has the id of its job's topic.
+const TOPIC_ID_HEADER: &str = "ottla-job-topic-id";
 
 /// Runs the command.
 #[derive(Debug)]
@@ -95,13 +98,16 @@ impl Runner {
     async fn write_result(&self, job: &AcquiredRecord, output: Vec<u8>) -> anyhow::Result<()> {
         let Some((cluster, topic)) = &self.results else { return Ok(()) };
         ensure!(output.len() as u64 <= RESULT_BYTES_MAX, "it has more than {}", size(RESULT_BYTES_MAX));
+        // The result would replace that of the job which has the same id in the new topic.
+        ensure!(!is_topic_recreated(cluster, job).await?, "the job's topic has been deleted");
+        let topic_id = (TOPIC_ID_HEADER.to_owned(), Some(job.topic_id.to_string().into()));
         let record = ProducerRecord {
             id: 0,
             partition: None,
             timestamp: SystemClock::new().wall(),
             key: Some(job_id(job).into()),
             value: Some(output.into()),
-            headers: Arc::new([]),
+            headers: Arc::new([topic_id]),
         };
         let options = ProducerOptions { enable_idempotence: false, ..ProducerOptions::default() };
         let mut report = Producer::new(cluster, topic, options).await?.send(vec![record]).await;
@@ -151,6 +157,12 @@ pub(super) fn check_program(program: &OsStr) -> anyhow::Result<()> {
         ensure!(is_found, "{name} is not a program in PATH; for a line of shell, write: sh -c 'LINE'");
     }
     Ok(())
+}
+
+/// Returns true if another topic has taken the name of the job's.
+async fn is_topic_recreated(cluster: &ClusterClient, job: &AcquiredRecord) -> anyhow::Result<bool> {
+    let metadata = cluster.metadata(Topics::Named(&[&job.topic])).await?;
+    Ok(metadata.topics.iter().any(|it| !it.topic_id.is_nil() && it.topic_id.into_bytes() != job.topic_id.0.0))
 }
 
 /// Writes `data` to the command and closes its input. Returns only if that is impossible: a command need not read its input.

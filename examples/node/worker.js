@@ -1,10 +1,13 @@
 // Sends a welcome e-mail for each job of the queue `email`, ten at a time.
 
+import { setTimeout as sleep } from "node:timers/promises";
+
 const CONCURRENCY = 10;
+const SEND_MS = Number(process.env.SEND_MS ?? 0);
 const api = `${process.argv[2] ?? "http://localhost:9644"}/api/v1`;
 
 /** @typedef {{ userId: number, email: string }} User */
-/** @typedef {{ receipt: string, attempt: number, value: string }} Job */
+/** @typedef {{ receipt: string, attempt: number, isolate: boolean, lock_ms: number, value: string }} Job */
 
 /**
  * Call your mail service here. A job can be delivered twice, so pass it `userId` as an idempotency key.
@@ -12,6 +15,7 @@ const api = `${process.argv[2] ?? "http://localhost:9644"}/api/v1`;
  */
 async function sendWelcomeEmail({ userId, email }) {
   if (!email.includes("@")) throw new Error(`cannot send to ${email}`);
+  await sleep(SEND_MS);
   console.log(`welcomed user ${userId} at ${email}`);
 }
 
@@ -27,24 +31,50 @@ async function handle(job) {
   }
 }
 
-/** @param {string} path */
+/**
+ * Sends a request, and retries it while the broker is unavailable.
+ * @param {string} path
+ */
 async function post(path) {
-  const response = await fetch(api + path, { method: "POST" });
-  if (!response.ok) throw new Error(`${path}: ${response.status} ${await response.text()}`);
-  return response.json();
-}
-
-async function work() {
   while (true) {
-    try {
-      const { jobs } = /** @type {{ jobs: Job[] }} */ (await post("/queues/email/take?wait=30"));
-      for (const job of jobs) await post(`/receipts/${job.receipt}/${await handle(job)}`);
-    } catch (error) {
-      // A job whose acknowledgement is lost comes again when its lock ends.
-      console.error(error);
-      await new Promise((resolve) => setTimeout(resolve, 1000));
-    }
+    const response = await fetch(api + path, { method: "POST", signal: AbortSignal.timeout(60_000) }).catch(() => null);
+    if (response?.ok) return response.json();
+    const failure = `${path}: ${response ? `${response.status} ${await response.text()}` : "no response"}`;
+    if (response && response.status < 500) throw new Error(failure);
+    console.error(`${failure}; retrying`);
+    await sleep(1000);
   }
 }
 
-await Promise.all(Array.from({ length: CONCURRENCY }, work));
+/**
+ * Handles a job while renewing its lock, and acknowledges it. If that fails, the job comes again when its lock ends.
+ * @param {Job} job
+ */
+async function run(job) {
+  const renewals = setInterval(() => post(`/receipts/${job.receipt}/renew`).catch(console.error), job.lock_ms / 3);
+  const verdict = await handle(job);
+  clearInterval(renewals);
+  await post(`/receipts/${job.receipt}/${verdict}`).catch(console.error);
+}
+
+/** @type {Set<Promise<void>>} */
+const running = new Set();
+while (true) {
+  try {
+    const take = `/queues/email/take?wait=30&max=${CONCURRENCY - running.size}`;
+    const { jobs } = /** @type {{ jobs: Job[] }} */ (await post(take));
+    const isolated = [];
+    for (const job of jobs) {
+      const task = run(job);
+      running.add(task);
+      task.then(() => running.delete(task));
+      if (job.isolate) isolated.push(task);
+    }
+    // If one of these jobs crashes the process, it must not use up the last attempts of others.
+    await Promise.all(isolated);
+    if (running.size === CONCURRENCY) await Promise.race(running);
+  } catch (error) {
+    console.error(error);
+    await sleep(1000);
+  }
+}

@@ -376,6 +376,15 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "example-workers",
+        shows: "The example workers in Python, Java and Node.js each finish a bulk add of 1,000 slow jobs, and run each job once. If the \
+                broker is restarted midway, they finish all jobs and repeat only those that they held.",
+        method: Method::RealBinary { module: "queues::bulk" },
+        counted: "cases",
+        goal: 1,
+        round: 1,
+    },
+    Proof {
         name: "queue-held",
         shows: "While one job is held, other workers finish the next million.",
         method: Method::RealBinary { module: "queues::held" },

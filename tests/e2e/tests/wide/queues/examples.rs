@@ -1,10 +1,11 @@
 //! The workers under `examples`, each with the queue that its README creates.
 
 use std::collections::BTreeSet;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use testkit::{Example, Launcher, wait};
+use testkit::{Broker, Example, Launcher, wait};
 
 use super::support::ottla;
 use super::worker::Process;
@@ -27,11 +28,25 @@ fn node_sends_welcome_emails() -> Result<()> {
     sends_welcome_emails(Example::Node)
 }
 
+/// A broker that every example can use.
+pub(super) fn launcher() -> Result<Launcher> {
+    let heartbeats = ["group.share.min.heartbeat.interval.ms=200", "group.share.heartbeat.interval.ms=200"];
+    Launcher::default().settings(heartbeats).setting("console.access", "open").admin()
+}
+
+/// Runs the `command` of `example` against `broker`.
+pub(super) fn start(example: Example, mut command: Command, broker: &Broker) -> Result<Process> {
+    command.arg(match example {
+        Example::Node => format!("http://{}", broker.admin_address()),
+        Example::Python | Example::Java => broker.bootstrap(),
+    });
+    Process::start(|stdout, stderr| Ok(command.stdout(stdout).stderr(stderr).spawn()?))
+}
+
 #[expect(clippy::disallowed_methods, reason = "the test follows a page of the repository")]
 fn sends_welcome_emails(example: Example) -> Result<()> {
-    let mut command = example.command()?;
-    let heartbeats = ["group.share.min.heartbeat.interval.ms=200", "group.share.heartbeat.interval.ms=200"];
-    let broker = Launcher::default().settings(heartbeats).setting("console.access", "open").admin()?.start()?;
+    let command = example.command()?;
+    let broker = launcher()?.start()?;
     let (bootstrap, readme) = (broker.bootstrap(), std::fs::read_to_string(example.sources().join("README.md"))?);
     let in_readme = |start: &str| {
         let line = readme.lines().find_map(|line| Some(&line[line.find(start)? + "ottla ".len()..]));
@@ -44,12 +59,7 @@ fn sends_welcome_emails(example: Example) -> Result<()> {
     ottla(&bootstrap, in_readme("ottla queue add ")?, &jobs.join("\n"))?;
 
     let began_at = wait::now();
-    command.arg(if example == Example::Node {
-        format!("http://{}", broker.admin_address())
-    } else {
-        bootstrap.clone()
-    });
-    let mut worker = Process::start(|stdout, stderr| Ok(command.stdout(stdout).stderr(stderr).spawn()?))?;
+    let mut worker = start(example, command, &broker)?;
     let has_ended = wait::for_up_to(wait::TIMEOUT * 3, || {
         assert_eq!(worker.status(), None, "the worker has ended");
         let is_last = worker.stderr().contains("attempt 3 failed") && worker.stdout().lines().count() >= USERS as usize;

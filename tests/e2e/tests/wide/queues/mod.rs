@@ -1,5 +1,6 @@
 //! Share groups and queues: real clients and Kafka's tools, the examples, faults, and the promises on delayed and held jobs.
 
+mod bulk;
 mod clients;
 mod delayed;
 mod examples;

@@ -27,6 +27,9 @@ const ELECTION_MAX: Duration = Duration::from_secs(10);
 /// The longest time after which a blocked read runs again.
 const WATCH_MAX: Duration = Duration::from_secs(30);
 
+/// The time for which a read of `$` that has timed out still waits for the sync of other clients' entries.
+const LAST_READ_MAX: Duration = Duration::from_millis(50);
+
 /// The most streams that one read takes entries from at the same time, and the bytes from which it leaves the others to the next read.
 const STREAMS_AT_A_TIME: usize = 8;
 const READ_BYTES_MAX: usize = 32 << 20;
@@ -91,23 +94,22 @@ impl StreamClient {
         protocol: Protocol,
         block: Option<Duration>,
     ) -> Result<Vec<Outcome>, UnknownOutcome> {
-        let ends_at = block.filter(|block| !block.is_zero()).and_then(|block| timer::now().checked_add(block));
+        let began_at = timer::now();
+        let ends_at = block.filter(|block| !block.is_zero()).and_then(|block| began_at.checked_add(block));
         // A read that fails for one stream must take no entries from the others.
         let probes: Vec<_> = reads.iter().filter(|_| reads.len() > 1).filter_map(Command::probe).collect();
         if let Some(failed) = self.run_each(&probes, protocol).await?.into_iter().find(is_error) {
             return Ok(vec![failed; reads.len()]);
         }
         let mut outcomes = self.run_each(reads, protocol).await?;
-        // A slow round may have used up the time. The next `$` would skip what has become visible meanwhile.
-        let mut is_overdue =
-            reads.iter().any(Command::awaits_new_entries) && ends_at.is_some_and(|ends_at| ends_at <= timer::now());
+        let grace = reads.iter().any(Command::awaits_new_entries).then(|| began_at.elapsed() + LAST_READ_MAX);
         let Some(mut reads) = block.and_then(|_| continuations(reads, &outcomes)) else { return Ok(outcomes) };
         loop {
             let wait = ends_at.map_or(Duration::MAX, |ends_at| ends_at.saturating_duration_since(timer::now()));
-            // A read at the end of the time could wait for another client's sync.
-            let has_timed_out = wait.is_zero() || !self.watch(&reads, wait.min(WATCH_MAX)).await && wait <= WATCH_MAX;
-            if has_timed_out && !std::mem::take(&mut is_overdue) {
-                return Ok(outcomes);
+            if wait.is_zero() || !self.watch(&reads, wait.min(WATCH_MAX)).await && wait <= WATCH_MAX {
+                let Some(grace) = grace else { return Ok(outcomes) };
+                // Redis delivers an XADD that has arrived in time, and the client's next `$` may be behind it.
+                return timer::timeout(grace, self.run_each(&reads, protocol)).await.unwrap_or(Ok(outcomes));
             }
             outcomes = self.run_each(&reads, protocol).await?;
             match continuations(&reads, &outcomes) {

@@ -173,6 +173,11 @@ fn dollar_is_the_last_entry_that_was_confirmed_when_the_read_arrived() {
         let replies = story.syncing(one_round).await;
         assert!(replies[0].as_ref().unwrap().ends_with("c $1 d"), "{replies:?}");
         assert_eq!(replies[0], replies[2]);
+
+        let mut timed_out = pin!(story.send("XREAD BLOCK 15 STREAMS s $"));
+        assert_eq!(after_syncs(&[], &mut timed_out).await, None);
+        assert_eq!(after_syncs(&[], pin!(story.send("XADD s * e f"))).await, None);
+        assert!(story.syncing(timed_out).await.unwrap().ends_with("e $1 f"));
     });
 }
 

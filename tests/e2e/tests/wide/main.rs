@@ -51,6 +51,7 @@ mod scale;
 mod security;
 mod set_aside;
 mod settings;
+mod silent_node;
 mod slow_groups;
 mod start;
 mod suites;

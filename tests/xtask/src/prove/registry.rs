@@ -429,6 +429,16 @@ pub(crate) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "silent-node",
+        shows: "Each of three nodes hangs in turn under commands, workers, the console, the HTTP API, Redis clients and the relay. \
+                Records of partitions without a replica there wait at most 2 s, all else resumes within 15 s, and no job runs twice \
+                at the same time.",
+        method: Method::RealBinary { module: "silent_node" },
+        counted: "cases",
+        goal: 3,
+        round: 3,
+    },
+    Proof {
         name: "consumer-groups",
         shows: "With 50 librdkafka and Java members that join, leave and are killed, none of 200 partitions ever has two owners. The \
                 group migrates from the classic protocol to KIP-848 and back without fencing a member. With a 300 ms heartbeat interval, \

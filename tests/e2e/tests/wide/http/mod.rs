@@ -19,4 +19,4 @@ mod reading;
 mod rights;
 mod secured;
 mod sessions;
-mod support;
+pub(crate) mod support;

@@ -35,12 +35,12 @@ pub(super) fn now_ms() -> i64 {
 }
 
 #[track_caller]
-pub(super) fn elements(array: &Value) -> &[Value] {
+pub(crate) fn elements(array: &Value) -> &[Value] {
     array.as_array().unwrap_or_else(|| panic!("{array} is no array"))
 }
 
 #[track_caller]
-pub(super) fn text(string: &Value) -> &str {
+pub(crate) fn text(string: &Value) -> &str {
     string.as_str().unwrap_or_else(|| panic!("{string} is no string"))
 }
 
@@ -62,7 +62,7 @@ pub(super) fn assert_fails(page: &Page, status: u16, words: &str) {
 }
 
 /// A stream of server-sent events.
-pub(super) struct Events {
+pub(crate) struct Events {
     connection: HttpConnection,
     unparsed: Vec<u8>,
     /// The id of the last event that had one.
@@ -71,7 +71,7 @@ pub(super) struct Events {
 
 impl Events {
     /// Opens the stream, and waits until it has named its start.
-    pub(super) fn open(client: &HttpClient, path: &str) -> Result<Events> {
+    pub(crate) fn open(client: &HttpClient, path: &str) -> Result<Events> {
         let mut connection = client.connect()?;
         connection.send("GET", path, "")?;
         let page = connection.receive_head()?;
@@ -83,7 +83,7 @@ impl Events {
     }
 
     /// The records up to the next id. Errors: the stream has ended or failed.
-    pub(super) fn until_next_id(&mut self) -> Result<Vec<Value>> {
+    pub(crate) fn until_next_id(&mut self) -> Result<Vec<Value>> {
         let (mut records, mut id) = (Vec::new(), None);
         loop {
             let line = self.line()?;

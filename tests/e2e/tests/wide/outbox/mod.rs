@@ -3,9 +3,9 @@
 mod bad_rows;
 mod example;
 mod login;
-mod postgres;
+pub(crate) mod postgres;
 mod proof;
 mod records;
-mod relay;
+pub(crate) mod relay;
 mod tables;
 mod takeover;

@@ -20,7 +20,7 @@ const INSTALLED: &str = "/usr/lib/postgresql";
 const QUERY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Its superuser `postgres` needs no password. Dropping it ends the server; in a failing test, its log is printed.
-pub(super) struct Postgres {
+pub(crate) struct Postgres {
     pub(super) programs: PathBuf,
     pub(super) port: u16,
     directory: TempDir,
@@ -37,7 +37,7 @@ impl Postgres {
     }
 
     /// A server with the table that `ottla outbox init` prints.
-    pub(super) fn with_outbox() -> Result<Postgres> {
+    pub(crate) fn with_outbox() -> Result<Postgres> {
         let postgres = Postgres::start_default()?;
         postgres.sql(&OttlaCli::offline().run(&["outbox", "init"], b"")?)?;
         Ok(postgres)
@@ -96,7 +96,7 @@ impl Postgres {
     }
 
     /// The superuser's URL.
-    pub(super) fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("postgres://postgres@127.0.0.1:{}/postgres", self.port)
     }
 
@@ -113,7 +113,7 @@ impl Postgres {
     }
 
     /// Runs `statements` in one transaction. Returns the rows, with `|` between their values.
-    pub(super) fn sql(&self, statements: &str) -> Result<String> {
+    pub(crate) fn sql(&self, statements: &str) -> Result<String> {
         output(self.client("psql").args([
             "--no-psqlrc",
             "--quiet",

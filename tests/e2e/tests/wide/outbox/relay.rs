@@ -18,7 +18,7 @@ pub(super) const QUICK: [(&str, u32); 3] = [
 ];
 
 /// Dropping it kills the process; in a failing test, its log is printed.
-pub(super) struct Relay {
+pub(crate) struct Relay {
     child: Child,
     log: NamedTempFile,
 }
@@ -29,7 +29,7 @@ pub(super) fn node() -> Launcher {
 }
 
 impl Relay {
-    pub(super) fn start(url: &str, bootstrap: &str, options: &[&str]) -> Result<Relay> {
+    pub(crate) fn start(url: &str, bootstrap: &str, options: &[&str]) -> Result<Relay> {
         Relay::start_with(&[], url, bootstrap, options)
     }
 
@@ -50,7 +50,7 @@ impl Relay {
         self.child.id()
     }
 
-    pub(super) fn log(&self) -> String {
+    pub(crate) fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(self.log.path()).expect("the file is there")).into_owned()
     }
 

@@ -164,6 +164,14 @@ impl ShareSession {
         partitions
     }
 
+    /// Returns true if the session has all partitions of its topics.
+    pub(crate) fn has_whole_topics(&self, image: &Image) -> bool {
+        let partitions = &self.state.lock().partitions;
+        let topic_ids = BTreeSet::from_iter(partitions.iter().map(|(topic_id, _)| *topic_id));
+        let topics = topic_ids.into_iter().filter_map(|topic_id| image.topics.by_id(topic_id));
+        topics.map(|topic| topic.partitions.len()).sum::<usize>() <= partitions.len()
+    }
+
     /// Notes that the member gets no other record while it holds this one.
     pub(super) fn isolate(&self, id: PartitionId, offset: Offset) {
         self.state.lock().isolated = Some((id, offset));

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_coordinator::PartitionId;
@@ -25,6 +26,10 @@ use crate::cluster::current_leaders::{CurrentLeaders, is_due};
 use crate::error::Failure;
 use crate::queues::{self, FINAL_EPOCH, FetchTerms, Fetched, INITIAL_EPOCH, ShareSession};
 use crate::{Broker, wire};
+
+/// The longest wait in version 1 for a member that is assigned all partitions, of which other brokers lead some.
+/// librdkafka asks one broker at a time, and would idle here while another has a backlog.
+const VISIT_MAX: Duration = Duration::from_millis(50);
 
 pub(crate) struct ShareFetch;
 
@@ -162,7 +167,7 @@ fn open(
     let added = session.update(&broker.image(), partitions_of(request).map(|(id, _)| id), forgotten)?;
     let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes);
     let records_max = if bytes_max == 0 { 0 } else { u64::try_from(request.max_records).unwrap_or(0) };
-    let terms = FetchTerms {
+    let mut terms = FetchTerms {
         settings: queues::settings_of(broker, member.0),
         records_max,
         rounds_up: request.acquire_mode() != RECORD_LIMIT,
@@ -171,6 +176,9 @@ fn open(
         added,
         is_outsider: call.connection.session.get::<Forwarded>().is_some(),
     };
+    if call.version == 1 && terms.settings.assigns_all_partitions && !session.has_whole_topics(&broker.image()) {
+        terms.wait_max = terms.wait_max.min(VISIT_MAX);
+    }
     Ok((session, terms))
 }
 

@@ -19,6 +19,8 @@ pub struct StreamPlan {
     pub has_minid: bool,
     /// The MAXLEN of XTRIM and of some XADDs, if they have one.
     pub maxlen: Option<usize>,
+    /// True if some records are so large that the cleaner rewrites their segment once they are trimmed.
+    pub has_large_records: bool,
     /// Time limit for the replies to a pipeline, beyond the time for which it may block.
     pub response_timeout: Duration,
 }
@@ -30,12 +32,16 @@ impl Options {
         options.node.settings.extend(draw_state_settings(entropy, nodes));
         // On slower workers, hardly a round would end between two faults.
         options.node.worker_delay_max = options.node.worker_delay_max.min(Duration::from_millis(20));
+        let has_large_records = options.disk.seed % 7 < 3;
+        if has_large_records {
+            options.node.settings.push("log.cleaner.backoff.ms=500".to_owned());
+        }
         let configs = [
             ("redis.stream", "true"),
             ("message.timestamp.type", "LogAppendTime"),
             ("retention.ms", "-1"),
-            // Short segments let trims delete files.
-            ("segment.ms", "2000"),
+            // Trims delete short segments, and have long ones rewritten.
+            ("segment.ms", if has_large_records { "60000" } else { "2000" }),
         ];
         let topic = TopicPlan {
             name: KEY.to_owned(),
@@ -49,6 +55,7 @@ impl Options {
             has_xdel: entropy.one_in(2),
             has_minid: entropy.one_in(3),
             maxlen: entropy.one_in(2).then(|| one_of(entropy, &[0, 5, 40])),
+            has_large_records,
             // The longer one outlasts a command's wait for an election.
             response_timeout: Duration::from_secs(one_of(entropy, &[2, 2, 12])),
         };

@@ -48,8 +48,8 @@ worlds! {
     cluster_transactions: Transactions on 3, found_bugs [1, 2, 50, 102, 340], first 20;
     node_queues: Queues on 1, found_bugs [23], first 5;
     cluster_queues: Queues on 3, found_bugs [], first 14;
-    node_streams: Streams on 1, found_bugs [], first 10;
-    cluster_streams: Streams on 3, found_bugs [], first 8;
+    node_streams: Streams on 1, found_bugs [], first 20;
+    cluster_streams: Streams on 3, found_bugs [], first 5;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], first 10;
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33], first 8;

@@ -9,6 +9,9 @@ use crate::client::consumer::list_offset;
 use crate::client::messages::{self, FetchTerms, Position};
 use crate::options::one_of;
 
+/// The padding of a large record: more than the quarter of a segment that is worth a rewrite.
+static PADDING: [u8; 270_000] = [0; 270_000];
+
 impl StreamClient {
     /// Sends a batch once, with acks=all.
     pub(super) async fn produce(&mut self) -> Option<()> {
@@ -49,7 +52,11 @@ impl StreamClient {
     async fn send_batch(&mut self, numbers: &[u64]) -> Option<EntryId> {
         let mut batch = BatchBuilder::new(one_of(&self.context.entropy, &[Compression::None, Compression::Lz4]));
         for number in numbers {
-            batch.append(self.context.clock.wall(), None, Some(number.to_string().as_bytes()));
+            // Redis clients do not get this header, which keeps their replies small.
+            let is_large = self.plan.has_large_records && *number == numbers[0] && number.is_multiple_of(2);
+            let padding = is_large.then_some(("ottla-format", Some(&PADDING[..])));
+            let value = number.to_string();
+            batch.append_with_headers(self.context.clock.wall(), None, Some(value.as_bytes()), padding.as_slice());
         }
         let within = self.plan.response_timeout;
         let request = messages::produce(&[(KEY, 0, batch.build().bytes())], -1, within.as_millis() as i32);
@@ -60,7 +67,7 @@ impl StreamClient {
     }
 
     async fn fetch(&mut self, offset: i64) -> Option<Vec<Record>> {
-        let terms = FetchTerms { wait_ms: 0, bytes_min: 0, bytes_max: 1 << 20, is_read_committed: false };
+        let terms = FetchTerms { wait_ms: 0, bytes_min: 0, bytes_max: 2 << 20, is_read_committed: false };
         let request = messages::fetch(&[(KEY, 0, Position { offset, leader_epoch: -1 })], terms);
         let within = self.plan.response_timeout;
         let response = self.context.call_leader(PARTITION, messages::FETCH, &request, within).await.ok()?;

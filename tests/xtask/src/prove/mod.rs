@@ -16,7 +16,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 
 use self::method::{Build, Method};
-use self::registry::{PROOFS, Proof};
+use self::registry::Proof;
 use self::totals::{Total, Totals};
 use crate::command::{command, execute, execute_reading, now, output};
 use crate::packages;
@@ -77,7 +77,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 }
 
 fn find(name: &str, options: &Options) -> anyhow::Result<&'static Proof> {
-    let proof = PROOFS.iter().find(|proof| proof.name == name);
+    let proof = registry::all().find(|proof| proof.name == name);
     let proof = proof.with_context(|| format!("there is no proof {name}; cargo xtask prove --list shows them"))?;
     ensure!(!options.dev || proof.method.allows_dev(), "{name} needs an optimised build: run it without --dev");
     Ok(proof)
@@ -85,7 +85,7 @@ fn find(name: &str, options: &Options) -> anyhow::Result<&'static Proof> {
 
 fn list() -> anyhow::Result<()> {
     let totals = Totals::read()?;
-    for proof in PROOFS {
+    for proof in registry::all() {
         println!("{}: {}\n    {}", proof.name, page::state(proof, &totals.of(proof)), proof.shows);
     }
     Ok(())
@@ -95,7 +95,7 @@ fn list() -> anyhow::Result<()> {
 fn print_nightly() {
     let mut worlds = Vec::new();
     let mut others = Vec::new();
-    for proof in PROOFS {
+    for proof in registry::all() {
         match proof.method {
             Method::World { .. } => worlds.push(proof.name),
             Method::Unit { .. } | Method::RealBinary { .. } | Method::Fuzz { .. } => others.push(proof.name),
@@ -198,8 +198,8 @@ mod tests {
 
     #[test]
     fn proofs_have_unique_names_and_positive_goals() {
-        for (i, proof) in PROOFS.iter().enumerate() {
-            assert!(PROOFS[..i].iter().all(|other| other.name != proof.name), "{}", proof.name);
+        for (i, proof) in registry::all().enumerate() {
+            assert!(registry::all().take(i).all(|other| other.name != proof.name), "{}", proof.name);
             assert!(proof.goal > 0 && proof.round > 0, "{}", proof.name);
         }
     }

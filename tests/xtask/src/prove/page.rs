@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 
-use super::registry::{PROOFS, Proof};
+use super::registry::{self, Proof};
 use super::totals::{Total, Totals};
 use crate::workspace;
 
@@ -29,7 +29,7 @@ fn read() -> anyhow::Result<String> {
 fn with_table(page: &str, totals: &Totals) -> Option<String> {
     let (before, rest) = page.split_once(BEGIN)?;
     let (_, after) = rest.split_once(END)?;
-    let rows: String = PROOFS.iter().map(|proof| row(proof, &totals.of(proof))).collect();
+    let rows: String = registry::all().map(|proof| row(proof, &totals.of(proof))).collect();
     Some([before, BEGIN, HEAD, &rows, END, after].concat())
 }
 

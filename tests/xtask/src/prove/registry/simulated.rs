@@ -1,0 +1,177 @@
+//! The proofs that run on simulated disks and networks.
+
+use super::{Method, Proof};
+
+pub(super) const PROOFS: &[Proof] = &[
+    Proof {
+        name: "crash-images",
+        shows: "After a crash at any disk operation, a log recovers every durable record and no deleted one.",
+        method: Method::Unit {
+            package: "ottla-storage",
+            test: "log::tests::crashes::every_crash_leaves_a_log_that_keeps_its_promises",
+        },
+        counted: "images",
+        goal: 200_000,
+        round: 100,
+    },
+    Proof {
+        name: "crash-images-compaction",
+        shows: "After a crash at any disk operation during compaction, the latest record of each key is present, and no deleted or \
+                aborted record reappears.",
+        method: Method::Unit {
+            package: "ottla-storage",
+            test: "log::tests::compaction_crashes::every_crash_leaves_the_table_of_the_model",
+        },
+        counted: "images",
+        goal: 100_000,
+        round: 100,
+    },
+    Proof {
+        name: "crash-images-journal",
+        shows: "After a crash at any disk operation, the journal restores every acknowledged record, and none that was truncated, \
+                compacted or deleted.",
+        method: Method::Unit {
+            package: "ottla-storage",
+            test: "log::tests::journal::crashes::a_power_cut_loses_no_journaled_record_and_brings_back_none",
+        },
+        counted: "images",
+        goal: 100_000,
+        round: 50,
+    },
+    Proof {
+        name: "crash-images-controller",
+        shows: "After a crash at any disk operation, the metadata log has its vote and every acknowledged entry, and no truncated entry \
+                reappears.",
+        method: Method::Unit {
+            package: "ottla-controller",
+            test: "raft::tests::log_store::no_crash_loses_an_acknowledged_entry_or_takes_a_vote_back",
+        },
+        counted: "images",
+        goal: 20_000,
+        round: 20,
+    },
+    Proof {
+        name: "replication",
+        shows: "A partition with up to five replicas never loses or changes a committed record, despite power failures, lost files, and \
+                lost, delayed or duplicated requests. A case is one seed.",
+        method: Method::Unit {
+            package: "ottla-replica",
+            test: "tests::no_sequence_of_failures_loses_or_changes_a_committed_record",
+        },
+        counted: "cases",
+        goal: 200_000,
+        round: 5_000,
+    },
+    Proof {
+        name: "world",
+        shows: "A simulated node with idempotent producers neither loses an acknowledged or consumed record nor invents one, despite \
+                crashes, disk faults and network faults. A case is one seed.",
+        method: Method::World { name: "node_records" },
+        counted: "cases",
+        goal: 2_000,
+        round: 100,
+    },
+    Proof {
+        name: "world-groups",
+        shows: "On a simulated node that crashes, consumer groups whose members stall, leave and die lose no committed offset, evict no \
+                live member, and replace each dead member in time. A case is one seed.",
+        method: Method::World { name: "node_groups" },
+        counted: "cases",
+        goal: 2_000,
+        round: 100,
+    },
+    Proof {
+        name: "world-cluster",
+        shows: "Three simulated nodes lose no acknowledged or consumed record and end with identical replicas, despite leader and \
+                controller crashes, disk failures, network partitions and the permanent loss of one node. A case is one seed.",
+        method: Method::World { name: "cluster_records" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-cluster-groups",
+        shows: "Consumer groups on three simulated nodes lose no committed offset when coordinators fail over. A case is one seed.",
+        method: Method::World { name: "cluster_groups" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-moves",
+        shows: "Four simulated nodes lose no record and resurrect no deleted record while partitions move between nodes and disks, \
+                despite crashes, disk faults and network faults. A case is one seed.",
+        method: Method::World { name: "cluster_moves" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-transactions",
+        shows: "On three simulated nodes with faults, zombie producers and delayed or duplicated requests, transactions are atomic, \
+                visible exactly once if committed and never if aborted, and end within their timeout. The only exception is KAFKA-17754 \
+                in protocol version 1, where the history shows the stray request. A case is one seed.",
+        method: Method::World { name: "cluster_transactions" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-storage-records",
+        shows: "On three simulated brokers whose files are corrupted, shortened, removed and replaced by older copies, \
+                damage to one broker heals. After damage to several, no automatic step destroys the last copy of an \
+                acknowledged record: it is served, or its partition reports why not. A case is one seed.",
+        method: Method::World { name: "storage_records" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-storage-moves",
+        shows: "The promises of `world-storage-records` hold on four brokers while partitions move between brokers \
+                and disks, and records are deleted. A case is one seed.",
+        method: Method::World { name: "storage_moves" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-storage-transactions",
+        shows: "The promises of `world-storage-records` hold for transactional records, and transactions stay atomic \
+                after damage to one broker. A case is one seed.",
+        method: Method::World { name: "storage_transactions" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-queues",
+        shows: "On three simulated nodes with faults and workers that stall and die, every job is accepted or has a dead letter. None is \
+                delivered early, to two workers at once or after its confirmed end, and delivery counts only rise. A case is one seed.",
+        method: Method::World { name: "cluster_queues" },
+        counted: "cases",
+        goal: 500,
+        round: 50,
+    },
+    Proof {
+        name: "world-streams",
+        shows: "On three simulated nodes with faults, a stream that Redis and Kafka clients write keeps each entry and its ID until it is \
+                trimmed or deleted. Readers skip nothing, a group gets each entry as new once, and pending entries, XACKs and trims \
+                survive. A case is one seed.",
+        method: Method::World { name: "cluster_streams" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "power-cut",
+        shows: "After a simultaneous power failure, three simulated nodes have lost no acknowledged record and elect a leader for every \
+                partition, even if one node never returns. That takes an operator's election only if the in-sync survivors' logs are \
+                torn in the middle. With `write.caching=true`, they have leaders and identical replicas once all are back. \
+                A case is one seed.",
+        method: Method::World { name: "power_cut" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+];

@@ -141,7 +141,7 @@ pub(super) fn redis(scene: &Scene) -> Result<Step<'_>> {
 pub(super) fn relay(scene: &Scene) -> Result<Step<'_>> {
     let postgres = Postgres::with_outbox()?;
     let relay = Relay::start(&postgres.url(), &scene.bootstrap, &[])?;
-    let consumer = scene.spawn("consume TOPIC --from beginning --isolation read-committed", &[], Stdio::null())?;
+    let consumer = scene.spawn("consume TOPIC --from beginning --isolation read_committed", &[], Stdio::null())?;
     Ok(Box::new(move |_, value| {
         let rows = format!("SELECT '{}', n, to_jsonb(n || '{value}') FROM generate_series(0, 9) n", scene.topic);
         postgres.sql(&format!("INSERT INTO outbox (event_type, key, payload) {rows}"))?;

@@ -120,6 +120,8 @@ impl<'a> Table<'a> {
 
     /// Reads the first row by its key, so that an error is not blamed on another that has committed in the meantime.
     async fn read_first(&self) -> Result<Vec<Row>> {
+        // An error that needs no row, such as a revoked right to a column, would set all rows aside.
+        self.rows(&self.shape.select(0, 0), &[]).await?;
         let first = self.ids(&self.shape.select_first(), &[]).await;
         if let Err(Error::Database { cause, may_blame_row: true, .. }) = &first
             && let Some(id) = self.ids(&self.shape.select_first_escaped(), &[]).await?.pop()

@@ -122,6 +122,18 @@ fn a_relay_that_cannot_mark_rows_does_not_publish_them_for_ever() -> Result<()> 
     trigger("RETURN OLD")?;
     assert!(relay.end(1)?.contains("ignores the relay's change of row 1"));
     assert_eq!(records::ids(&bootstrap, "t")?, "1 1", "each process publishes it once");
+
+    postgres.sql(
+        "TRUNCATE outbox; DROP TRIGGER on_mark ON outbox; GRANT UPDATE ON outbox TO relay;
+        ALTER TABLE outbox DISABLE ROW LEVEL SECURITY, ADD error text",
+    )?;
+    let relay = Relay::start(&url, &bootstrap, &["--set-aside", "error"])?;
+    relay.wait_for("columns: ");
+    postgres.sql(
+        "REVOKE SELECT ON outbox FROM relay; GRANT SELECT (id, created_at, published, error) ON outbox TO relay;
+        INSERT INTO outbox (event_type, payload) VALUES ('t', '2')",
+    )?;
+    assert!(relay.end(1)?.contains("read unpublished rows: permission denied"), "a lost right is no bad row");
     Ok(())
 }
 

@@ -47,6 +47,11 @@ pub(super) struct ProducerBatch {
 }
 
 impl ProducerBatch {
+    /// A batch of exactly `records`.
+    pub(super) fn sealed(records: Vec<ProducerRecord>) -> ProducerBatch {
+        ProducerBatch { size: records.iter().map(ProducerRecord::size).sum(), records, is_sealed: true }
+    }
+
     /// Appends `record` to the last batch of `queue`, or to a new one if that is full or sealed.
     pub(super) fn enqueue(queue: &mut VecDeque<ProducerBatch>, record: ProducerRecord) {
         let size = record.size();
@@ -83,11 +88,7 @@ impl ProducerBatch {
     pub(super) fn split(mut self) -> [ProducerBatch; 2] {
         assert!(self.records.len() >= 2, "a batch has at least one record");
         let second = self.records.split_off(self.records.len() / 2);
-        [self.records, second].map(|records| ProducerBatch {
-            size: records.iter().map(ProducerRecord::size).sum(),
-            records,
-            is_sealed: true,
-        })
+        [self.records, second].map(ProducerBatch::sealed)
     }
 
     /// Encodes the batch, with a producer and base sequence if it is idempotent. The same arguments always give the same bytes.

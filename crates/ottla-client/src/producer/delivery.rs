@@ -91,9 +91,11 @@ impl<'a> Delivery<'a> {
         ProducerBatch::enqueue(&mut self.queues.entry(partition).or_default().batches, record);
     }
 
-    /// Makes later records begin new batches.
-    pub(super) fn seal(&mut self) {
-        self.queues.values_mut().filter_map(|queue| queue.batches.back_mut()).for_each(ProducerBatch::seal);
+    /// Makes `records` the next batch of `partition`.
+    pub(super) fn push_front(&mut self, partition: i32, records: Vec<ProducerRecord>) {
+        let queue = self.queues.entry(partition).or_default();
+        assert!(queue.attempts.retry.is_none(), "no batch overtakes one that may have been sent");
+        queue.batches.push_front(ProducerBatch::sealed(records));
     }
 
     pub(super) fn is_idle(&self) -> bool {

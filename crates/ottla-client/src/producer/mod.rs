@@ -149,11 +149,12 @@ impl<'a> Producer<'a> {
         self.turn = self.turn.wrapping_add(usize::from(self.is_sticky && choices.is_some()));
     }
 
-    /// Like [`Producer::enqueue`], but `records` share no batch with others, and so no rejection.
-    pub fn enqueue_apart(&mut self, records: Vec<ProducerRecord>) {
-        self.delivery.seal();
-        self.enqueue(records);
-        self.delivery.seal();
+    /// Retries a batch of `partition` that has failed in the last report, in `parts` that are rejected separately. They
+    /// keep its place ahead of later records. Panics if the partition has been served since that report.
+    pub fn retry_in_parts(&mut self, partition: i32, parts: Vec<Vec<ProducerRecord>>) {
+        for records in parts.into_iter().rev().filter(|records| !records.is_empty()) {
+            self.delivery.push_front(partition, records);
+        }
     }
 
     /// Returns true if every record has been reported.

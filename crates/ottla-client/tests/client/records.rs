@@ -226,6 +226,18 @@ async fn a_batch_is_retried_with_the_same_sequence() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_parts_of_a_rejected_batch_stay_ahead_of_later_records() {
+    let (_, cluster) = start(&[ErrorCode::InvalidRecord]);
+    let mut producer = producer(&cluster).await;
+    producer.enqueue(records(0..3));
+    assert_eq!(producer.next_report().await.failures.len(), 1);
+    producer.enqueue(records(3..4));
+    producer.retry_in_parts(0, vec![records(0..1), records(1..3)]);
+    let written = producer.send(Vec::new()).await.batches.into_iter().map(|batch| batch.record_ids);
+    assert_eq!(Vec::from_iter(written), [vec![0], vec![1, 2], vec![3]]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_batch_that_is_too_large_is_split_until_one_record_fails() {
     let (broker, cluster) = start(&[ErrorCode::MessageTooLarge, ErrorCode::MessageTooLarge]);
     let report = producer(&cluster).await.send(records(7..10)).await;

@@ -149,7 +149,7 @@ impl<'a> Writer<'a> {
             let by_job = self.records_by_job(&batch.record_ids);
             if is_invalid && by_job.len() > 1 && !batch.in_doubt {
                 // One invalid record fails its whole batch. It must not fail the requests of others.
-                by_job.into_values().for_each(|records| self.producer.enqueue_apart(records));
+                self.producer.retry_in_parts(batch.partition, by_job.into_values().collect());
                 continue;
             }
             let doubt = if batch.in_doubt { "; the record may have been written nevertheless" } else { "" };

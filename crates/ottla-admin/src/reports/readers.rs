@@ -57,7 +57,7 @@ impl Admin {
     }
 }
 
-/// The request for the readers of at least `topics`.
+/// The request for the readers of at least `topics`. For one topic, brokers measure only its groups, and reuse nothing.
 pub(super) fn request(topics: Selection) -> ReportRequest {
     let groups = Some(Selection::All);
     ReportRequest { groups, queues: Some(topics.clone()), redis_groups: Some(topics), ..ReportRequest::default() }

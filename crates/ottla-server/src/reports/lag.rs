@@ -35,6 +35,15 @@ pub struct Lags {
     pub(super) offset_count: usize,
 }
 
+/// The groups that a measurement covers.
+pub(super) enum Scope {
+    All,
+    /// One group, with its partitions.
+    Group(String),
+    /// The groups with committed offsets in this topic.
+    Topic(String),
+}
+
 /// The lag of all groups. If measuring takes longer than `within`, it continues, and this returns the result before.
 pub async fn lags_within(broker: &Arc<Broker>, within: Duration) -> Arc<Lags> {
     let measuring = broker.clone();
@@ -45,20 +54,25 @@ pub async fn lags_within(broker: &Arc<Broker>, within: Duration) -> Arc<Lags> {
 /// The lag of all groups, without their partitions.
 pub(super) async fn of_all(broker: &Arc<Broker>) -> Arc<Lags> {
     let measurement = async {
-        let (lags, dead_jobs) = join(measure(broker, None), dead_jobs::count(broker)).await;
+        let (lags, dead_jobs) = join(measure(broker, Scope::All), dead_jobs::count(broker)).await;
         Lags { dead_jobs, ..lags }
     };
     broker.reports.lag.get(measurement).await
 }
 
-/// Measures one group with its partitions, or all without them.
-pub(super) async fn measure(broker: &Arc<Broker>, group_id: Option<String>) -> Lags {
+/// Measures the groups of `scope` now.
+pub(super) async fn measure(broker: &Arc<Broker>, scope: Scope) -> Lags {
     if broker.coordinators.groups.all().is_empty() {
         return Lags { is_complete: true, ..Lags::default() };
     }
-    let (with_partitions, reading) = (group_id.is_some(), broker.clone());
+    let with_partitions = matches!(scope, Scope::Group(_));
+    let reading = broker.clone();
     let (groups, is_complete, probes) = offload(&**broker.workers(), Lane::Reports, move || {
-        let (groups, is_complete) = reading.coordinators.group_progress(group_id.as_deref(), &reading.image());
+        let group_id = if let Scope::Group(group_id) = &scope { Some(group_id.as_str()) } else { None };
+        let (mut groups, is_complete) = reading.coordinators.group_progress(group_id, &reading.image());
+        if let Scope::Topic(topic) = &scope {
+            groups.retain(|group| group.offsets.iter().any(|it| it.topic_partition.topic.as_str() == topic));
+        }
         let probes = Vec::from_iter(groups.iter().flat_map(|group| &group.offsets).map(probe));
         (groups, is_complete, probes)
     })

@@ -35,6 +35,7 @@ use tokio::runtime::Handle;
 
 use self::history::History;
 pub use self::history::keep_history;
+use self::lag::Scope;
 pub use self::lag::{Lags, lags_within};
 use self::monitor::Monitor;
 use self::positions::Positions;
@@ -109,13 +110,16 @@ pub(crate) async fn add_to(
         return report.add_to(response);
     }
     let lags = async {
-        match &groups {
-            Some(Selection::All) => Some(lag::of_all(&broker).await),
-            Some(Selection::One(group)) if rights.allows(Describe, Resource::group(group)) => {
-                Some(Arc::new(lag::measure(&broker, Some(group.clone())).await))
+        let scope = match (groups.as_ref()?, &queues) {
+            // Decisions rest on the readers of one topic, and a reused measurement may lack a new group.
+            (Selection::All, Some(Selection::One(topic))) => Scope::Topic(topic.clone()),
+            (Selection::All, _) => return Some(lag::of_all(&broker).await),
+            (Selection::One(group), _) if rights.allows(Describe, Resource::group(group)) => {
+                Scope::Group(group.clone())
             }
-            Some(Selection::One(_)) | None => None,
-        }
+            (Selection::One(_), _) => return None,
+        };
+        Some(Arc::new(lag::measure(&broker, scope).await))
     };
     let queues = readers::queues(&broker, queues.as_ref());
     let redis_groups = readers::redis_groups(&broker, redis_groups.as_ref());

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use ottla_client::Retry;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::redrive::place_group;
 use serde::Serialize;
@@ -15,6 +16,7 @@ use super::settings::{self, SAFEGUARDS, TOPIC_FLAGS};
 use super::{QueueName, QueueSettings};
 use crate::configs::{Config, Operation, Resource, Source};
 use crate::groups::GroupListing;
+use crate::reports::{Listing, Reader, ReaderKind};
 use crate::{Admin, Error, Result, queues};
 
 /// The plan for [`Admin::delete_queue`].
@@ -64,7 +66,7 @@ struct Usage {
 impl Admin {
     /// Finds the parts of a queue, or what is left of one. With `keeps_topic`, its topic stays in any case.
     ///
-    /// Errors: [`queues::Error::UnknownQueue`], [`Error::ActiveGroup`].
+    /// Errors: [`queues::Error::UnknownQueue`], [`queues::Error::UnknownReaders`], [`Error::ActiveGroup`].
     pub async fn plan_queue_deletion(&self, name: &QueueName, keeps_topic: bool) -> Result<QueueDeletion> {
         let usages = stream::iter(self.list_groups().await?).map(|listing| self.usage(listing));
         let mut others: BTreeMap<String, Usage> = usages.buffer_unordered(PARALLEL).try_collect().await?;
@@ -91,15 +93,18 @@ impl Admin {
         if let Some(configs) = &topic_configs {
             let reasons =
                 [(keeps_topic, "you asked to keep it"), (!is_job_topic, "it does not have the settings of a queue")];
-            let reason = reasons.into_iter().find_map(|(applies, reason)| applies.then(|| reason.to_owned()));
-            add(PartKind::Topic, &name.topic, reason.or_else(|| other_use(&others, &name.topic, configs)));
+            let reason = match reasons.into_iter().find(|(applies, _)| *applies) {
+                Some((_, reason)) => Some(reason.to_owned()),
+                None => self.other_use(&others, &name.topic, configs).await?,
+            };
+            add(PartKind::Topic, &name.topic, reason);
         }
         if other_topic.is_none() {
             let mut keeps_letters = false;
             if let Some(topic) = &dead_letter_topic
                 && let Some(configs) = self.configs_if_exists(topic).await?
             {
-                let reason = other_use(&others, topic, &configs);
+                let reason = self.other_use(&others, topic, &configs).await?;
                 keeps_letters = reason.is_some();
                 add(PartKind::DeadLetterTopic, topic, reason);
             }
@@ -149,6 +154,40 @@ impl Admin {
         Ok((listing.group, usage))
     }
 
+    /// The use that the `others` or Redis clients have for `topic`, which has `configs`, as a reason to keep it.
+    async fn other_use(
+        &self,
+        others: &BTreeMap<String, Usage>,
+        topic: &str,
+        configs: &[Config],
+    ) -> Result<Option<String>> {
+        if settings::value(configs, "redis.stream") == Some(true) {
+            return Ok(Some("it is a Redis stream".to_owned()));
+        }
+        let uses = |usage: &Usage| usage.topics.contains(topic) || usage.dead_letter_topic.as_deref() == Some(topic);
+        match others.iter().find(|(_, usage)| uses(usage)) {
+            Some((group, _)) => Ok(Some(format!("group {group} uses it"))),
+            None => Ok(self.redis_group_of(topic).await?.map(|reader| format!("{reader} uses it"))),
+        }
+    }
+
+    /// One of the Redis groups of `topic`; `None` only if all live brokers have reported that there is none.
+    async fn redis_group_of(&self, topic: &str) -> Result<Option<Reader>> {
+        let mut retry = Retry::within(self.timeout());
+        loop {
+            // A broker that is fenced only later may still have had the group's shard.
+            let live = self.live_brokers().await?;
+            let Listing { items, unresponsive } = self.list_readers(&[topic.to_owned()]).await?;
+            if let Some(reader) = items.into_iter().find(|reader| reader.kind == ReaderKind::RedisGroup) {
+                return Ok(Some(reader));
+            }
+            let Some(silent) = live.iter().find(|broker| unresponsive.contains(&broker.id)) else { return Ok(None) };
+            if !retry.pause().await {
+                return Err(queues::Error::UnknownReaders { topic: topic.to_owned(), broker: silent.id }.into());
+            }
+        }
+    }
+
     async fn configs_if_exists(&self, topic: &str) -> Result<Option<Vec<Config>>> {
         match self.topic(topic).await {
             Ok(_) => self.describe_configs(&Resource::Topic(topic.to_owned())).await.map(Some),
@@ -187,13 +226,4 @@ impl Admin {
         let operations = Vec::from_iter(names.into_iter().map(|name| (name, Operation::Delete)));
         self.alter_configs(&group, &operations, false).await
     }
-}
-
-/// The use that the `others` or Redis clients have for `topic`, which has `configs`, as a reason to keep it.
-fn other_use(others: &BTreeMap<String, Usage>, topic: &str, configs: &[Config]) -> Option<String> {
-    if settings::value(configs, "redis.stream") == Some(true) {
-        return Some("it is a Redis stream".to_owned());
-    }
-    let uses = |usage: &Usage| usage.topics.contains(topic) || usage.dead_letter_topic.as_deref() == Some(topic);
-    others.iter().find(|(_, usage)| uses(usage)).map(|(group, _)| format!("group {group} uses it"))
 }

@@ -52,6 +52,14 @@ pub enum Error {
     /// The topic exists, but the group has no progress in any of its partitions.
     #[error("topic {} is not a queue of group {}", .0.topic, .0.group)]
     UnknownQueue(QueueName),
+    /// A topic is not deleted with its queue while it may have other readers.
+    #[error("cannot tell whether topic {topic} has other readers: broker {broker} has not reported all its groups")]
+    UnknownReaders {
+        /// The topic.
+        topic: String,
+        /// The id of a live broker whose report is missing or incomplete.
+        broker: i32,
+    },
     /// The group's id belongs to a group of another type.
     #[error("group {0} exists, and is not a share group")]
     NotShareGroup(String),

@@ -13,7 +13,8 @@ fn all_fronts_agree_on_the_readers_of_a_topic() -> Result<()> {
     let node = open_node()?.settings(settings).redis()?.start()?;
     aborted_records_are_marked_and_are_neither_unread_nor_lost(&node)?;
     all_three_kinds_are_named(&node)?;
-    stopped_groups_start_at_the_beginning_of_new_partitions(&node)
+    stopped_groups_start_at_the_beginning_of_new_partitions(&node)?;
+    deleting_a_queue_keeps_the_topic_of_a_redis_group(&node)
 }
 
 fn aborted_records_are_marked_and_are_neither_unread_nor_lost(node: &Broker) -> Result<()> {
@@ -101,6 +102,13 @@ fn stopped_groups_start_at_the_beginning_of_new_partitions(node: &Broker) -> Res
     assert_eq!(columns(&altered["groups_at_risk"], &["group", "started"]), json!([["archive", true]]));
     let group = http.get("/api/v1/groups/archive")?.json()?;
     assert_eq!(columns(&group["partitions"], &["partition", "committed_offset"]), json!([[0, 2], [2, 0], [3, 0]]));
+    Ok(())
+}
+
+fn deleting_a_queue_keeps_the_topic_of_a_redis_group(node: &Broker) -> Result<()> {
+    ottla(&node.bootstrap(), "group delete archive")?;
+    let deleted = ottla(&node.bootstrap(), "queue delete mail")?;
+    assert!(deleted.contains("kept topic mail: Redis group search uses it\n  deleted topic dlq.mail"), "{deleted}");
     Ok(())
 }
 

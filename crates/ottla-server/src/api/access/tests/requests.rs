@@ -6,8 +6,8 @@ use futures_util::FutureExt;
 use ottla_metadata::AclOperation::{All, Create, Read};
 use ottla_metadata::AclPermission::{Allow, Deny};
 use ottla_net::{Reply, timer};
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::*;
+use ottla_protocol::{ApiKey, ErrorCode};
 use ottla_security::acl::Resource;
 use ottla_security::audit::Stream;
 
@@ -81,7 +81,10 @@ fn a_refusal_does_not_tell_whether_the_topic_exists() {
         without.call(SUPER_USER, 5, DeleteTopicsRequest::default().with_topic_names(vec![topic()])).await;
         without.settle().await;
         for case in cases().iter().filter(|case| case.first_version == 0 && case.needs.iter().any(|it| it.1 == TOPIC)) {
-            // The oldest version names topics.
+            // The oldest version names topics, except in the requests of share groups. Kafka reports unknown ids too.
+            if case.api == ApiKey::ShareAcknowledge {
+                continue;
+            }
             let version = *crate::api::table::served_versions(case.api).start();
             assert_eq!((case.send)(&with, "eve", version).await, (case.send)(&without, "eve", version).await);
         }

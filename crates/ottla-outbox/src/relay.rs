@@ -139,7 +139,7 @@ impl Relay {
     }
 
     async fn take_part(&self, election: &mut Election<'_>, cluster: &ClusterClient, name: &str) -> Result<()> {
-        while self.stop.or(win(election)).await.transpose()?.is_some() {
+        while self.stop.or(self.win(election)).await.transpose()?.is_some() {
             tokio::select! {
                 biased;
                 defeat = election.await_defeat() => defeat?,
@@ -165,15 +165,17 @@ impl Relay {
         }
         Ok(())
     }
-}
 
-async fn win(election: &mut Election<'_>) -> Result<()> {
-    let mut is_logged = false;
-    while !election.join().await? {
-        if !std::mem::replace(&mut is_logged, true) {
-            info!("standing by, because another relay publishes the table");
+    async fn win(&self, election: &mut Election<'_>) -> Result<()> {
+        let mut is_logged = false;
+        while !election.join().await? {
+            if !std::mem::replace(&mut is_logged, true) {
+                info!("standing by, because another relay publishes the table");
+            }
+            // The other relay marks these rows. If they come back later, an operator wants them replayed.
+            self.unmarked.lock().clear();
+            election.await_rebalance().await?;
         }
-        election.await_rebalance().await?;
+        Ok(())
     }
-    Ok(())
 }

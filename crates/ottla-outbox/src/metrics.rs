@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn every_metric_is_documented() {
-        let (page, text) = (include_str!("../../../docs/outbox.md"), Metrics::default().text());
+        let (page, text) = (include_str!("../../../docs/using/outbox.md"), Metrics::default().text());
         for name in text.lines().filter_map(|line| line.strip_suffix(" 0")) {
             assert!(page.contains(&format!("| `{name}` |")), "{name}");
         }

@@ -1,4 +1,4 @@
-//! Queues: topics that share groups work off job by job. `docs/queues.md` is the manual.
+//! Queues: topics that share groups work off job by job. `docs/using/queues.md` is the manual.
 //!
 //! - `create.rs` sets a queue up, and `delete.rs` removes it. `settings.rs` reads its settings, and `add.rs` adds jobs.
 //! - `describe.rs` counts jobs, and `open.rs` lists, retries and purges unfinished ones. Both ask the leaders through `commands.rs`.

@@ -1,4 +1,4 @@
-//! [`StreamAnomaly`]: the ways to break the promises of `docs/redis-streams.md` and ADR 0018.
+//! [`StreamAnomaly`]: the ways to break the promises of `docs/using/redis-streams.md` and ADR 0018.
 
 use super::EntryId;
 

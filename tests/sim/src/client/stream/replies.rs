@@ -41,7 +41,7 @@ pub(super) fn pending(reply: Resp) -> Result<BTreeSet<EntryId>> {
     reply.items()?.iter().map(|row| row.items()?[0].id().map(entry_id)).collect()
 }
 
-/// The records of a Fetch, with the IDs that `docs/redis-streams.md` gives them.
+/// The records of a Fetch, with the IDs that `docs/using/redis-streams.md` gives them.
 pub(super) fn fetched(bytes: Bytes) -> Result<Vec<Record>> {
     let mut records = Vec::new();
     for batch in batches(bytes) {

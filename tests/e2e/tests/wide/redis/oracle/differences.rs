@@ -1,5 +1,5 @@
-//! The allowed differences between Ottla's replies and Redis'. Each is one function, and `docs/redis-streams.md` has those that users can
-//! notice.
+//! The allowed differences between Ottla's replies and Redis'. Each is one function, and
+//! `docs/using/redis-streams.md` has those that users can notice.
 
 use anyhow::{Result, ensure};
 use testkit::{Resp, RespClient};

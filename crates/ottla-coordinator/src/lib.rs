@@ -1,4 +1,5 @@
-//! Groups with their committed offsets, and transactions: two state machines, each over one partition of an internal topic.
+//! Three state machines, each over one partition of an internal topic: groups with their committed offsets,
+//! transactions, and the state of queues.
 //!
 //! - `runtime/`: appends a state machine's records through [`PartitionWriter`] and applies them, loads it, and keeps its deadlines.
 //! - `group/shard/`: [`GroupShard`], which the broker calls with one method for each request. The method decides, appends and applies.

@@ -1,6 +1,7 @@
 //! [`Client`]: a connection to a broker, with any number of requests in flight.
 //!
-//! It knows no API and no cluster: `ottla-client` builds on it.
+//! It knows no API and no cluster: `ottla-client` builds on it. Before a SASL session ends, it waits for the responses
+//! that are due and re-authenticates, so no caller notices.
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};

@@ -12,6 +12,8 @@
 //! removing or replacing the member completes it. Every member is subject to a deadline at all times, so that no silent member stays for
 //! ever.
 //!
+//! Rebalances, sessions and parked requests are only in memory, and end with the leadership.
+//!
 //! Source: Kafka `ClassicGroup` and the classic half of `GroupMetadataManager`.
 
 mod describe;

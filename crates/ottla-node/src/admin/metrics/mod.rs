@@ -2,6 +2,7 @@
 //!
 //! The names are an interface: dashboards and alerts use them. Each begins with `ottla_`, or with `process_` if Prometheus' own clients
 //! have the same metric. Nothing is counted here; each value is read from the part of the node that counts it.
+//! A scrape takes no lock that a disk can hold up.
 
 mod audit;
 mod clients;

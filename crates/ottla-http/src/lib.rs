@@ -5,6 +5,7 @@
 //!   TLS, deadlines   Host, Origin, login, limits    the table      api/ (JSON) ───┘    produce/                as the user
 //! ```
 //!
+//! - [`monitoring`]: accepts connections, and serves metrics and health checks without the console.
 //! - `console.rs`: [`Console`], with its [`Options`] and [`Seams`]. `sessions.rs`: the Kafka clients that act for each user.
 //! - `call.rs`: a request that has passed the gate. `error.rs`: failures, and their status codes. `stream.rs`: bodies without an end.
 //! - `input.rs`: reads queries, forms and JSON bodies, and rejects misspelt fields.
@@ -26,6 +27,7 @@ mod gate;
 mod html;
 mod input;
 mod json;
+pub mod monitoring;
 mod pages;
 mod produce;
 mod records;

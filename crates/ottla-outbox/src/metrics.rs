@@ -1,32 +1,16 @@
 //! [`Metrics`]: the state of a relay, served in Prometheus' text format.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http_body_util::Full;
-use hyper::body::{Bytes, Incoming};
-use hyper::header::{CONTENT_TYPE, HeaderValue};
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper::{Request, Response, StatusCode};
-use hyper_util::rt::TokioIo;
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{Method, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use ottla_http::monitoring::{self, Exposition, Pages};
+use ottla_net::TaskScope;
 use ottla_net::timer::{self, Instant};
-use ottla_net::transport::{Listener, Stream, accept};
+use ottla_net::transport::Listener;
 use parking_lot::Mutex;
-use tokio::task::JoinSet;
-
-/// The most connections at a time. Further ones wait to be accepted.
-const CONNECTIONS_MAX: usize = 16;
-
-/// Time that a connection has for its one request.
-const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
-
-/// The largest size of that request's head.
-const HEAD_BYTES_MAX: usize = 16 * 1024;
-
-/// Time for which no connection is accepted after an error, such as a lack of descriptors.
-const PAUSE: Duration = Duration::from_millis(100);
 
 /// The metrics of one relay. Their names are an interface.
 #[derive(Debug, Default)]
@@ -45,18 +29,9 @@ struct State {
 }
 
 impl Metrics {
-    /// Responds to requests for `/metrics` on `listener`, for ever.
-    pub async fn serve(self: Arc<Self>, mut listener: Box<dyn Listener>) {
-        let mut connections = JoinSet::new();
-        loop {
-            if connections.len() >= CONNECTIONS_MAX {
-                connections.join_next().await;
-            }
-            match accept(&mut *listener).await {
-                Ok(stream) => drop(connections.spawn(timer::timeout(REQUEST_TIME_MAX, self.clone().serve_one(stream)))),
-                Err(_) => timer::sleep(PAUSE).await,
-            }
-        }
+    /// Responds to requests for `/metrics` on `listener`, in tasks of `scope`.
+    pub fn serve(self: &Arc<Self>, listener: Box<dyn Listener>, scope: &TaskScope) {
+        monitoring::serve(vec![listener], self.clone(), scope);
     }
 
     pub(crate) fn set_active(&self, is_active: bool) {
@@ -92,46 +67,31 @@ impl Metrics {
         self.0.lock().failures += 1;
     }
 
-    async fn serve_one(self: Arc<Self>, stream: Box<dyn Stream>) {
-        let respond = move |request: Request<Incoming>| {
-            std::future::ready(Ok::<_, Infallible>(self.respond(request.uri().path())))
-        };
-        let mut connection = http1::Builder::new();
-        connection.keep_alive(false).half_close(true).max_buf_size(HEAD_BYTES_MAX);
-        // A scraper that goes away is not the relay's problem.
-        let _ = connection.serve_connection(TokioIo::new(stream), service_fn(respond)).await;
-    }
-
-    fn respond(&self, path: &str) -> Response<Full<Bytes>> {
-        let (status, text) = match path {
-            "/metrics" => (StatusCode::OK, self.text()),
-            _ => (StatusCode::NOT_FOUND, "see /metrics\n".to_owned()),
-        };
-        let mut response = Response::new(Full::from(text));
-        *response.status_mut() = status;
-        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; version=0.0.4"));
-        response
-    }
-
     fn text(&self) -> String {
-        let state = *self.0.lock();
+        let State { is_active, is_database_up, oldest, published, set_aside, deleted, failures } = *self.0.lock();
         // The age keeps rising while the database does not respond.
-        let age = state.oldest.map_or(0.0, |(age, at)| age.saturating_add(timer::now() - at).as_secs_f64());
-        let all = [
-            ("oldest_unpublished_age_seconds", "Age of the oldest unpublished row, or 0.", age),
-            ("active", "1 while this relay publishes, 0 while it stands by or waits.", state.is_active.into()),
-            ("database_up", "1 if the last look at the table succeeded.", state.is_database_up.into()),
-            ("published_rows_total", "Rows that were published and marked.", state.published as f64),
-            ("set_aside_rows_total", "Rows that were set aside.", state.set_aside as f64),
-            ("deleted_rows_total", "Marked rows that were deleted for their age.", state.deleted as f64),
-            ("interruptions_total", "Failures after which the relay started over.", state.failures as f64),
-        ];
-        let lines = all.map(|(name, help, value)| {
-            let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
-            let name = format!("ottla_outbox_{name}");
-            format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n")
-        });
-        lines.concat()
+        let age = oldest.map_or(0.0, |(age, at)| age.saturating_add(timer::now() - at).as_secs_f64());
+        let is_active = u8::from(is_active);
+        let is_database_up = u8::from(is_database_up);
+        let mut text = Exposition::default();
+        text.gauge("ottla_outbox_oldest_unpublished_age_seconds", "Age of the oldest unpublished row, or 0.", age);
+        text.gauge("ottla_outbox_active", "1 while this relay publishes, 0 while it stands by or waits.", is_active);
+        text.gauge("ottla_outbox_database_up", "1 if the last look at the table succeeded.", is_database_up);
+        text.counter("ottla_outbox_published_rows_total", "Rows that were published and marked.", published);
+        text.counter("ottla_outbox_set_aside_rows_total", "Rows that were set aside.", set_aside);
+        text.counter("ottla_outbox_deleted_rows_total", "Marked rows that were deleted for their age.", deleted);
+        text.counter("ottla_outbox_interruptions_total", "Failures after which the relay started over.", failures);
+        text.finish()
+    }
+}
+
+impl Pages for Metrics {
+    async fn respond(&self, _method: &Method, path: &str) -> Response {
+        let headers = [(CONTENT_TYPE, "text/plain; version=0.0.4")];
+        match path {
+            "/metrics" => (headers, self.text()).into_response(),
+            _ => (StatusCode::NOT_FOUND, headers, "see /metrics\n").into_response(),
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! [`LazyConsole`]: starts the console and its thread with its first request, so that a node at which nobody looks pays nothing for them.
+//! [`NodePages`]: starts the console and its thread with its first request, so that an unused console costs nothing.
 
 use std::sync::{Arc, OnceLock};
 
@@ -6,6 +6,7 @@ use anyhow::Context as _;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
 use hyper::Method;
+use ottla_http::monitoring::Pages;
 use ottla_http::{Cluster, Console, Options, Seams};
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{Acceptor, ClientName, Forwarded, TaskScope};
@@ -17,8 +18,8 @@ use super::{NodeView, pages};
 use crate::Environment;
 use crate::descriptors::DescriptorShares;
 
-/// The console of a node.
-pub(super) struct LazyConsole {
+/// A node's own paths, and its console for all others.
+pub(super) struct NodePages {
     view: Arc<OnceLock<NodeView>>,
     started: Mutex<Option<Arc<Console>>>,
 }
@@ -31,14 +32,15 @@ struct Node {
     scope: TaskScope,
 }
 
-impl LazyConsole {
-    pub(super) fn new(view: Arc<OnceLock<NodeView>>) -> LazyConsole {
-        LazyConsole { view, started: Mutex::default() }
+impl NodePages {
+    pub(super) fn new(view: Arc<OnceLock<NodeView>>) -> NodePages {
+        NodePages { view, started: Mutex::default() }
     }
 
     /// The console; `None` if it is off, or the node is starting.
-    pub(super) fn get(&self) -> Option<Arc<Console>> {
-        let (node, mut started) = (self.view.get()?, self.started.lock());
+    fn console(&self) -> Option<Arc<Console>> {
+        let node = self.view.get()?;
+        let mut started = self.started.lock();
         if started.is_none() {
             *started = self.start(node).unwrap_or_else(|error| {
                 tracing::warn!(
@@ -84,6 +86,16 @@ impl LazyConsole {
             scope: scope.clone(),
         });
         Ok(Some(Console::new(options, Seams { cluster, login, clock, workers, scope })))
+    }
+}
+
+impl Pages for NodePages {
+    async fn respond(&self, method: &Method, path: &str) -> Response {
+        pages::respond(self.view.get(), method, path).await
+    }
+
+    fn console_for(&self, path: &str) -> Option<Arc<Console>> {
+        if pages::is_own(path) { None } else { self.console() }
     }
 }
 

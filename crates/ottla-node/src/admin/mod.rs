@@ -1,7 +1,7 @@
 //! [`AdminEndpoint`]: the unit that serves `/metrics` for Prometheus, `/healthz` for load balancers and supervisors, `/readyz` for
 //! rolling updates, and the console.
 //!
-//! - `http.rs`: accepts connections, and serves the node's own paths. `pages.rs`: the response for each of those.
+//! - `pages.rs`: the response for each of the node's own paths, which [`monitoring`] serves.
 //! - `console.rs`: starts the console on its first request, and hands it all other connections.
 //! - `health.rs`, `readiness.rs`: the node's state. `metrics/`: its metrics, in Prometheus' text format.
 //! - `node_view.rs`: the units that the pages read.
@@ -12,7 +12,6 @@
 
 mod console;
 mod health;
-mod http;
 mod metrics;
 mod node_view;
 mod pages;
@@ -25,11 +24,13 @@ mod testing;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
+use ottla_http::monitoring;
 use ottla_net::TaskScope;
 use ottla_net::transport::{Listener, Transport};
 use ottla_settings::{BrokerSettings, ConsoleAccess, DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT, HttpEndpoint};
 use tokio::runtime;
 
+use self::console::NodePages;
 use crate::Environment;
 use crate::lifecycle::NodeContext;
 use crate::listeners::{ListenError, bind_host};
@@ -75,7 +76,7 @@ impl AdminEndpoint {
         };
         let addresses = listeners.iter().map(|listener| listener.local_address()).collect();
         let view = Arc::new(OnceLock::new());
-        http::serve(listeners, &view, scope);
+        monitoring::serve(listeners, Arc::new(NodePages::new(view.clone())), scope);
         Ok(AdminEndpoint { view, addresses, scope: scope.clone() })
     }
 
@@ -199,7 +200,7 @@ mod tests {
         let scope = scope();
         let admin = admin(&scope).await;
         let mut silent = Vec::new();
-        for _ in 0..http::ARRIVALS_MAX {
+        for _ in 0..monitoring::ARRIVALS_MAX {
             silent.push(connect(&admin).await);
         }
         let response = exchange(connect(&admin).await, b"GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n").await;

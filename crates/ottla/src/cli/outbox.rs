@@ -174,7 +174,7 @@ async fn relay(run: &Run, session: &Session) -> anyhow::Result<()> {
     if let Some(address) = run.metrics {
         let listener = TcpTransport.bind(address).with_context(|| format!("listen on {address} for --metrics"))?;
         tracing::info!("serving http://{}/metrics", listener.local_address());
-        scope.spawn(relay.metrics().clone().serve(listener));
+        relay.metrics().serve(listener, &scope);
     }
     let mut signals = StopSignal::listen()?;
     tokio::select! {

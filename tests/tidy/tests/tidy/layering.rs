@@ -13,8 +13,8 @@ const LAYERS: &[&[&str]] = &[
     &["ottla-replica", "ottla-controller", "ottla-security", "ottla-client"],
     &["ottla-server", "ottla-peer"],
     &["ottla-admin"],
-    &["ottla-http", "ottla-resp", "ottla-outbox"],
-    &["ottla-node"],
+    &["ottla-http", "ottla-resp"],
+    &["ottla-node", "ottla-outbox"],
     &["ottla"],
 ];
 

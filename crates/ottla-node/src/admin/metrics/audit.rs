@@ -1,6 +1,7 @@
 //! Metrics of the audit log.
 
-use super::exposition::{Exposition, Kind};
+use ottla_http::monitoring::{Exposition, Kind};
+
 use crate::admin::NodeView;
 
 pub(super) fn write(text: &mut Exposition, node: &NodeView) {

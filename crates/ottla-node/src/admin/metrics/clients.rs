@@ -1,6 +1,7 @@
 //! The metrics that clients push of themselves (KIP-714). Their names are labels, so that no client can add a family to the page.
 
-use super::exposition::{Exposition, Kind};
+use ottla_http::monitoring::{Exposition, Kind};
+
 use crate::admin::NodeView;
 
 pub(super) fn write(text: &mut Exposition, node: &NodeView) {

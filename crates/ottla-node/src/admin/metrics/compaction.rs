@@ -2,7 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
-use super::exposition::Exposition;
+use ottla_http::monitoring::Exposition;
+
 use crate::background::CleanerMetrics;
 
 pub(super) fn write(text: &mut Exposition, metrics: &CleanerMetrics) {

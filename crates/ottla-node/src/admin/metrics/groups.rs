@@ -1,9 +1,9 @@
 //! Metrics of groups: their number by state, and their lag.
 
+use ottla_http::monitoring::{Exposition, Kind};
 use ottla_protocol::report::{GroupReport, Lag};
 
 use super::SERIES_MAX;
-use super::exposition::{Exposition, Kind};
 use crate::admin::NodeView;
 
 /// Kafka's names of a group's states.

@@ -7,7 +7,6 @@
 mod audit;
 mod clients;
 mod compaction;
-mod exposition;
 mod groups;
 mod network;
 mod partitions;
@@ -23,8 +22,8 @@ mod transactions;
 use std::time::Duration;
 
 use hyper::header::HeaderValue;
+use ottla_http::monitoring::{Exposition, Kind};
 
-use self::exposition::{Exposition, Kind};
 use super::NodeView;
 
 /// The content type of the text from [`render`].

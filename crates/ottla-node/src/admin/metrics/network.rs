@@ -1,8 +1,8 @@
 //! Metrics of connections, the memory of requests, and the time that requests take.
 
+use ottla_http::monitoring::{Exposition, Kind};
 use ottla_net::AcceptorCounts;
 
-use super::exposition::{Exposition, Kind};
 use crate::admin::NodeView;
 
 pub(super) fn write(text: &mut Exposition, node: &NodeView) {

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, TopicName};
+use ottla_http::monitoring::{Exposition, Kind};
 use ottla_metadata::Image;
 use ottla_replica::{Error, Partition, Traffic};
 
 use super::SERIES_MAX;
-use super::exposition::{Exposition, Kind};
 use crate::admin::NodeView;
 use crate::logs::DirectoryLogs;
 

@@ -4,7 +4,7 @@
 
 use std::fs;
 
-use super::exposition::Exposition;
+use ottla_http::monitoring::Exposition;
 
 /// The kernel's metrics of this process.
 #[derive(Debug, PartialEq)]

@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use ottla_base::{DurationCounts, Timestamp, TopicPartition};
+use ottla_http::monitoring::{Exposition, Kind};
 use ottla_protocol::queue::{QueueStatus, QueueTotals};
 
 use super::SERIES_MAX;
-use super::exposition::{Exposition, Kind};
 
 /// The values of the label `attempt`.
 const ATTEMPTS: [&str; 10] = ["1", "2", "3", "4", "5", "6", "7", "8", "9", "10+"];

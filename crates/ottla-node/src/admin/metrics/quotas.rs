@@ -2,10 +2,10 @@
 
 use std::cmp::Reverse;
 
+use ottla_http::monitoring::{Exposition, Kind};
 use ottla_server::QuotaMetrics;
 
 use super::SERIES_MAX;
-use super::exposition::{Exposition, Kind};
 use crate::admin::NodeView;
 
 pub(super) fn write(text: &mut Exposition, node: &NodeView) {

@@ -2,11 +2,11 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use ottla_http::monitoring::{Exposition, Kind};
 use ottla_protocol::report::RedisGroupReport;
 use ottla_resp::Counts;
 
 use super::SERIES_MAX;
-use super::exposition::{Exposition, Kind};
 
 pub(super) fn write(text: &mut Exposition, Counts { connections, blocked, held_bytes, commands, errors }: &Counts) {
     text.gauge("ottla_redis_connections", "Open connections of Redis clients.", connections.load(Relaxed));

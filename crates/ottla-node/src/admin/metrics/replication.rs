@@ -3,9 +3,9 @@
 use std::sync::atomic::Ordering;
 
 use ottla_base::BrokerId;
+use ottla_http::monitoring::Exposition;
 use ottla_metadata::{Defaults, Image, effective_min_isr};
 
-use super::exposition::Exposition;
 use crate::admin::NodeView;
 
 /// The numbers of partitions that lack replicas or a leader.

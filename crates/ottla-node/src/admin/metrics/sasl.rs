@@ -1,8 +1,7 @@
 //! Metrics of authentications by SASL.
 
+use ottla_http::monitoring::{Exposition, Kind};
 use ottla_security::sasl::{Event, Server};
-
-use super::exposition::{Exposition, Kind};
 
 pub(super) fn write(text: &mut Exposition, sasl: &Server) {
     for (event, name, help) in [

@@ -1,6 +1,7 @@
 //! Metrics of the listeners with TLS.
 
-use super::exposition::{Exposition, Kind};
+use ottla_http::monitoring::{Exposition, Kind};
+
 use crate::security::Security;
 
 pub(super) fn write(text: &mut Exposition, security: &Security) {

@@ -9,8 +9,8 @@ use ottla_base::{BUCKET_BOUNDS, DurationCounts};
 
 /// The type of a family's values.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Kind {
-    /// Only grows, from 0 at the node's start. Its name ends in `_total`.
+pub enum Kind {
+    /// Only grows, from 0 at the start of the process. Its name ends in `_total`.
     Counter,
     /// Goes up and down.
     Gauge,
@@ -20,17 +20,18 @@ pub(super) enum Kind {
 
 /// A text that is being written.
 #[derive(Debug, Default)]
-pub(super) struct Exposition(String);
+pub struct Exposition(String);
 
 /// The samples of one name.
-pub(super) struct Family<'a> {
+#[derive(Debug)]
+pub struct Family<'a> {
     text: &'a mut Exposition,
     name: &'static str,
 }
 
 impl Exposition {
     /// Begins a family. `help` is a sentence or two.
-    pub(super) fn family(&mut self, name: &'static str, kind: Kind, help: &str) -> Family<'_> {
+    pub fn family(&mut self, name: &'static str, kind: Kind, help: &str) -> Family<'_> {
         assert_eq!(matches!(kind, Kind::Counter), name.ends_with("_total"), "a counter's name says so: {name}");
         let kind = match kind {
             Kind::Counter => "counter",
@@ -44,17 +45,17 @@ impl Exposition {
     }
 
     /// Writes a counter that has a single value and no labels.
-    pub(super) fn counter(&mut self, name: &'static str, help: &str, value: impl Display) {
+    pub fn counter(&mut self, name: &'static str, help: &str, value: impl Display) {
         self.family(name, Kind::Counter, help).sample(&[], value);
     }
 
     /// Writes a gauge that has a single value and no labels.
-    pub(super) fn gauge(&mut self, name: &'static str, help: &str, value: impl Display) {
+    pub fn gauge(&mut self, name: &'static str, help: &str, value: impl Display) {
         self.family(name, Kind::Gauge, help).sample(&[], value);
     }
 
     /// The text.
-    pub(super) fn finish(self) -> String {
+    pub fn finish(self) -> String {
         self.0
     }
 
@@ -65,12 +66,12 @@ impl Exposition {
 
 impl Family<'_> {
     /// Adds a value.
-    pub(super) fn sample(&mut self, labels: &[(&str, &str)], value: impl Display) -> &mut Self {
+    pub fn sample(&mut self, labels: &[(&str, &str)], value: impl Display) -> &mut Self {
         self.suffixed("", labels, value)
     }
 
     /// Adds a histogram, in seconds.
-    pub(super) fn durations(&mut self, labels: &[(&str, &str)], durations: &DurationCounts) -> &mut Self {
+    pub fn durations(&mut self, labels: &[(&str, &str)], durations: &DurationCounts) -> &mut Self {
         let bounds = BUCKET_BOUNDS.iter().map(|bound| bound.as_secs_f64().to_string()).chain(repeat("+Inf".to_owned()));
         let mut total = 0;
         for (bound, count) in bounds.zip(durations.counts) {

@@ -1,16 +1,17 @@
-//! HTTP on the admin listener. The first bytes of a connection decide who serves it: the node itself, with one request for each connection
-//! and little time for it, or the console, which has its own thread and its own limits.
+//! The first bytes of a connection decide who serves it: this server, with one request for each connection and little
+//! time for it, or a node's console, which has its own thread and its own limits.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use axum::response::Response;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Error, Request};
+use hyper::{Error, Method, Request};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use ottla_net::transport::{Listener, Stream, accept};
 use ottla_net::{TaskScope, timer};
@@ -18,13 +19,12 @@ use tokio::io::AsyncReadExt;
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
-use super::console::LazyConsole;
-use super::{NodeView, pages};
+use crate::Console;
 
-/// Largest number of connections of one listener that have not sent the start of a request. A further one displaces the oldest.
-pub(super) const ARRIVALS_MAX: usize = 256;
+/// The most connections of one listener that have not begun a request. A further one displaces the oldest.
+pub const ARRIVALS_MAX: usize = 256;
 
-/// Largest number of requests for the node's own paths at a time, over all listeners; further ones are closed at once.
+/// Largest number of requests for [`Pages`] at a time, over all listeners; further ones are closed at once.
 const REQUESTS_MAX: usize = 16;
 
 /// Time that such a request may take from its first byte to its last.
@@ -39,37 +39,46 @@ const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// Time that a connection has for the start of its first request. Browsers and connection pools connect ahead of time.
 const ARRIVAL_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The number of bytes that tell a request for one of the node's own paths from any other.
+/// The number of bytes that tell a request for [`Pages`] from any other.
 const ARRIVAL_BYTES: usize = 32;
 
 /// Time for which no connection is accepted after the system had no descriptors left.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The state that all admin listeners share.
-struct Shared {
-    view: Arc<OnceLock<NodeView>>,
-    console: LazyConsole,
+/// The content of a server.
+pub trait Pages: Send + Sync + 'static {
+    /// The response to a request for `path`.
+    fn respond(&self, method: &Method, path: &str) -> impl Future<Output = Response> + Send;
+
+    /// The console that takes over a connection, given the start of the path in its first request.
+    fn console_for(&self, _path: &str) -> Option<Arc<Console>> {
+        None
+    }
+}
+
+/// The state that all listeners share.
+struct Shared<P> {
+    pages: Arc<P>,
     slots: Arc<Semaphore>,
     scope: TaskScope,
 }
 
-/// Serves `listeners`, in tasks of `scope`.
-pub(super) fn serve(listeners: Vec<Box<dyn Listener>>, view: &Arc<OnceLock<NodeView>>, scope: &TaskScope) {
-    let (console, slots) = (LazyConsole::new(view.clone()), Arc::new(Semaphore::new(REQUESTS_MAX)));
-    let shared = Arc::new(Shared { view: view.clone(), console, slots, scope: scope.clone() });
+/// Serves `pages` on `listeners`, in tasks of `scope`.
+pub fn serve(listeners: Vec<Box<dyn Listener>>, pages: Arc<impl Pages>, scope: &TaskScope) {
+    let shared = Arc::new(Shared { pages, slots: Arc::new(Semaphore::new(REQUESTS_MAX)), scope: scope.clone() });
     for listener in listeners {
         scope.spawn(accept_all(listener, shared.clone()));
     }
 }
 
-async fn accept_all(mut listener: Box<dyn Listener>, shared: Arc<Shared>) {
+async fn accept_all(mut listener: Box<dyn Listener>, shared: Arc<Shared<impl Pages>>) {
     let mut arrivals = VecDeque::<JoinHandle<()>>::new();
     loop {
         let stream = match accept(&mut *listener).await {
             Ok(stream) => stream,
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => continue,
             Err(error) => {
-                tracing::debug!(%error, "failed to accept a connection; pausing the admin listener");
+                tracing::debug!(%error, "failed to accept a connection; pausing the HTTP listener");
                 timer::sleep(PAUSE).await;
                 continue;
             }
@@ -84,20 +93,20 @@ async fn accept_all(mut listener: Box<dyn Listener>, shared: Arc<Shared>) {
     }
 }
 
-async fn route(mut stream: Box<dyn Stream>, shared: Arc<Shared>) {
+async fn route(mut stream: Box<dyn Stream>, shared: Arc<Shared<impl Pages>>) {
     let Ok(Ok(received)) = timer::timeout(ARRIVAL_TIME_MAX, read_start(&mut *stream)).await else { return };
     let path = received.split(|byte| b" ?\r\n".contains(byte)).nth(1).and_then(|path| str::from_utf8(path).ok());
-    if let Some(console) = (!path.is_some_and(pages::is_own)).then(|| shared.console.get()).flatten() {
+    if let Some(console) = shared.pages.console_for(path.unwrap_or_default()) {
         return console.serve(stream, received);
     }
     let Ok(slot) = shared.slots.clone().try_acquire_owned() else { return };
-    let view = shared.view.clone();
+    let pages = shared.pages.clone();
     shared.scope.spawn(async move {
         let peer_address = stream.peer_address();
-        match timer::timeout(REQUEST_TIME_MAX, serve_one(stream, received, &view)).await {
+        match timer::timeout(REQUEST_TIME_MAX, serve_one(stream, received, &*pages)).await {
             Ok(Ok(())) => (),
-            Ok(Err(error)) => tracing::debug!(%peer_address, %error, "failed to serve a request on the admin listener"),
-            Err(_) => tracing::debug!(%peer_address, "request on the admin listener timed out"),
+            Ok(Err(error)) => tracing::debug!(%peer_address, %error, "failed to serve an HTTP request"),
+            Err(_) => tracing::debug!(%peer_address, "HTTP request timed out"),
         }
         drop(slot);
     });
@@ -114,9 +123,9 @@ async fn read_start(stream: &mut dyn Stream) -> io::Result<Vec<u8>> {
     Ok(received)
 }
 
-async fn serve_one(stream: Box<dyn Stream>, received: Vec<u8>, view: &OnceLock<NodeView>) -> Result<(), Error> {
+async fn serve_one(stream: Box<dyn Stream>, received: Vec<u8>, pages: &impl Pages) -> Result<(), Error> {
     let respond = |request: Request<Incoming>| async move {
-        Ok::<_, Infallible>(pages::respond(view.get(), request.method(), request.uri().path()).await)
+        Ok::<_, Infallible>(pages.respond(request.method(), request.uri().path()).await)
     };
     let (reader, writer) = tokio::io::split(stream);
     let stream = tokio::io::join(io::Cursor::new(received).chain(reader), writer);

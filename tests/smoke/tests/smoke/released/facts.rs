@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+/// The ends of the JSON paths whose values programs compare.
+const COMPARED_FIELDS: [&str; 3] = [".outcome", ".error_code", ".headers[].key"];
+
 #[derive(Default)]
 pub(super) struct Facts(BTreeSet<String>);
 
@@ -41,7 +44,7 @@ impl Facts {
     }
 
     /// Adds the path and type of everything in `value`. A null has no type: the next run may have a value there.
-    pub(super) fn add_json(&mut self, command: &str, path: &str, value: &Value) {
+    pub(super) fn add_json(&mut self, path: &str, value: &Value) {
         let kind = match value {
             Value::Null => None,
             Value::Bool(_) => Some("boolean"),
@@ -50,23 +53,29 @@ impl Facts {
             Value::Array(_) => Some("array"),
             Value::Object(_) => Some("object"),
         };
-        self.add(format!("ottla {command}: ${path}"));
-        self.0.extend(kind.map(|kind| format!("ottla {command}: ${path} is {kind}")));
-        for item in value.as_array().into_iter().flatten() {
-            self.add_json(command, &format!("{path}[]"), item);
+        self.add(path.to_owned());
+        self.0.extend(kind.map(|kind| format!("{path} is {kind}")));
+        if COMPARED_FIELDS.iter().any(|field| path.ends_with(field)) {
+            self.add(format!("{path} = {value}"));
         }
-        for (key, item) in value.as_object().into_iter().flatten() {
-            self.add_json(command, &format!("{path}.{key}"), item);
-        }
+        items(value).for_each(|item| self.add_json(&format!("{path}[]"), item));
+        fields(value).for_each(|(key, item)| self.add_json(&format!("{path}.{key}"), item));
     }
 
     /// Adds the names in the output of `ottla config describe --json`.
-    pub(super) fn add_settings(&mut self, described: &Value) {
-        self.0.extend(described["name"].as_str().map(|name| format!("setting {name}")));
-        let items = described.as_array().into_iter().flatten();
-        items
-            .chain(described.as_object().into_iter().flat_map(|object| object.values()))
-            .for_each(|item| self.add_settings(item));
+    pub(super) fn add_settings(&mut self, resource: &str, described: &Value) {
+        let names = items(described).filter_map(|setting| setting["name"].as_str());
+        self.0.extend(names.map(|name| format!("setting of {resource}: {name}")));
+    }
+
+    /// Adds the variables of a job from the output of `env`. Two have another value in each run.
+    pub(super) fn add_job_variables(&mut self, output: &str) {
+        for line in output.lines().filter(|line| line.starts_with("OTTLA_JOB_")) {
+            self.add(match line.split_once('=') {
+                Some((name @ ("OTTLA_JOB_TIMESTAMP" | "OTTLA_JOB_TOPIC_ID"), _)) => format!("variable {name}"),
+                _ => format!("variable {line}"),
+            });
+        }
     }
 
     /// Adds the type and the labels of each metric on the page.
@@ -77,7 +86,21 @@ impl Facts {
             } else if let Some((name, labels)) = line.split_once('{').filter(|_| !line.starts_with('#')) {
                 let names: Vec<&str> = labels.split("\",").filter_map(|label| label.split('=').next()).collect();
                 self.add(format!("metric {name} by {}", names.join(", ")));
+                // A queue has a series for each state and outcome, whatever has happened.
+                let is_fixed = |label: &&str| ["state=", "result=", "fate="].iter().any(|it| label.starts_with(it));
+                let fixed = labels.split([',', '}']).filter(is_fixed).filter(|_| name.starts_with("ottla_queue_"));
+                self.0.extend(fixed.map(|label| format!("metric {name} with {label}")));
             }
         }
     }
+}
+
+/// The items of an array; none for any other value.
+pub(super) fn items(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+/// The fields of an object; none for any other value.
+pub(super) fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    value.as_object().into_iter().flatten()
 }

@@ -1,32 +1,36 @@
-//! Everything that the last release offered to programs and scripts is still there: options, exit codes, JSON keys and their types,
-//! settings, metrics and API versions. Prose may change, and anything may be added.
+//! Everything that a release offered to programs and scripts is still there: options, exit codes, JSON keys and their
+//! types, the variables of a job, settings, metrics, API versions, HTTP routes and Redis commands. Prose may change,
+//! and anything may be added.
 //!
-//! `interface.txt` has one fact a line. After a release, record it from that binary:
+//! `interface.txt` has one fact a line. After a release, add those of its binary:
 //! `OTTLA_BIN=PATH OTTLA_RECORD=1 cargo test -p smoke released`.
 
 mod facts;
+mod openapi;
+mod redis;
+mod tour;
 
-use anyhow::{Result, ensure};
+use std::net::{Ipv4Addr, SocketAddr};
+
+use anyhow::{Context as _, Result};
 use e2e::config;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
-use serde_json::Value;
 use testkit::wait::TIMEOUT;
-use testkit::{ClusterPlan, OttlaCli, Page, wait};
+use testkit::{ClusterPlan, OttlaCli, Page, free_port, wait};
 
 use self::facts::Facts;
+use self::tour::RECORDS;
 
 const RELEASED: &str = include_str!("interface.txt");
-const TOUR: &str = include_str!("tour.txt");
-
-/// The input of every command of the tour. Its keys reach each of three partitions.
-const RECORDS: &[u8] = b"a:1\nb:2\nc:3\nd:4\ne:5\nf:6\ng:7\nh:8\n";
 
 #[test]
 fn the_interface_of_the_last_release_is_whole() -> Result<()> {
     let mut facts = Facts::default();
     add_commands(&mut facts, &[])?;
-    add_tour(&mut facts)?;
+    add_cluster(&mut facts)?;
+    add_node(&mut facts)?;
     if std::env::var_os("OTTLA_RECORD").is_some() {
+        RELEASED.lines().for_each(|fact| facts.add(fact.to_owned()));
         #[expect(clippy::disallowed_methods, reason = "records a file of this test")]
         std::fs::write("tests/smoke/released/interface.txt", facts.to_text())?;
         return Ok(());
@@ -47,9 +51,10 @@ fn add_commands(facts: &mut Facts, command: &[&str]) -> Result<()> {
     Ok(())
 }
 
-fn add_tour(facts: &mut Facts) -> Result<()> {
+fn add_cluster(facts: &mut Facts) -> Result<()> {
     let mut cluster = ClusterPlan::combined(4)
         .with_admin_pages()
+        .with_redis()
         .setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
         .setting("super.users", "User:ANONYMOUS")
         .setting("offsets.topic.num.partitions", 1)
@@ -69,25 +74,10 @@ fn add_tour(facts: &mut Facts) -> Result<()> {
     wait::until("the group is stable", || cli.run(&["group", "list"], b"").ok()?.contains("Stable").then_some(()));
     wait::until("the cluster is healthy", || cli.run(&["cluster", "describe"], b"").ok());
 
-    let mut surprises = Vec::new();
-    for line in TOUR.lines().filter(|line| !line.starts_with('#')) {
-        let (command, must_fail) = line.strip_prefix("! ").map_or((line, false), |command| (command, true));
-        let arguments: Vec<&str> = command.split(' ').chain(["--json"]).collect();
-        let output = cli.run_to_end(&arguments, if command.starts_with("produce") { RECORDS } else { b"" })?;
-        if (output.code != Some(0)) != must_fail {
-            surprises.push(format!("ottla {command}: {output:?}"));
-        }
-        facts.add(format!("ottla {command}: exits with {}", output.code.unwrap_or(-1)));
-        for value in serde_json::Deserializer::from_str(&output.stdout).into_iter::<Value>() {
-            facts.add_json(command, "", &value?);
-        }
-        if command == "config describe --broker 1" {
-            facts.add_settings(&serde_json::from_str(&output.stdout)?);
-        }
-    }
+    let toured = tour::run(facts, cluster.node(1), include_str!("cluster_tour.txt"));
     member.interrupt()?;
     member.end()?;
-    ensure!(surprises.is_empty(), "{}", surprises.join("\n"));
+    toured?;
     for id in cluster.ids() {
         facts.add_metrics(&Page::get(cluster.node(id).admin_address(), "/metrics")?.body);
     }
@@ -95,5 +85,49 @@ fn add_tour(facts: &mut Facts) -> Result<()> {
         (api.min_version..=api.max_version)
             .for_each(|version| facts.add(format!("api {}: version {version}", api.api_key)));
     }
+    Ok(())
+}
+
+fn add_node(facts: &mut Facts) -> Result<()> {
+    let mut cluster = ClusterPlan::combined(1)
+        .with_admin_pages()
+        .with_redis()
+        .setting("offsets.topic.num.partitions", 1)
+        .setting("share.coordinator.state.topic.num.partitions", 1)
+        .setting("group.share.min.heartbeat.interval.ms", 100)
+        .setting("group.share.heartbeat.interval.ms", 100)
+        .setting("console.access", "open")
+        .start()?;
+    let node = cluster.node(1);
+    let cli = OttlaCli::new(node.bootstrap());
+    cli.run(&["queue", "create", "idle"], b"")?;
+    let worker = cli.spawn(&["queue", "work", "idle", "--", "true"])?;
+    cli.run(&["queue", "add", "idle", "job"], b"")?;
+    wait::until("the worker has finished a job", || {
+        cli.run(&["queue", "describe", "idle", "--json"], b"").ok()?.contains(r#""accepted":1"#).then_some(())
+    });
+    let toured = tour::run(facts, node, include_str!("node_tour.txt"));
+    worker.interrupt()?;
+    worker.end()?;
+    toured?;
+    facts.add_metrics(&wait::until("the queues are measured", || {
+        let page = Page::get(node.admin_address(), "/metrics").ok()?.body;
+        (page.contains("ottla_queue_accepted_jobs_total{") && page.contains("ottla_queue_dead_jobs{")).then_some(page)
+    }));
+    openapi::add_routes(facts, &Page::get(node.admin_address(), "/api/v1/openapi.json")?.json()?);
+    redis::add_names(facts, &mut node.redis_client()?)?;
+    add_relay(facts, &cli)
+}
+
+/// Adds the metrics of an outbox relay that waits for its database.
+fn add_relay(facts: &mut Facts, cli: &OttlaCli) -> Result<()> {
+    let no_socket = tempfile::tempdir()?;
+    let database = format!("postgres:///shop?host={}&user=tour", no_socket.path().display());
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()?));
+    let relay = cli.spawn(&["outbox", "run", &database, "--metrics", &address.to_string()])?;
+    let page = wait::for_up_to(TIMEOUT, || Page::get(address, "/metrics").ok());
+    relay.interrupt()?;
+    let output = relay.end()?;
+    facts.add_metrics(&page.with_context(|| format!("the relay serves no metrics: {output:?}"))?.body);
     Ok(())
 }

@@ -3,7 +3,7 @@
 mod clients;
 
 mod connection;
-mod faults;
+pub(crate) mod faults;
 mod mapping;
 mod memory;
 mod oracle;

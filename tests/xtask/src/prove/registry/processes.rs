@@ -113,8 +113,9 @@ pub(super) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "upgrade",
-        shows: "During a rolling upgrade from the previous release, under idempotent producers, groups and transactions, no delivery \
-                fails.",
+        shows: "During a rolling upgrade from the previous release, under idempotent producers, groups, \
+                transactions, queues and Redis streams, no delivery fails, and no job, dead letter, entry or pending \
+                entry is lost.",
         method: Method::RealBinary { module: "cluster::upgrade" },
         counted: "cases",
         goal: 3,

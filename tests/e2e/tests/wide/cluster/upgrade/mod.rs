@@ -1,56 +1,82 @@
-//! A cluster of the last release is upgraded node by node, under idempotent producers, groups and transactions. Its queue goes on.
+//! A cluster of the last release is upgraded node by node, while idempotent producers, groups, transactions, queues and
+//! Redis streams are in use.
 
+mod queues;
+
+use anyhow::{Result, ensure};
 use e2e::{TOPIC, under_load};
-use testkit::{Cluster, ClusterPlan, ShareSession, build, proof, requests, wait};
+use testkit::{Cluster, ClusterPlan, build, proof, wait};
 
-use super::transactions::run;
+use self::queues::Queues;
+use super::transactions;
 use crate::queues::support::ottla;
-
-const JOBS: &str = "jobs";
+use crate::redis::faults::under_stream_load;
 
 #[test]
 #[ignore = "builds the last release: cargo xtask prove upgrade"]
-fn a_rolling_upgrade_fails_no_delivery() {
-    let released = build::released_binary().expect("the last release compiles");
+fn a_rolling_upgrade_fails_no_delivery() -> Result<()> {
+    let released = build::released_binary()?;
     for case in proof::cases(1) {
-        let mut cluster = ClusterPlan::combined(3).binary(&released).start().expect("the cluster starts");
-        requests::make_replicated_topic(&mut cluster.node(1).client().expect("it listens"), JOBS, 1, 3, &[]);
-        let from_the_start = format!("config alter --group {JOBS} --set share.auto.offset.reset=earliest");
-        ottla(&cluster.bootstrap(), &from_the_start, "").expect("groups have settings");
-        ottla(&cluster.bootstrap(), &format!("produce {JOBS}"), "finished\n").expect("the last release takes a record");
-        finish_job(&mut cluster, "finished");
-        ottla(&cluster.bootstrap(), &format!("produce {JOBS}"), "old job\n").expect("the last release takes a record");
+        let mut cluster = ClusterPlan::combined(3).with_redis().binary(&released).start()?;
+        let mut queues = Queues::start(&released, cluster.bootstrap())?;
+        leave_entry_pending(&mut cluster)?;
         under_load(&mut cluster, "upgrade", |cluster, load| {
-            run(cluster, case, |cluster, transactions| {
-                // From case to case another node is the first, so that each version has the active controller in a mixed quorum.
-                for id in (0..3).map(|turn| ((case + turn) % 3) as u8 + 1) {
-                    load.wait_for_work(200, 5);
+            transactions::run(cluster, case, |cluster, transactions| {
+                under_stream_load(cluster, |cluster, streams| {
+                    // The first node varies, so that each version has the active controller in a mixed quorum.
+                    for id in (0..3).map(|turn| ((case + turn) % 3) as u8 + 1) {
+                        load.wait_for_work(200, 5);
+                        transactions.wait_for_commits();
+                        streams.wait_for_progress(20)?;
+                        load.recorder().fault(&format!("upgrade of node {id}"));
+                        transactions.recorder.fault(&format!("upgrade of node {id}"));
+                        upgrade_node(cluster, id, &mut queues)?;
+                        [TOPIC, &transactions.topic].into_iter().for_each(|topic| cluster.wait_until_in_sync(topic));
+                        streams.list_pending(id.into())?;
+                    }
+                    ottla(&cluster.bootstrap(), "cluster upgrade --yes", "")?;
                     transactions.wait_for_commits();
-                    load.recorder().fault(&format!("upgrade of node {id}"));
-                    transactions.recorder.fault(&format!("upgrade of node {id}"));
-                    cluster.node(id).stop().expect("it stops as it should");
-                    cluster.node(id).upgrade();
-                    cluster.node(id).start().expect("it starts with the new version");
-                    [TOPIC, &transactions.topic].into_iter().for_each(|topic| cluster.wait_until_in_sync(topic));
-                    wait::until("the cluster is healthy", || ottla(&cluster.bootstrap(), "cluster describe", "").ok());
-                }
-                transactions.wait_for_commits();
+                    streams.wait_for_progress(20)
+                });
             });
-            ottla(&cluster.bootstrap(), "cluster upgrade --yes", "").expect("all nodes have the new version");
-            finish_job(cluster, "old job");
+            queues.finish().expect("no job is lost");
             load.wait_for_work(200, 5);
             assert_eq!(load.failed(), 0, "records whose delivery failed");
         });
     }
+    Ok(())
 }
 
-/// Takes the next job, which must be `expected`, and accepts it.
-fn finish_job(cluster: &mut Cluster, expected: &str) {
-    let (mut worker, jobs) = wait::until("the leader serves queues", || {
-        let leader = cluster.leader(JOBS, 0);
-        let mut worker = ShareSession::connect(cluster.node(leader).address(), JOBS, 0).ok()?;
-        worker.take(1).ok().map(|jobs| (worker, jobs))
-    });
-    assert_eq!(jobs[0].value.as_deref(), Some(expected.as_bytes()));
-    worker.accept().expect("the job is held");
+fn upgrade_node(cluster: &mut Cluster, id: u8, queues: &mut Queues) -> Result<()> {
+    queues.add_jobs()?;
+    cluster.node(id).stop()?;
+    queues.add_jobs()?;
+    cluster.node(id).upgrade();
+    cluster.node(id).start()?;
+    wait::until("the cluster is healthy", || ottla(&cluster.bootstrap(), "cluster describe", "").ok());
+    queues.check_idle_queue()?;
+    check_pending_entry(cluster)
+}
+
+/// Creates a stream that stays unused, with an acknowledged, a pending and an undelivered entry.
+fn leave_entry_pending(cluster: &mut Cluster) -> Result<()> {
+    let mut client = cluster.node(1).redis_client()?;
+    client.run("XGROUP CREATE unused g $ MKSTREAM")?;
+    for number in 1..=3 {
+        client.run(&format!("XADD unused {number}-0 n {number}"))?;
+    }
+    client.run("XREADGROUP GROUP g ann COUNT 2 STREAMS unused >")?;
+    client.run("XACK unused g 1-0").map(drop)
+}
+
+/// Asks every node, so that two of them forward the commands.
+fn check_pending_entry(cluster: &mut Cluster) -> Result<()> {
+    for id in cluster.ids() {
+        let mut run = |line: &str| wait::until(line, || cluster.node(id).redis_client().ok()?.run(line).ok());
+        let pending = run("XREADGROUP GROUP g ann STREAMS unused 0").entries_read()?;
+        ensure!(pending.len() == 1 && pending[0].words() == "n 2", "node {id}: {pending:?}");
+        let groups = run("XINFO GROUPS unused");
+        ensure!(groups.items()?[0].get("last-delivered-id")?.text()? == "2-0", "node {id}: {groups:?}");
+    }
+    Ok(())
 }

@@ -26,17 +26,36 @@ fn nothing_acknowledged_is_lost_or_comes_back_while_nodes_are_killed() -> Result
     // With one shard, the test knows the node that has the state of the groups.
     let plan = ClusterPlan::combined(3).with_redis().setting("share.coordinator.state.topic.num.partitions", 1);
     let mut cluster = plan.start()?;
+    let run =
+        under_stream_load(&mut cluster, |cluster, run| (0..rounds).try_for_each(|round| inflict(cluster, run, round)));
+    let total = |count: fn(&StreamHistory) -> usize| run.streams.iter().map(|it| count(&it.history()) as u128).sum();
+    proof::report("entries", total(|it| it.consumed.len()));
+    proof::report(
+        "writes without a reply",
+        total(|it| it.writes.values().filter(|it| it.0 == Outcome::Unknown).count()),
+    );
+    proof::report("claimed entries", total(|it| it.deliveries.iter().filter(|it| !it.is_new).count()));
+    proof::report("faults", rounds as u128);
+    Ok(())
+}
+
+/// Runs `faults` while clients use the streams through all nodes. Panics if it fails, or a history has an anomaly.
+pub(crate) fn under_stream_load(
+    cluster: &mut Cluster,
+    faults: impl FnOnce(&mut Cluster, &Run) -> Result<()>,
+) -> Arc<Run> {
     let run = Arc::new(Run::new(cluster.ids().map(|id| cluster.node(id).redis_address()).collect()));
+    let mut client = run.connect(0).expect("the first node listens");
     for stream in &run.streams {
-        run.connect(0)?.run(&format!("XGROUP CREATE {} g $ MKSTREAM", stream.key))?;
+        client.run(&format!("XGROUP CREATE {} g $ MKSTREAM", stream.key)).expect("the group is new");
     }
-    wait_until_in_sync(&cluster, &run);
+    wait_until_in_sync(cluster, &run);
 
     let bootstrap = cluster.bootstrap();
     let outcome = thread::scope(|scope| {
         let _stop = StopOnDrop(&run);
         let (writers, readers) = start_clients(scope, &run, &bootstrap);
-        let inflicted = (0..rounds).try_for_each(|round| inflict(&mut cluster, &run, round));
+        let inflicted = faults(cluster, &run);
         run.stop_writing();
         let outcome = join(writers).and(inflicted).and_then(|()| run.streams.iter().try_for_each(|it| drain(&run, it)));
         run.stop();
@@ -56,15 +75,7 @@ fn nothing_acknowledged_is_lost_or_comes_back_while_nodes_are_killed() -> Result
             &anomalies[..anomalies.len().min(20)]
         );
     }
-    let total = |count: fn(&StreamHistory) -> usize| run.streams.iter().map(|it| count(&it.history()) as u128).sum();
-    proof::report("entries", total(|it| it.consumed.len()));
-    proof::report(
-        "writes without a reply",
-        total(|it| it.writes.values().filter(|it| it.0 == Outcome::Unknown).count()),
-    );
-    proof::report("claimed entries", total(|it| it.deliveries.iter().filter(|it| !it.is_new).count()));
-    proof::report("faults", rounds as u128);
-    Ok(())
+    run
 }
 
 /// Ends the clients if the test panics.
@@ -109,14 +120,13 @@ fn inflict(cluster: &mut Cluster, run: &Run, round: usize) -> Result<()> {
         _ => cluster.ids().collect(),
     };
     victims.iter().try_for_each(|id| cluster.node(*id).kill())?;
-    let list_pending = || run.streams.iter().try_for_each(|stream| Client::new(run, stream, round).list_pending());
     if victims.len() == 1 {
-        list_pending()?;
+        run.list_pending(round)?;
         run.wait_for_progress(20).with_context(|| format!("round {round}, without node {victims:?}"))?;
     }
     victims.iter().try_for_each(|id| cluster.node(*id).spawn())?;
     cluster.wait_until_joined()?;
-    list_pending()?;
+    run.list_pending(round)?;
     wait_until_in_sync(cluster, run);
     run.wait_for_progress(1).with_context(|| format!("round {round}, after the restart of {victims:?}"))
 }

@@ -10,10 +10,12 @@ use anyhow::{Result, ensure};
 use history::streams::{Ack, Outcome, Span, StreamHistory};
 use testkit::{RespClient, wait};
 
+use super::redis_clients::Client;
+
 /// The time in which the clients must get something done: elections and restarts on a busy machine.
 pub(super) const PATIENCE: Duration = Duration::from_secs(90);
 
-pub(super) struct Run {
+pub(crate) struct Run {
     pub(super) streams: [Stream; 3],
     nodes: Vec<SocketAddr>,
     began_at: Instant,
@@ -73,8 +75,13 @@ impl Run {
         self.is_reading.store(false, Relaxed);
     }
 
+    /// Notes the pending entries of each stream. `turn` chooses the node that is asked first.
+    pub(crate) fn list_pending(&self, turn: usize) -> Result<()> {
+        self.streams.iter().try_for_each(|stream| Client::new(self, stream, turn).list_pending())
+    }
+
     /// Waits until each stream has had `count` more confirmations of each kind. Errors: that takes too long, or a client has failed.
-    pub(super) fn wait_for_progress(&self, count: u64) -> Result<()> {
+    pub(crate) fn wait_for_progress(&self, count: u64) -> Result<()> {
         let confirmed = || self.streams.iter().flat_map(|stream| &stream.confirmed).map(|it| it.load(Relaxed));
         let before: Vec<u64> = confirmed().collect();
         let has_risen = || confirmed().zip(&before).all(|(now, before)| now >= before + count);

@@ -35,7 +35,7 @@ fn the_interface_of_the_last_release_is_whole() -> Result<()> {
         std::fs::write("tests/smoke/released/interface.txt", facts.to_text())?;
         return Ok(());
     }
-    let missing: Vec<&str> = RELEASED.lines().filter(|fact| !facts.contains(fact)).collect();
+    let missing: Vec<&str> = RELEASED.lines().filter(|fact| !fact.starts_with('#') && !facts.contains(fact)).collect();
     assert!(missing.is_empty(), "the last release had:\n{}", missing.join("\n"));
     Ok(())
 }

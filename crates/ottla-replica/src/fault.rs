@@ -2,59 +2,99 @@
 //!
 //! ```text
 //!   a read finds damage ──► take_fault ──► begin_repair ──► another replica: read_for_repair ──► finish_repair
-//!                                 └──► or else the controller: out of the ISR, in a new epoch ──► give_up_damaged ──► fetch anew
+//!                                 └──► or else out of the ISR, in a new epoch ──► discard_damaged ──► fetch again
 //! ```
 
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, Ordering};
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_metadata::ReplicaFault;
-use ottla_storage::{Access, ReadRequest, Repair};
+use ottla_storage::{Access, ReadRequest, Repair, SetAside};
 
 use crate::{Error, Partition};
 
 /// The most repairs in place of one replica while the node runs. A disk that needs more should not lead.
 const REPAIRS_MAX: u32 = 100;
 
-impl Partition {
-    /// The reason why this replica should leave the partition to the others, if there is one: damage, or an append since the last call that
-    /// found no room. Takes no lock.
-    pub fn take_fault(&self) -> Option<ReplicaFault> {
-        let lacked_room = self.lacked_room.swap(false, Ordering::Relaxed);
-        let damaged = self.log().damaged_from().map(|_| ReplicaFault::Damaged);
-        damaged.or(lacked_room.then_some(ReplicaFault::Unwritable))
+/// What a replica remembers of corruption and of a full disk. Used without the partition's lock.
+pub(crate) struct Faults {
+    has_logged_corruption: AtomicBool,
+    repair_count: AtomicU32,
+    /// The leader epoch in which a repair in place has last failed.
+    repair_failed_in: AtomicI32,
+    /// True if an append has found the disk full since the last [`Partition::take_fault`].
+    was_disk_full: AtomicBool,
+    /// True from such an append until the disk has space again.
+    awaits_disk_space: AtomicBool,
+    /// True if this replica is out of the ISR, and the partition can do without it.
+    is_spare: AtomicBool,
+}
+
+impl Faults {
+    pub(crate) fn new() -> Faults {
+        Faults {
+            has_logged_corruption: AtomicBool::new(false),
+            repair_count: AtomicU32::new(0),
+            repair_failed_in: AtomicI32::new(i32::MIN),
+            was_disk_full: AtomicBool::new(false),
+            awaits_disk_space: AtomicBool::new(false),
+            is_spare: AtomicBool::new(false),
+        }
     }
 
-    /// True if this replica should stay out of the ISR although it may have all records: its disk is still full, and the partition can do
-    /// without it. It would otherwise rejoin at once, get the lead back from the next full replica, and resign again.
+    /// The next corruption that a read finds is logged again.
+    pub(crate) fn on_corruption_removed(&self) {
+        self.has_logged_corruption.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn on_disk_full(&self) {
+        self.was_disk_full.store(true, Ordering::Relaxed);
+        self.awaits_disk_space.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn on_disk_space_available(&self) {
+        self.awaits_disk_space.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_spare(&self, is_spare: bool) {
+        self.is_spare.store(is_spare, Ordering::Relaxed);
+    }
+}
+
+impl Partition {
+    /// The reason why this replica should leave the partition to the others, if there is one: damage, or an append
+    /// since the last call that found the disk full. Takes no lock.
+    pub fn take_fault(&self) -> Option<ReplicaFault> {
+        let was_disk_full = self.faults.was_disk_full.swap(false, Ordering::Relaxed);
+        let damaged = self.log().damaged_from().map(|_| ReplicaFault::Damaged);
+        damaged.or(was_disk_full.then_some(ReplicaFault::Unwritable))
+    }
+
+    /// True if this replica should stay out of the ISR although it may have all records: its disk is still full, and
+    /// the partition can do without it. It would otherwise rejoin at once, get the lead back from the next full
+    /// replica, and resign again.
     pub fn waits_for_disk_space(&self) -> bool {
-        if !self.awaits_room.load(Ordering::Relaxed) {
+        if !self.faults.awaits_disk_space.load(Ordering::Relaxed) {
             return false;
         }
         let durability = &self.binding.load().durability;
-        let room = durability.health.room();
-        let is_full = if durability.space_guard.is_some() { room.full.is_some() } else { room.is_exhausted() };
-        self.awaits_room.fetch_and(is_full, Ordering::Relaxed);
-        is_full && self.is_spare.load(Ordering::Relaxed)
+        let space = durability.health.room();
+        let is_full = if durability.space_guard.is_some() { space.full.is_some() } else { space.is_exhausted() };
+        self.faults.awaits_disk_space.fetch_and(is_full, Ordering::Relaxed);
+        is_full && self.faults.is_spare.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn on_no_room(&self) {
-        self.lacked_room.store(true, Ordering::Relaxed);
-        self.awaits_room.store(true, Ordering::Relaxed);
+    /// Checks that `log.dir.min.free.bytes` leaves disk space for `bytes` of records. Errors: that of a full disk.
+    pub(crate) fn check_disk_space(&self, bytes: usize, now: Timestamp) -> Result<(), Error> {
+        let binding = self.binding.load();
+        let Some(guard) = &binding.durability.space_guard else { return Ok(()) };
+        guard.admit(bytes, now).inspect_err(|_| self.faults.on_disk_full()).map_err(|error| Error::Log(error.into()))
     }
 
-    /// Checks that `log.dir.min.free.bytes` leaves room for `bytes` of records. Errors: that of a full disk.
-    pub(crate) fn check_room(&self, bytes: usize, now: Timestamp) -> Result<(), Error> {
-        self.binding.load().durability.space_guard.as_ref().map_or(Ok(()), |guard| guard.admit(bytes, now)).map_err(
-            |error| {
-                self.on_no_room();
-                Error::Log(error.into())
-            },
-        )
-    }
-
-    /// Begins to repair the damage in place. `None` if there is none, or if the replica has to be given up instead. Blocks.
+    /// Begins to repair the damage in place. `None` if there is none, or if the replica has to be re-replicated
+    /// instead. Blocks.
     pub fn begin_repair(&self) -> Option<Repair> {
         if self.repair_count() >= REPAIRS_MAX {
             return None;
@@ -62,16 +102,17 @@ impl Partition {
         self.log().begin_repair().ok().flatten()
     }
 
-    /// Writes and syncs a complete repair. Returns false if that has failed, or if the log has changed meanwhile. Blocks.
+    /// Writes and syncs a complete repair. Returns false if that has failed, or if the log has changed meanwhile.
+    /// Blocks.
     pub fn finish_repair(&self, repair: &Repair) -> bool {
         // Counted first: the scrub looks at the count as soon as the damage is gone.
-        self.repair_count.fetch_add(1, Ordering::SeqCst);
-        let applied = self.with_log(|log| log.apply_repair(repair));
+        self.faults.repair_count.fetch_add(1, Ordering::SeqCst);
+        let applied = self.with_log(|log| repair.apply(log));
         let synced = applied.and_then(|is_applied| repair.sync().map(|()| is_applied));
         if !synced.map_err(|error| self.on_log_error(error)).unwrap_or(false) {
             return false;
         }
-        self.has_reported_damage.store(false, Ordering::Relaxed);
+        self.faults.on_corruption_removed();
         tracing::warn!(
             code = "replica-repair",
             partition = %self.topic_partition(),
@@ -83,7 +124,7 @@ impl Partition {
 
     /// The number of repairs in place since the log was opened.
     pub fn repair_count(&self) -> u32 {
-        self.repair_count.load(Ordering::SeqCst)
+        self.faults.repair_count.load(Ordering::SeqCst)
     }
 
     /// About `bytes_max` bytes of batches from `from` on, for the repair of another replica, which checks that they are
@@ -94,26 +135,26 @@ impl Partition {
         match self.log().read(request).map_err(|error| self.on_read_error(from, error)) {
             Ok(read) if !read.bytes.is_empty() => read.bytes,
             // The re-replication of this replica may be stuck at the very batch that its leader asks for.
-            _ => self.read_set_aside(from, bytes_max).unwrap_or_default(),
+            _ => self.set_aside.read(from, bytes_max).unwrap_or_default(),
         }
     }
 
     /// Notes that the damage could not be repaired in place, although the partition has a leader in `leader_epoch`.
     pub fn on_repair_failed(&self, leader_epoch: LeaderEpoch) {
-        self.unrepaired_in.store(leader_epoch.0, Ordering::SeqCst);
+        self.faults.repair_failed_in.store(leader_epoch.0, Ordering::SeqCst);
     }
 
-    /// Gives up damaged records and all later ones, so that they are fetched anew. In `leader_epoch`, another replica must lead, and this
-    /// one must be in neither ISR nor ELR.
+    /// Discards damaged records and all later ones, so that they are fetched again. In `leader_epoch`, another replica
+    /// must lead, and this one must be in neither ISR nor ELR.
     ///
-    /// Does nothing once the replica has a role in that epoch: the leader may then know of the records, and count on them. Nor
-    /// does it before a repair in place has failed.
-    pub fn give_up_damaged(&self, leader_epoch: LeaderEpoch) {
+    /// Does nothing once the replica has a role in that epoch: the leader may then know of the records, and count on
+    /// them. Nor does it before a repair in place has failed.
+    pub fn discard_damaged(&self, leader_epoch: LeaderEpoch) {
         let mut state = self.lock();
-        let has_repair_failed = self.unrepaired_in.load(Ordering::SeqCst) == state.leader_epoch().0;
+        let has_repair_failed = self.faults.repair_failed_in.load(Ordering::SeqCst) == state.leader_epoch().0;
         if state.leader_epoch() < leader_epoch
             && (has_repair_failed || self.log().has_damaged_epochs())
-            && let Some(from) = state.log.give_up_damaged()
+            && let Some(from) = state.log.discard_damaged()
         {
             tracing::warn!(
                 code = "replica-repair",
@@ -124,8 +165,8 @@ impl Partition {
         }
     }
 
-    /// Reads about `bytes_max` bytes from `from` on, only to find damage. Returns their number and the offset at which to go on; `None` at
-    /// the end, and if the records cannot be read. Blocks.
+    /// Reads about `bytes_max` bytes from `from` on, only to find damage. Returns their number and the offset at which
+    /// to go on; `None` at the end, and if the records cannot be read. Blocks.
     pub fn scrub(&self, from: Offset, bytes_max: usize) -> Option<(usize, Offset)> {
         let from = from.max(self.log().log_start_offset());
         let request =
@@ -134,8 +175,8 @@ impl Partition {
         (read.end_offset > from).then_some((read.bytes.len(), read.end_offset))
     }
 
-    /// Converts the error of a read from `from` on, and logs damage for the operator. Only once, as a consumer that cannot get past it
-    /// retries for ever.
+    /// Converts the error of a read from `from` on, and logs damage for the operator. Only once, as a consumer that
+    /// cannot get past it retries for ever.
     pub(crate) fn on_read_error(&self, from: Offset, error: ottla_storage::Error) -> Error {
         // If the partition was deleted meanwhile, its files are gone.
         if let Err(ended) = self.replica_epoch() {
@@ -144,8 +185,9 @@ impl Partition {
         if !error.is_damage() {
             return error.into();
         }
-        let (partition, has_others) = (self.topic_partition(), self.log().is_checked());
-        if !self.has_reported_damage.swap(true, Ordering::Relaxed) {
+        let partition = self.topic_partition();
+        let has_others = self.log().is_checked();
+        if !self.faults.has_logged_corruption.swap(true, Ordering::Relaxed) {
             match has_others {
                 true => {
                     tracing::error!(
@@ -168,6 +210,22 @@ impl Partition {
             }
         }
         // Clients give up on a corrupt batch, and look for another leader after an error of the storage.
-        if has_others { ottla_storage::Error::Rot { at: from }.into() } else { error.into() }
+        if has_others { ottla_storage::Error::Corruption { at: from }.into() } else { error.into() }
+    }
+
+    /// Adds records that were set aside, perhaps before the restart.
+    pub fn add_set_aside(&self, aside: SetAside) {
+        self.set_aside.add(aside);
+    }
+
+    /// True if [`Partition::verify_set_aside`] has work.
+    pub fn has_set_aside(&self) -> bool {
+        !self.set_aside.is_empty()
+    }
+
+    /// Compares some more set-aside records with the log. Returns true if the next call need not wait. For one caller
+    /// at a time. Blocks.
+    pub fn verify_set_aside(self: &Arc<Self>) -> bool {
+        self.set_aside.verify(self)
     }
 }

@@ -98,7 +98,7 @@ impl Partition {
         self.discard(&mut copy);
         // A swap of compacted segments ends first, and the next one finds its token revoked.
         let _folder = self.lock_folder();
-        let token = self.lock().log.seize_token();
+        let token = FileToken::seize(&mut self.lock().log);
         let published = FutureReplica { directory: directory.clone(), log: future.log().reader() };
         self.moving.published.store(Some(Arc::new(published)));
         *copy = Some(LogCopy { future, token, generation: self.log().generation(), unsynced_bytes: 0 });
@@ -289,7 +289,7 @@ impl Switch<'_> {
         let mut state = partition.lock();
         partition.replica_epoch()?;
         if !is_whole(&state.log)? {
-            return Err(ottla_storage::Error::Rot { at: state.log.whole_up_to() }.into());
+            return Err(ottla_storage::Error::Corruption { at: state.log.whole_up_to() }.into());
         }
         state.log.continue_in(log, &self.copy().token);
         partition.binding.store(LogDirBinding::new(Arc::downgrade(partition), durability));
@@ -318,10 +318,10 @@ impl fmt::Debug for Switch<'_> {
     }
 }
 
-/// False while the log lacks records that it will get from another replica. Errors: `Rot` if some cannot be read: a copy would give up
-/// those behind them.
+/// False while the log lacks records that it will get from another replica. Errors: `Corruption` if some cannot be
+/// read: a copy would give up those behind them.
 fn is_whole(log: &Log) -> ottla_storage::Result<bool> {
-    log.rot().map_or(Ok(log.condition() == Condition::Sound), |at| Err(ottla_storage::Error::Rot { at }))
+    log.corrupt_at().map_or(Ok(log.condition() == Condition::Sound), |at| Err(ottla_storage::Error::Corruption { at }))
 }
 
 /// Checks that `directory` is in service and has room for `bytes`.

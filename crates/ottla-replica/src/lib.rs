@@ -5,7 +5,7 @@
 //! - `transactions.rs`: the guards under which transactions begin, and the markers that end them.
 //! - `unsynced.rs`: records that wait for a sync, which clients may already consider written.
 //! - `log_start.rs`: deleting the records before an offset, durably.
-//! - `maintenance.rs`: retention, checkpoints and other background work. `compact.rs`: compaction.
+//! - `maintenance.rs`: retention, compaction, checkpoints and other background work.
 //! - `queue/`: the due index, and retention that waits for queues.
 //! - `stream/`: append times that never go back, and the reads and appends of Redis streams.
 //! - `log_dir_binding.rs`: the log directory that a partition is in. `future_replica.rs`: its move to another one.
@@ -19,7 +19,6 @@
 //! partition's state is reached only through `Partition::lock` and `with_log`, and the lock is never held across an await.
 
 mod assignment;
-mod compact;
 mod config;
 mod error;
 mod fault;

@@ -39,7 +39,7 @@ impl Partition {
         let wait = low_watermark.wait(state.log.log_start_offset());
         self.publish_and_flush(state);
         if has_moved {
-            self.has_reported_damage.store(false, Ordering::Relaxed);
+            self.faults.on_corruption_removed();
             // Followers that wait for records get their answer now, and with it the new log start.
             fetches.iter().for_each(OffsetWatch::interrupt);
         }

@@ -53,10 +53,7 @@ impl Partition {
         leader_epoch: Option<LeaderEpoch>,
     ) -> Result<Option<FoundOffset>, Error> {
         let current = self.check_leader_epoch(leader_epoch)?;
-        let end = match isolation {
-            Isolation::ReadUncommitted => self.high_watermark(),
-            Isolation::ReadCommitted => self.last_stable_offset(),
-        };
+        let end = self.visible_end(isolation);
         let found = match lookup {
             OffsetLookup::Earliest => return Ok(Some(self.log_start())),
             OffsetLookup::Tiered => return Ok(None),

@@ -1,9 +1,15 @@
-//! Upkeep of a partition that no request asks for: checkpoints, retention, expiry of producers, and periodic flushes.
+//! Upkeep of a partition that no request asks for: checkpoints, retention, compaction, producer expiry and flushes.
+//!
+//! Each replica compacts its own log, and only records below its high watermark. Compaction rests while the replica
+//! moves to another directory, because the move has the log's [token](ottla_storage::FileToken).
 
 use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
-use ottla_storage::{Deletion, Log, RecoveryPoint};
+use ottla_storage::{
+    Compaction, CompactionOptions, CompactionStep, Deletion, DirectoryFailure, Log, RecoveryPoint, SwapError,
+};
+use parking_lot::MutexGuard;
 
 use crate::partition::ReplicaRole;
 use crate::{Error, Partition};
@@ -32,7 +38,7 @@ impl Partition {
             && self.leader_epoch().is_ok()
         {
             self.log().check_time_indexes(retention_ms, now);
-            unexpired_from = self.unexpired_from(retention_ms, now);
+            unexpired_from = self.queue.unexpired_from(self, retention_ms, now);
         }
         self.lock().log.expire_producers(now);
         self.delete_segments(|log, end| log.delete_old_segments_except(end, unexpired_from, now), now)
@@ -56,11 +62,12 @@ impl Partition {
         now: Timestamp,
     ) -> Result<Deletion, Error> {
         // This takes the lock of the due index, which comes before the others.
-        let unique_window_from = self.unique_window_from(now);
+        let unique_window_from = self.queue.unique_window_from(self, now);
         let _folder = self.lock_folder()?;
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
-        let end = high_watermark.min(self.kept_from().min(unique_window_from).max(state.log.log_start_offset()));
+        let kept_from = self.queue.kept_from(self).min(unique_window_from);
+        let end = high_watermark.min(kept_from.max(state.log.log_start_offset()));
         let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.replica_role {
             ReplicaRole::Lead(_) => as_leader(&mut state.log, end),
             ReplicaRole::Follow(_) | ReplicaRole::None => Ok(state.log.delete_below_log_start(high_watermark)),
@@ -79,12 +86,74 @@ impl Partition {
             self.request_flush();
         }
     }
+
+    /// Closes the active segment if its records have waited long enough for compaction, or, with `stays_small`, if it
+    /// has outgrown the rest of the log. Returns true if it did. Blocks. Errors: those of [`Partition::leader_epoch`]
+    /// for a replica without a role, `Log`.
+    pub fn roll_for_compaction(self: &Arc<Self>, stays_small: bool, now: Timestamp) -> Result<bool, Error> {
+        let _folder = self.lock_folder()?;
+        let mut state = self.lock();
+        self.replica_epoch()?;
+        let log = &mut state.log;
+        let rolled =
+            log.roll_if_overdue(now).and_then(|rolled| Ok(rolled || (stays_small && log.roll_if_outgrown(now)?)));
+        let needs_flush = matches!(rolled, Ok(true)) || log.has_unsynced_closed_segment();
+        drop(state);
+        if needs_flush {
+            self.request_flush();
+        }
+        rolled.map_err(|error| self.on_log_error(error))
+    }
+
+    /// Returns the compaction that is due, if there is one. Blocks. Errors: as for [`Partition::roll_for_compaction`].
+    pub fn plan_compaction(&self, options: CompactionOptions) -> Result<Option<Compaction>, Error> {
+        if let Some(config) = self.config().log.compaction.filter(|config| config.lag_ms_min > 0) {
+            self.log().check_time_indexes(config.lag_ms_min, options.now);
+        }
+        let mut state = self.lock();
+        self.replica_epoch()?;
+        let high_watermark = state.high_watermark;
+        Ok(state.log.plan_compaction(high_watermark, options)?)
+    }
+
+    /// Takes the next step of `compaction`, or ends it if it is of no use any more. Blocks, but holds the partition's
+    /// lock only for moments. Errors, which end the compaction: `Log`.
+    pub fn compact(&self, compaction: &mut Compaction) -> Result<(), Error> {
+        let step = compaction.next_step();
+        // A partition that is deleted has no role either.
+        let _folder = (step == CompactionStep::Swap).then(|| self.lock_folder());
+        if self.replica_epoch().is_err() {
+            compaction.abandon();
+            return Ok(());
+        }
+        match step {
+            CompactionStep::Work => match compaction.work() {
+                Err(error) if self.replica_epoch().is_ok() && !compaction.was_overtaken(&self.lock().log, &error) => {
+                    Err(error.into())
+                }
+                _ => Ok(()),
+            },
+            CompactionStep::Swap => {
+                let swapped = compaction.swap(|| MutexGuard::map(self.lock(), |state| &mut state.log));
+                swapped.map_err(|error| self.on_swap_error(error))
+            }
+            CompactionStep::Done => Ok(()),
+        }
+    }
+
+    fn on_swap_error(&self, error: SwapError) -> Error {
+        if let SwapError::Unfinished(cause) = &error {
+            self.fail_directory(DirectoryFailure::Disk(cause.clone()));
+        }
+        let (SwapError::Harmless(cause) | SwapError::Unfinished(cause)) = error;
+        self.on_log_error(cause.into())
+    }
 }
 
 /// Closes the active segment if it has only deleted records, so that it can be removed. If there is no room for that, older segments go
 /// first.
 fn roll_if_all_deleted(log: &mut Log, now: Timestamp) -> ottla_storage::Result<()> {
-    if log.log_start_offset() < log.log_end_offset() || log.rot().is_some() {
+    if log.log_start_offset() < log.log_end_offset() || log.corrupt_at().is_some() {
         return Ok(());
     }
     match log.roll(now) {

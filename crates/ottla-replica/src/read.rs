@@ -156,4 +156,12 @@ impl Partition {
         result.records = read.bytes;
         Ok(result)
     }
+
+    /// The end of the records that a reader with `isolation` may see.
+    pub fn visible_end(&self, isolation: Isolation) -> Offset {
+        match isolation {
+            Isolation::ReadUncommitted => self.high_watermark(),
+            Isolation::ReadCommitted => self.last_stable_offset(),
+        }
+    }
 }

@@ -45,7 +45,7 @@ impl Partition {
         let own = assignment.own_replica();
         state.is_added = own.is_added;
         self.is_in_sync.store(own.is_in_sync, Ordering::Relaxed);
-        self.is_spare.store(!own.is_in_sync && assignment.has_enough_in_sync(), Ordering::Relaxed);
+        self.faults.set_spare(!own.is_in_sync && assignment.has_enough_in_sync());
         // The change that unfenced this broker has taken a replica with lost records out of the ISR. If it is a member now, it has joined.
         let is_sound = assignment.leader.is_some() && own.is_in_sync && own.is_active;
         state.may_have_copied_gaps =
@@ -57,7 +57,7 @@ impl Partition {
         }
         match repaired {
             Ok(true) => {
-                self.has_reported_damage.store(false, Ordering::Relaxed);
+                self.faults.on_corruption_removed();
                 self.request_flush();
             }
             Ok(false) => {}

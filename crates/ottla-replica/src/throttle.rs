@@ -11,7 +11,7 @@ use std::time::Duration;
 use ottla_base::{Instant, PartitionIndex};
 use parking_lot::Mutex;
 
-use crate::{FollowerFetch, Partition};
+use crate::Partition;
 
 /// An allowance is at least the bytes of this time, so that reads are not tiny.
 const SLICE: Duration = Duration::from_millis(20);
@@ -114,26 +114,12 @@ pub enum PartitionSet {
 }
 
 impl PartitionSet {
-    fn contains(&self, partition: &Partition) -> bool {
+    pub(crate) fn contains(&self, partition: &Partition) -> bool {
         match self {
             PartitionSet::None => false,
             PartitionSet::Some(indexes) => indexes.contains(&partition.topic_partition().partition),
             PartitionSet::All => true,
         }
-    }
-}
-
-impl Partition {
-    /// True if the leader's throttle applies to `fetch`: it finds records, and the high watermark does not wait for its sender.
-    pub fn is_throttled_as_leader(&self, fetch: &FollowerFetch) -> bool {
-        self.config().throttled.as_leader.contains(self)
-            && fetch.position.offset < self.log().log_end_offset()
-            && self.lock().leader().is_some_and(|leader| !leader.waits_for(fetch.broker_id))
-    }
-
-    /// True if the follower's throttle applies to this replica for as long as it is behind. Takes no lock.
-    pub fn is_throttled_as_follower(&self) -> bool {
-        !self.is_in_sync() && self.config().throttled.as_follower.contains(self)
     }
 }
 

@@ -116,7 +116,7 @@ impl From<ottla_storage::Error> for Failure {
             }
             Error::UnexpectedOffset { .. }
             | Error::NotInMemory
-            | Error::Rot { .. }
+            | Error::Corruption { .. }
             | Error::InvalidFile { .. }
             | Error::Disk(_)
             | Error::HalfRemoved(_)

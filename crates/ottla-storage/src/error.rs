@@ -92,7 +92,7 @@ pub enum Error {
     /// The log is damaged below its recovery point, where all data had been durable. It is kept unchanged so that the rest can be read, and
     /// accepts no more records.
     #[error("log is corrupt at offset {at}, which had been flushed")]
-    Rot {
+    Corruption {
         /// The first offset that cannot be read.
         at: Offset,
     },

@@ -47,7 +47,7 @@ pub fn check(data: &[u8]) {
     let Ok((mut log, recovered)) = Log::open(&environment(&disk), Path::new(DIRECTORY), opening) else { return };
     check_surviving_records(&log, &recovered, &original, damaged_from, known_durable);
     read_behind_the_damage(&log);
-    if recovered.rot.is_some() || log.append(&batch(99, "more"), LeaderEpoch(9), NOW).is_err() {
+    if recovered.corrupt_at.is_some() || log.append(&batch(99, "more"), LeaderEpoch(9), NOW).is_err() {
         return;
     }
     let end = log.log_end_offset();
@@ -56,7 +56,7 @@ pub fn check(data: &[u8]) {
         let (log, recovered) = Log::open(&environment(&disk), Path::new(DIRECTORY), self::opening(end.0, false))
             .expect("a log that was opened and closed");
         // The second start may find damage that the first did not look at.
-        assert!(log.log_end_offset() == end || recovered.rot.is_some(), "it ended at {end}: {recovered:?}");
+        assert!(log.log_end_offset() == end || recovered.corrupt_at.is_some(), "it ended at {end}: {recovered:?}");
     }
 }
 
@@ -70,8 +70,11 @@ fn check_surviving_records(
 ) {
     let end = log.log_end_offset().0;
     let sound = damaged_from.min(original.len() as i64);
-    assert!(end >= sound || recovered.rot.is_some(), "it ends at {end}, damaged from {damaged_from}: {recovered:?}");
-    let is_reported = recovered.rot.is_some() || recovered.cut.is_some() || recovered.created;
+    assert!(
+        end >= sound || recovered.corrupt_at.is_some(),
+        "it ends at {end}, damaged from {damaged_from}: {recovered:?}"
+    );
+    let is_reported = recovered.corrupt_at.is_some() || recovered.cut.is_some() || recovered.created;
     assert!(end >= known_durable || is_reported, "{known_durable} were durable, it ends at {end} without a word");
     if damaged_from > 0 {
         assert_eq!(log.log_start_offset(), Offset(0));

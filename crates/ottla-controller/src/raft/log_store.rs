@@ -245,7 +245,7 @@ fn report(directory: &Path, start: Offset, recovered: &RecoveryReport) -> Result
     if let Some(gone) = recovered.missing.first() {
         return damaged(format!("the segments for offsets {} to {} are missing", gone.start, gone.end));
     }
-    if let Some(at) = recovered.rot.filter(|at| *at >= start) {
+    if let Some(at) = recovered.corrupt_at.filter(|at| *at >= start) {
         return damaged(format!("the log is readable only up to offset {at}"));
     }
     if let Some(cut) = &recovered.cut {

@@ -243,7 +243,7 @@ fn report(name: &TopicPartition, recovered: &RecoveryReport, is_replicated: bool
             outcome("continuing without them")
         );
     }
-    if let Some(at) = recovered.rot {
+    if let Some(at) = recovered.corrupt_at {
         tracing::error!(
             code = "log-corrupt",
             partition = %name,

@@ -28,7 +28,7 @@ impl Roles {
         let assignment = assignment(image, &self.defaults, topic, partition, self.broker_id);
         let is_counted_on = partition.isr.iter().chain(&partition.elr).any(|id| *id == self.broker_id);
         if partition.leader.is_some() && !is_counted_on {
-            replica.give_up_damaged(partition.leader_epoch);
+            replica.discard_damaged(partition.leader_epoch);
         }
         replica.apply_role(&assignment, self.clock.now());
         if partition.leader == Some(self.broker_id) {

@@ -238,7 +238,7 @@ impl Fetcher {
             } else {
                 let partition = partition.clone();
                 let applied = carry_out(work, now);
-                match (defers_reports && applied.is_ok).then(|| partition.defer_report()).flatten() {
+                match (defers_reports && applied.is_ok).then(|| DeferredReport::begin(&partition)).flatten() {
                     Some(report) => deferred.push((applied.key, report)),
                     // With `write.caching=true`, a producer waits for the next request itself.
                     None => defers_reports = false,

@@ -15,17 +15,17 @@ pub struct DeferredReport {
     unreported: Range<Offset>,
 }
 
-impl Partition {
-    /// Defers the report of the records that are not durable yet. `None` if acks do not wait for that, or if the partition is busy.
-    pub fn defer_report(self: &Arc<Self>) -> Option<DeferredReport> {
-        let mut state = self.try_lock().filter(|state| state.ack_level == AckLevel::Durable && self.is_in_sync())?;
+impl DeferredReport {
+    /// Defers the report of the records that are not durable yet. `None` if acks do not wait for that, or if the
+    /// partition is busy.
+    pub fn begin(partition: &Arc<Partition>) -> Option<DeferredReport> {
+        let mut state =
+            partition.try_lock().filter(|state| state.ack_level == AckLevel::Durable && partition.is_in_sync())?;
         let State { log, replica_role: ReplicaRole::Follow(following), .. } = &mut *state else { return None };
         following.deferred_up_to = log.log_end_offset();
-        Some(DeferredReport { partition: self.clone(), unreported: log.durable_offset()..log.log_end_offset() })
+        Some(DeferredReport { partition: partition.clone(), unreported: log.durable_offset()..log.log_end_offset() })
     }
-}
 
-impl DeferredReport {
     /// Waits until the records are durable; the caller sets a deadline. `None` if there is nothing to wait for.
     pub fn wait_for_sync(&self) -> Option<Wait> {
         let ReplicaRole::Follow(following) = &self.partition.lock().replica_role else { return None };

@@ -181,8 +181,8 @@ impl Partition {
     }
 
     /// The current position, and a wait until more of its records are durable, the log is cut, or the leader epoch ends. The leader should
-    /// then hear of it at once, unless the report is [deferred](Partition::defer_report). `None` if this node does not follow in
-    /// `leader_epoch`.
+    /// then hear of it at once, unless the report is [deferred](crate::DeferredReport). `None` if this node does not
+    /// follow in `leader_epoch`.
     pub fn watch_durable_offset(&self, leader_epoch: LeaderEpoch) -> Option<(FetchPosition, Wait)> {
         let state = self.lock();
         let ReplicaRole::Follow(following) = &state.replica_role else { return None };
@@ -211,7 +211,7 @@ impl Partition {
         fetched: Fetched,
         now: Timestamp,
     ) -> Result<(), Error> {
-        let room = self.check_room(fetched.records.len(), now);
+        let room = self.check_disk_space(fetched.records.len(), now);
         let room = room.or_else(|refusal| self.may_use_reserve(position, &fetched, now).then_some(()).ok_or(refusal));
         let folder = self.lock_folder()?;
         let mut state = self.lock();
@@ -241,7 +241,7 @@ impl Partition {
             if log.has_stale_log_start() { Ok(()) } else { append(log, records, now) }
         });
         if has_records && appended.is_ok() {
-            self.awaits_room.store(false, Ordering::Relaxed);
+            self.faults.on_disk_space_available();
         }
         self.bound_high_watermark(&mut state);
         state.learn_high_watermark(fetched.high_watermark);
@@ -289,6 +289,11 @@ impl Partition {
         {
             self.publish_progress(state);
         }
+    }
+
+    /// True if the follower's throttle applies to this replica for as long as it is behind. Takes no lock.
+    pub fn is_throttled_as_follower(&self) -> bool {
+        !self.is_in_sync() && self.config().throttled.as_follower.contains(self)
     }
 }
 

@@ -194,6 +194,14 @@ impl Partition {
         let wants_durable_acks = state.wants_durable_acks();
         state.leader().is_none_or(|leader| !wants_durable_acks && leader.is_isr_steady(lag_time_max, now))
     }
+
+    /// True if the leader's throttle applies to `fetch`: it finds records, and the high watermark does not wait for its
+    /// sender.
+    pub fn is_throttled_as_leader(&self, fetch: &FollowerFetch) -> bool {
+        self.config().throttled.as_leader.contains(self)
+            && fetch.position.offset < self.log().log_end_offset()
+            && self.lock().leader().is_some_and(|leader| !leader.waits_for(fetch.broker_id))
+    }
 }
 
 impl State {

@@ -14,21 +14,23 @@ mod state;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, PartitionEpoch, Timestamp, TopicId, TopicPartition, Wait, wakeups};
 use ottla_records::{Origin, Rules, Validated, ValidationError, validate};
-use ottla_storage::{DirectoryFailure, Flushable, Log, LogDirectory, LogReader, SetAside};
+use ottla_storage::{DirectoryFailure, Flushable, Log, LogDirectory, LogReader};
 use parking_lot::{Mutex, MutexGuard};
 
+use crate::fault::Faults;
 use crate::follower::durable_and_whole;
 use crate::future_replica::Moving;
 use crate::leader::follower_state::LogProgress;
 use crate::log_dir_binding::{Durability, LogDirBinding};
-use crate::queue::QueueSupport;
+use crate::queue::QueueState;
+use crate::set_aside::UnverifiedRecords;
 use crate::traffic::{Traffic, TrafficCounters};
 use crate::transactions::{Admission, TransactionGuard};
 use crate::unsynced::Unsynced;
@@ -111,20 +113,9 @@ pub struct Partition {
     pub(crate) checkpointed_log_start: AtomicI64,
     pub(crate) traffic: TrafficCounters,
     pub(crate) unsynced: Unsynced,
-    pub(crate) queue: QueueSupport,
-    /// True if damaged records were found in the log and reported to the operator.
-    pub(crate) has_reported_damage: AtomicBool,
-    pub(crate) repair_count: AtomicU32,
-    /// The leader epoch in which a repair in place has last failed.
-    pub(crate) unrepaired_in: AtomicI32,
-    /// The set-aside records that are not verified yet.
-    pub(crate) set_aside: Mutex<Vec<SetAside>>,
-    /// True if an append has found no room since the last [`Partition::take_fault`].
-    pub(crate) lacked_room: AtomicBool,
-    /// True from an append that has found no room until the disk has some again.
-    pub(crate) awaits_room: AtomicBool,
-    /// True if this replica is out of the ISR, and the partition can do without it.
-    pub(crate) is_spare: AtomicBool,
+    pub(crate) queue: QueueState,
+    pub(crate) faults: Faults,
+    pub(crate) set_aside: UnverifiedRecords,
     /// True if the metadata has this replica in the ISR.
     pub(crate) is_in_sync: AtomicBool,
     state: Mutex<State>,
@@ -161,14 +152,9 @@ impl Partition {
             checkpointed_log_start: AtomicI64::new(log.log_start_offset().max(log.checkpointed_log_start_max()).0),
             traffic: TrafficCounters::default(),
             unsynced: Unsynced::default(),
-            queue: QueueSupport::default(),
-            has_reported_damage: AtomicBool::new(false),
-            repair_count: AtomicU32::new(0),
-            unrepaired_in: AtomicI32::new(i32::MIN),
-            set_aside: Mutex::default(),
-            lacked_room: AtomicBool::new(false),
-            awaits_room: AtomicBool::new(false),
-            is_spare: AtomicBool::new(false),
+            queue: QueueState::default(),
+            faults: Faults::new(),
+            set_aside: UnverifiedRecords::default(),
             is_in_sync: AtomicBool::new(false),
             state: Mutex::new(State {
                 log,
@@ -311,8 +297,8 @@ impl Partition {
             None => return Err(Error::NoTransaction { producer_id: header.producer_id }),
         };
         self.leader_epoch()?;
-        self.check_for_queue(&validated.batch, &self.config.load(), now)?;
-        self.check_room(validated.batch.size_in_bytes(), now)?;
+        self.queue.check_batch(self, &validated.batch, &self.config.load(), now)?;
+        self.check_disk_space(validated.batch.size_in_bytes(), now)?;
         self.append_validated(&validated, acks, admission, may_block, now)
     }
 
@@ -430,7 +416,7 @@ impl Partition {
             && cause.is_no_space()
         {
             self.binding.load().durability.health.report_full_disk(cause, now);
-            self.on_no_room();
+            self.faults.on_disk_full();
         }
         self.on_log_error(error)
     }

@@ -3,23 +3,128 @@
 //! - `due.rs`: the due index, which tells queues the effect of the records' headers.
 //! - `retention.rs`: the records that retention must leave, and the limit of a queue that keeps its unfinished ones.
 //!
+//! Unlike a Fetch, queues look into the batches that they read, so they get copies.
 //! The locks are taken in the order index, folder, state.
 
 mod due;
-mod records;
 mod retention;
 #[cfg(test)]
 mod tests;
 
-use ottla_base::{LeaderEpoch, Offset};
-use ottla_storage::DueIndex;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ottla_base::{Delayed, DueKey, LeaderEpoch, Lookahead, Offset, Timestamp};
+use ottla_records::{Rules, validate};
+use ottla_storage::{AbortedTxn, Access, ReadRequest};
 use parking_lot::Mutex;
+
+use self::due::DueIndexer;
+use crate::transactions::Admission;
+use crate::{AppendResult, Error, Isolation, Partition, RequiredAcks};
 
 /// The state that a partition has for queues.
 #[derive(Default)]
-pub(crate) struct QueueSupport {
-    /// `None` until it is first needed.
-    index: Mutex<Option<Box<DueIndex>>>,
-    /// The last [`Partition::keep_from`](crate::Partition::keep_from).
+pub(crate) struct QueueState {
+    indexer: DueIndexer,
+    /// The last [`Partition::keep_from`].
     unfinished_from: Mutex<Option<(LeaderEpoch, Offset)>>,
+}
+
+impl Partition {
+    /// Copies about `bytes_max` of the batches that end within `offsets`, or else the one visible batch that reaches
+    /// beyond them. For `read_committed` it also returns their aborted transactions. Blocks. Errors: those of
+    /// [`Partition::read`].
+    pub fn read_batches(
+        &self,
+        offsets: Range<Offset>,
+        bytes_max: usize,
+        isolation: Isolation,
+    ) -> Result<(Bytes, Vec<AbortedTxn>), Error> {
+        self.leader_epoch()?;
+        let from = offsets.start;
+        let end = self.visible_end(isolation);
+        let read = |up_to, bytes_max| {
+            let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
+            let read = match isolation {
+                Isolation::ReadUncommitted => self.log().read(request).map(|read| (read, Vec::new())),
+                Isolation::ReadCommitted => self.log().read_with_aborted(request),
+            };
+            read.map(|(read, aborted)| (read.bytes, aborted)).map_err(|error| self.on_read_error(from, error))
+        };
+        let within = read(offsets.end.min(end), bytes_max)?;
+        if within.0.is_empty() { read(end, 0) } else { Ok(within) }
+    }
+
+    /// Adds records that a queue has delivered to the traffic.
+    pub fn count_delivery(&self, bytes: usize, records: u64) {
+        self.traffic.add_read(bytes as u64, records);
+    }
+
+    /// Appends a batch of dead letters, as [`Partition::append`] does for [`RequiredAcks::InSyncReplicas`].
+    /// `max.message.bytes` does not apply: a letter is larger than its record, and must not be lost for that. Blocks.
+    pub fn append_dead_letters(self: &Arc<Self>, records: Bytes, now: Timestamp) -> Result<AppendResult, Error> {
+        let rules = self.config().rules.clone();
+        let max_message_bytes = rules.segment_bytes;
+        let decoded_bytes_max = rules.decoded_bytes_max.max(max_message_bytes);
+        let validated = validate(records, &Rules { max_message_bytes, decoded_bytes_max, ..rules }, now)?;
+        self.leader_epoch()?;
+        self.check_disk_space(validated.batch.size_in_bytes(), now)?;
+        self.append_validated(&validated, RequiredAcks::InSyncReplicas, Admission::Free, true, now)
+    }
+
+    /// The first `marks_max` marks from the offset `from` on, and the first `due_max` keys above `after`, without
+    /// records below the log start. They may name records that compaction has removed. First extends the index to the
+    /// high watermark, or by a bounded step if it is far behind, whatever `queue.headers` says. Blocks, but does not
+    /// sync.
+    ///
+    /// Errors: those of [`Partition::leader_epoch`] for a replica without a role, and `Log`. If the log cannot be read,
+    /// that is an error only once the index has nothing else to offer.
+    pub fn look_ahead(
+        &self,
+        from: Offset,
+        marks_max: usize,
+        after: DueKey,
+        due_max: usize,
+    ) -> Result<Lookahead, Error> {
+        let (found, extended) = self
+            .queue
+            .indexer
+            .query(self, |index, up_to| index.look_ahead((from, marks_max), (after, due_max), up_to))?;
+        match extended {
+            Err(error) if found.index_end <= from && found.due.is_empty() => Err(error),
+            _ => Ok(found),
+        }
+    }
+
+    /// The delayed records from the offset `from` on whose keys are above `after`; `None` while the index is still far
+    /// behind. Otherwise like [`Partition::look_ahead`].
+    pub fn delayed_after(&self, after: DueKey, from: Offset) -> Result<Option<Delayed>, Error> {
+        let ((delayed, is_complete), _) = self
+            .queue
+            .indexer
+            .query(self, |index, up_to| Ok((index.delayed_after(after, from, up_to)?, index.end() >= up_to)))?;
+        Ok(is_complete.then_some(delayed))
+    }
+
+    /// True if [`Partition::tend_due_index`] may have something to do. Never blocks.
+    pub fn due_index_needs_tending(&self) -> bool {
+        self.queue.indexer.needs_tending(self)
+    }
+
+    /// Takes a step of the background work on the due index: merges some of its files, or else extends it. Returns
+    /// false if there was nothing to do. Blocks. Errors: as for [`Partition::look_ahead`].
+    pub fn tend_due_index(&self, now: Timestamp) -> Result<bool, Error> {
+        self.queue.indexer.tend(self, now)
+    }
+
+    /// Notes the lowest offset that any queue has not finished, for `retention.until.finished`. It counts only in
+    /// `leader_epoch`. Until the first call in an epoch, nothing is deleted and the queue is never full. Never blocks.
+    pub fn keep_from(&self, leader_epoch: LeaderEpoch, offset: Offset) {
+        let mut unfinished_from = self.queue.unfinished_from.lock();
+        if unfinished_from.is_none_or(|(known, _)| known <= leader_epoch) {
+            *unfinished_from = Some((leader_epoch, offset));
+        }
+    }
 }

@@ -43,8 +43,8 @@ impl Partition {
             &Rules { origin: Origin::Coordinator, effort_max: usize::MAX, ..config.rules.clone() },
             now,
         )?;
-        self.check_for_queue(&validated.batch, &config, now)?;
-        self.check_room(validated.batch.size_in_bytes(), now)?;
+        self.queue.check_batch(self, &validated.batch, &config, now)?;
+        self.check_disk_space(validated.batch.size_in_bytes(), now)?;
         let admission = ids.map_or(Admission::InEpoch(leader_epoch), |ids| Admission::Explicit(leader_epoch, ids));
         self.append_validated(&validated, RequiredAcks::InSyncReplicas, admission, true, now)
     }

@@ -34,7 +34,7 @@ impl PartitionWriter for ReplicaWriter {
 
     fn read(&mut self, from: Offset) -> Result<Bytes, ReadError> {
         self.partition.leader_epoch().map_err(|_| ReadError::NotLeader)?;
-        if self.partition.with_log(|log| log.rot()).is_some() {
+        if self.partition.with_log(|log| log.corrupt_at()).is_some() {
             // Without the corrupt records, an older record would pass for the last one of its key.
             return Err(ReadError::Storage);
         }

@@ -58,7 +58,7 @@ fn stray_directory(Stray { path, bytes, reason }: Stray) -> StrayDirectory {
 }
 
 fn corruption(replica: &Partition) -> Option<CorruptReplica> {
-    let unwritable_from = replica.with_log(|log| log.rot());
+    let unwritable_from = replica.with_log(|log| log.corrupt_at());
     let offset = unwritable_from.or(replica.log().damaged_from())?.0;
     let partition = replica.topic_partition().to_string();
     Some(CorruptReplica { partition, offset, rejects_writes: unwritable_from.is_some() })

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, ProducerId, Timestamp};
 use ottla_records::{Batch, EndTxnMarker, Header, Validated, batches};
 
-use super::{Log, draw_jitter};
+use super::{Log, SegmentAge};
 use crate::error::{Error, Result};
 use crate::segment::{Published, Segment};
 
@@ -42,7 +42,8 @@ impl Log {
     /// If the batch repeats one of its producer's last five, returns the original offsets and writes nothing (KIP-98).
     ///
     /// Errors, all of which leave the log unchanged: `InvalidProducerEpoch`, `OutOfOrderSequence`, `InvalidTxnState`, `CoordinatorFenced`,
-    /// `InvalidControlRecord`, `LargerThanSegment`, `Rot`, `Disk` (if [`Error::is_no_space`], later appends may succeed).
+    /// `InvalidControlRecord`, `LargerThanSegment`, `Corruption`, `Disk` (if [`Error::is_no_space`], later appends may
+    /// succeed).
     pub fn append(&mut self, validated: &Validated, leader_epoch: LeaderEpoch, now: Timestamp) -> Result<AppendInfo> {
         self.check_writable()?;
         let batch = &validated.batch;
@@ -93,7 +94,7 @@ impl Log {
     /// batches before it have been appended.
     ///
     /// Errors: `Malformed`, `CorruptBatch` (each batch's CRC is verified), `UnexpectedOffset` if a batch begins below the log end offset,
-    /// `Rot`, `Disk`.
+    /// `Corruption`, `Disk`.
     pub fn append_replicated(&mut self, bytes: Bytes, now: Timestamp) -> Result<Option<AppendInfo>> {
         self.check_writable()?;
         let mut appended: Option<AppendInfo> = None;
@@ -154,7 +155,7 @@ impl Log {
         }
         self.bytes_since_snapshot += header.size_in_bytes() as u64;
         if position == 0 {
-            self.first_timestamp = None;
+            self.active_age.forget_first_batch();
         }
         // The bytes are written: readers may see them from here on.
         active.publish(Published { end_offset: header.next_offset(), size: position + header.size_in_bytes() as u64 });
@@ -209,7 +210,7 @@ impl Log {
 
     /// True if [`Log::append_replicated`] of `bytes` is expected to write to the page cache and to do nothing else.
     pub fn takes_without_sync(&mut self, bytes: &[u8], now: Timestamp) -> bool {
-        let is_whole = self.first_gap.is_none() && self.rot.is_none();
+        let is_whole = self.is_whole();
         let Ok(first) = Header::read(bytes) else { return is_whole };
         let size = self.active.published().size;
         let fits = size > 0 && size + bytes.len() as u64 <= u64::from(self.config.segment_bytes);
@@ -236,28 +237,15 @@ impl Log {
         now: Timestamp,
     ) -> Result<bool> {
         let segment_bytes = u64::from(self.config.segment_bytes.min(i32::MAX as u32));
+        let segment_ms = self.config.segment_ms;
         let Published { size, .. } = self.active.published();
         let is_full = size + len as u64 > segment_bytes || self.active.is_index_full(&self.config);
         let is_far = last_offset - self.active.base_offset() > i64::from(i32::MAX);
         Ok(is_full
             || is_far
             || self.failed_roll_offset.is_some()
-            || (size > 0 && self.is_too_old(max_timestamp, now)?))
-    }
-
-    /// True if the active segment's first batch is older than `segment.ms` allows, less the jitter.
-    fn is_too_old(&mut self, max_timestamp: Timestamp, now: Timestamp) -> Result<bool> {
-        let first_timestamp = match self.first_timestamp {
-            Some(known) => known,
-            None => self.active.first_timestamp(self.disk(), &self.environment.segment_cache)?,
-        };
-        self.first_timestamp = Some(first_timestamp);
-        let age_ms = match first_timestamp {
-            Some(first) => max_timestamp.0.saturating_sub(first.0),
-            None => now.0.saturating_sub(self.active_since.0),
-        };
-        let limit_ms = self.config.segment_ms - self.roll_jitter_ms.min(self.config.segment_ms);
-        Ok(u64::try_from(age_ms).is_ok_and(|age_ms| age_ms > limit_ms))
+            || (size > 0
+                && self.active_age.exceeds(segment_ms, &self.environment, &self.active, max_timestamp, now)?))
     }
 
     /// Closes the active segment and creates a new one at the log end offset. Does nothing if the active segment is empty.
@@ -283,9 +271,7 @@ impl Log {
         let mut segments = self.segments().to_vec();
         segments.push(segment);
         self.publish_segments(segments);
-        self.first_timestamp = None;
-        self.active_since = now;
-        self.roll_jitter_ms = draw_jitter(&environment, &self.config);
+        self.active_age = SegmentAge::new(&environment, &self.config, now);
         self.check_invariants();
         Ok(())
     }

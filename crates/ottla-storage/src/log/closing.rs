@@ -66,7 +66,7 @@ impl Log {
         let size = self.active.published().size;
         let path = self.active.path(LOG);
         let len = file_len(self.disk(), &path)?.ok_or_else(|| disk::Error::not_found("finish", &path))?;
-        if self.rot.is_none() && len != size {
+        if self.corrupt_at().is_none() && len != size {
             self.active.file(self.disk(), &self.environment.segment_cache)?.set_len(size)?;
             self.active.set_dirty(true);
         }

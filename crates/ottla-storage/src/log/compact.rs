@@ -68,13 +68,13 @@ impl Log {
         high_watermark: Offset,
         options: CompactionOptions,
     ) -> Result<Option<Compaction>> {
-        let Some(token) = self.try_token() else { return Ok(None) };
+        let Some(token) = FileToken::try_acquire(self) else { return Ok(None) };
         let Some(config) = self.config.compaction else { return self.plan_rewrite(token, high_watermark, &options) };
         let mut segments = self.cleanable_segments(high_watermark, config.lag_ms_min, options.now)?;
         segments.truncate(self.due_segment_count(&segments, &config, &options)?);
         let first_dirty = self.compacted.first_dirty.max(self.log_start_offset());
         let Some(end) = segments.last().map(|last| last.published().end_offset) else { return Ok(None) };
-        self.leave_journal_below(end)?;
+        self.journaling.void_below(&*self.environment.disk, &self.directory, end)?;
         // The producers count as they were at the end of these segments, because their later batches may still be lost.
         let at_end =
             snapshot_file::read(self.disk(), &self.directory, end)?.map(|then| then.of_those_in(&self.producers));
@@ -96,7 +96,7 @@ impl Log {
             return Ok(None);
         }
         let end = first.published().end_offset;
-        self.leave_journal_below(end)?;
+        self.journaling.void_below(&*self.environment.disk, &self.directory, end)?;
         Ok(Some(Compaction::new(self, token, vec![first], end, None, options)))
     }
 
@@ -124,7 +124,8 @@ impl Log {
         lag_ms_min: u64,
         now: Timestamp,
     ) -> Result<Vec<Arc<Segment>>> {
-        let end = self.last_stable_offset(high_watermark).min(self.checkpointed).min(self.whole_up_to());
+        let end =
+            self.last_stable_offset(high_watermark).min(self.checkpoints.recovery_point_min()).min(self.whole_up_to());
         let segments = self.segments();
         let (_active, closed) =
             segments_from(&segments, self.log_start_offset()).split_last().expect("a log has a segment");

@@ -1,19 +1,19 @@
 //! The condition of a replica's log after a start, from which the controller decides who may lead.
 //!
-//! A log in doubt says so in `partition.metadata`, until the replica is in sync again: otherwise a second start would find a
-//! sound, shorter log. The mark of a new log is written with the topic's id, so that a crash leaves both or neither.
+//! A log in doubt says so in `partition.metadata`, until the replica is in sync again: otherwise a second start would
+//! find a sound, shorter log. The mark of a new log is written with the topic's id, so that a crash leaves both or
+//! neither.
 
-use std::ops::Range;
-use std::sync::Arc;
+use std::ops::RangeBounds;
+use std::path::{Path, PathBuf};
 
-use ottla_base::{Offset, Timestamp};
+use ottla_base::{Offset, TopicId};
 
-use super::Log;
+use crate::disk::Disk;
 use crate::error::Result;
 use crate::formats::partition_metadata;
 use crate::formats::partition_metadata::PartitionMetadata;
 use crate::recovery::RecoveryReport;
-use crate::segment::{Published, Segment};
 
 /// The condition of a replica's log after a start, from best to worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,102 +30,115 @@ pub enum Condition {
 }
 
 impl Condition {
-    /// The condition after a start that found `recovered`. `is_new` is true for a log without records that should have some.
+    /// The condition after a start that found `recovered`. `is_new` is true for a log without records that should have
+    /// some.
     pub(super) fn of(recovered: &RecoveryReport, is_new: bool) -> Condition {
         match &recovered.cut {
-            _ if is_new || !recovered.missing.is_empty() || recovered.rot.is_some() => Condition::Lacking,
+            _ if is_new || !recovered.missing.is_empty() || recovered.corrupt_at.is_some() => Condition::Lacking,
             Some(cut) if cut.suspect => Condition::Suspect,
             _ => Condition::Sound,
         }
     }
 }
 
-impl Log {
-    /// The condition of the log since it was opened.
-    pub fn condition(&self) -> Condition {
+/// Damage below the recovery point, in records that had been durable.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Corruption {
+    /// The first offset that cannot be read. The log ends there until it is truncated.
+    pub(super) at: Offset,
+    /// The recovery point from before the damage was found. It must stay in the checkpoint: if the checkpoint said
+    /// `at`, the next recovery would take the damage for a torn tail and cut it off.
+    pub(super) recovery_point: Offset,
+}
+
+/// The records that a log has lost, and its `partition.metadata`, which keeps the loss known.
+#[derive(Debug)]
+pub(super) struct Integrity {
+    topic_id: Option<TopicId>,
+    corruption: Option<Corruption>,
+    /// The offset of the first missing record that has others behind it.
+    first_gap: Option<Offset>,
+    condition: Condition,
+    /// The condition in `partition.metadata`.
+    marked: Condition,
+}
+
+impl Integrity {
+    /// `on_file` is the content of `partition.metadata`, if the log has one.
+    pub(super) fn new(
+        recovered: &RecoveryReport,
+        recovery_point: Offset,
+        condition: Condition,
+        on_file: Option<PartitionMetadata>,
+    ) -> Integrity {
+        Integrity {
+            topic_id: on_file.map(|file| file.topic_id),
+            corruption: recovered.corrupt_at.map(|at| Corruption { at, recovery_point }),
+            first_gap: recovered.missing.first().map(|gap| gap.start),
+            condition,
+            marked: on_file.map_or(Condition::Sound, |file| file.condition),
+        }
+    }
+
+    pub(super) fn topic_id(&self) -> Option<TopicId> {
+        self.topic_id
+    }
+
+    pub(super) fn condition(&self) -> Condition {
         self.condition
     }
 
-    /// True if the log has no gap, and can be read to its end.
-    pub fn is_whole(&self) -> bool {
-        self.first_gap.is_none() && self.rot.is_none()
+    pub(super) fn corruption(&self) -> Option<Corruption> {
+        self.corruption
     }
 
-    /// Makes a log that [starts late](RecoveryReport::starts_late) begin with a gap, durably. Otherwise the other
-    /// replicas would follow its log start offset once it leads, and delete the last copies. Returns the missing
-    /// offsets. Errors: `Disk`.
-    pub fn restore_log_start(&mut self) -> Result<Option<Range<Offset>>> {
-        let segments = self.segments();
-        let missing = self.checkpointed_log_start_max..segments[0].base_offset();
-        self.mark(Condition::Lacking)?;
-        if missing.is_empty() || i32::try_from(missing.end - missing.start).is_err() {
-            return Ok(None);
-        }
-        let empty = Segment::create(self.disk(), self.directory.clone(), missing.start)?;
-        empty.publish(Published { end_offset: missing.end, size: 0 });
-        self.disk().sync_dir(&self.directory)?;
-        self.publish_segments([&[Arc::new(empty)], &segments[..]].concat());
-        self.shared.log_start_offset.set(missing.start);
-        self.first_gap = Some(missing.start);
-        self.check_invariants();
-        Ok(Some(missing))
+    pub(super) fn take_corruption(&mut self) -> Option<Corruption> {
+        self.corruption.take()
     }
 
-    /// The end of the records that are all there: the log end offset, or the first gap. A segment with rot does not count at all, because
-    /// the damage may be in a header before the one at which it has shown.
-    pub fn whole_up_to(&self) -> Offset {
-        let end = if self.rot.is_some() { self.active.base_offset() } else { self.log_end_offset() };
-        self.first_gap.map_or(end, |gap| gap.min(end))
+    pub(super) fn first_gap(&self) -> Option<Offset> {
+        self.first_gap
     }
 
-    /// The offset from which on a follower needs its leader's records. A compacted log that is not whole needs all: it may have values
-    /// whose tombstones were in the lost part, and which the leader has removed since.
-    pub fn fetch_offset(&self) -> Offset {
-        let begins_anew = self.config.compaction.is_some() && !self.is_whole();
-        if begins_anew { self.segments()[0].base_offset() } else { self.whole_up_to() }
+    /// Notes that the first missing record is at `offset`.
+    pub(super) fn on_gap(&mut self, offset: Offset) {
+        self.first_gap = Some(offset);
+        self.condition = Condition::Lacking;
     }
 
-    /// Removes the records from [`Log::fetch_offset`] on and makes a log with rot writable again, durably, so that a follower can
-    /// fetch them. Does nothing if the log is whole. Errors: those of [`Log::truncate_to`].
-    pub fn truncate_to_whole(&mut self, now: Timestamp) -> Result<()> {
-        if !self.is_whole() {
-            self.truncate_to(self.fetch_offset(), now)?;
-        }
-        Ok(())
+    /// Forgets a gap that begins within the `truncated` offsets.
+    pub(super) fn forget_gap(&mut self, truncated: impl RangeBounds<Offset>) {
+        self.first_gap = self.first_gap.filter(|gap| !truncated.contains(gap));
     }
 
-    /// Notes that the replica is in sync, so that it lacks nothing any more. The next flush makes that durable. Returns true if there is
-    /// anything to flush. Errors: `Disk`.
-    ///
-    /// A log that is not whole was the best in an election. It counts as damaged, so that it is re-replicated once
-    /// another replica has caught up, which may have the missing records.
-    pub fn on_in_sync(&mut self) -> Result<bool> {
-        if !self.is_whole() && self.reader().is_checked() {
-            self.shared.checks.damaged_from.lower_to(self.whole_up_to());
-        }
+    pub(super) fn on_in_sync(&mut self) {
         self.first_gap = None;
         self.condition = Condition::Sound;
-        let was_copying = self.forget_copy_epoch()?;
-        let Some(topic_id) = self.topic_id.filter(|_| self.marked != Condition::Sound) else { return Ok(was_copying) };
-        let path = partition_metadata::remove_mark(self.disk(), &self.directory, topic_id)?;
-        self.dirty_files.add_file(path);
-        self.marked = Condition::Sound;
-        Ok(true)
     }
 
-    /// Puts the log in doubt, durably, for a reason that its own files do not show. Errors: `Disk`.
-    pub fn mark(&mut self, condition: Condition) -> Result<()> {
+    pub(super) fn worsen_to(&mut self, condition: Condition) {
         self.condition = self.condition.max(condition);
-        self.persist_condition()
     }
 
-    /// Makes the condition durable, before a step that removes its evidence.
-    pub(super) fn persist_condition(&mut self) -> Result<()> {
-        let condition = self.condition;
-        if let Some(topic_id) = self.topic_id.filter(|_| self.marked < condition) {
-            partition_metadata::write(self.disk(), &self.directory, PartitionMetadata { topic_id, condition })?;
-            self.marked = condition;
-        }
+    /// Writes the condition, durably, if it is worse than that in the file.
+    pub(super) fn persist(&mut self, disk: &dyn Disk, directory: &Path) -> Result<()> {
+        let outdated = self.topic_id.filter(|_| self.marked < self.condition);
+        outdated.map_or(Ok(()), |topic_id| self.write(disk, directory, topic_id))
+    }
+
+    /// Writes `topic_id` and the condition, durably.
+    pub(super) fn write(&mut self, disk: &dyn Disk, directory: &Path, topic_id: TopicId) -> Result<()> {
+        partition_metadata::write(disk, directory, PartitionMetadata { topic_id, condition: self.condition })?;
+        self.topic_id = Some(topic_id);
+        self.marked = self.condition;
         Ok(())
+    }
+
+    /// Removes the mark, if there is one, and returns the file to sync.
+    pub(super) fn remove_mark(&mut self, disk: &dyn Disk, directory: &Path) -> Result<Option<PathBuf>> {
+        let Some(topic_id) = self.topic_id.filter(|_| self.marked != Condition::Sound) else { return Ok(None) };
+        let path = partition_metadata::remove_mark(disk, directory, topic_id)?;
+        self.marked = Condition::Sound;
+        Ok(Some(path))
     }
 }

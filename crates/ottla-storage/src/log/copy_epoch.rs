@@ -6,35 +6,13 @@ use std::path::Path;
 
 use ottla_base::LeaderEpoch;
 
-use super::Log;
-use crate::disk::{self, Cause, Disk, atomic_write, remove_if_there};
-use crate::error::Result;
+use crate::disk::{self, Cause, Disk, atomic_write};
 
-const FILE_NAME: &str = "copy-epoch";
+pub(super) const FILE_NAME: &str = "copy-epoch";
 
-impl Log {
-    /// The copy epoch, if the replica has not been in sync since it began to copy.
-    pub fn copy_epoch(&self) -> Option<LeaderEpoch> {
-        self.copy_epoch
-    }
-
-    /// Sets the copy epoch, durably. Errors: `Disk`.
-    pub fn set_copy_epoch(&mut self, epoch: LeaderEpoch) -> Result<()> {
-        // After an error the file may be there, and has to be removed like any other.
-        self.copy_epoch = Some(LeaderEpoch::NONE);
-        atomic_write(self.disk(), &self.directory.join(FILE_NAME), format!("{}\n", epoch.0).as_bytes())?;
-        self.copy_epoch = Some(epoch);
-        Ok(())
-    }
-
-    /// Removes the copy epoch. The next flush makes that durable. Returns true if there was one.
-    pub(super) fn forget_copy_epoch(&mut self) -> Result<bool> {
-        if self.copy_epoch.is_some() {
-            remove_if_there(self.disk(), &self.directory.join(FILE_NAME))?;
-            self.dirty_files.mark_folder();
-        }
-        Ok(self.copy_epoch.take().is_some())
-    }
+/// Writes the copy epoch in `directory`, durably.
+pub(super) fn write(disk: &dyn Disk, directory: &Path, epoch: LeaderEpoch) -> disk::Result<()> {
+    atomic_write(disk, &directory.join(FILE_NAME), format!("{}\n", epoch.0).as_bytes())
 }
 
 /// Reads the copy epoch in `directory`. A damaged file stands for an epoch that no leader has.

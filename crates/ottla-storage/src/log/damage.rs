@@ -1,23 +1,115 @@
-//! Damage in a log that other replicas have whole. Reads find it in the records (`reader/checked.rs`), a start in the leader epochs. If
-//! `repair.rs` cannot mend it, the owner has the replica taken out of the ISR; then the log gives the records up, and fetches them anew.
+//! Lost and damaged records, which other replicas may have whole. Reads find damage in the records
+//! (`reader/checked.rs`), a start in the leader epochs. If `repair.rs` cannot mend it, the owner has the replica taken
+//! out of the ISR; then the log discards the records, and fetches them again.
 
 use std::ops::{Range, RangeBounds};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use ottla_base::{LeaderEpoch, Offset};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 
-use super::{Condition, Log};
+use super::{Condition, Log, copy_epoch};
+use crate::disk::remove_if_there;
 use crate::error::{Error, Result};
-use crate::segment::segments_from;
+use crate::segment::{Published, Segment, segments_from};
 
-/// The number of leader epochs that are compared with their batches, the newest first. These are the ones that followers and consumers ask
-/// for, and each takes two reads of the disk.
+/// The number of leader epochs that are compared with their batches, the newest first. These are the ones that
+/// followers and consumers ask for, and each takes two reads of the disk.
 const CHECKED_EPOCHS_MAX: usize = 4;
 
 impl Log {
-    /// Compares the newest leader epochs with their first and last batches, and with the partition's `current` one. A contradiction counts
-    /// as [damage](crate::LogReader::damaged_from): neither the file of the epochs nor that field of a batch has a checksum, and a leader
-    /// with wrong epochs would have its followers cut off sound records. Blocks.
+    /// The first unreadable offset, if recovery found damage below the recovery point. Such a log rejects appends.
+    /// Truncating it to that offset or a lower one repairs it; the replica then fetches the missing records again.
+    pub fn corrupt_at(&self) -> Option<Offset> {
+        self.integrity.corruption().map(|corruption| corruption.at)
+    }
+
+    /// The condition of the log since it was opened.
+    pub fn condition(&self) -> Condition {
+        self.integrity.condition()
+    }
+
+    /// True if the log has no gap, and can be read to its end.
+    pub fn is_whole(&self) -> bool {
+        self.integrity.first_gap().is_none() && self.corrupt_at().is_none()
+    }
+
+    /// Makes a log that [starts late](crate::RecoveryReport::starts_late) begin with a gap, durably. Otherwise the
+    /// other replicas would follow its log start offset once it leads, and delete the last copies. Returns the missing
+    /// offsets. Errors: `Disk`.
+    pub fn restore_log_start(&mut self) -> Result<Option<Range<Offset>>> {
+        let segments = self.segments();
+        let missing = self.checkpoints.log_start_max()..segments[0].base_offset();
+        self.mark(Condition::Lacking)?;
+        if missing.is_empty() || i32::try_from(missing.end - missing.start).is_err() {
+            return Ok(None);
+        }
+        let empty = Segment::create(self.disk(), self.directory.clone(), missing.start)?;
+        empty.publish(Published { end_offset: missing.end, size: 0 });
+        self.disk().sync_dir(&self.directory)?;
+        self.publish_segments([&[Arc::new(empty)], &segments[..]].concat());
+        self.shared.log_start_offset.set(missing.start);
+        self.integrity.on_gap(missing.start);
+        self.check_invariants();
+        Ok(Some(missing))
+    }
+
+    /// The end of the records that are all there: the log end offset, or the first gap. A corrupt segment does not
+    /// count at all, because the damage may be in a header before the one at which it has shown.
+    pub fn whole_up_to(&self) -> Offset {
+        let end = if self.corrupt_at().is_some() { self.active.base_offset() } else { self.log_end_offset() };
+        self.integrity.first_gap().map_or(end, |gap| gap.min(end))
+    }
+
+    /// The offset from which on a follower needs its leader's records. A compacted log that is not whole needs all: it
+    /// may have values whose tombstones were in the lost part, and which the leader has removed since.
+    pub fn fetch_offset(&self) -> Offset {
+        let needs_all = self.config.compaction.is_some() && !self.is_whole();
+        if needs_all { self.segments()[0].base_offset() } else { self.whole_up_to() }
+    }
+
+    /// Removes the records from [`Log::fetch_offset`] on and makes a corrupt log writable again, durably, so that a
+    /// follower can fetch them. Does nothing if the log is whole. Errors: those of [`Log::truncate_to`].
+    pub fn truncate_to_whole(&mut self, now: Timestamp) -> Result<()> {
+        if !self.is_whole() {
+            self.truncate_to(self.fetch_offset(), now)?;
+        }
+        Ok(())
+    }
+
+    /// Notes that the replica is in sync, so that it lacks nothing any more. The next flush makes that durable. Returns
+    /// true if there is anything to flush. Errors: `Disk`.
+    ///
+    /// A log that is not whole was the best in an election. It counts as damaged, so that it is re-replicated once
+    /// another replica has caught up, which may have the missing records.
+    pub fn on_in_sync(&mut self) -> Result<bool> {
+        if !self.is_whole() && self.reader().is_checked() {
+            self.shared.checks.damaged_from.lower_to(self.whole_up_to());
+        }
+        self.integrity.on_in_sync();
+        let was_copying = self.forget_copy_epoch()?;
+        let Some(path) = self.integrity.remove_mark(&*self.environment.disk, &self.directory)? else {
+            return Ok(was_copying);
+        };
+        self.dirty_files.add_file(path);
+        Ok(true)
+    }
+
+    /// Puts the log in doubt, durably, for a reason that its own files do not show. Errors: `Disk`.
+    pub fn mark(&mut self, condition: Condition) -> Result<()> {
+        self.integrity.worsen_to(condition);
+        self.persist_condition()
+    }
+
+    /// Makes the condition durable, before a step that removes its evidence.
+    pub(super) fn persist_condition(&mut self) -> Result<()> {
+        self.integrity.persist(&*self.environment.disk, &self.directory)
+    }
+
+    /// Compares the newest leader epochs with their first and last batches, and with the partition's `current` one. A
+    /// contradiction counts as [damage](crate::LogReader::damaged_from): neither the file of the epochs nor that field
+    /// of a batch has a checksum, and a leader with wrong epochs would have its followers cut off sound records.
+    /// Blocks.
     pub fn check_epochs(&self, current: LeaderEpoch) {
         for (epoch, offsets) in self.epochs.newest_first(self.whole_up_to()).take(CHECKED_EPOCHS_MAX) {
             let is_sound = self.is_of_epoch(&offsets, epoch).unwrap_or_else(|error| matches!(error, Error::Disk(_)));
@@ -42,13 +134,13 @@ impl Log {
         Ok(true)
     }
 
-    /// Gives up the segment in which damage was found, with its indexes, and all later ones: the log is [`Condition::Lacking`], and
-    /// [`Log::truncate_to_whole`] removes them. Returns the offset at which they begin; `None` if no damage was found.
-    pub fn give_up_damaged(&mut self) -> Option<Offset> {
+    /// Discards the segment in which damage was found, with its indexes, and all later ones: the log is
+    /// [`Condition::Lacking`], and [`Log::truncate_to_whole`] removes them. Returns the offset at which they begin;
+    /// `None` if no damage was found.
+    pub fn discard_damaged(&mut self) -> Option<Offset> {
         let damaged_from = self.reader().damaged_from()?;
         let from = segments_from(&self.segments(), damaged_from)[0].base_offset().min(self.whole_up_to());
-        self.first_gap = Some(from);
-        self.condition = Condition::Lacking;
+        self.integrity.on_gap(from);
         self.forget_damage(..);
         Some(from)
     }
@@ -60,5 +152,28 @@ impl Log {
             damaged_from.set(Offset::MAX);
             self.shared.checks.has_damaged_epochs.store(false, Ordering::SeqCst);
         }
+    }
+
+    /// The copy epoch, if the replica has not been in sync since it began to copy.
+    pub fn copy_epoch(&self) -> Option<LeaderEpoch> {
+        self.copy_epoch
+    }
+
+    /// Sets the copy epoch, durably. Errors: `Disk`.
+    pub fn set_copy_epoch(&mut self, epoch: LeaderEpoch) -> Result<()> {
+        // After an error the file may be there, and has to be removed like any other.
+        self.copy_epoch = Some(LeaderEpoch::NONE);
+        copy_epoch::write(self.disk(), &self.directory, epoch)?;
+        self.copy_epoch = Some(epoch);
+        Ok(())
+    }
+
+    /// Removes the copy epoch. The next flush makes that durable. Returns true if there was one.
+    fn forget_copy_epoch(&mut self) -> Result<bool> {
+        if self.copy_epoch.is_some() {
+            remove_if_there(self.disk(), &self.directory.join(copy_epoch::FILE_NAME))?;
+            self.dirty_files.mark_folder();
+        }
+        Ok(self.copy_epoch.take().is_some())
     }
 }

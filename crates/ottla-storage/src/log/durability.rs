@@ -14,14 +14,13 @@ use std::sync::atomic::Ordering;
 use ottla_base::Offset;
 
 use super::Log;
+use crate::disk::File;
 use crate::disk::file_by_name::FileByName;
-use crate::disk::{File, remove_if_there};
+use crate::error::{Error, Result};
 use crate::flush::{FlushPlan, FlushTicket};
 use crate::formats::file_names::{LOG, OFFSET_INDEX, TIME_INDEX, TXN_INDEX};
 use crate::journal::Tail;
 use crate::segment::Segment;
-
-use super::truncation_path;
 
 /// The files and names of one log that are written and not known to be durable.
 #[derive(Debug, Default)]
@@ -263,22 +262,62 @@ impl Log {
 
     /// The recovery point to write to the checkpoint now. Pass it to [`Log::on_checkpointed`] once the checkpoint is durable.
     pub fn recovery_point(&self) -> RecoveryPoint {
-        let offset = self.rot.map_or(self.durable_offset(), |rot| rot.recovery_point);
+        let offset = self.integrity.corruption().map_or(self.durable_offset(), |it| it.recovery_point);
         RecoveryPoint { offset, generation: self.generation() }
     }
 
     /// Reports that the checkpoint durably holds `recovery_point`. A truncation then no longer needs its file
     /// `truncation-checkpoint`, because the older recovery point, which may be above the truncation, is overwritten.
-    pub fn on_checkpointed(&mut self, recovery_point: RecoveryPoint) -> crate::error::Result<()> {
+    pub fn on_checkpointed(&mut self, recovery_point: RecoveryPoint) -> Result<()> {
         if recovery_point.generation != self.generation() {
             return Ok(());
         }
-        if self.truncated_to.is_some() {
-            // If a crash brings the file back, recovery only reads more than it must.
-            remove_if_there(self.disk(), &truncation_path(&self.directory))?;
-            self.truncated_to = None;
+        Ok(self.checkpoints.on_recovery_point_written(
+            &*self.environment.disk,
+            &self.directory,
+            recovery_point.offset,
+        )?)
+    }
+
+    /// The highest log start that the next start may find in the checkpoint.
+    pub fn checkpointed_log_start_max(&self) -> Offset {
+        self.checkpoints.log_start_max()
+    }
+
+    /// True if the checkpoint may have a higher log start than the log.
+    pub fn has_stale_log_start(&self) -> bool {
+        self.checkpoints.log_start_max() > self.log_start_offset()
+    }
+
+    /// Notes that `offset` is about to be written to the checkpoint.
+    pub fn begin_log_start_checkpoint(&mut self, offset: Offset) {
+        self.checkpoints.set_log_start_max(self.checkpoints.log_start_max().max(offset));
+    }
+
+    /// Notes that the checkpoint durably has `offset`.
+    pub fn on_log_start_checkpointed(&mut self, offset: Offset) {
+        self.checkpoints.set_log_start_max(offset);
+    }
+
+    /// Lets a flusher with a journal use it for this log, after the next flush. Does nothing if that is so already. If
+    /// the marker cannot be created, flushes sync the segments.
+    pub fn join_journal(&mut self) {
+        self.journaling.join(&self.environment, &self.directory, self.active.base_offset(), &mut self.dirty_files);
+    }
+
+    /// True if `segment` has bytes that may be durable only in the journal, or not at all.
+    pub(super) fn is_unsynced(&self, segment: &Arc<Segment>) -> bool {
+        segment.is_dirty()
+            && (Arc::ptr_eq(segment, &self.active) || self.dirty_files.has_segment(segment.base_offset()))
+    }
+
+    /// Syncs the segments and voids the log's entries in the journal, durably. Errors: `Sync`, `Disk`.
+    pub(super) fn leave_journal(&mut self) -> Result<()> {
+        let has_marker = self.journaling.has_marker();
+        let segments = self.segments();
+        for segment in segments.iter().filter(|it| self.is_unsynced(it) && (has_marker || it.needs_read_back())) {
+            segment.sync(&self.environment).map_err(Error::Sync)?;
         }
-        self.checkpointed = recovery_point.offset;
-        Ok(())
+        self.journaling.void_all(&self.environment, &self.directory, &mut self.dirty_files)
     }
 }

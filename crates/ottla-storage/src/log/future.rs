@@ -107,7 +107,8 @@ impl FutureLog {
         self.directory.sync_names()?;
         let offsets = |log: &Log| (log.log_start_offset(), log.durable_offset());
         let (log_start_offset, recovery_point) = offsets(&self.log);
-        let (config, topic_id) = (self.log.config.clone(), self.log.topic_id);
+        let config = self.log.config.clone();
+        let topic_id = self.log.topic_id();
         let options = LogOpenOptions { config, topic_id, log_start_offset, recovery_point, was_clean: true, now };
         let (log, recovered) = Log::open(&self.log.environment, &self.folder, options)?;
         if recovered != RecoveryReport::default() || offsets(&log) != offsets(&self.log) {

@@ -9,16 +9,14 @@
 //!        |  checkpointed offset      |  in the checkpoint        |  lost in a power cut  |
 //! ```
 //!
-//! - `append.rs`: appending and rolling. `durability.rs`: the files to sync, and the durable offset. `closing.rs`: a clean stop.
-//! - `truncate.rs`: removing records at the end. `clean/retention.rs`: deleting segments at the beginning. `recovery.rs`: opening a log.
-//! - `condition.rs`: lost records. `damage.rs`: damaged ones, which another replica has whole. `repair.rs`: overwriting those in place.
-//! - `preserve.rs`: keeping the records that a follower truncates.
-//! - `compact.rs`: the log's part in compaction. `outline.rs`: the facts with which derived data is compared.
-//! - `future.rs`: the copy of a log that moves to another directory. `copy_epoch.rs`: the mark of a log that a follower still fills.
-//! - `start_checkpoint.rs`: a checkpointed log start that is above that of the log. `journaling.rs`: the log's part in the journal.
-//! - `token.rs`: the one owner of the log's files.
+//! Its operations are in `append.rs`, `durability.rs` (flushes), `closing.rs`, `truncate.rs`, `preserve.rs` (keeping
+//! truncated records), `damage.rs`, `compact.rs`, `future.rs` (moving to another directory) and `clean/retention.rs`.
+//!
+//! [`Integrity`], [`Journaling`], [`Checkpoints`], [`SegmentAge`] and [`DirtyFiles`] each own a part of its state.
+//! [`Repair`], [`LogOutline`] and [`FileToken`](crate::FileToken) serve work that goes on without its lock.
 
 mod append;
+mod checkpoints;
 mod closing;
 mod compact;
 mod condition;
@@ -31,7 +29,7 @@ mod journaling;
 mod outline;
 mod preserve;
 mod repair;
-mod start_checkpoint;
+mod segment_age;
 #[cfg(test)]
 mod tests;
 pub(crate) mod token;
@@ -51,12 +49,15 @@ use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
 use crate::flush::FlushPlan;
 use crate::formats::file_names;
-use crate::formats::file_names::{EPOCHS, SNAPSHOT, TRUNCATION};
+use crate::formats::file_names::{EPOCHS, SNAPSHOT};
 use crate::formats::partition_metadata;
 use crate::formats::partition_metadata::PartitionMetadata;
 use crate::journal::marker::Marker;
+use crate::log::checkpoints::Checkpoints;
+use crate::log::condition::Integrity;
 use crate::log::epochs::LeaderEpochs;
 use crate::log::journaling::Journaling;
+use crate::log::segment_age::SegmentAge;
 use crate::producers::snapshot_file;
 use crate::producers::{ActiveProducer, Producers};
 use crate::reader::{AtomicOffset, Checks, LogReader, Shared};
@@ -99,17 +100,10 @@ pub struct Log {
     environment: Arc<LogEnvironment>,
     directory: Arc<Path>,
     config: LogConfig,
-    topic_id: Option<TopicId>,
     shared: Arc<Shared>,
     /// The segment that is appended to: the last of `shared.segments`.
     active: Arc<Segment>,
-    /// The time from which the active segment's age is counted if its first batch has no timestamp.
-    active_since: Timestamp,
-    /// The timestamp of the active segment's first batch: `None` if it has not been looked up yet, `Some(None)` if the batch has no
-    /// timestamp.
-    first_timestamp: Option<Option<Timestamp>>,
-    /// Milliseconds by which the active segment is rolled earlier than `segment.ms` says.
-    roll_jitter_ms: u64,
+    active_age: SegmentAge,
     producers: Producers,
     /// The offset of the newest producer snapshot.
     snapshot_offset: Offset,
@@ -125,29 +119,10 @@ pub struct Log {
     /// The base offset of a segment whose creation failed during a roll. Its file may exist, and the next start would take it for the
     /// active segment, so the next append must roll there.
     failed_roll_offset: Option<Offset>,
-    /// The offset in the file [`TRUNCATION`], if there is one.
-    truncated_to: Option<Offset>,
-    /// No recovery after a crash has a recovery point below this offset, unless it has none at all.
-    checkpointed: Offset,
-    checkpointed_log_start_max: Offset,
+    checkpoints: Checkpoints,
     compacted: CleanerCheckpoint,
     copy_epoch: Option<LeaderEpoch>,
-    rot: Option<Rot>,
-    /// The offset of the first missing record that has others behind it.
-    first_gap: Option<Offset>,
-    condition: Condition,
-    /// The condition in `partition.metadata`.
-    marked: Condition,
-}
-
-/// Damage below the recovery point, in records that had been durable.
-#[derive(Clone, Copy, Debug)]
-struct Rot {
-    /// The first offset that cannot be read. The log ends there until it is truncated.
-    at: Offset,
-    /// The recovery point from before the damage was found. It must stay in the checkpoint: if the checkpoint said `at`, the next recovery
-    /// would take the damage for a torn tail and cut it off.
-    recovery_point: Offset,
+    integrity: Integrity,
 }
 
 impl Log {
@@ -228,16 +203,14 @@ impl Log {
         let compacted = CleanerCheckpoint::read(disk, &directory)?;
         let copy_epoch = copy_epoch::read(disk, &directory)?;
         let journaling = Journaling::found(Marker::list(disk, &directory)?);
+        let on_file = stored.map(|stored| PartitionMetadata { condition: marked, ..stored }).or(created);
         let mut log = Log {
             environment: environment.clone(),
             directory,
-            topic_id: options.topic_id.or(stored.map(|stored| stored.topic_id)),
-            roll_jitter_ms: draw_jitter(environment, &options.config),
+            active_age: SegmentAge::new(environment, &options.config, options.now),
             config: options.config,
             shared,
             active,
-            active_since: options.now,
-            first_timestamp: None,
             producers,
             snapshot_offset,
             bytes_since_snapshot: restored.bytes_since_snapshot,
@@ -248,15 +221,14 @@ impl Log {
             journaling,
             is_new,
             failed_roll_offset: None,
-            truncated_to: restored.truncated_to,
-            checkpointed: recovery_point.min(durable_offset),
-            checkpointed_log_start_max: options.log_start_offset,
+            checkpoints: Checkpoints::new(
+                recovery_point.min(durable_offset),
+                restored.truncated_to,
+                options.log_start_offset,
+            ),
             compacted,
             copy_epoch,
-            rot: recovered.rot.map(|at| Rot { at, recovery_point }),
-            first_gap: recovered.missing.first().map(|gap| gap.start),
-            condition,
-            marked: if stored.is_none() && created.is_some() { condition } else { marked },
+            integrity: Integrity::new(&recovered, recovery_point, condition, on_file),
         };
         if recovered.cut.is_some() || is_new || !log.journaling.admits(log.active.base_offset()) {
             log.leave_journal()?;
@@ -282,17 +254,13 @@ impl Log {
 
     /// The topic that the log belongs to.
     pub fn topic_id(&self) -> Option<TopicId> {
-        self.topic_id
+        self.integrity.topic_id()
     }
 
     /// Writes `topic_id` to `partition.metadata`, durably. For a log whose file is missing, perhaps with a mark in it.
     pub fn assign_topic_id(&mut self, topic_id: TopicId) -> Result<()> {
-        self.condition = Condition::Lacking;
-        let metadata = PartitionMetadata { topic_id, condition: self.condition };
-        partition_metadata::write(self.disk(), &self.directory, metadata)?;
-        self.topic_id = Some(topic_id);
-        self.marked = self.condition;
-        Ok(())
+        self.integrity.worsen_to(Condition::Lacking);
+        self.integrity.write(&*self.environment.disk, &self.directory, topic_id)
     }
 
     /// The first offset that may be read.
@@ -303,12 +271,6 @@ impl Log {
     /// The offset of the next record to be appended.
     pub fn log_end_offset(&self) -> Offset {
         self.shared.log_end_offset.get()
-    }
-
-    /// The first unreadable offset, if recovery found damage below the recovery point. Such a log refuses appends. Truncating it to that
-    /// offset or a lower one repairs it; the replica then fetches the missing records again.
-    pub fn rot(&self) -> Option<Offset> {
-        self.rot.map(|rot| rot.at)
     }
 
     /// The last stable offset, which is at most `high_watermark`: `read_committed` consumers read up to it.
@@ -435,7 +397,7 @@ impl Log {
     }
 
     fn check_writable(&self) -> Result<()> {
-        self.rot.map_or(Ok(()), |rot| Err(Error::Rot { at: rot.at }))
+        self.corrupt_at().map_or(Ok(()), |at| Err(Error::Corruption { at }))
     }
 
     /// Writes the leader epochs durably if they differ from the file.
@@ -526,7 +488,7 @@ impl Log {
         assert!(self.active.base_offset() <= end, "the active segment begins within the log");
         assert!(shared.segments.load()[0].base_offset() <= start, "the first segment has the log start");
         assert!(
-            self.dirty_files.has_segments() || durable == end || self.rot.is_some(),
+            self.dirty_files.has_segments() || durable == end || self.corrupt_at().is_some(),
             "what is not durable is known as dirty"
         );
         assert!(self.snapshot_offset <= end, "no snapshot lies beyond the end");
@@ -534,15 +496,6 @@ impl Log {
             shared.segments.load().windows(2).all(|pair| pair[0].published().end_offset == pair[1].base_offset()),
             "segments follow one another"
         );
-    }
-}
-
-/// Draws the number of milliseconds by which a segment is rolled early. Each segment gets its own, so that segments created together are
-/// not rolled together.
-fn draw_jitter(environment: &LogEnvironment, config: &LogConfig) -> u64 {
-    match config.segment_jitter_ms.min(config.segment_ms) {
-        0 => 0,
-        jitter_ms => environment.entropy.below(jitter_ms),
     }
 }
 
@@ -556,9 +509,4 @@ fn check_topic_id(disk: &dyn Disk, directory: &Path, expected: Option<TopicId>) 
         }
         _ => Ok(found),
     }
-}
-
-/// The path of the [`TRUNCATION`] file in `directory`.
-fn truncation_path(directory: &Path) -> PathBuf {
-    directory.join(TRUNCATION)
 }

@@ -22,22 +22,20 @@ pub struct LogOutline {
     epochs: LeaderEpochs,
 }
 
-impl Log {
+impl LogOutline {
     /// The outline of the log as it is now. Does no I/O.
-    pub fn outline(&self) -> LogOutline {
-        let reader = self.reader();
+    pub fn of(log: &Log) -> LogOutline {
+        let reader = log.reader();
         LogOutline {
-            directory: self.directory.clone(),
+            directory: log.directory.clone(),
             generation: reader.generation(),
-            offsets: self.log_start_offset()..self.log_end_offset(),
-            compacted_size: self.config.compaction.map(|_| self.size_in_bytes()),
-            epochs: self.epochs.clone(),
+            offsets: log.log_start_offset()..log.log_end_offset(),
+            compacted_size: log.config.compaction.map(|_| log.size_in_bytes()),
+            epochs: log.epochs.clone(),
             reader,
         }
     }
-}
 
-impl LogOutline {
     /// True if the offset before `end` is within the log, and in `leader_epoch`.
     pub(crate) fn has_record_before(&self, end: Offset, leader_epoch: LeaderEpoch) -> bool {
         let last = end + -1;

@@ -48,7 +48,8 @@ impl Log {
             };
         }
         // The high watermark of a log that cannot be read to its end has gone back with that end.
-        let high_watermark = self.rot.map_or(high_watermark, |rot| rot.recovery_point.max(high_watermark));
+        let high_watermark =
+            self.integrity.corruption().map_or(high_watermark, |it| it.recovery_point.max(high_watermark));
         let aside = self.set_aside(&removed, high_watermark, reason)?;
         match truncate(self) {
             // The records are still in the log, and each retry would leave another directory.
@@ -62,7 +63,7 @@ impl Log {
     /// The bytes from the batch with `from` on. They include those behind corruption, which are no part of the log.
     fn files_from(&self, from: Offset) -> Result<Vec<Removed>> {
         let mut removed = Vec::new();
-        if from >= self.log_end_offset() && self.rot.is_none() {
+        if from >= self.log_end_offset() && self.corrupt_at().is_none() {
             return Ok(removed);
         }
         let segments = self.segments();
@@ -96,7 +97,7 @@ impl Log {
         let unfinished = PartitionFolder::deleted_stray(&path);
         let write = || {
             disk.create_dir(&unfinished)?;
-            if let Some(topic_id) = self.topic_id {
+            if let Some(topic_id) = self.topic_id() {
                 let condition = Condition::Lacking;
                 partition_metadata::write(disk, &unfinished, PartitionMetadata { topic_id, condition })?;
             }

@@ -60,7 +60,7 @@ pub struct Repair {
 pub enum Comparison {
     /// It needs further batches, from [`Repair::next_offset`] on.
     Incomplete,
-    /// It is ready for [`Log::apply_repair`].
+    /// It is ready for [`Repair::apply`].
     Complete,
     /// The batches do not fit into the segment, or the corruption is not in its batches.
     Mismatch,
@@ -165,29 +165,27 @@ impl Repair {
         })
     }
 
+    /// Writes a [complete](Comparison::Complete) repair, after which the log no longer counts as damaged there. Returns
+    /// false if a truncation, a compaction or a deletion has come first. Errors: `Disk`.
+    pub fn apply(&self, log: &mut Log) -> Result<bool> {
+        let is_current = log.generation() == self.generation
+            && log.segments().iter().any(|segment| Arc::ptr_eq(segment, &self.segment));
+        if is_current {
+            for (position, bytes) in &self.patches {
+                self.file.write_all_at(&[IoSlice::new(bytes)], *position)?;
+            }
+            if self.has_corrupt_headers {
+                self.segment.forget_largest_timestamp();
+            }
+            let _noting = log.shared.checks.noting.lock();
+            log.shared.swaps.fetch_add(1, Ordering::SeqCst);
+            log.forget_damage(self.first_offset..self.next_offset);
+        }
+        Ok(is_current)
+    }
+
     /// Makes an applied repair durable. Blocks. Errors: `Sync`.
     pub fn sync(&self) -> Result<()> {
         self.file.sync_data().map_err(Error::Sync)
-    }
-}
-
-impl Log {
-    /// Writes a [complete](Comparison::Complete) repair, after which the log no longer counts as damaged there. Returns false if a
-    /// truncation, a compaction or a deletion has come first. Errors: `Disk`.
-    pub fn apply_repair(&mut self, repair: &Repair) -> Result<bool> {
-        let is_current = self.generation() == repair.generation
-            && self.segments().iter().any(|segment| Arc::ptr_eq(segment, &repair.segment));
-        if is_current {
-            for (position, bytes) in &repair.patches {
-                repair.file.write_all_at(&[IoSlice::new(bytes)], *position)?;
-            }
-            if repair.has_corrupt_headers {
-                repair.segment.forget_largest_timestamp();
-            }
-            let _noting = self.shared.checks.noting.lock();
-            self.shared.swaps.fetch_add(1, Ordering::SeqCst);
-            self.forget_damage(repair.first_offset..repair.next_offset);
-        }
-        Ok(is_current)
     }
 }

@@ -38,25 +38,23 @@ pub struct FileToken {
     number: u64,
 }
 
-impl Log {
-    /// Returns the token for this log's files, unless one exists already.
-    pub(super) fn try_token(&mut self) -> Option<FileToken> {
-        let is_taken = self.environment.file_tokens.lock().contains_key(&self.directory);
-        (!is_taken).then(|| self.seize_token())
+impl FileToken {
+    /// Returns the token for the files of `log`, unless one exists already.
+    pub(super) fn try_acquire(log: &mut Log) -> Option<FileToken> {
+        let is_taken = log.environment.file_tokens.lock().contains_key(&log.directory);
+        (!is_taken).then(|| FileToken::seize(log))
     }
 
-    /// Returns the token for this log's files, and revokes all earlier ones. Never waits.
-    pub fn seize_token(&mut self) -> FileToken {
-        let tokens = &self.environment.file_tokens;
+    /// Returns the token for the files of `log`, and revokes all earlier ones. Never waits.
+    pub fn seize(log: &mut Log) -> FileToken {
+        let tokens = &log.environment.file_tokens;
         let mut all = tokens.lock();
-        let holders = all.entry(self.directory.clone()).or_default();
+        let holders = all.entry(log.directory.clone()).or_default();
         holders.count += 1;
         holders.current += 1;
-        FileToken { tokens: tokens.clone(), directory: self.directory.clone(), number: holders.current }
+        FileToken { tokens: tokens.clone(), directory: log.directory.clone(), number: holders.current }
     }
-}
 
-impl FileToken {
     pub(crate) fn directory(&self) -> &Arc<Path> {
         &self.directory
     }

@@ -13,15 +13,15 @@ use std::sync::atomic::Ordering;
 
 use ottla_base::{Offset, Timestamp};
 
-use super::{Log, truncation_path};
+use super::Log;
 use crate::disk::file_copy::copy_to_new_file;
-use crate::disk::{atomic_write, remove_if_there};
+use crate::disk::remove_if_there;
 use crate::error::{Error, Result};
 use crate::formats::file_names;
 use crate::formats::file_names::{CLEANED, LOG, OF_SEGMENT, SNAPSHOT};
-use crate::recovery;
 use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 use crate::segment::{Published, Segment};
+use crate::{FileToken, recovery};
 
 /// The point at which the log is truncated.
 pub(super) struct CutPoint {
@@ -45,11 +45,11 @@ impl Log {
     /// true if there was anything to remove. If `offset` is below the first segment, removes everything and continues at `offset`.
     ///
     /// Producer state, leader epochs, indexes and last stable offset are afterwards as if the removed records had never been appended. A
-    /// log with rot at or above `offset` accepts appends again.
+    /// log with corruption at or above `offset` accepts appends again.
     ///
     /// Errors: `Disk`, which leaves the records as they were, `Sync` and `HalfRemoved`.
     pub fn truncate_to(&mut self, offset: Offset, now: Timestamp) -> Result<bool> {
-        if offset >= self.log_end_offset() && self.rot.is_none() {
+        if offset >= self.log_end_offset() && self.corrupt_at().is_none() {
             return Ok(false);
         }
         let segments = self.segments();
@@ -64,7 +64,7 @@ impl Log {
         self.persist_condition()?;
         self.void_recovery_point(cut.end_offset)?;
         self.forget_compaction_above(last.base_offset())?;
-        let _token = self.seize_token();
+        let _token = FileToken::seize(self);
         let before = self.hide_from_readers(&segments[..kept], &cut);
         if self.shared.mapped_end.get() <= cut.end_offset {
             self.truncate_in_place(last, cut.position).map_err(half_removed)?;
@@ -89,7 +89,7 @@ impl Log {
         self.epochs.truncate_from_end(cut.end_offset);
         self.persist_epochs()?;
         self.reopen_after_cut(&segments[..kept], cut)?;
-        self.first_gap = self.first_gap.filter(|gap| *gap < cut.end_offset);
+        self.integrity.forget_gap(cut.end_offset..);
         self.forget_damage(cut.end_offset..);
         if !self.dirty_files.has_segments() {
             self.shared.durable_offset.set(cut.end_offset);
@@ -110,7 +110,7 @@ impl Log {
         // makes recovery treat none of them as durable.
         self.void_recovery_point(offset.min(segments[0].base_offset()))?;
         self.forget_compaction_above(Offset::ZERO)?;
-        let _token = self.seize_token();
+        let _token = FileToken::seize(self);
         self.start_anew(&segments, offset, now).map_err(half_removed)
     }
 
@@ -134,9 +134,8 @@ impl Log {
         self.bytes_since_snapshot = 0;
         self.epochs.truncate_from_end(Offset(i64::MIN));
         self.persist_epochs()?;
-        self.active_since = now;
-        self.first_timestamp = None;
-        self.first_gap = None;
+        self.active_age.restart(now);
+        self.integrity.forget_gap(..);
         self.forget_damage(..);
         self.check_invariants();
         Ok(())
@@ -144,14 +143,8 @@ impl Log {
 
     /// Voids the checkpointed recovery point, durably, if it may be above `offset`.
     fn void_recovery_point(&mut self, offset: Offset) -> Result<()> {
-        self.checkpointed = self.checkpointed.min(offset);
-        let is_void_already = self.truncated_to.is_some_and(|truncated_to| truncated_to <= offset);
-        if offset < self.recovery_point().offset && !is_void_already {
-            let text = recovery::truncation_text(offset);
-            atomic_write(self.disk(), &truncation_path(&self.directory), text.as_bytes())?;
-            self.truncated_to = Some(offset);
-        }
-        Ok(())
+        let current = self.recovery_point().offset;
+        Ok(self.checkpoints.void_above(&*self.environment.disk, &self.directory, offset, current)?)
     }
 
     pub(super) fn find_cut_point(&self, last: &Arc<Segment>, offset: Offset) -> Result<CutPoint> {
@@ -160,7 +153,7 @@ impl Log {
             return Ok(CutPoint { end_offset: offset, position: 0 });
         }
         let file = last.file(self.disk(), &self.environment.segment_cache)?;
-        if self.first_gap == Some(offset) {
+        if self.integrity.first_gap() == Some(offset) {
             // The file may end within a batch.
             let mut walk = BatchWalk::new(file, 0, last.published().size, LOOKUP_CHUNK);
             let mut position = 0;
@@ -241,10 +234,10 @@ impl Log {
         Ok(())
     }
 
-    /// Removes files behind the segment `last` that do not belong to the log: those behind rot, and that of a segment whose creation failed
-    /// during a roll.
+    /// Removes files behind the segment `last` that do not belong to the log: those behind corruption, and that of a
+    /// segment whose creation failed during a roll.
     fn remove_orphaned_files(&mut self, last: Offset) -> Result<()> {
-        if self.rot.take().is_some() | self.failed_roll_offset.take().is_some() {
+        if self.integrity.take_corruption().is_some() | self.failed_roll_offset.take().is_some() {
             for entry in self.disk().list(&self.directory)? {
                 let is_behind = |suffix| file_names::offset_of(&entry.name, suffix).is_some_and(|offset| offset > last);
                 if OF_SEGMENT.into_iter().any(is_behind) {
@@ -279,7 +272,7 @@ impl Log {
         self.snapshot_offset = replayed.snapshot_offset;
         self.bytes_since_snapshot = replayed.bytes_since_snapshot;
         self.publish_segments(segments);
-        self.first_timestamp = None;
+        self.active_age.forget_first_batch();
         Ok(())
     }
 }

@@ -12,7 +12,8 @@
 //! - After an unclean stop, the records below the recovery point are durable. Those above it may have reached the disk in any order, so the
 //!   log ends at the first batch that is damaged, whatever follows it. The bytes behind that are cut off and saved in files. If a whole
 //!   batch is among them, acknowledged records may be missing, and the report calls the replica *suspect*.
-//! - Nothing below the recovery point is ever cut off. Damage there is *rot*: the log ends before it and refuses appends.
+//! - Nothing below the recovery point is ever cut off. Damage there is *corruption*: the log ends before it and refuses
+//!   appends.
 //! - The remaining bytes above the recovery point are written again, so that the next sync covers them: pages that an earlier, failed sync
 //!   dropped look clean to the kernel. The durable offset starts at the recovery point.
 //! - The producers' state is replayed from the batch headers behind the newest snapshot that is not above the recovery point. Index entries
@@ -50,7 +51,7 @@ use crate::{Condition, LogConfig};
 use folder::Folder;
 use replay::{Fault, Replay};
 
-/// Findings from opening a log. The caller reports them, and handles a suspect replica and rot.
+/// Findings from opening a log. The caller reports them, and handles a suspect replica and corruption.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoveryReport {
     /// True if the folder had no segments, so that a new log was created.
@@ -62,7 +63,7 @@ pub struct RecoveryReport {
     /// The bytes above the recovery point that were cut off, because they do not form whole batches.
     pub cut: Option<Cut>,
     /// The first unreadable offset below the recovery point. Nothing was cut off; the log ends there and refuses appends.
-    pub rot: Option<Offset>,
+    pub corrupt_at: Option<Offset>,
     /// True if the first segment begins above the checkpointed log start offset, and nothing shows that retention has
     /// deleted those before it.
     pub starts_late: bool,
@@ -307,13 +308,13 @@ impl Recovery<'_> {
         let cut_segments = segments.split_off(replayed);
         let last = segments.last().expect("at least one segment is replayed");
         match fault {
-            _ if end_offset < recovery_point => recovered.rot = Some(end_offset),
+            _ if end_offset < recovery_point => recovered.corrupt_at = Some(end_offset),
             Some(fault) => recovered.cut = self.cut_off(last, &cut_segments, &fault)?,
             None => {}
         }
         let size = replay.end_position();
         last.publish(Published { end_offset, size });
-        if recovered.rot.is_none() {
+        if recovered.corrupt_at.is_none() {
             self.remove_snapshots_above(folder, end_offset)?;
             self.rewrite_past_recovery_point(&segments, recovery_point, &mut dirty_files)?;
         }

@@ -152,7 +152,7 @@ impl DirectoryLogs {
     /// behind.
     pub(super) fn has_found_whole(&self, topic_partition: &TopicPartition) -> bool {
         self.unclaimed.lock().get(topic_partition).is_some_and(|RecoveredLog { log, recovered }| {
-            log.topic_id().is_some() && recovered.missing.is_empty() && recovered.rot.is_none()
+            log.topic_id().is_some() && recovered.missing.is_empty() && recovered.corrupt_at.is_none()
         })
     }
 
@@ -442,8 +442,8 @@ impl DirectoryLogs {
         let unopened = self.checkpoints.unopened_count();
         ensure!(unopened == 0, "{unopened} partitions could not be opened");
         for partition in self.partitions(replicas) {
-            let rot = partition.with_log(|log| log.rot());
-            ensure!(rot.is_none(), "partition {} is corrupt", partition.topic_partition());
+            let corrupt_at = partition.with_log(|log| log.corrupt_at());
+            ensure!(corrupt_at.is_none(), "partition {} is corrupt", partition.topic_partition());
         }
         Ok(())
     }

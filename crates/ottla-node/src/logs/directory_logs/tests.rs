@@ -88,7 +88,7 @@ fn a_recreated_topic_is_not_affected_by_the_old_ones_checkpoints() {
     let after = logs(&disk);
     after.recover(&partition()).unwrap();
     let RecoveredLog { log, recovered } = claim(&after, NEW);
-    assert_eq!((recovered.rot, recovered.cut), (None, None));
+    assert_eq!((recovered.corrupt_at, recovered.cut), (None, None));
     assert_eq!((log.log_start_offset(), log.log_end_offset()), (Offset(0), Offset(60)));
     assert_eq!(after.checkpoints().get(Checkpoint::HighWatermark, &partition()), Offset(0));
 }

@@ -11,8 +11,8 @@ use ottla_net::{Acceptor, RequestMemory, timer};
 use ottla_protocol::follower_proof;
 use ottla_records::{BatchBuilder, Compression, Rules};
 use ottla_replica::{
-    AckLevel, AssignedReplica, Assignment, Durability, FollowerFetch, PartitionConfig, ProduceOptions, ReplicaRead,
-    RequiredAcks,
+    AckLevel, AssignedReplica, Assignment, DeferredReport, Durability, FollowerFetch, PartitionConfig, ProduceOptions,
+    ReplicaRead, RequiredAcks,
 };
 use ottla_security::acl::Authorizer;
 use ottla_storage::disk::sim::SimDisk;
@@ -204,7 +204,7 @@ fn a_sync_is_reported_unless_a_fetch_tells_of_it() {
             let (_, report) = follower.partition.watch_durable_offset(LeaderEpoch(1)).expect("it follows");
             append(&leader, &clock);
             fetch(&leader, &follower, &clock);
-            let deferred = follower.partition.defer_report().expect("the record waits for its sync");
+            let deferred = DeferredReport::begin(&follower.partition).expect("the record waits for its sync");
             if is_quick {
                 follower.workers.run_all();
             }

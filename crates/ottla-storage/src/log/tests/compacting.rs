@@ -7,7 +7,8 @@ use parking_lot::Mutex;
 use super::fixture::*;
 use crate::disk::Disk;
 use crate::{
-    Access, Compaction, CompactionConfig, CompactionOptions, CompactionStep, Error, Log, LogConfig, ReadRequest,
+    Access, Compaction, CompactionConfig, CompactionOptions, CompactionStep, Error, FileToken, Log, LogConfig,
+    ReadRequest,
 };
 
 pub(super) const EAGER: CompactionConfig =
@@ -327,7 +328,7 @@ fn a_revoked_compaction_swaps_nothing_and_keeps_the_next_one_out_until_it_ends()
         table.segment(0, "a=1 a=2");
         let mut revoked = table.log.lock().plan_compaction(Offset::MAX, options(NOW)).unwrap().unwrap();
         (0..steps).for_each(|_| assert!(advance(&mut revoked, &table.log).unwrap()));
-        drop(table.log.lock().seize_token());
+        drop(FileToken::seize(&mut table.log.lock()));
         while advance(&mut revoked, &table.log).unwrap() {}
         // The token belongs to the path, whichever log is in it.
         *table.log.lock() = table.fixture.recover(2).0;

@@ -65,7 +65,7 @@ fn open(disk: &Arc<dyn Disk>, recovery_point: Offset) -> Log {
         now: NOW,
     };
     let (log, report) = Log::open(&environment(disk.clone()), Path::new(DIRECTORY), options).unwrap();
-    assert_eq!((report.rot, report.missing), (None, vec![]));
+    assert_eq!((report.corrupt_at, report.missing), (None, vec![]));
     log.reader().set_checked(true);
     log
 }

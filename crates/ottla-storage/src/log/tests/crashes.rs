@@ -307,7 +307,11 @@ impl Workload {
         let options = LogOpenOptions { was_clean: is_clean, ..open_options(&self.disk).unwrap() };
         let environment = environment(self.disk.clone());
         let (log, recovered) = Log::open(&environment, Path::new(DIRECTORY), options).unwrap();
-        assert_eq!((recovered.cut, recovered.rot, recovered.missing), (None, None, vec![]), "the machine goes on");
+        assert_eq!(
+            (recovered.cut, recovered.corrupt_at, recovered.missing),
+            (None, None, vec![]),
+            "the machine goes on"
+        );
         assert_eq!(log.log_end_offset(), self.log.log_end_offset());
         self.log = log;
     }
@@ -367,7 +371,7 @@ fn check(image: Arc<SimDisk>, promised: &Guarantees, bug: PlantedBug) -> Result<
     if !recovered.missing.is_empty() && promised.restarting_at.is_none() {
         return Err(format!("{:?} are missed, and the disk has kept what was durable", recovered.missing));
     }
-    match recovered.rot {
+    match recovered.corrupt_at {
         None => {}
         // The crash interrupted a complete truncation, so any of its files may be missing. The replica truncates the rest.
         Some(at) if promised.restarting_at.is_some() => {
@@ -384,7 +388,10 @@ fn check(image: Arc<SimDisk>, promised: &Guarantees, bug: PlantedBug) -> Result<
     let end = log.log_end_offset();
     let again: Arc<dyn Disk> = image.crash(1);
     let (log, recovered) = open(&again)?;
-    if recovered.rot.is_some() || log.log_end_offset() != end || read_all(&log.reader())[..records.len()] != records {
+    if recovered.corrupt_at.is_some()
+        || log.log_end_offset() != end
+        || read_all(&log.reader())[..records.len()] != records
+    {
         return Err("the second crash lost what was flushed".to_owned());
     }
     Ok(())

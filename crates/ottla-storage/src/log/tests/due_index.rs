@@ -11,7 +11,7 @@ use super::compacting::{EAGER, compact, options};
 use super::fixture::*;
 use crate::disk::Disk;
 use crate::disk::sim::{Fate, SimDisk};
-use crate::{DueIndex, DueMerge, Error, Log, LogConfig, LogOpenOptions, Result};
+use crate::{DueIndex, DueMerge, Error, Log, LogConfig, LogOpenOptions, LogOutline, Result};
 
 const WINDOW_MS: i64 = 40;
 
@@ -50,7 +50,7 @@ fn append_delayed(log: &mut Log, count: i64) {
 
 fn ready<'a>(slot: &'a mut Option<DueIndex>, log: &Log) -> Result<&'a mut DueIndex> {
     if !slot.as_ref().is_some_and(DueIndex::is_ready) {
-        *slot = Some(DueIndex::prepare(slot.take(), &log.outline())?);
+        *slot = Some(DueIndex::prepare(slot.take(), &LogOutline::of(log))?);
     }
     Ok(slot.as_mut().unwrap())
 }
@@ -298,7 +298,7 @@ fn merged_runs_are_few_and_survive_a_power_cut() {
     assert!(run_names(&fixture).len() <= 8, "{:?}", run_names(&fixture));
     let synced = SimDisk::from_image(fixture.disk.crash_point().image_of(Fate::Lost), fixture.disk.options());
     let (log, _) = Fixture::on(synced, fixture.config.clone()).recover(200);
-    let end = DueIndex::prepare(None, &log.outline()).unwrap().end();
+    let end = DueIndex::prepare(None, &LogOutline::of(&log)).unwrap().end();
     assert!(end >= Offset(175), "{end}");
 }
 

@@ -40,7 +40,7 @@ fn serve_and_repair(log: &mut Log, leader: &Log, case: &str) {
     }
     // The first repair may leave a damaged batch before the place where the damage has shown.
     for _ in 0..2 {
-        log.give_up_damaged();
+        log.discard_damaged();
         log.truncate_to_whole(NOW).unwrap();
         for offset in log.log_end_offset().0..RECORDS {
             log.append_replicated(batch_of(leader, offset).unwrap(), NOW).unwrap();

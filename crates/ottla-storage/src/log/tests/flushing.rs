@@ -83,7 +83,7 @@ fn a_flush_after_a_roll_syncs_the_old_segment_too() {
     let everything_unsynced_is_lost = SimDisk::from_image(lose_all(&fixture.disk), fixture.disk.options());
     let fixture = Fixture::on(everything_unsynced_is_lost, fixture.config);
     let (log, recovered) = fixture.recover(10);
-    assert_eq!((recovered.cut, recovered.rot), (None, None));
+    assert_eq!((recovered.cut, recovered.corrupt_at), (None, None));
     assert_eq!(read_all(&log.reader()), numbers(0..10));
     assert_eq!(log.segment_count(), 2);
 }
@@ -110,7 +110,7 @@ fn a_flush_covers_dirty_segments_that_the_cache_has_closed() {
     assert_eq!(log.durable_offset(), Offset(60));
     let fixture = Fixture::on(SimDisk::from_image(lose_all(&fixture.disk), fixture.disk.options()), fixture.config);
     let (log, recovered) = fixture.recover(60);
-    assert_eq!((recovered.cut, recovered.rot), (None, None));
+    assert_eq!((recovered.cut, recovered.corrupt_at), (None, None));
     assert_eq!(read_all(&log.reader()), numbers(0..60));
 }
 

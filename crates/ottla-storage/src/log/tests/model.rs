@@ -175,7 +175,7 @@ impl LogAndModel {
 
     fn start(&mut self, fixture: Fixture, options: LogOpenOptions) {
         let (log, recovered) = fixture.open_with(options);
-        assert_eq!(recovered.rot, None);
+        assert_eq!(recovered.corrupt_at, None);
         (self.fixture, self.log) = (fixture, log);
     }
 

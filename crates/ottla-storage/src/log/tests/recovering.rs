@@ -30,7 +30,7 @@ fn a_killed_process_loses_nothing() {
     append_numbers(&mut log, 30);
     let fixture = fixture.after_kill();
     let (mut log, recovered) = fixture.recover(30);
-    assert_eq!((recovered.cut, recovered.rot), (None, None));
+    assert_eq!((recovered.cut, recovered.corrupt_at), (None, None));
     assert_eq!(read_all(&log.reader()), numbers(0..60));
     assert_eq!(log.durable_offset(), Offset(30), "what lies past the recovery point is not known to be durable");
     fixture.flush(&mut log);
@@ -138,10 +138,10 @@ fn damage_below_the_recovery_point_is_rot_and_never_cut() {
     let fixture = fixture.after_kill();
     let before = fixture.read_file(LOG);
     let (mut log, recovered) = fixture.recover(8);
-    assert_eq!((recovered.cut, recovered.rot), (None, Some(Offset(5))));
+    assert_eq!((recovered.cut, recovered.corrupt_at), (None, Some(Offset(5))));
     assert_eq!(read_all(&log.reader()), numbers(0..5));
     let refused = log.append(&batch(&["x"]), LeaderEpoch(0), NOW);
-    assert!(matches!(refused, Err(Error::Rot { at: Offset(5) })));
+    assert!(matches!(refused, Err(Error::Corruption { at: Offset(5) })));
     log.close().unwrap();
     assert_eq!(fixture.read_file(LOG), before);
 
@@ -160,7 +160,7 @@ fn a_log_shorter_than_its_recovery_point_is_rotten_at_its_end() {
     let file = fixture.disk.open(&fixture.path(LOG), Open::Write).unwrap();
     file.set_len(position_of(&log, 6)).unwrap();
     let (_, recovered) = fixture.after_kill().recover(8);
-    assert_eq!(recovered.rot, Some(Offset(6)));
+    assert_eq!(recovered.corrupt_at, Some(Offset(6)));
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn a_shortened_log_is_readable_up_to_its_last_whole_batch() {
         log.close().unwrap();
         fixture.disk.open(&fixture.path(LOG), Open::Write).unwrap().set_len(position + 9).unwrap();
         let (log, recovered) = fixture.after_kill().recover(40);
-        assert_eq!(recovered.rot, Some(Offset(lost)));
+        assert_eq!(recovered.corrupt_at, Some(Offset(lost)));
         assert_eq!(read_all(&log.reader()), numbers(0..lost));
     }
 }
@@ -222,7 +222,7 @@ fn record_bytes_below_the_recovery_point_are_not_read() {
     let position = position_of(&log, 5);
     fixture.disk.rot(&fixture.path(LOG), position + 65, 1).unwrap();
     let (log, recovered) = fixture.after_kill().recover(8);
-    assert_eq!((recovered.cut, recovered.rot), (None, None), "a bad CRC there is found by whoever reads it");
+    assert_eq!((recovered.cut, recovered.corrupt_at), (None, None), "a bad CRC there is found by whoever reads it");
     assert_eq!(log.log_end_offset(), Offset(10));
 }
 
@@ -237,7 +237,7 @@ fn headers_below_the_last_snapshot_are_not_read() {
     let fixture = fixture.after_kill();
     fixture.disk.fail_reads(&fixture.path(LOG), 0..1).unwrap();
     let (log, recovered) = fixture.recover(605);
-    assert_eq!((recovered.cut, recovered.rot), (None, None));
+    assert_eq!((recovered.cut, recovered.corrupt_at), (None, None));
     assert_eq!(log.log_end_offset(), Offset(605));
 }
 
@@ -389,6 +389,6 @@ fn a_missing_log_is_reported_and_its_recovery_point_is_void() {
     fixture.disk.rot(&fixture.path(LOG), bytes.len() as u64 - 1, 1).unwrap();
     // The checkpoint still has the old log's recovery point.
     let (log, recovered) = fixture.after_kill().recover(8);
-    assert_eq!((recovered.rot, recovered.cut.map(|cut| cut.at)), (None, Some(Offset(5))));
+    assert_eq!((recovered.corrupt_at, recovered.cut.map(|cut| cut.at)), (None, Some(Offset(5))));
     assert_eq!(read_all(&log.reader()), numbers(0..5));
 }

@@ -58,7 +58,7 @@ fn a_flipped_bit_in_any_byte_of_a_segment_is_repaired_durably_by_one_batch() {
                 continue;
             }
             assert_eq!((comparison, repair.size_in_bytes()), (Comparison::Complete, batch_len), "{case}");
-            assert!(log.apply_repair(&repair).unwrap(), "{case}");
+            assert!(repair.apply(&mut log).unwrap(), "{case}");
             repair.sync().unwrap();
             assert_eq!((log.reader().damaged_from(), log.log_end_offset()), (None, Offset(RECORDS)), "{case}");
             assert_eq!(fixture.after_power_cut(position).read_file(name), expected, "{case}");
@@ -73,7 +73,7 @@ fn corruption_across_several_batches_is_repaired_at_once() {
     assert!(finds_damage(&log));
     let (repair, comparison) = compare(&log, &peer);
     assert_eq!(comparison, Comparison::Complete);
-    assert!(log.apply_repair(&repair).unwrap());
+    assert!(repair.apply(&mut log).unwrap());
     assert_eq!(fixture.read_file(FIRST_SEGMENT), sound.read_file(FIRST_SEGMENT));
 }
 
@@ -94,7 +94,7 @@ fn a_largest_timestamp_that_came_from_corrupt_headers_is_forgotten() {
 
     assert!(finds_damage(&log));
     let (repair, _) = compare(&log, &peer);
-    assert!(log.apply_repair(&repair).unwrap());
+    assert!(repair.apply(&mut log).unwrap());
     assert_eq!(largest(&log), expected);
 }
 
@@ -156,6 +156,6 @@ fn a_repair_is_not_written_over_records_that_came_after_a_truncation() {
 
     log.truncate_to(Offset(0), NOW).unwrap();
     append_numbers(&mut log, 4);
-    assert!(!log.apply_repair(&repair).unwrap());
+    assert!(!repair.apply(&mut log).unwrap());
     assert_eq!(read_all(&log.reader()), numbers(0..4));
 }

@@ -144,7 +144,7 @@ fn deleted_segments_are_renamed_first_and_stay_deleted_after_a_crash() {
     // A crash before the renamed files are removed does not bring the segment back.
     let after = fixture.after_power_cut(1);
     let (log, recovered) = after.recover(6);
-    assert_eq!(recovered.rot, None);
+    assert_eq!(recovered.corrupt_at, None);
     assert_eq!(log.log_start_offset(), Offset(2));
     assert!(!after.names().iter().any(|name| name.ends_with(".deleted")));
 }

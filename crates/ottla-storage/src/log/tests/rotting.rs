@@ -1,4 +1,4 @@
-//! Rot: damage below the recovery point. It is never cut off, however often the log is opened.
+//! Corruption: damage below the recovery point. It is never cut off, however often the log is opened.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ fn log_with_rot() -> (Fixture, Log) {
     fixture.disk.rot(&fixture.path(LOG), size(0) - size(5) + 16, 4).unwrap();
     let fixture = fixture.after_kill();
     let (log, recovered) = fixture.recover(8);
-    assert_eq!(recovered.rot, Some(Offset(5)));
+    assert_eq!(recovered.corrupt_at, Some(Offset(5)));
     (fixture, log)
 }
 
@@ -35,7 +35,7 @@ fn rot_is_still_rot_after_a_checkpoint() {
     let before = fixture.read_file(LOG);
     let fixture = fixture.after_kill();
     let (_, recovered) = fixture.recover(checkpointed.0);
-    assert_eq!((recovered.cut, recovered.rot), (None, Some(Offset(5))));
+    assert_eq!((recovered.cut, recovered.corrupt_at), (None, Some(Offset(5))));
     assert_eq!(fixture.read_file(LOG), before);
 }
 
@@ -46,7 +46,7 @@ fn truncating_at_rot_voids_the_old_recovery_point() {
     append_numbers(&mut log, 1);
     // The checkpoint still has the recovery point 8.
     let (log, recovered) = fixture.after_power_cut(2).recover(8);
-    assert_eq!(recovered.rot, None);
+    assert_eq!(recovered.corrupt_at, None);
     assert!(log.log_end_offset() >= Offset(5));
 }
 

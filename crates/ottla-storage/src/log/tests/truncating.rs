@@ -35,7 +35,7 @@ fn truncation_is_durable_on_return() {
         let image = SimDisk::from_image(point.image(&point.draw_fates(seed)), fixture.disk.options());
         // The checkpoint still has the recovery point 40.
         let (log, recovered) = Fixture::on(image, fixture.config.clone()).recover(40);
-        assert_eq!((recovered.cut, recovered.rot), (None, None));
+        assert_eq!((recovered.cut, recovered.corrupt_at), (None, None));
         assert_eq!(read_all(&log.reader()), numbers(0..9));
     }
 }
@@ -51,7 +51,7 @@ fn records_appended_after_a_truncation_are_not_taken_for_durable() {
     let point = fixture.disk.crash_point();
     let lost = SimDisk::from_image(point.image(&vec![Fate::Lost; point.effect_count()]), fixture.disk.options());
     let (log, recovered) = Fixture::on(lost, fixture.config).recover(40);
-    assert_eq!(recovered.rot, None, "the recovery point of before the cut is void");
+    assert_eq!(recovered.corrupt_at, None, "the recovery point of before the cut is void");
     assert_eq!(read_all(&log.reader()), numbers(0..9));
 }
 
@@ -133,7 +133,7 @@ fn truncating_below_the_first_segment_empties_the_log() {
     log.truncate_to(Offset(50), NOW).unwrap();
     check_empty_at(&mut log, 50);
     let (mut log, recovered) = fixture.after_kill().recover(40);
-    assert_eq!((recovered.cut, recovered.rot), (None, None));
+    assert_eq!((recovered.cut, recovered.corrupt_at), (None, None));
     assert_eq!(log.log_start_offset(), Offset(50));
     append(&mut log, &["51"]);
 }
@@ -164,7 +164,7 @@ fn a_truncation_that_fails_changes_nothing_or_says_that_the_log_is_half_removed(
             }
             let (log, recovered) = fixture.after_kill().recover(20);
             let (start, end) = (log.log_start_offset().0, log.log_end_offset().0);
-            assert_eq!((recovered.rot, read_all(&log.reader())), (None, numbers(start..end)), "I/O {io}");
+            assert_eq!((recovered.corrupt_at, read_all(&log.reader())), (None, numbers(start..end)), "I/O {io}");
         }
         assert!(half_removals > 0);
     }

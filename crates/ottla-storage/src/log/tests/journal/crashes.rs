@@ -181,7 +181,7 @@ fn check(image: Arc<SimDisk>, models: &Models) -> Result<(), String> {
 fn check_log(log: &Log, model: &Model) -> Result<(), String> {
     let (start, end) = (log.log_start_offset().0, log.log_end_offset().0 as usize);
     // These logs have no topic id, so an empty one always counts as lacking.
-    if log.condition() == Condition::Lacking && end as i64 > start || log.rot().is_some() {
+    if log.condition() == Condition::Lacking && end as i64 > start || log.corrupt_at().is_some() {
         return Err(format!("it lacks durable records, and has {start}..{end}"));
     }
     if !(model.durable..=model.records.len()).contains(&end) || start > model.log_start_max {

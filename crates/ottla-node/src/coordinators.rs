@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use ottla_base::Lane;
+use ottla_broker::{CoordinatorSeams, Coordinators};
 use ottla_net::{offload, timer};
-use ottla_server::{CoordinatorSeams, Coordinators};
 
 use crate::lifecycle::{DRAIN_MAX, NodeContext};
 

@@ -41,6 +41,6 @@ mod testing;
 
 pub use lifecycle::{Environment, Node};
 pub use listeners::{DataThreads, ListenError, RuntimeStarter};
-pub use ottla_server::Loggers;
+pub use ottla_broker::Loggers;
 pub use quorum::recover_quorum;
 pub use security::{sasl_errors, security_warnings, tls_errors};

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use ottla_broker::Broker;
 use ottla_resp::{CommandMemory, Counts, RespService};
-use ottla_server::Broker;
 
 use crate::Environment;
 use crate::lifecycle::NodeContext;

@@ -1,13 +1,15 @@
-//! The unit that handles Kafka requests. It assembles the state of `ottla-server` from the other units, and stops with the listeners.
+//! The unit that handles Kafka requests. It assembles the services of `ottla-broker` from the other units,
+//! and stops with the listeners.
 
 use std::sync::Arc;
 
+use ottla_broker::{
+    Authorization, Broker, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Coordinators, LogDirs,
+    Partitions, PublishedImage,
+};
 use ottla_net::Service;
 use ottla_peer::PeerService;
-use ottla_server::{
-    Authorization, Broker, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Coordinators, Dispatcher,
-    LogDirs, Partitions, PublishedImage,
-};
+use ottla_server::Dispatcher;
 
 use crate::Environment;
 use crate::broker::BrokerRole;
@@ -47,7 +49,7 @@ pub(crate) fn start(
     let Environment { clock, workers, loggers, .. } = context.environment.clone();
     let broker = Arc::new(Broker::new(BrokerParts {
         config: BrokerConfig::new(context.settings.clone(), context.live_settings.clone(), loggers),
-        authorization: Authorization::new(security.authorizer.clone(), security.audit.clone(), &cluster),
+        authorization: Arc::new(Authorization::new(security.authorizer.clone(), security.audit.clone(), &cluster)),
         partitions: Partitions::new(storage.replicas.clone(), storage.unserved.clone(), &cluster),
         log_dirs: LogDirs::new(
             storage.directories.data().to_vec(),
@@ -61,14 +63,15 @@ pub(crate) fn start(
         lost_leaders: replication.lost_leaders(),
         clock,
         workers,
+        served_apis: Dispatcher::served_apis(),
         to_brokers: replication.transport.clone(),
         scope: replication.scope.clone(),
     }));
     context.scope.spawn(broker.quotas.follow_metadata());
-    context.scope.spawn(ottla_server::load_job_queues(broker.clone()));
-    replication.scope.spawn(ottla_server::tend_queues(broker.clone()));
+    context.scope.spawn(ottla_broker::load_job_queues(broker.clone()));
+    replication.scope.spawn(ottla_broker::tend_queues(broker.clone()));
     for thread in &*replication.threads {
-        thread.spawn(ottla_server::end_transactions(broker.clone()));
+        thread.spawn(ottla_broker::end_transactions(broker.transactions.clone()));
     }
     broker
 }
@@ -88,6 +91,6 @@ pub(crate) fn start_reports(context: &NodeContext, broker: &Arc<Broker>, listene
     broker.reports.show_clients(listeners.acceptor.clients());
     // The console of another node may show it, so `auto` keeps it too.
     if context.settings.node.process_roles.broker && context.settings.console.access != "off" {
-        context.scope.spawn(ottla_server::keep_history(broker.clone()));
+        context.scope.spawn(ottla_broker::keep_history(broker.clone()));
     }
 }

@@ -7,8 +7,8 @@ use std::vec;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use ottla_broker::StreamClient;
 use ottla_net::End;
-use ottla_server::StreamClient;
 use ottla_stream::{Command, Kind, Outcome, Protocol};
 
 use crate::client::Client;

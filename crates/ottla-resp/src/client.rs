@@ -1,10 +1,10 @@
 //! [`Client`]: the state that a connection's commands read and change: its login, its names and its protocol.
 
 use bytes::Bytes;
+use ottla_broker::StreamClient;
 use ottla_net::timer::{self, Instant};
 use ottla_net::{Authenticated, ConnectionInfo, End, Session};
 use ottla_security::sasl::Grant;
-use ottla_server::StreamClient;
 use ottla_stream::{Error, Protocol, Writer};
 
 use crate::RespService;

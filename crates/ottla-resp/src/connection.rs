@@ -12,8 +12,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_net::{End, PreAuthLimits, RawConnection, Service};
-use ottla_server::Dispatcher;
+use ottla_broker::admit_login;
+use ottla_net::{End, PreAuthLimits, RawConnection};
 use ottla_stream::{Command, Error};
 
 use crate::RespService;
@@ -46,7 +46,7 @@ struct Connection<'a> {
 
 /// Serves a connection until its end.
 pub(crate) async fn serve(service: &RespService, socket: RawConnection) -> End {
-    if !Dispatcher::new(service.broker.clone()).count_login(socket.info()) {
+    if !admit_login(&service.broker.quotas, socket.info()) {
         return End::ByService;
     }
     let client = Client::new(service, socket.info().clone());

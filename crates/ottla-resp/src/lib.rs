@@ -7,7 +7,7 @@
 //! - `step.rs`: turns a request into the step that serves it. `batch.rs`: hands a pipeline's stream commands over together.
 //! - `commands/`: the commands that are not about one stream. `glob.rs`: their patterns.
 //!
-//! **Architecture invariant:** resp knows no log, no leader and no ACL. It reaches streams only through `ottla_server::StreamClient`.
+//! **Architecture invariant:** resp knows no log, no leader and no ACL. It reaches streams only through `ottla_broker::StreamClient`.
 
 mod batch;
 mod client;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ottla_base::Clock;
+use ottla_broker::Broker;
 use ottla_net::timer::{self, Instant};
 use ottla_net::transport::BoxFuture;
 use ottla_net::{End, RawConnection, RawService};
 use ottla_security::sasl::PasswordLogin;
-use ottla_server::Broker;
 use ottla_settings::{LiveSettings, Redis};
 
 use crate::{CommandMemory, connection};

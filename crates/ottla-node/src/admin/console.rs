@@ -6,11 +6,11 @@ use anyhow::Context as _;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
 use hyper::Method;
+use ottla_broker::Forwarder;
 use ottla_http::monitoring::Pages;
 use ottla_http::{Cluster, Console, Options, Seams};
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{Acceptor, ClientName, Forwarded, TaskScope};
-use ottla_server::Forwarder;
 use ottla_settings::ConsoleAccess;
 use parking_lot::Mutex;
 
@@ -65,7 +65,8 @@ impl NodePages {
         let address = listeners.inter_broker_address.context("the node has no client listener")?;
         // The console stops with the client listeners.
         let scope = listeners.connections.child("console", on_demand.start("ottla-http")?);
-        let forwarder = Forwarder::new(node.server.clone(), listeners.acceptor.clone(), address);
+        let forwarder =
+            Forwarder::new(&node.server.inter_broker, node.server.settings(), listeners.acceptor.clone(), address);
         let network = &settings.network;
         let kafka_hosts =
             network.listeners.iter().chain(network.advertised_listeners.iter().flatten()).map(|it| it.host.clone());

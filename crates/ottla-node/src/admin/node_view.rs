@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use ottla_base::BrokerEpoch;
+use ottla_broker::Broker;
 use ottla_metadata::Image;
-use ottla_server::Broker;
 
 use super::{QuorumMonitor, Readiness, RoleChanges};
 use crate::background::CleanerMetrics;

@@ -30,7 +30,7 @@ pub(super) async fn respond(view: Option<&NodeView>, method: &Method, path: &str
     if let Some(node) = view {
         let strays = async {
             if path == "/metrics" {
-                node.server.log_dirs().inspect(None).await;
+                node.server.log_dirs.inspect(None).await;
             }
         };
         tokio::join!(node.storage.disk_space.measure(), strays);

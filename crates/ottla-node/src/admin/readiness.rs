@@ -6,8 +6,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use ottla_base::{BrokerId, Incarnation};
+use ottla_broker::PublishedImage;
 use ottla_metadata::{Image, Partition};
-use ottla_server::PublishedImage;
 
 use crate::quorum::Quorum;
 

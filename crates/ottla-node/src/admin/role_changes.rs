@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ottla_base::BrokerId;
+use ottla_broker::PublishedImage;
 use ottla_metadata::{Image, Partition};
-use ottla_server::PublishedImage;
 
 /// Counts of changes since the node's start.
 #[derive(Debug, Default)]

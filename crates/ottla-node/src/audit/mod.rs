@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use anyhow::Context;
 use ottla_base::{Lane, Workers};
+use ottla_broker::{AuditTopic, Broker};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_security::audit::{Audit, Stream};
-use ottla_server::{AuditTopic, Broker};
 
 use crate::lifecycle::{DRAIN_MAX, NodeContext};
 use file::AuditFile;

@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ottla_base::{Clock, Lane, PartitionIndex, TopicId, Workers};
+use ottla_broker::{PublishedImage, is_internal};
 use ottla_net::{offload, timer};
 use ottla_replica::{Error, Partition, Replicas};
-use ottla_server::{PublishedImage, is_internal};
 use ottla_settings::LiveSettings;
 use ottla_storage::{Compaction, CompactionOptions, CompactionReport, CompactionStep};
 use parking_lot::Mutex;

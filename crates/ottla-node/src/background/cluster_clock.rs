@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::{BrokerId, Clock, Instant, Timestamp};
+use ottla_broker::PublishedImage;
 use ottla_metadata::Image;
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{Client, ClientOptions, TaskScope, timer};
 use ottla_protocol::BrokerClock;
 use ottla_protocol::messages::{DescribeClusterRequest, StrBytes};
-use ottla_server::PublishedImage;
 use parking_lot::Mutex;
 
 use crate::lifecycle::NodeContext;

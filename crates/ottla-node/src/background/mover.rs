@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId, Lane, Workers};
+use ottla_broker::MoveQueue;
 use ottla_controller::Answer;
 use ottla_metadata::AssignDirectories;
 use ottla_net::{offload, timer};
 use ottla_replica::{CopyStep, Error, Partition};
-use ottla_server::MoveQueue;
 use ottla_settings::LiveSettings;
 
 use crate::lifecycle::NodeContext;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock};
+use ottla_broker::PublishedImage;
 use ottla_controller::RegistrationState;
 use ottla_net::timer;
 use ottla_peer::Heartbeats;
 use ottla_replica::Replicas;
-use ottla_server::PublishedImage;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 

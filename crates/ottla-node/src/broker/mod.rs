@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use anyhow::anyhow;
 use ottla_base::BrokerEpoch;
-use ottla_server::Coordinators;
+use ottla_broker::Coordinators;
 
 use crate::background::ReplicaMover;
 use crate::lifecycle::NodeContext;

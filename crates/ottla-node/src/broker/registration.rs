@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::Context;
 use futures_util::future::join_all;
 use ottla_base::{BrokerEpoch, BrokerId, Offset};
+use ottla_broker::PublishedImage;
 use ottla_metadata::{AssignDirectories, Error, FenceBroker, Image, RegisterBroker, UnfenceBroker, supported_features};
 use ottla_net::timer;
 use ottla_replica::{Partition, Replicas};
-use ottla_server::PublishedImage;
 
 use crate::lifecycle::NodeContext;
 use crate::listeners::{BoundSocket, advertise};

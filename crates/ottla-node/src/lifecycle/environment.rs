@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use ottla_base::{Clock, Entropy, Workers};
+use ottla_broker::Loggers;
 use ottla_net::transport::Transport;
-use ottla_server::Loggers;
 use ottla_storage::disk::Disk;
 use tokio::runtime;
 

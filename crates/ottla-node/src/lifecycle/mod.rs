@@ -13,10 +13,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures_util::future::{LocalBoxFuture, OptionFuture};
+use ottla_broker::Coordinators;
 use ottla_controller::Submit;
 use ottla_metadata::Image;
 use ottla_net::TaskScope;
-use ottla_server::Coordinators;
 use ottla_settings::Configuration;
 
 use crate::audit::AuditLog;

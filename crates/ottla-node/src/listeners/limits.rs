@@ -1,7 +1,7 @@
 //! The limits on client connections, from the settings and the limit on open files.
 
+use ottla_broker::PublishedImage;
 use ottla_net::{Acceptor, ExemptListener, Limits};
-use ottla_server::PublishedImage;
 use ottla_settings::{BrokerSettings, LiveSettings};
 
 use crate::descriptors::DescriptorShares;

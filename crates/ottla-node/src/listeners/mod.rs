@@ -11,8 +11,8 @@ mod limits;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use ottla_broker::PublishedImage;
 use ottla_net::{Acceptor, RequestMemory, Service, TaskScope};
-use ottla_server::PublishedImage;
 
 use crate::Environment;
 use crate::lifecycle::{DRAIN_MAX, NodeContext};

@@ -21,9 +21,9 @@ use std::sync::Arc;
 
 use anyhow::anyhow;
 use ottla_base::{BrokerEpoch, Lane};
+use ottla_broker::{MoveQueue, Unserved};
 use ottla_net::offload;
 use ottla_replica::Replicas;
-use ottla_server::{MoveQueue, Unserved};
 use tokio::sync::watch;
 
 use self::disk_space::DiskSpaceMonitor;

@@ -12,8 +12,8 @@ mod roles;
 use std::sync::Arc;
 
 use ottla_base::BrokerEpoch;
+use ottla_broker::{Coordinators, PublishedImage};
 use ottla_net::TaskScope;
-use ottla_server::{Coordinators, PublishedImage};
 
 use crate::lifecycle::{DRAIN_MAX, NodeContext};
 use crate::logs::Storage;

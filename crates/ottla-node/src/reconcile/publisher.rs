@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, DirectoryId, Lane, PartitionIndex, TopicId, TopicPartition, Workers};
+use ottla_broker::{Coordinators, PublishedImage, Unserved, dynamic_configs};
 use ottla_controller::Answer;
 use ottla_metadata::{
     AssignDirectories, Image, LeaderRecoveryState, Partition as PartitionImage, ReplicaCondition, ReplicaReport,
@@ -16,7 +17,6 @@ use ottla_metadata::{
 };
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, PartitionConfig};
-use ottla_server::{Coordinators, PublishedImage, Unserved, dynamic_configs};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId};
+use ottla_broker::Coordinators;
 use ottla_metadata::{
     Defaults, Image, LeaderRecoveryState, Partition as PartitionImage, Topic, effective_min_isr, unclean_election,
 };
 use ottla_replica::{AckLevel, AssignedReplica, Assignment, Partition};
-use ottla_server::Coordinators;
 
 use crate::replication::Fetchers;
 

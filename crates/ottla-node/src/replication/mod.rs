@@ -16,12 +16,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId};
+use ottla_broker::LostLeaders;
 use ottla_metadata::{Broker, Image};
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{TaskScope, timer};
 use ottla_peer::{Connections, FetchSettings, Follower, LeaderAddress, ProgressReports, Repairs, Replication};
 use ottla_replica::Partition;
-use ottla_server::LostLeaders;
 use ottla_settings::LiveSettings;
 use tokio::sync::watch;
 

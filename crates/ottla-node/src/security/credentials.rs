@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::Clock;
+use ottla_broker::PublishedImage;
 use ottla_metadata::{AddInitialUsers, RemoveExpiredTokens};
 use ottla_net::timer;
 use ottla_security::credentials::TokenKey;
 use ottla_security::initial_users::SETTING;
-use ottla_server::PublishedImage;
 
 use crate::lifecycle::NodeContext;
 use crate::quorum::Quorum;

@@ -6,18 +6,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
+use ottla_broker::Broker;
+use ottla_broker::quotas::{Account, Quotas, admit_connection};
+use ottla_metadata::QuotaKind;
 use ottla_net::{ConnectionId, ConnectionInfo, MemoryPermit, Reply, ServiceOutcome, Session, timer};
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::{ErrorCode, Request, Response};
 use ottla_security::acl::Rights;
 
 use super::access::Access;
-use crate::Broker;
-use crate::cluster::current_leaders;
-use crate::cluster::current_leaders::CurrentLeaders;
+use crate::api::common::current_leaders::{self, CurrentLeaders};
+use crate::api::common::meter::Meter;
 use crate::dispatch::expected_errors::expected_code;
 use crate::dispatch::pipelining::pipelined_behind;
-use crate::quotas::{Meter, admit_connection};
 
 /// The circumstances of one request.
 pub(crate) struct Call<'a> {
@@ -33,6 +34,18 @@ pub(crate) struct Call<'a> {
     pub(crate) rights: Rights,
     /// The memory charged for the request. Drop it as soon as nothing holds the request's bytes any more.
     pub(crate) memory: MemoryPermit,
+}
+
+impl Call<'_> {
+    /// The client's account; `None` if it has no quota of this kind.
+    pub(crate) fn account(&self, quotas: &Quotas, kind: QuotaKind) -> Option<Arc<Account>> {
+        quotas.account_of(kind, &self.connection.session, self.client_id.as_deref().unwrap_or_default())
+    }
+
+    /// The most bytes of records for one Fetch of this client: those of one window, so that its pauses are short.
+    pub(crate) fn fetch_bytes_max(&self, quotas: &Quotas) -> usize {
+        self.account(quotas, QuotaKind::ConsumerByteRate).map_or(usize::MAX, |account| account.per_window() as usize)
+    }
 }
 
 /// The outcome of a request's ordered part.

@@ -26,5 +26,4 @@ pub(crate) mod transactions;
 
 pub(crate) use cluster::api_versions::unsupported as unsupported_api_versions;
 pub(crate) use handler::{Call, Outcome};
-pub(crate) use records::produce::{VerificationMemory, acknowledged};
-pub(crate) use table::{Api, TABLE, find, position};
+pub(crate) use table::{Api, TABLE, find};

@@ -8,6 +8,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ottla_broker::Broker;
 use ottla_net::ServiceOutcome;
 use ottla_protocol::{ApiKey, Request};
 
@@ -43,7 +44,6 @@ use super::transactions::{
     add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn, init_producer_id,
     list_transactions, txn_offset_commit, write_txn_markers,
 };
-use crate::Broker;
 
 /// The served APIs, sorted by key: each row names the handler and the versions that it serves. An API without a row is not advertised.
 // As a `const`, it would have all handlers compiled again in each crate into which a use of it is inlined.
@@ -156,7 +156,7 @@ pub(crate) fn find(key: ApiKey) -> Option<&'static Api> {
 }
 
 /// The position of `key`'s row in [`TABLE`], if the API is served.
-pub(crate) fn position(key: ApiKey) -> Option<usize> {
+fn position(key: ApiKey) -> Option<usize> {
     TABLE.binary_search_by_key(&key.code(), |api| api.key.code()).ok()
 }
 

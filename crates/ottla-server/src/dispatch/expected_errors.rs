@@ -82,11 +82,11 @@ pub(crate) fn expected_code(api: ApiKey, version: i16, code: i16) -> i16 {
 
 #[cfg(test)]
 mod tests {
+    use ottla_broker::error::Failure;
     use ottla_coordinator::{AppendError, Error};
 
     use super::*;
     use crate::api::table::served_versions;
-    use crate::error::Failure;
 
     const GROUP_APIS: [ApiKey; 10] = [
         ApiKey::JoinGroup,

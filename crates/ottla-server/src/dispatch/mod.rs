@@ -8,12 +8,12 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ottla_broker::{Broker, quotas};
 use ottla_net::transport::{BoxFuture, FilePosition};
 use ottla_net::{ConnectionInfo, Frame, Service, ServiceOutcome};
 use ottla_protocol::{ApiKey, RequestHeader};
 
 use crate::api::{self, Call};
-use crate::{Broker, quotas};
 
 /// Hands each request to the handler of its API.
 #[derive(Clone, Debug)]
@@ -25,6 +25,11 @@ impl Dispatcher {
     /// A dispatcher of the requests to `broker`.
     pub fn new(broker: Arc<Broker>) -> Dispatcher {
         Dispatcher { broker }
+    }
+
+    /// The APIs that have a handler, sorted by key.
+    pub fn served_apis() -> Vec<ApiKey> {
+        api::TABLE.iter().map(|api| api.key).collect()
     }
 }
 

@@ -15,6 +15,10 @@ use ottla_base::{
     BrokerEpoch, BrokerId, DirectoryId, Incarnation, PartitionIndex, SeededEntropy, SystemClock, TopicId, TopicName,
     Uuid,
 };
+use ottla_broker::{
+    Authorization, Broker, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, CoordinatorSeams, Coordinators,
+    LogDirs, Partitions, PublishedImage, dynamic_configs,
+};
 use ottla_controller::{Handle, Options, Seams};
 use ottla_metadata::{
     AlterClientQuotas, CreateTopics, EntityName, Image, Listener, METADATA_FEATURE, METADATA_LEVELS, NewTopic,
@@ -37,10 +41,7 @@ use tokio::sync::watch;
 
 pub(crate) use led_partition::LedPartition;
 
-use crate::{
-    Authorization, Broker, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, CoordinatorSeams, Coordinators,
-    Dispatcher, LogDirs, Partitions, PublishedImage, dynamic_configs,
-};
+use crate::Dispatcher;
 
 const NODE: BrokerId = BrokerId(1);
 const DIRECTORY: DirectoryId = DirectoryId(Uuid([1; 16]));
@@ -122,23 +123,28 @@ impl TestBroker {
                 move || is_isolated.load(Ordering::Relaxed)
             });
         let broker = Broker::new(BrokerParts {
-            authorization: Authorization::new(Authorizer::new(&settings.authorization, audit.clone()), audit, &cluster),
+            authorization: Arc::new(Authorization::new(
+                Authorizer::new(&settings.authorization, audit.clone()),
+                audit,
+                &cluster,
+            )),
             config: BrokerConfig::new(settings, live_settings.clone(), None),
             controller: ControllerChannel::new(Arc::new(controller.clone()), &cluster),
             partitions: Partitions::new(replicas.clone(), Arc::default(), &cluster),
             log_dirs: LogDirs::new(Vec::new(), Arc::default(), clock.clone(), workers.clone()),
             cluster,
             coordinators: coordinators.clone(),
-            lost_leaders: crate::LostLeaders::new(lost_leaders.subscribe()),
+            lost_leaders: ottla_broker::LostLeaders::new(lost_leaders.subscribe()),
             clock,
             workers,
+            served_apis: Dispatcher::served_apis(),
             to_brokers: Arc::new(network.host("b1", [10, 0, 0, 1].into())),
             scope: scope.clone(),
         });
         scope.spawn(broker.quotas.follow_metadata());
         let broker = Arc::new(broker);
-        scope.spawn(crate::end_transactions(broker.clone()));
-        scope.spawn(crate::tend_queues(broker.clone()));
+        scope.spawn(ottla_broker::end_transactions(broker.transactions.clone()));
+        scope.spawn(ottla_broker::tend_queues(broker.clone()));
         TestBroker {
             dispatcher: Dispatcher::new(broker.clone()),
             broker,
@@ -179,7 +185,7 @@ impl TestBroker {
     }
 
     /// The metrics that clients have pushed.
-    pub(crate) fn telemetry(&self) -> &crate::Telemetry {
+    pub(crate) fn telemetry(&self) -> &ottla_broker::Telemetry {
         &self.broker.telemetry
     }
 

@@ -17,6 +17,8 @@ use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
+use super::{BROKER, SERVER};
+
 /// Formats each event as a [`Line`].
 pub(super) struct JsonLines;
 
@@ -58,7 +60,7 @@ pub(super) fn report_panic(panic: &PanicHookInfo<'_>) {
 struct Line {
     timestamp: String,
     level: &'static str,
-    target: &'static str,
+    target: String,
     message: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<String>,
@@ -66,9 +68,10 @@ struct Line {
 }
 
 impl Line {
-    fn new(level: Level, target: &'static str) -> Line {
+    fn new(level: Level, target: &str) -> Line {
         let mut timestamp = String::new();
         SystemTime.format_time(&mut Writer::new(&mut timestamp)).expect("writing to a string cannot fail");
+        let target = target.replacen(BROKER, SERVER, 1);
         Line { timestamp, level: level.as_str(), target, message: String::new(), code: None, fields: Map::new() }
     }
 

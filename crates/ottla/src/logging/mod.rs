@@ -42,9 +42,13 @@ const PARTS: [&str; 9] = [
     "ottla_node",
     "ottla_peer",
     "ottla_replica",
-    "ottla_server",
+    SERVER,
     "ottla_storage",
 ];
+
+/// To operators, the handlers and the services below them are one logger, which has the name of the upper crate.
+const SERVER: &str = "ottla_server";
+const BROKER: &str = "ottla_broker";
 
 /// The format of the log's lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,7 +117,7 @@ impl Loggers for Levels {
                 .iter()
                 .map(|(logger, level)| if logger == ROOT { level.to_string() } else { format!("{logger}={level}") }),
         );
-        self.filter.reload(EnvFilter::new(directives.join(","))).expect("the log lasts as long as the process");
+        self.filter.reload(covering_services(&directives.join(","))).expect("the log lasts as long as the process");
     }
 }
 
@@ -122,7 +126,7 @@ pub(crate) fn init(format: Format) -> anyhow::Result<Arc<dyn Loggers>> {
     let chosen = std::env::var(FILTER_VARIABLE).unwrap_or_default();
     let filter = filter(&chosen).with_context(|| format!("{FILTER_VARIABLE}={chosen}"))?;
     let initial = filter.to_string();
-    let (filtering, filter) = reload::Layer::new(filter);
+    let (filtering, filter) = reload::Layer::new(covering_services(&initial));
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
         // Otherwise `tracing` would report on standard error, and panic, that standard error cannot be written.
@@ -152,6 +156,12 @@ fn filter(chosen: &str) -> anyhow::Result<EnvFilter> {
     EnvFilter::try_new(format!("{QUORUM_FILTER},{}", parts.join(","))).ok().context(ALLOWED)
 }
 
+/// The filter of valid `directives`, in which each one for [`SERVER`] applies to [`BROKER`] too.
+fn covering_services(directives: &str) -> EnvFilter {
+    // Of two directives for one logger the later counts, so the repeated ones change nothing.
+    EnvFilter::new(format!("{},{directives}", directives.replace(SERVER, BROKER)))
+}
+
 /// Returns true if the variable is set and not empty, whatever its value. Source: no-color.org.
 fn is_set(variable: &str) -> bool {
     std::env::var_os(variable).is_some_and(|value| !value.is_empty())
@@ -173,6 +183,15 @@ mod tests {
         check("debug", &["debug", "openraft=off"]);
         check("info, ottla_net=debug", &["info", "openraft=off", "ottla_net=debug"]);
         check("info,openraft=debug", &["info", "openraft=debug"]);
+    }
+
+    #[test]
+    fn the_server_logger_covers_the_services() {
+        let filter =
+            covering_services("info,ottla_server=off,ottla_server::queues=trace,ottla_server=debug").to_string();
+        let mut parts = Vec::from_iter(filter.split(',').filter(|part| !part.starts_with(SERVER)));
+        parts.sort_unstable();
+        assert_eq!(parts, ["info", "ottla_broker::queues=trace", "ottla_broker=debug"]);
     }
 
     #[test]

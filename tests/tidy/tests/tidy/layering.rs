@@ -11,9 +11,9 @@ const LAYERS: &[&[&str]] = &[
     &["ottla-records", "ottla-protocol", "ottla-settings"],
     &["ottla-storage", "ottla-metadata", "ottla-coordinator", "ottla-queue", "ottla-stream", "ottla-net"],
     &["ottla-replica", "ottla-controller", "ottla-security", "ottla-client"],
-    &["ottla-server", "ottla-peer"],
-    &["ottla-admin"],
-    &["ottla-http", "ottla-resp"],
+    &["ottla-broker", "ottla-peer"],
+    &["ottla-server", "ottla-resp", "ottla-admin"],
+    &["ottla-http"],
     &["ottla-node", "ottla-outbox"],
     &["ottla"],
 ];

@@ -38,8 +38,8 @@ const LAG_TIME_MAX: Duration = Duration::from_secs(1);
 /// The text of `/metrics`.
 pub(super) async fn render(node: &NodeView) -> String {
     let (lags, redis_groups) = tokio::join!(
-        ottla_server::lags_within(&node.server, LAG_TIME_MAX),
-        ottla_server::redis_groups_within(&node.server, LAG_TIME_MAX)
+        ottla_broker::lags_within(&node.server, LAG_TIME_MAX),
+        ottla_broker::redis_groups_within(&node.server, LAG_TIME_MAX)
     );
     let mut text = Exposition::default();
     let (node_id, version) = (node.context.node_id.to_string(), env!("CARGO_PKG_VERSION"));
@@ -56,7 +56,7 @@ pub(super) async fn render(node: &NodeView) -> String {
     queues::write_dead_jobs(&mut text, &lags.dead_jobs);
     redis::write(&mut text, &node.redis.counts);
     redis::write_groups(&mut text, &redis_groups.items);
-    transactions::write(&mut text, node.server.transaction_metrics());
+    transactions::write(&mut text, node.server.transactions.metrics());
     quotas::write(&mut text, node);
     audit::write(&mut text, node);
     clients::write(&mut text, node);

@@ -74,7 +74,11 @@ pub(super) fn write(text: &mut Exposition, node: &NodeView) {
         .sample(&[("state", "offline")], totals.offline)
         .sample(&[("state", "other")], totals.other);
     let help = "Leader partitions with a transaction that is open for longer than the maximum transaction timeout.";
-    text.gauge("ottla_partitions_with_late_transactions", help, node.server.partitions_with_late_transactions());
+    text.gauge(
+        "ottla_partitions_with_late_transactions",
+        help,
+        node.server.transactions.partitions_with_late_transactions(),
+    );
     text.gauge("ottla_topics", "Topics in the cluster.", image.topics.iter().count());
 }
 
@@ -193,7 +197,7 @@ fn write_disk_space(text: &mut Exposition, directories: &[Arc<DirectoryLogs>]) {
 fn write_strays(text: &mut Exposition, node: &NodeView) {
     let help = "Bytes in stray directories: records removed from live partitions, or unassigned replicas.";
     let mut family = text.family("ottla_log_directory_stray_bytes", Kind::Gauge, help);
-    for (directory, findings) in node.server.log_dirs().findings() {
+    for (directory, findings) in node.server.log_dirs.findings() {
         let path = directory.path().display().to_string();
         for (kind, has_reason) in [("removed", true), ("unassigned", false)] {
             let strays = findings.strays.iter().filter(|stray| stray.reason.is_some() == has_reason);

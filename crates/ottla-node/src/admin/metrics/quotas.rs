@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
+use ottla_broker::QuotaMetrics;
 use ottla_http::monitoring::{Exposition, Kind};
-use ottla_server::QuotaMetrics;
 
 use super::SERIES_MAX;
 use crate::admin::NodeView;

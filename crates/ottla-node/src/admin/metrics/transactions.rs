@@ -1,7 +1,7 @@
 //! Metrics of the transactions that this node coordinates.
 
+use ottla_broker::TransactionMetrics;
 use ottla_http::monitoring::{Exposition, Kind};
-use ottla_server::TransactionMetrics;
 
 pub(super) fn write(text: &mut Exposition, TransactionMetrics { states, oldest, tally }: TransactionMetrics) {
     let help = "Transactional ids that this node coordinates, by the state of their latest transaction.";

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use ottla_base::{Clock, Entropy, Instant, Lane, Offset, TopicId, TopicName, TopicPartition};
+use ottla_broker::is_internal;
 use ottla_replica::{Durability, Partition, Replicas};
-use ottla_server::is_internal;
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{self, remove_tree, sync_each, sync_together};
 use ottla_storage::{

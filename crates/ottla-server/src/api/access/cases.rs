@@ -4,6 +4,7 @@ use std::any::Any;
 
 use futures_util::future::LocalBoxFuture;
 use ottla_base::{Offset, PartitionIndex};
+use ottla_broker::wire::{named_topic_id, text, topic_name};
 use ottla_metadata::AclOperation::*;
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::offset_fetch_request::{OffsetFetchRequestTopic, OffsetFetchRequestTopics};
@@ -15,7 +16,6 @@ use ottla_security::acl::Resource;
 use super::testing::{
     GROUP, MEMBER, OWNER, Right, TOKEN, TOPIC, TRANSACTION, World, batch, group, message, topic, transactional_batch,
 };
-use crate::wire::{named_topic_id, text, topic_name};
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;
 const NEW_TOPIC: Resource<'_> = Resource::topic("new");

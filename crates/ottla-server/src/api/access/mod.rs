@@ -7,11 +7,10 @@ mod testing;
 #[cfg(test)]
 mod tests;
 
+use ottla_broker::error::Failure;
 use ottla_metadata::AclOperation;
 use ottla_protocol::Request;
 use ottla_security::acl::{Resource, Rights};
-
-use crate::error::Failure;
 
 /// The largest request, in bytes, that is decoded only to tell its client that all of it is refused.
 const REFUSED_BYTES_MAX: usize = 1 << 20;

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_base::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Principal, ProducerEpoch, ProducerId, Timestamp};
+use ottla_broker::topics::internal::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use ottla_broker::wire;
 use ottla_metadata::{
     Acl, AclOperation, AclPermission, CreateAcls, CreateDelegationToken, DelegationToken, PatternType,
 };
@@ -17,8 +19,6 @@ use ottla_security::acl::Resource;
 use ottla_security::credentials::{TokenKey, fingerprint};
 
 use crate::testing::{LedPartition, TestBroker, connection_to};
-use crate::topics::internal::{CONSUMER_OFFSETS, TRANSACTION_STATE};
-use crate::wire;
 
 pub(super) const TOPIC: Resource<'_> = Resource::topic("orders");
 pub(super) const GROUP: Resource<'_> = Resource::group("billing");

@@ -5,6 +5,8 @@
 use std::sync::Arc;
 
 use ottla_base::BrokerId;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_controller::QuorumRequest;
 use ottla_metadata::AclOperation;
 use ottla_protocol::messages::{AddRaftVoterRequest, AddRaftVoterResponse};
@@ -12,8 +14,6 @@ use ottla_protocol::messages::{AddRaftVoterRequest, AddRaftVoterResponse};
 use super::quorum_change::{change_quorum, named_directory};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct AddRaftVoter;
 

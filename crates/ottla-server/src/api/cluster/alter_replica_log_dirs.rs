@@ -8,6 +8,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ottla_base::{Lane, PartitionIndex};
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
@@ -19,8 +21,6 @@ use ottla_storage::LogDirectory;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct AlterReplicaLogDirs;
 

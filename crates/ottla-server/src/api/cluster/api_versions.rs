@@ -10,6 +10,7 @@
 
 use std::sync::Arc;
 
+use ottla_broker::{Broker, forwarding, wire};
 use ottla_metadata::{Image, supported_features};
 use ottla_net::ServiceOutcome;
 use ottla_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
@@ -19,7 +20,6 @@ use ottla_protocol::{ApiKey, ErrorCode, ForwardedClient, IntendedNode, Response}
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 use crate::api::table::{Api, TABLE};
-use crate::{Broker, forwarding, wire};
 
 /// The first version that has features in its responses.
 const FEATURES_FROM: i16 = 4;
@@ -53,7 +53,9 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ApiVersionsRequest) -> 
     let image = broker.image();
     let offered = TABLE.iter().filter(|api| is_offered(api.key, &image));
     let mut response = ApiVersionsResponse::default().with_api_keys(offered.map(advertised).collect());
-    if ForwardedClient::of(&request).is_some_and(|client| forwarding::accept(broker, &call, client)) {
+    if ForwardedClient::of(&request)
+        .is_some_and(|client| forwarding::accept(&broker.cluster, &call.rights, &call.connection.session, client))
+    {
         response = ForwardedClient::confirm(response);
     }
     Outcome::Done(if call.version >= FEATURES_FROM { with_features(response, &image) } else { response })

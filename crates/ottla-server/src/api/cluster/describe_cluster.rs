@@ -6,6 +6,9 @@
 
 use std::sync::Arc;
 
+use ottla_broker::cluster::endpoints::EndpointResolver;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, reports, wire};
 use ottla_metadata::AclOperation;
 use ottla_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
@@ -16,9 +19,6 @@ use ottla_security::problems;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::cluster::endpoints::EndpointResolver;
-use crate::error::Failure;
-use crate::{Broker, reports, wire};
 
 /// Kafka's `EndpointType.BROKER`.
 const BROKERS: i8 = 1;
@@ -71,7 +71,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
     }
     let response = problems.add_to(BrokerClock(broker.clock().wall()).add_to(response));
     let Some(wanted) = ReportRequest::of(&request) else { return Outcome::Done(response) };
-    match reports::authorize(broker, &call, &wanted) {
+    match reports::authorize(&broker.cluster, &call.rights, &call.connection.session, &wanted) {
         Ok(()) => Outcome::LaterAlone(Box::pin(reports::add_to(response, broker.clone(), call.rights, wanted))),
         Err(code) => Outcome::Done(response.with_error_code(code.code())),
     }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_protocol::findings::Findings;
 use ottla_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -20,7 +21,6 @@ use ottla_storage::{DiskSpace, LogDirectory};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::{Broker, wire};
 
 pub(crate) struct DescribeLogDirs;
 

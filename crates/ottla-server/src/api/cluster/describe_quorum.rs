@@ -6,6 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_broker::error::Failure;
+use ottla_broker::topics::internal::CLUSTER_METADATA;
+use ottla_broker::{Broker, wire};
 use ottla_controller::{QuorumDescription, QuorumMember, QuorumRequest, QuorumResponse};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
@@ -14,9 +17,6 @@ use ottla_protocol::messages::{self, DescribeQuorumRequest, DescribeQuorumRespon
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::topics::internal::CLUSTER_METADATA;
-use crate::{Broker, wire};
 
 /// The time that the response may take. The request names none.
 const TIMEOUT: Duration = Duration::from_secs(5);

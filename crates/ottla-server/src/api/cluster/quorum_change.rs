@@ -4,12 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{DirectoryId, Uuid};
+use ottla_broker::Broker;
+use ottla_broker::error::Failure;
 use ottla_controller::{QuorumRequest, QuorumResponse};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{self, StrBytes};
-
-use crate::Broker;
-use crate::error::Failure;
 
 /// The reason against another voter at metadata level 1, at which no other controller can register.
 const SINGLE_NODE: &str = "the cluster's metadata is at single-node level: run `ottla cluster upgrade` first";

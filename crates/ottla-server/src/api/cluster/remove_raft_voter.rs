@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::BrokerId;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_controller::QuorumRequest;
 use ottla_metadata::AclOperation;
 use ottla_protocol::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
@@ -13,8 +15,6 @@ use ottla_protocol::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 use super::quorum_change::{change_quorum, named_directory};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// The time that the response may take. The request names none.
 const TIMEOUT: Duration = Duration::from_secs(15);

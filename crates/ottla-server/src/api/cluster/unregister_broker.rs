@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::BrokerId;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, UnregisterBroker as UnregisterBrokerDecision};
 use ottla_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// The time that the response may take. The request names none.
 const TIMEOUT: Duration = Duration::from_secs(15);

@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Image, UpdateFeatures as UpdateFeaturesDecision, supported_features};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::update_features_request::FeatureUpdateKey;
@@ -13,8 +15,6 @@ use ottla_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// Kafka's `FeatureUpdate.UpgradeType.UPGRADE`.
 const UPGRADE: i8 = 1;

@@ -2,10 +2,9 @@
 //! partitions are refused at once, the coordinator handles the others, and the codes are in the order of the request.
 
 use ottla_base::PartitionIndex;
+use ottla_broker::error::Failure;
 use ottla_coordinator::Error;
 use ottla_protocol::ErrorCode;
-
-use crate::error::Failure;
 
 /// A topic's name, and a value for each of its partitions.
 pub(crate) type PerPartition<T> = (String, Vec<(PartitionIndex, T)>);

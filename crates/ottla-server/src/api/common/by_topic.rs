@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use ottla_broker::error::Failure;
+use ottla_broker::wire;
 use ottla_metadata::Error;
-
-use crate::error::Failure;
-use crate::wire;
 
 /// The change that a request asks for on one topic.
 pub(crate) struct TopicChange<K, T> {

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use ottla_base::{PartitionIndex, TopicId};
+use ottla_broker::error::Failure;
 use ottla_metadata::{Error, Image};
 use ottla_protocol::ErrorCode;
-
-use crate::error::Failure;
 
 /// The partitions of a request, in its order, each with the value that the request has for it. Those that do not exist are refused without
 /// a decision.

@@ -6,6 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_broker::audit::settle;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{
     AclOperation, AlterClientQuotas as AlterClientQuotasDecision, EntityName, QuotaAlteration, QuotaEntity, QuotaKind,
     QuotaValue,
@@ -20,9 +23,6 @@ use ottla_security::audit::{self, Actor};
 use crate::api::access::Access;
 use crate::api::common::by_topic::{TopicChange as Change, outcomes, valid_changes};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::audit::settle;
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// The longest name that version 0 of DescribeClientQuotas can tell.
 const NAME_BYTES_MAX: usize = i16::MAX as usize;

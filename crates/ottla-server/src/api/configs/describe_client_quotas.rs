@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, EntityName, QuotaEntity, QuotaKind, QuotaValue};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_client_quotas_request::ComponentData;
@@ -13,8 +15,6 @@ use ottla_protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuotas
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 const MATCH_EXACT: i8 = 0;
 const MATCH_DEFAULT: i8 = 1;

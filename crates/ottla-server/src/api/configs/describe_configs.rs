@@ -10,6 +10,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, TopicName};
+use ottla_broker::configs::{authorize, describe_loggers, invalid};
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, ConfigResource, Defaults, Image, effective_min_isr};
 use ottla_protocol::ResourceType;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -25,9 +28,6 @@ use ottla_settings::{
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::configs::{authorize, describe_loggers, invalid};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// The most groups and subscriptions in a request. Any name has settings there, so that a small request could cause a huge response.
 const FREE_NAMES_MAX: usize = 2000;

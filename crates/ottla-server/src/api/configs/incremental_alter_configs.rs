@@ -4,6 +4,8 @@
 
 use std::sync::Arc;
 
+use ottla_broker::configs::{Mode, ResourceRequest, alter, code_and_message};
+use ottla_broker::{Broker, wire};
 use ottla_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use ottla_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use ottla_protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
@@ -11,8 +13,6 @@ use ottla_security::audit::Actor;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::configs::{Mode, ResourceRequest, alter, code_and_message};
-use crate::{Broker, wire};
 
 pub(crate) struct IncrementalAlterConfigs;
 
@@ -34,7 +34,8 @@ fn handle(
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let outcomes = alter(&broker, &rights, &actor, &resources, Mode::Incremental, validate_only).await;
+        let outcomes =
+            alter(&broker.config_manager, &rights, &actor, &resources, Mode::Incremental, validate_only).await;
         let responses = resources.into_iter().zip(outcomes).map(|(resource, outcome)| {
             let (code, message) = code_and_message(outcome);
             AlterConfigsResourceResponse::default()

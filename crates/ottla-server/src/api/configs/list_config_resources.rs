@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::messages::list_config_resources_response::ConfigResource;
 use ottla_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse, StrBytes};
@@ -12,7 +13,6 @@ use ottla_protocol::{ErrorCode, ResourceType};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::{Broker, wire};
 
 pub(crate) struct ListConfigResources;
 

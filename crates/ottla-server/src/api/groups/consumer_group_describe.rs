@@ -5,6 +5,9 @@
 
 use std::sync::Arc;
 
+use ottla_broker::coordinators::Query;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{DescribedConsumer, DescribedConsumerGroup, DescribedPartitions, Error};
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -14,10 +17,8 @@ use ottla_security::acl::{Resource, Rights};
 
 use super::consumer_group_heartbeat::check_served;
 use crate::api::access::Access;
+use crate::api::common::queries::respond_to_all;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond_to_all};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct ConsumerGroupDescribe;
 
@@ -40,7 +41,7 @@ fn handle(
         .and_then(|()| rights.check(AclOperation::Describe, Resource::group(group_id)))
     {
         Ok(()) if group_id.is_empty() => Query::refused(ErrorCode::InvalidGroupId),
-        Ok(()) => Query::on_group(broker, group_id, |shard, _| shard.describe_consumer_group(group_id)),
+        Ok(()) => broker.query_group(group_id, |shard, _| shard.describe_consumer_group(group_id)),
         Err(code) => Query::refused(code),
     };
     let queries = group_ids.iter().map(query).collect();

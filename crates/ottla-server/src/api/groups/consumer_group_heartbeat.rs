@@ -6,6 +6,9 @@ use std::cell::OnceCell;
 use std::sync::Arc;
 
 use ottla_base::{PartitionIndex, TopicId, Uuid};
+use ottla_broker::error::Failure;
+use ottla_broker::groups::compile_expression;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{ConsumerHeartbeat, ConsumerReply, Partitions, by_topic};
 use ottla_metadata::{AclOperation, GROUP_FEATURE};
 use ottla_protocol::ErrorCode;
@@ -15,11 +18,8 @@ use ottla_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeart
 use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
+use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond};
-use crate::error::Failure;
-use crate::groups::compile_expression;
-use crate::{Broker, wire};
 
 /// The longest regular expression, which is the longest that its record has room for.
 const EXPRESSION_LEN_MAX: usize = i16::MAX as usize;
@@ -48,8 +48,7 @@ fn handle(
     }
     let beat = heartbeat(&call, request);
     let may_describe = may_describe(broker, &call.rights);
-    let query =
-        Query::on_group(broker, &beat.group_id, |shard, now| shard.consumer_heartbeat(&beat, &may_describe, now));
+    let query = broker.query_group(&beat.group_id, |shard, now| shard.consumer_heartbeat(&beat, &may_describe, now));
     respond(query, |reply| reply.map_or_else(refusal, response))
 }
 

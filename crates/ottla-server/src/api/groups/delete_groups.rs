@@ -6,6 +6,10 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use ottla_base::TopicId;
+use ottla_broker::coordinators::Query;
+use ottla_broker::error::Failure;
+use ottla_broker::groups::queues_deleted;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::Error;
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -15,10 +19,6 @@ use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::Query;
-use crate::error::Failure;
-use crate::groups::queues_deleted;
-use crate::{Broker, wire};
 
 /// The most groups of a request that are waited for at a time. A wait takes far more memory than the group's id is charged for.
 const GROUPS_AT_ONCE: usize = 1000;
@@ -35,7 +35,7 @@ impl Handler for DeleteGroups {
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteGroupsRequest) -> Outcome<DeleteGroupsResponse> {
     let group_ids = wire::distinct(request.groups_names.iter().map(|group_id| group_id.to_string()));
     let query = |group_id: &String| match call.rights.check(AclOperation::Delete, Resource::group(group_id)) {
-        Ok(()) => Query::on_group(broker, group_id, |shard, now| {
+        Ok(()) => broker.query_group(group_id, |shard, now| {
             let outcome = shard.delete_group(group_id, now);
             outcome.map(|deleted| deleted.map(|()| shard.deleting_queue_topics(group_id).response))
         }),

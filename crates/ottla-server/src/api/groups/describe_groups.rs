@@ -6,6 +6,9 @@
 
 use std::sync::Arc;
 
+use ottla_broker::coordinators::Query;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{DescribedGroup as Described, DescribedMember, Error, GroupState};
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -14,10 +17,8 @@ use ottla_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, Gr
 use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
+use crate::api::common::queries::respond_to_all;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond_to_all};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct DescribeGroups;
 
@@ -33,7 +34,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeGroupsRequest) 
     let rights = request.include_authorized_operations.then(|| call.rights.clone());
     let group_ids = wire::distinct(request.groups.iter().map(|group_id| group_id.to_string()));
     let query = |group_id: &String| match call.rights.check(AclOperation::Describe, Resource::group(group_id)) {
-        Ok(()) => Query::on_group(broker, group_id, |shard, _| shard.describe_group(group_id)),
+        Ok(()) => broker.query_group(group_id, |shard, _| shard.describe_group(group_id)),
         Err(code) => Query::refused(code),
     };
     let queries = group_ids.iter().map(query).collect();

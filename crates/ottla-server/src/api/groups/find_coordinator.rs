@@ -13,6 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::PartitionIndex;
+use ottla_broker::cluster::endpoints::EndpointResolver;
+use ottla_broker::coordinators::{Coordinator as Kind, Shards, create_topic, partition_of};
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, Coordinators, transactions, wire};
 use ottla_metadata::{AclOperation, Image};
 use ottla_net::timer;
 use ottla_net::transport::Endpoint;
@@ -23,10 +27,6 @@ use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::cluster::endpoints::EndpointResolver;
-use crate::coordinators::{Coordinator as Kind, Shards, create_topic, partition_of};
-use crate::error::Failure;
-use crate::{Broker, Coordinators, transactions, wire};
 
 /// Kafka's `CoordinatorType.GROUP`.
 const GROUP: i8 = 0;

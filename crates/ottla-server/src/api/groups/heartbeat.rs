@@ -4,15 +4,15 @@
 
 use std::sync::Arc;
 
+use ottla_broker::Broker;
 use ottla_coordinator::Heartbeat as Beat;
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{HeartbeatRequest, HeartbeatResponse};
 
-use crate::Broker;
 use crate::api::access::Access;
+use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond};
 
 pub(crate) struct Heartbeat;
 
@@ -38,7 +38,7 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: HeartbeatRequest) -> Outco
         group_instance_id: request.group_instance_id.map(|id| id.to_string()),
         generation_id: request.generation_id,
     };
-    let query = Query::on_group(broker, &beat.group_id, |shard, now| shard.heartbeat(&beat, now));
+    let query = broker.query_group(&beat.group_id, |shard, now| shard.heartbeat(&beat, now));
     respond(query, |reply| {
         let code = reply.map_or_else(|failure| failure.code, |()| ErrorCode::None);
         HeartbeatResponse::default().with_error_code(code.code())

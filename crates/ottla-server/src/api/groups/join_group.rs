@@ -6,6 +6,8 @@
 
 use std::sync::Arc;
 
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{Error, JoinGroup, JoinedGroup, JoinedMember, ParkedReply, Protocol};
 use ottla_metadata::AclOperation;
 use ottla_protocol::messages::join_group_response::JoinGroupResponseMember;
@@ -13,8 +15,6 @@ use ottla_protocol::messages::{JoinGroupRequest, JoinGroupResponse, StrBytes};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct Join;
 

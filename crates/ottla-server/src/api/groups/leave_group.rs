@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{Error, LeaveGroup, LeavingMember};
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -12,10 +14,8 @@ use ottla_protocol::messages::leave_group_response::MemberResponse;
 use ottla_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 
 use crate::api::access::Access;
+use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// The first version that has a list of members.
 const MANY_MEMBERS_FROM: i16 = 3;
@@ -36,7 +36,7 @@ impl Handler for Leave {
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: LeaveGroupRequest) -> Outcome<LeaveGroupResponse> {
     let version = call.version;
     let leave = LeaveGroup { group_id: request.group_id.to_string(), members: leaving(version, &request) };
-    let query = Query::on_group(broker, &leave.group_id, |shard, now| shard.leave_group(&leave, now));
+    let query = broker.query_group(&leave.group_id, |shard, now| shard.leave_group(&leave, now));
     respond(query, move |reply| match reply {
         Ok(results) => response(version, leave.members, results),
         Err(failure) => LeaveGroupResponse::default().with_error_code(failure.code.code()),

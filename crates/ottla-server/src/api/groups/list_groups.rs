@@ -8,6 +8,8 @@
 
 use std::sync::Arc;
 
+use ottla_broker::coordinators::Query;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::ListedGroup as Listed;
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -16,9 +18,8 @@ use ottla_protocol::messages::{GroupId, ListGroupsRequest, ListGroupsResponse, S
 use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
+use crate::api::common::queries::respond_to_all;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond_to_all};
-use crate::{Broker, wire};
 
 pub(crate) struct ListGroups;
 

@@ -10,6 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Offset, PartitionIndex, TopicPartition};
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{CommitOffsets, OffsetToCommit};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
@@ -20,10 +22,8 @@ use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
 use crate::api::common::by_partition::RequestedPartitions;
+use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// The first version that names topics by id.
 const TOPIC_IDS_FROM: i16 = 10;
@@ -70,7 +70,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetCommitRequest) ->
         retention: u64::try_from(request.retention_time_ms).ok().map(Duration::from_millis),
         offsets,
     };
-    let query = Query::on_group(broker, &commit.group_id, |shard, now| shard.commit_offsets(&commit, now));
+    let query = broker.query_group(&commit.group_id, |shard, now| shard.commit_offsets(&commit, now));
     respond(query, move |reply| response(partitions, topic_ids, reply.map_err(|failure| failure.code)))
 }
 

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::DeleteOffsets;
 use ottla_metadata::AclOperation;
 use ottla_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
@@ -13,9 +14,8 @@ use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
 use crate::api::common::by_partition::RequestedPartitions;
+use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond};
-use crate::{Broker, wire};
 
 pub(crate) struct OffsetDelete;
 
@@ -41,7 +41,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetDeleteRequest) ->
     });
     let (requested, partitions) = RequestedPartitions::read(topics);
     let delete = DeleteOffsets { group_id: request.group_id.to_string(), partitions };
-    let query = Query::on_group(broker, &delete.group_id, |shard, now| shard.delete_offsets(&delete, now));
+    let query = broker.query_group(&delete.group_id, |shard, now| shard.delete_offsets(&delete, now));
     respond(query, move |reply| match reply {
         Ok(results) => {
             let topics = requested.codes(Ok(results)).map(|(name, partitions)| {

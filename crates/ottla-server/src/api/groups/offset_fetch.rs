@@ -11,6 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_base::{PartitionIndex, TopicName, TopicPartition};
+use ottla_broker::coordinators::{Query, partition_of};
+use ottla_broker::error::Failure;
+use ottla_broker::topics::internal::CONSUMER_OFFSETS;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{CommittedOffset, FetchedOffset};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
@@ -25,11 +29,8 @@ use ottla_protocol::messages::{GroupId, OffsetFetchRequest, OffsetFetchResponse,
 use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
+use crate::api::common::queries::respond_to_all;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, partition_of, respond_to_all};
-use crate::error::Failure;
-use crate::topics::internal::CONSUMER_OFFSETS;
-use crate::{Broker, wire};
 
 /// The first version that has a list of groups.
 const MANY_GROUPS_FROM: i16 = 8;
@@ -99,7 +100,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> 
     let query = |group: &GroupRequest| {
         let partitions = group.topics.as_deref().map(partitions);
         match view.rights.check(AclOperation::Describe, Resource::group(&group.group_id)) {
-            Ok(()) => Query::on_group(broker, &group.group_id, |shard, now| {
+            Ok(()) => broker.query_group(&group.group_id, |shard, now| {
                 let replicated = replicated_shard(&view.image, &group.group_id).filter(|_| view.requires_stable);
                 if replicated.is_some_and(|index| confirmed.insert(index)) {
                     shard.confirm_leadership(now);

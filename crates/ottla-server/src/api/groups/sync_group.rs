@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{ParkedReply, SyncGroup, SyncedGroup};
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -12,8 +14,6 @@ use ottla_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct Sync;
 

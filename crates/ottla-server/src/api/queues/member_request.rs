@@ -3,16 +3,15 @@
 use std::collections::BTreeMap;
 
 use ottla_base::{Offset, PartitionIndex, TopicId, Uuid};
+use ottla_broker::error::Failure;
+use ottla_broker::queues::{PartitionAcks, check_group};
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{self, GroupId, StrBytes};
 use ottla_queue::{AckKind, Acknowledgement};
 use ottla_security::acl::{Resource, Rights};
-
-use crate::error::Failure;
-use crate::queues::{PartitionAcks, check_group};
-use crate::{Broker, wire};
 
 /// The longest member id, which is that of a UUID with hyphens.
 const MEMBER_ID_BYTES_MAX: usize = 36;

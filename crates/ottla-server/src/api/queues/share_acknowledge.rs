@@ -4,6 +4,9 @@
 
 use std::sync::Arc;
 
+use ottla_broker::error::Failure;
+use ottla_broker::queues::{self, FINAL_EPOCH};
+use ottla_broker::{Broker, streams, wire};
 use ottla_net::timer;
 use ottla_protocol::messages::share_acknowledge_response::{
     LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeTopicResponse,
@@ -14,11 +17,8 @@ use ottla_protocol::{ErrorCode, queue, tags};
 
 use super::member_request::{acknowledgements, by_topic, member_of, partition_id};
 use crate::api::access::Access;
+use crate::api::common::current_leaders::{CurrentLeaders, is_due};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::cluster::current_leaders::{CurrentLeaders, is_due};
-use crate::error::Failure;
-use crate::queues::{self, FINAL_EPOCH};
-use crate::{Broker, streams, wire};
 
 pub(crate) struct ShareAcknowledge;
 
@@ -110,7 +110,7 @@ fn serve_commands(broker: &Arc<Broker>, call: Call<'_>, request: &ShareAcknowled
     let commands = queue::commands_of(request).ok_or(ErrorCode::InvalidRequest)?;
     let claims_to_be_broker = request.unknown_tagged_fields.contains_key(&tags::QUEUE_PROOF);
     if claims_to_be_broker {
-        queues::check_broker(broker, &call, &request.unknown_tagged_fields)?;
+        queues::check_broker(broker, &call.rights, call.connection, &request.unknown_tagged_fields)?;
     }
     let rights = Some(call.rights).filter(|_| !claims_to_be_broker);
     Ok(Outcome::LaterAlone(Box::pin(queues::serve_commands(broker.clone(), rights, commands))))
@@ -118,12 +118,12 @@ fn serve_commands(broker: &Arc<Broker>, call: Call<'_>, request: &ShareAcknowled
 
 fn serve_state_calls(broker: &Arc<Broker>, call: &Call<'_>, request: &ShareAcknowledgeRequest) -> Served {
     let fields = &request.unknown_tagged_fields;
-    queues::check_broker(broker, call, fields)?;
+    queues::check_broker(broker, &call.rights, call.connection, fields)?;
     Ok(Outcome::begun(queues::serve_state_calls(broker.clone(), &fields[&tags::QUEUE_CALLS])))
 }
 
 fn serve_stream_call(broker: &Arc<Broker>, call: &Call<'_>, request: &ShareAcknowledgeRequest) -> Served {
     let fields = &request.unknown_tagged_fields;
-    queues::check_broker(broker, call, fields)?;
+    queues::check_broker(broker, &call.rights, call.connection, fields)?;
     Ok(Outcome::later(streams::serve_call(broker.clone(), &fields[&tags::STREAM_CALL])))
 }

@@ -8,6 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ottla_broker::error::Failure;
+use ottla_broker::queues::{self, FINAL_EPOCH, FetchTerms, Fetched, INITIAL_EPOCH, ShareSession};
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::PartitionId;
 use ottla_net::{Forwarded, timer};
 use ottla_protocol::messages::share_fetch_request::FetchPartition;
@@ -21,11 +24,8 @@ use ottla_queue::Acquired;
 
 use super::member_request::{acknowledgements, by_topic, member_of, partition_id};
 use crate::api::access::Access;
+use crate::api::common::current_leaders::{CurrentLeaders, is_due};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::cluster::current_leaders::{CurrentLeaders, is_due};
-use crate::error::Failure;
-use crate::queues::{self, FINAL_EPOCH, FetchTerms, Fetched, INITIAL_EPOCH, ShareSession};
-use crate::{Broker, wire};
 
 /// The longest wait in version 1 for a member that is assigned all partitions, of which other brokers lead some.
 /// librdkafka asks one broker at a time, and would idle here while another has a backlog.
@@ -171,7 +171,7 @@ fn open(
         settings: queues::settings_of(broker, member.0),
         records_max,
         rounds_up: request.acquire_mode() != RECORD_LIMIT,
-        bytes_max: bytes_max.min(broker.quotas.fetch_bytes_max(call)).max(1),
+        bytes_max: bytes_max.min(call.fetch_bytes_max(&broker.quotas)).max(1),
         wait_max: wire::millis(if records_max == 0 { 0 } else { request.max_wait_ms }),
         added,
         is_outsider: call.connection.session.get::<Forwarded>().is_some(),

@@ -8,6 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Lane, Offset, PartitionIndex, Wait, Wake};
+use ottla_broker::error::Failure;
+use ottla_broker::topics::internal::is_internal;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
@@ -18,9 +21,6 @@ use ottla_security::acl::Resource;
 use crate::api::access::Access;
 use crate::api::common::sync_wait::{SyncWait, synced};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::topics::internal::is_internal;
-use crate::{Broker, wire};
 
 /// The offset that stands for the high watermark.
 const HIGH_WATERMARK: i64 = -1;

@@ -22,6 +22,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::Offset;
+use ottla_broker::Broker;
+use ottla_broker::error::Failure;
+use ottla_broker::fetch::{
+    News, PartitionQuery, PartitionTerms, PendingFetch, RequestedTopic, SessionFetch, Terms, Unread, bytes_possible,
+};
+use ottla_broker::wire;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
@@ -32,16 +38,10 @@ use ottla_replica::{Isolation, Partition, ReadResult};
 use ottla_security::acl::Rights;
 
 use super::replica_fetch;
-use crate::Broker;
 use crate::api::access::Access;
+use crate::api::common::current_leaders::{CurrentLeaders, is_due};
 use crate::api::common::sync_wait::{SyncWait, synced};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::cluster::current_leaders::{CurrentLeaders, is_due};
-use crate::error::Failure;
-use crate::fetch::{
-    News, PartitionQuery, PartitionTerms, PendingFetch, RequestedTopic, SessionFetch, Terms, Unread, bytes_possible,
-};
-use crate::wire;
 
 pub(crate) struct Fetch;
 
@@ -128,7 +128,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
     };
     let (wait_max, window) = (wire::millis(request.max_wait_ms), FetchWindow::of(&request));
     let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes);
-    let bytes_max = bytes_max.min(broker.quotas.fetch_bytes_max(&call));
+    let bytes_max = bytes_max.min(call.fetch_bytes_max(&broker.quotas));
     let bytes_min = usize::try_from(request.min_bytes).unwrap_or(0).min(bytes_max);
     let isolation = if request.isolation_level == 0 { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
     let (mut scope, queries, bytes_possible) = match session {
@@ -147,7 +147,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
     let selector = &broker.settings().replication.replica_selector_class;
     let rack = Some(request.rack_id).filter(|rack| !rack.is_empty() && selector.as_deref() == Some(RACK_AWARE));
     let unsynced = unsynced_ends(&queries);
-    let mut fetch = PendingFetch::begin(broker, call.rights, terms, rack.map(|rack| rack.to_string()), queries);
+    let mut fetch = PendingFetch::begin(&broker.fetch, call.rights, terms, rack.map(|rack| rack.to_string()), queries);
     let is_done = !fetch.has_cold_partitions() && (fetch.is_done() || wait_max.is_zero());
     if is_done && unsynced.is_empty() {
         return Outcome::Done(scope.response(fetch, isolation));

@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::{Lane, LeaderEpoch, Offset, PartitionIndex, Timestamp, Workers};
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
@@ -25,8 +27,6 @@ use ottla_security::acl::Resource;
 use crate::api::access::Access;
 use crate::api::common::sync_wait::{SyncWait, synced};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;

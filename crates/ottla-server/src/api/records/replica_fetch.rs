@@ -17,6 +17,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Lane, Offset, PartitionIndex, wakeups};
+use ottla_broker::error::Failure;
+use ottla_broker::fetch::{FollowerQuery, FollowerSession};
+use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::{ConnectionInfo, offload, timer};
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
@@ -29,9 +32,6 @@ use parking_lot::Mutex;
 
 use super::fetch::unread_data;
 use crate::api::handler::{Call, Outcome};
-use crate::error::Failure;
-use crate::fetch::{FollowerQuery, FollowerSession};
-use crate::{Broker, wire};
 
 /// The id of every follower's session. The connection tells them apart.
 const SESSION_ID: i32 = 1;

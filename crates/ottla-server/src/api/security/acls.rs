@@ -1,11 +1,10 @@
 //! The common part of CreateAcls, DescribeAcls and DeleteAcls.
 
+use ottla_broker::Broker;
+use ottla_broker::error::Failure;
 use ottla_metadata::{AclFilter, AclOperation, AclPermission, AclResourceType, Error, PatternType, RequestType};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_acls_request::DeleteAclsFilter;
-
-use crate::Broker;
-use crate::error::Failure;
 
 /// The code that matches everything, in each field of a filter.
 const ANY: i8 = 1;

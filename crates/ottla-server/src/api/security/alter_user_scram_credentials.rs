@@ -6,6 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_broker::audit::settle;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{
     AclOperation, AlterUserScramCredentials as Decision, ScramCredential, ScramMechanism, UserScramCredentialRecord,
 };
@@ -21,9 +24,6 @@ use ottla_security::credentials::SaltedPassword;
 use crate::api::access::Access;
 use crate::api::common::by_topic::{TopicChange, outcomes, valid_changes};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::audit::settle;
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// The length of the longest name, and of the longest salt.
 const FIELD_BYTES_MAX: usize = 1024;

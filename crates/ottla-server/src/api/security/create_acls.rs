@@ -5,6 +5,9 @@
 
 use std::sync::Arc;
 
+use ottla_broker::audit::settle;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{
     Acl, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, CreateAcls as CreateAclsDecision, PatternType,
 };
@@ -18,9 +21,6 @@ use ottla_security::audit::{Actor, Change};
 use super::acls::{change_acls, require_authorizer};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::audit::settle;
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// The longest text that version 1 of DescribeAcls can tell.
 const TEXT_BYTES_MAX: usize = i16::MAX as usize;

@@ -5,6 +5,9 @@
 use std::sync::Arc;
 
 use ottla_base::{Lane, Principal, Timestamp, Uuid};
+use ottla_broker::audit::settle;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, CreateDelegationToken as Decision, DelegationToken, ScramCredentials};
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
@@ -16,9 +19,6 @@ use ottla_security::credentials::{fingerprint, token_credentials};
 use super::delegation_tokens::{admit, after, granted_ms, parts};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::audit::settle;
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// The largest number of renewers of a token.
 const RENEWERS_MAX: usize = 32;

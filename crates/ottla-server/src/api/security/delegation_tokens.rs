@@ -4,6 +4,9 @@ use std::future::Future;
 use std::sync::Arc;
 
 use ottla_base::{Principal, Timestamp};
+use ottla_broker::audit::settle;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::SetTokenExpiry;
 use ottla_net::Authenticated;
 use ottla_protocol::ErrorCode;
@@ -12,9 +15,6 @@ use ottla_security::audit::{Actor, Change, Refusal};
 use ottla_security::credentials::{TokenKey, fingerprint};
 
 use crate::api::handler::Call;
-use crate::audit::settle;
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// The key of tokens, for a client that may ask about them. Errors: DELEGATION_TOKEN_REQUEST_NOT_ALLOWED for a client that is anonymous or
 /// has logged in with a token, which could otherwise prolong itself for ever; DELEGATION_TOKEN_AUTH_DISABLED if there is no key.

@@ -5,6 +5,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use ottla_broker::audit::settle;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{Acl, AclFilter, AclOperation, DeleteAcls as DeleteAclsDecision, Error, RECORDS_PER_REQUEST_MAX};
 use ottla_protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
 use ottla_protocol::messages::{DeleteAclsRequest, DeleteAclsResponse};
@@ -13,9 +16,6 @@ use ottla_security::audit::{Actor, Attempt, Change};
 use super::acls::{change_acls, read_filter, require_authorizer};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::audit::settle;
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct DeleteAcls;
 

@@ -5,6 +5,8 @@
 use std::sync::Arc;
 
 use ottla_base::Lane;
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{Acl, AclOperation};
 use ottla_net::offload;
 use ottla_protocol::messages::delete_acls_request::DeleteAclsFilter;
@@ -14,8 +16,6 @@ use ottla_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
 use super::acls::{read_filter, require_authorizer};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct DescribeAcls;
 

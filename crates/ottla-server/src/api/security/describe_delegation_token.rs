@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_base::Principal;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, DelegationToken};
 use ottla_protocol::messages::describe_delegation_token_response::{
     DescribedDelegationToken, DescribedDelegationTokenRenewer,
@@ -20,7 +21,6 @@ use ottla_security::credentials::TokenKey;
 use super::delegation_tokens::{admit, parts};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::{Broker, wire};
 
 pub(crate) struct DescribeDelegationToken;
 

@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, ScramCredentials};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_user_scram_credentials_response::{
@@ -16,8 +18,6 @@ use ottla_protocol::messages::{
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct DescribeUserScramCredentials;
 

@@ -4,11 +4,11 @@
 
 use std::sync::Arc;
 
+use ottla_broker::Broker;
 use ottla_protocol::messages::{ExpireDelegationTokenRequest as Request, ExpireDelegationTokenResponse as Response};
 use ottla_security::audit::Change;
 
 use super::delegation_tokens::set_expiry;
-use crate::Broker;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 

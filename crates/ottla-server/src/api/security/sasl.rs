@@ -3,6 +3,7 @@
 //! An authentication ends in `ottla_security::sasl`, in front of the dispatcher. A request gets here if the listener has no SASL, or the
 //! client has authenticated already.
 
+use ottla_broker::wire;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
@@ -10,7 +11,6 @@ use ottla_protocol::messages::{
 
 use crate::api::access::Access;
 use crate::api::handler::{HandleFn, Handler, Outcome};
-use crate::wire;
 
 pub(crate) struct SaslHandshake;
 

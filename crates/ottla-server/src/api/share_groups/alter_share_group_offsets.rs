@@ -8,6 +8,10 @@
 use std::sync::Arc;
 
 use ottla_base::{Offset, PartitionIndex};
+use ottla_broker::error::Failure;
+use ottla_broker::groups::{CHANGE_WAIT_MAX, command_leaders};
+use ottla_broker::queues::check_group;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::GroupState;
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic as RequestedTopic;
@@ -22,11 +26,6 @@ use ottla_security::acl::{Resource, Rights};
 use super::refusals::result_of;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::Query;
-use crate::error::Failure;
-use crate::groups::{CHANGE_WAIT_MAX, command_leaders};
-use crate::queues::check_group;
-use crate::{Broker, wire};
 
 pub(crate) struct AlterShareGroupOffsets;
 
@@ -66,7 +65,7 @@ fn handle(
     if plan.commands.is_empty() {
         return Outcome::Done(AlterShareGroupOffsetsResponse::default().with_responses(plan.topics));
     }
-    let query = Query::on_group(broker, &group_id, |shard, now| match only_missing {
+    let query = broker.query_group(&group_id, |shard, now| match only_missing {
         true => shard.admit_new_queues(&group_id, &plan.names, now),
         false => shard.admit_queue_reset(&group_id, &plan.names, now),
     });

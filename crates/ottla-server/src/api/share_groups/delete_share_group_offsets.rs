@@ -5,6 +5,10 @@
 use std::sync::Arc;
 
 use ottla_base::TopicId;
+use ottla_broker::error::Failure;
+use ottla_broker::groups::queues_deleted;
+use ottla_broker::queues::check_group;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as Topic;
@@ -14,11 +18,6 @@ use ottla_security::acl::Resource;
 use super::refusals::result_of;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::Query;
-use crate::error::Failure;
-use crate::groups::queues_deleted;
-use crate::queues::check_group;
-use crate::{Broker, wire};
 
 pub(crate) struct DeleteShareGroupOffsets;
 
@@ -53,7 +52,7 @@ fn handle(
     if topic_ids.is_empty() {
         return Outcome::Done(response(named, &[]));
     }
-    let query = Query::on_group(broker, &group_id, |shard, now| shard.delete_queues(&group_id, &topic_ids, now));
+    let query = broker.query_group(&group_id, |shard, now| shard.delete_queues(&group_id, &topic_ids, now));
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::later(async move {
         let _memory = memory;

@@ -8,6 +8,10 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use ottla_base::{PartitionIndex, TopicId};
+use ottla_broker::error::Failure;
+use ottla_broker::groups::command_leaders;
+use ottla_broker::queues::check_group;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as RequestedGroup;
 use ottla_protocol::messages::describe_share_group_offsets_response::{
@@ -21,11 +25,6 @@ use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::Query;
-use crate::error::Failure;
-use crate::groups::command_leaders;
-use crate::queues::check_group;
-use crate::{Broker, wire};
 
 /// The longest time that a group waits for a partition that has no leader, or whose queues are loading.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -74,7 +73,7 @@ async fn topics(broker: &Broker, rights: &Rights, requested: &RequestedGroup) ->
     check_group(&broker.image(), group_id)?;
     rights.check(AclOperation::Describe, Resource::group(group_id))?;
     let Some(named) = &requested.topics else {
-        let known = Query::on_group(broker, group_id, |shard, _| shard.queue_topics(group_id)).acknowledged().await?;
+        let known = broker.query_group(group_id, |shard, _| shard.queue_topics(group_id)).acknowledged().await?;
         return Ok(visible_topics(&broker.image(), rights, &known.unwrap_or_default()));
     };
     let image = broker.image();

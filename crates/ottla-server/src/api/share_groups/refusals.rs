@@ -1,9 +1,8 @@
 //! The refusals of a share group's coordinator, in Kafka's words.
 
+use ottla_broker::error::Failure;
 use ottla_coordinator::Error;
 use ottla_protocol::ErrorCode;
-
-use crate::error::Failure;
 
 /// The result of a query about the group `group_id`, for a client that administers it.
 pub(super) fn result_of<R>(group_id: &str, reply: Result<Result<R, Error>, ErrorCode>) -> Result<R, Failure> {

@@ -4,6 +4,9 @@
 
 use std::sync::Arc;
 
+use ottla_broker::error::Failure;
+use ottla_broker::queues::check_group;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{ConsumerReply, Partitions, ShareHeartbeat, by_topic};
 use ottla_metadata::AclOperation;
 use ottla_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
@@ -11,11 +14,8 @@ use ottla_protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatRe
 use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
+use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond};
-use crate::error::Failure;
-use crate::queues::check_group;
-use crate::{Broker, wire};
 
 pub(crate) struct ShareGroupHeartbeat;
 
@@ -50,7 +50,7 @@ fn handle(
         client_host: wire::client_host(call.connection.peer_address),
         topics: request.subscribed_topic_names.map(|names| names.iter().map(|name| name.to_string()).collect()),
     };
-    let query = Query::on_group(broker, &beat.group_id, |shard, now| shard.share_heartbeat(&beat, now));
+    let query = broker.query_group(&beat.group_id, |shard, now| shard.share_heartbeat(&beat, now));
     respond(query, |reply| reply.map_or_else(refusal, response))
 }
 

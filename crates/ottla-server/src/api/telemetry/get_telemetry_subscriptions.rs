@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use ottla_base::Uuid;
+use ottla_broker::{Broker, wire};
 use ottla_net::timer;
 use ottla_protocol::messages::{self, GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse};
 use ottla_records::Compression;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::{Broker, wire};
 
 /// The codecs for metrics, in Kafka's order of preference.
 const CODECS: [Compression; 4] = [Compression::Zstd, Compression::Lz4, Compression::Gzip, Compression::Snappy];
@@ -34,7 +34,8 @@ fn handle(
         Uuid::ZERO => Uuid::random(&**broker.coordinators.entropy()),
         known => known,
     };
-    let terms = broker.telemetry.subscriptions.terms(&broker.image(), &call, instance_id);
+    let terms =
+        broker.telemetry.subscriptions.terms(&broker.image(), call.connection, call.client_id.as_deref(), instance_id);
     if let Err(error) = broker.telemetry.instances.lock().on_subscribe(&terms, timer::now()) {
         return Outcome::Done(GetTelemetrySubscriptionsResponse::default().with_error_code(error.code()));
     }

@@ -6,15 +6,15 @@
 use std::sync::Arc;
 
 use ottla_base::Uuid;
+use ottla_broker::Broker;
+use ottla_broker::telemetry::Push;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{PushTelemetryRequest, PushTelemetryResponse};
 use ottla_records::Compression;
 
-use crate::Broker;
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::telemetry::Push;
 
 pub(crate) struct PushTelemetry;
 
@@ -45,7 +45,8 @@ fn check(broker: &Broker, call: &Call<'_>, request: PushTelemetryRequest) -> Res
     if instance_id == Uuid::ZERO {
         return Err(ErrorCode::InvalidRequest);
     }
-    let terms = broker.telemetry.subscriptions.terms(&broker.image(), call, instance_id);
+    let terms =
+        broker.telemetry.subscriptions.terms(&broker.image(), call.connection, call.client_id.as_deref(), instance_id);
     let mut instances = broker.telemetry.instances.lock();
     instances.on_push(&terms, request.terminating, timer::now())?;
     let compression = match Compression::from_id(request.compression_type.cast_unsigned()) {

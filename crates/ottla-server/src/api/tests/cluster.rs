@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId};
+use ottla_broker::topics::internal::CLUSTER_METADATA;
+use ottla_broker::wire;
 use ottla_metadata::{
     AlterConfigs, ConfigChange, ConfigResource, FenceBroker, METADATA_FEATURE, ResourceChange, ShutDownBroker,
     TRANSACTION_FEATURE, UnregisterBroker,
@@ -26,8 +28,6 @@ use ottla_protocol::{ApiKey, BrokerClock, ErrorCode};
 
 use crate::api::table::served_versions;
 use crate::testing::{TestBroker, run};
-use crate::topics::internal::CLUSTER_METADATA;
-use crate::wire;
 
 /// Broker 1 and its cluster. The other brokers are registered and unfenced, and take no requests.
 struct Cluster {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ottla_base::{Entropy, LeaderEpoch, SeededEntropy};
+use ottla_broker::wire;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
@@ -11,7 +12,6 @@ use ottla_protocol::messages::{FetchRequest, FetchResponse};
 
 use super::requests::Story;
 use crate::testing::run;
-use crate::wire;
 
 /// With topic names.
 const VERSION: i16 = 12;

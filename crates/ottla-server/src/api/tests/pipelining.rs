@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ottla_base::BrokerId;
+use ottla_broker::wire;
 use ottla_net::{Session, timer};
 use ottla_protocol::ApiKey;
 use ottla_protocol::messages::create_topics_request::CreatableTopic;
@@ -12,7 +13,6 @@ use ottla_protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest, FetchRe
 use super::requests::{Story, producing, record};
 use crate::dispatch::pipelining::pipelined_behind;
 use crate::testing::{TestBroker, run};
-use crate::wire;
 
 const WITHIN: Duration = Duration::from_secs(10);
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ottla_base::{
     BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, Timestamp, TopicId,
 };
+use ottla_broker::wire;
 use ottla_net::{ConnectionInfo, Reply, timer};
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use ottla_protocol::messages::fetch_response::PartitionData;
@@ -14,7 +15,6 @@ use ottla_records::{BatchBuilder, Compression};
 use ottla_replica::{AckLevel, AssignedReplica, Assignment, PartitionSet, ProduceOptions, RequiredAcks};
 
 use crate::testing::{LedPartition, TestBroker, connection_to, run};
-use crate::wire;
 
 const VERSION: i16 = 17;
 const LEADER: BrokerId = BrokerId(1);

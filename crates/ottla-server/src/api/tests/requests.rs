@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, PartitionIndex, Timestamp};
+use ottla_broker::wire;
 use ottla_net::{Reply, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -15,7 +16,6 @@ use ottla_protocol::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest}
 use ottla_records::{BatchBuilder, Compression};
 
 use crate::testing::{LedPartition, TestBroker, connection_to, run};
-use crate::wire;
 
 const LATEST: i64 = -1;
 const MAX_TIMESTAMP: i64 = -3;

@@ -5,6 +5,8 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, PartitionIndex};
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{
     AclOperation, AlterPartitionReassignments as ReassignmentsDecision, Image, Partition, Reassignment,
 };
@@ -17,8 +19,6 @@ use ottla_protocol::messages::{AlterPartitionReassignmentsRequest, AlterPartitio
 use crate::api::access::Access;
 use crate::api::common::named_partitions::{NamedPartitions, by_topic};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct AlterPartitionReassignments;
 

@@ -9,6 +9,9 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, TopicName};
+use ottla_broker::error::Failure;
+use ottla_broker::topics::internal::{CONSUMER_OFFSETS, QUEUE_STATE, TRANSACTION_STATE};
+use ottla_broker::{Broker, streams, wire};
 use ottla_metadata::{AclOperation, CreatePartitions as CreatePartitionsDecision, Error, Image, NewPartitions};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_partitions_request::CreatePartitionsTopic;
@@ -18,11 +21,8 @@ use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
 use crate::api::common::by_topic::{TopicChange, outcomes, read_by_name, valid_changes};
+use crate::api::common::mutations::Mutations;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::quotas::mutations::Mutations;
-use crate::topics::internal::{CONSUMER_OFFSETS, QUEUE_STATE, TRANSACTION_STATE};
-use crate::{Broker, streams, wire};
 
 /// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const QUOTA_ERROR_FROM: i16 = 3;

@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::{TopicId, TopicName};
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, DeleteTopics as DeleteTopicsDecision, DeletedTopic, Error, Image, TopicReference};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_topics_response::DeletableTopicResult;
@@ -18,10 +20,8 @@ use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
 use crate::api::common::by_topic::{TopicChange, outcomes, valid_changes};
+use crate::api::common::mutations::Mutations;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::quotas::mutations::Mutations;
-use crate::{Broker, wire};
 
 /// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const QUOTA_ERROR_FROM: i16 = 5;

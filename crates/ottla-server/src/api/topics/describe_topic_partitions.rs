@@ -8,6 +8,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, TopicName};
+use ottla_broker::topics::internal::is_internal;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Image, Topic};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_topic_partitions_request::TopicRequest;
@@ -18,10 +20,8 @@ use ottla_protocol::messages::{self, DescribeTopicPartitionsRequest, DescribeTop
 use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
+use crate::api::common::client_view::ClientView;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::cluster::client_view::ClientView;
-use crate::topics::internal::is_internal;
-use crate::{Broker, wire};
 
 /// The version of Metadata whose descriptions of partitions this response has.
 const METADATA_VERSION: i16 = 13;

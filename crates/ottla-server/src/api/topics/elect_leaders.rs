@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{PartitionIndex, TopicId};
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{
     AclOperation, ElectLeaders as ElectLeadersDecision, ElectionReason, Error, RECORDS_PER_REQUEST_MAX,
 };
@@ -17,8 +19,6 @@ use ottla_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use crate::api::access::Access;
 use crate::api::common::named_partitions::{NamedPartitions, by_topic};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 /// Kafka's `ElectionType.PREFERRED`.
 const PREFERRED: i8 = 0;

@@ -5,6 +5,8 @@
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, PartitionIndex};
+use ottla_broker::error::Failure;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Partition, Topic};
 use ottla_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
@@ -13,8 +15,6 @@ use ottla_protocol::messages::{self, ListPartitionReassignmentsRequest, ListPart
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::{Broker, wire};
 
 pub(crate) struct ListPartitionReassignments;
 

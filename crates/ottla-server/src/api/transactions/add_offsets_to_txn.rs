@@ -6,6 +6,10 @@
 use std::sync::Arc;
 
 use ottla_base::TopicPartition;
+use ottla_broker::coordinators::{create_topic, partition_of};
+use ottla_broker::topics::internal::CONSUMER_OFFSETS;
+use ottla_broker::transactions::add_partitions_of_client;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::Producer;
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -14,10 +18,6 @@ use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{create_topic, partition_of};
-use crate::topics::internal::CONSUMER_OFFSETS;
-use crate::transactions::add_partitions_of_client;
-use crate::{Broker, wire};
 
 pub(crate) struct AddOffsetsToTxn;
 
@@ -47,7 +47,7 @@ async fn add(broker: &Broker, id: &str, producer: Producer, group_id: &str) -> R
         .await
         .map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
     let partition = partition_of_group(broker, group_id).ok_or(ErrorCode::CoordinatorNotAvailable)?;
-    add_partitions_of_client(broker, id, producer, &[partition]).await
+    add_partitions_of_client(&broker.transactions, id, producer, &[partition]).await
 }
 
 fn partition_of_group(broker: &Broker, group_id: &str) -> Option<TopicPartition> {

@@ -8,6 +8,9 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use ottla_base::{PartitionIndex, TopicPartition};
+use ottla_broker::topics::internal::is_internal;
+use ottla_broker::transactions::{AddPartitions, Stamp, add_partitions, add_partitions_of_client};
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
@@ -19,9 +22,6 @@ use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::topics::internal::is_internal;
-use crate::transactions::{AddPartitions, Stamp, add_partitions, add_partitions_of_client};
-use crate::{Broker, wire};
 
 /// The first version that brokers send.
 const OF_BROKERS_FROM: i16 = 4;
@@ -83,7 +83,12 @@ async fn add_for_client(broker: &Broker, rights: &Rights, request: &AddPartition
         Err(codes) => return codes,
     };
     let producer = wire::producer(request.v3_and_below_producer_id, request.v3_and_below_producer_epoch);
-    for_all(add_partitions_of_client(broker, id, producer, &partitions).await.err().unwrap_or(ErrorCode::None))
+    for_all(
+        add_partitions_of_client(&broker.transactions, id, producer, &partitions)
+            .await
+            .err()
+            .unwrap_or(ErrorCode::None),
+    )
 }
 
 async fn add_for_broker(broker: &Broker, transaction: &AddPartitionsToTxnTransaction) -> AddPartitionsToTxnResult {
@@ -105,7 +110,7 @@ async fn add_for_broker(broker: &Broker, transaction: &AddPartitionsToTxnTransac
                 partitions,
                 verify_only: transaction.verify_only,
             };
-            add_partitions(broker, &request).await
+            add_partitions(&broker.transactions, &request).await
         }
         Err(codes) => codes,
     };

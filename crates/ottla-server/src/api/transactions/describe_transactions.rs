@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::TopicPartition;
+use ottla_broker::{Broker, transactions, wire};
 use ottla_coordinator::Transaction;
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -18,7 +19,6 @@ use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::{Broker, transactions, wire};
 
 pub(crate) struct DescribeTransactions;
 
@@ -58,7 +58,8 @@ async fn describe(broker: &Broker, rights: &Rights, id: &str) -> TransactionStat
 
 async fn find(broker: &Broker, rights: &Rights, id: &str) -> Result<Transaction, ErrorCode> {
     rights.check(AclOperation::Describe, Resource::transactional_id(id))?;
-    let found = transactions::run(broker, id, Duration::ZERO, |shard, id, _, _| shard.describe(id)).await?;
+    let found =
+        transactions::run(&broker.transactions, id, Duration::ZERO, |shard, id, _, _| shard.describe(id)).await?;
     found.ok_or(ErrorCode::TransactionalIdNotFound)
 }
 

@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use ottla_broker::transactions::{self, HOLD_MAX};
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{EndTransaction, Producer, TransactionVersion};
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -14,8 +16,6 @@ use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::transactions::{self, HOLD_MAX};
-use crate::{Broker, wire};
 
 /// The first version that raises the epoch.
 const RAISES_EPOCH_FROM: i16 = 5;
@@ -45,7 +45,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: EndTxnRequest) -> Outco
     };
     let broker = broker.clone();
     Outcome::begun(async move {
-        let ended = transactions::run(&broker, &id, HOLD_MAX, |shard, id, new_id, now| {
+        let ended = transactions::run(&broker.transactions, &id, HOLD_MAX, |shard, id, new_id, now| {
             shard.end_transaction(id, end, new_id, now)
         });
         response(ended.await)

@@ -9,6 +9,8 @@
 use std::sync::Arc;
 
 use ottla_base::{ProducerEpoch, ProducerId};
+use ottla_broker::transactions::{self, HOLD_MAX};
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{InitProducer, Producer};
 use ottla_metadata::{AclOperation, AclResourceType};
 use ottla_protocol::ErrorCode;
@@ -17,8 +19,6 @@ use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::transactions::{self, HOLD_MAX};
-use crate::{Broker, wire};
 
 pub(crate) struct InitProducerId;
 
@@ -70,7 +70,10 @@ async fn init_transactional(broker: &Broker, id: &str, init: InitProducer) -> Re
     if !id.is_empty() {
         transactions::check_enabled(&broker.image()).map_err(|failure| failure.code)?;
     }
-    transactions::run(broker, id, HOLD_MAX, |shard, id, new_id, now| shard.init_producer(id, init, new_id, now)).await
+    transactions::run(&broker.transactions, id, HOLD_MAX, |shard, id, new_id, now| {
+        shard.init_producer(id, init, new_id, now)
+    })
+    .await
 }
 
 fn response(producer: Result<Producer, ErrorCode>) -> InitProducerIdResponse {

@@ -8,6 +8,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_base::Timestamp;
+use ottla_broker::coordinators::{Hosted, Query, Unacknowledged};
+use ottla_broker::transactions::TransactionCoordinator;
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{Transaction, TransactionState};
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -19,10 +22,8 @@ use ottla_security::acl::Resource;
 use ottla_settings::Pattern;
 
 use crate::api::access::Access;
+use crate::api::common::queries::respond_to_all;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Hosted, Query, Unacknowledged, respond_to_all};
-use crate::transactions::TransactionCoordinator;
-use crate::{Broker, wire};
 
 /// The states that Kafka knows, and that no client ever sees.
 const PASSING_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];

@@ -7,6 +7,9 @@
 use std::sync::Arc;
 
 use ottla_base::{Offset, PartitionIndex, ProducerEpoch, ProducerId};
+use ottla_broker::coordinators::Query;
+use ottla_broker::transactions::{Generation, Writer, verify_partition};
+use ottla_broker::{Broker, wire};
 use ottla_coordinator::{CommitOffsets, ItemResults, OffsetToCommit, Producer};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
@@ -19,10 +22,8 @@ use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
 use crate::api::common::by_partition::RequestedPartitions;
+use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::coordinators::{Query, respond};
-use crate::transactions::{Generation, Writer, verify_partition};
-use crate::{Broker, wire};
 
 pub(crate) struct TxnOffsetCommit;
 
@@ -71,8 +72,10 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: TxnOffsetCommitRequest)
     };
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::Unfinished(Box::pin(async move {
-        let enlisted =
-            verify_partition(&broker, &writer, &[partition]).await.pop().expect("there is a result for the partition");
+        let enlisted = verify_partition(&broker.transactions, &writer, &[partition])
+            .await
+            .pop()
+            .expect("there is a result for the partition");
         let query = match enlisted {
             Ok(guard) => shard.commit_in_transaction(&commit, producer, Some(&guard)),
             Err(failure) => Query::refused(failure.code),

@@ -8,6 +8,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::{PartitionIndex, ProducerEpoch, ProducerId};
+use ottla_broker::partitions::acknowledged;
+use ottla_broker::transactions::{Stamp, markers};
+use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::timer;
 use ottla_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
@@ -21,10 +24,7 @@ use ottla_replica::{AppendResult, Marker, MarkerTerms, Partition};
 use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
-use crate::api::acknowledged;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::transactions::{Stamp, markers};
-use crate::{Broker, wire};
 
 /// The time that the markers of a request have to reach all in-sync replicas.
 const ACKNOWLEDGEMENT_MAX: Duration = Duration::from_secs(5);
@@ -89,7 +89,7 @@ async fn append(
         has_raised_epoch: transaction_version(marker) >= 2,
     };
     let terms = MarkerTerms { leader_epoch: stamp.map(|it| it.leader_epoch), sender: stamp.map(|it| it.sender) };
-    let appended = markers::write(broker, &partition, marker, terms).await?;
+    let appended = markers::write(&broker.transactions, &partition, marker, terms).await?;
     Ok((partition, appended))
 }
 

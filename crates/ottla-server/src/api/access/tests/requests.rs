@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use ottla_broker::wire::{text, topic_name};
 use ottla_metadata::AclOperation::{All, Create, Read};
 use ottla_metadata::AclPermission::{Allow, Deny};
 use ottla_net::{Reply, timer};
@@ -14,7 +15,6 @@ use ottla_security::audit::Stream;
 use crate::api::access::cases::cases;
 use crate::api::access::testing::{ANONYMOUS, SUPER_USER, TOPIC, World, batch, message, topic};
 use crate::testing::{connection_to, run};
-use crate::wire::{text, topic_name};
 
 const REFUSED: i16 = ErrorCode::TopicAuthorizationFailed.code();
 

@@ -1,5 +1,6 @@
 //! Every API in every version, as an anonymous, a wrong, a denied, an allowed and a super user. `docs/reference/permissions.md` lists them.
 
+use ottla_broker::wire;
 use ottla_metadata::AclOperation::{
     self, All, Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, Read, Write,
 };
@@ -13,7 +14,6 @@ use crate::api::access::cases::{Case, Denial, cases};
 use crate::api::access::testing::{ANONYMOUS, Right, SUPER_USER, TRANSACTION, World};
 use crate::api::tests::docs::assert_fresh;
 use crate::testing::run;
-use crate::wire;
 
 #[test]
 fn every_api_and_version_answers_each_kind_of_user_as_the_table_says() {

@@ -17,6 +17,10 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use ottla_base::{Lane, PartitionIndex, wakeups};
+use ottla_broker::error::Failure;
+use ottla_broker::partitions::acknowledged;
+use ottla_broker::topics::internal::is_internal;
+use ottla_broker::{Broker, queues, streams, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::{ConnectionInfo, MemoryPermit, offload, timer};
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -29,13 +33,9 @@ use ottla_replica::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 use ottla_security::acl::Resource;
 
 use self::transaction::Transaction;
-pub(crate) use self::transaction::VerificationMemory;
 use crate::api::access::Access;
+use crate::api::common::current_leaders::{CurrentLeaders, is_due};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::cluster::current_leaders::{CurrentLeaders, is_due};
-use crate::error::Failure;
-use crate::topics::internal::is_internal;
-use crate::{Broker, queues, streams, wire};
 
 pub(crate) struct Produce;
 
@@ -131,7 +131,7 @@ struct ResponseOffsets {
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outcome<ProduceResponse> {
     if request.unknown_tagged_fields.contains_key(&tags::QUEUE_PROOF) {
-        return Outcome::later(queues::serve_letters(broker, call, request));
+        return Outcome::later(queues::serve_letters(broker, &call.rights, call.connection, call.memory, request));
     }
     let ProduceRequest { acks, timeout_ms, topic_data, transactional_id, .. } = request;
     let topics: Vec<_> = topic_data.into_iter().map(|data| TopicOutcome::new(broker, &call, data)).collect();
@@ -281,18 +281,6 @@ fn respond_when_acknowledged(mut outcomes: Vec<TopicOutcome>, timeout_ms: i32) -
         }
         response(outcomes)
     })
-}
-
-/// Waits until every in-sync replica has the batch. Has no deadline: the caller sets one.
-pub(crate) async fn acknowledged(partition: &Partition, appended: &AppendResult) -> Result<(), Failure> {
-    loop {
-        // The wait is created before the check, so that it does not miss an interruption between the check and the await.
-        let wait = partition.wait_for_high_watermark(appended.end_offset);
-        if partition.is_acknowledged(appended)? {
-            return Ok(());
-        }
-        wait.await;
-    }
 }
 
 impl TopicOutcome {

@@ -7,48 +7,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ottla_base::{PartitionIndex, TopicId};
+use ottla_broker::Broker;
+use ottla_broker::error::Failure;
+use ottla_broker::transactions::{Generation, Writer, verify_partition};
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::produce_request::PartitionProduceData;
 use ottla_records::Header;
 use ottla_replica::{Partition, TransactionGuard};
 use ottla_security::acl::Resource;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::TopicOutcome;
-use crate::Broker;
 use crate::api::Call;
-use crate::error::Failure;
-use crate::transactions::{Generation, Writer, verify_partition};
-
-/// The most bytes of records that wait for coordinators. A larger request may wait alone.
-const WAITING_BYTES_MAX: u32 = 64 << 20;
-
-/// The memory of the requests that wait for a coordinator. They give back their part of `queued.max.request.bytes`: the coordinator's
-/// answer depends on requests of other brokers, which need that memory.
-#[derive(Debug)]
-pub(crate) struct VerificationMemory(Arc<Semaphore>);
-
-impl Default for VerificationMemory {
-    fn default() -> VerificationMemory {
-        VerificationMemory(Arc::new(Semaphore::new(WAITING_BYTES_MAX as usize)))
-    }
-}
-
-impl VerificationMemory {
-    /// Takes room for the batches of `topics`. Errors: NOT_ENOUGH_REPLICAS, after which producers try again.
-    fn enter(&self, topics: &[TopicOutcome]) -> Result<OwnedSemaphorePermit, Failure> {
-        let batches = topics.iter().flat_map(|topic| topic.remaining.as_slice());
-        let bytes: usize = batches.map(|batch| size_of_val(batch) + batch.records.as_ref().map_or(0, Bytes::len)).sum();
-        let entered = self.0.clone().try_acquire_many_owned(bytes.min(WAITING_BYTES_MAX as usize) as u32);
-        entered.map_err(|_| {
-            Failure::new(
-                ErrorCode::NotEnoughReplicas,
-                "too many batches are waiting for their transaction coordinators",
-            )
-        })
-    }
-}
 
 /// The transaction in which a request writes.
 #[derive(Debug)]
@@ -57,15 +28,15 @@ pub(super) struct Transaction {
     guards: BTreeMap<(TopicId, PartitionIndex), Result<TransactionGuard, Failure>>,
     /// The partitions about which the coordinator is still to be asked.
     unconfirmed: Vec<Arc<Partition>>,
-    /// The request's part of the [`VerificationMemory`], if there were such partitions.
-    room: Option<OwnedSemaphorePermit>,
+    /// The request's part of the `VerificationMemory`, if there were such partitions.
+    memory: Option<OwnedSemaphorePermit>,
 }
 
 impl Transaction {
     /// Takes the guards for the batches of `topics`. `None` if no batch is transactional.
     ///
     /// Errors, which are those of all batches: TRANSACTIONAL_ID_AUTHORIZATION_FAILED, INVALID_PRODUCER_ID_MAPPING if the batches are of
-    /// several producers, and that of a full [`VerificationMemory`].
+    /// several producers, and that of a full `VerificationMemory`.
     pub(super) fn of(
         broker: &Broker,
         call: &Call<'_>,
@@ -83,7 +54,7 @@ impl Transaction {
             _ => Generation::Implicit,
         };
         let writer = Writer { transactional_id: transactional_id.to_owned(), producer_id, producer_epoch, generation };
-        let mut transaction = Transaction { writer, guards: BTreeMap::new(), unconfirmed: Vec::new(), room: None };
+        let mut transaction = Transaction { writer, guards: BTreeMap::new(), unconfirmed: Vec::new(), memory: None };
         for (topic, index, header) in batches {
             if (header.producer_id, header.producer_epoch) != (producer_id, producer_epoch) {
                 return Err(Failure::new(
@@ -97,7 +68,10 @@ impl Transaction {
             }
         }
         if transaction.needs_coordinator() {
-            transaction.room = Some(broker.transactions.verification_memory.enter(topics)?);
+            let batches = topics.iter().flat_map(|topic| topic.remaining.as_slice());
+            let bytes: usize =
+                batches.map(|batch| size_of_val(batch) + batch.records.as_ref().map_or(0, Bytes::len)).sum();
+            transaction.memory = Some(broker.transactions.verification_memory.reserve(bytes)?);
         }
         Ok(Some(transaction))
     }
@@ -119,7 +93,9 @@ impl Transaction {
     /// Has the coordinator verify or add the partitions in which the transaction begins.
     pub(super) async fn confirm(mut self, broker: &Arc<Broker>) -> Transaction {
         let partitions = std::mem::take(&mut self.unconfirmed);
-        for (partition, guard) in partitions.iter().zip(verify_partition(broker, &self.writer, &partitions).await) {
+        for (partition, guard) in
+            partitions.iter().zip(verify_partition(&broker.transactions, &self.writer, &partitions).await)
+        {
             self.guards.insert(key(partition), guard.map_err(|failure| for_producers(failure, self.writer.generation)));
         }
         self

@@ -10,6 +10,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, PartitionIndex, TopicName};
+use ottla_broker::error::Failure;
+use ottla_broker::topics::internal::CLUSTER_METADATA;
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, CreateTopics as CreateTopicsDecision, CreatedTopic, Error, Image, NewTopic};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_topics_request::CreatableTopic;
@@ -20,12 +23,9 @@ use ottla_settings::{Layers, TopicSettings, describe_topic};
 
 use crate::api::access::Access;
 use crate::api::common::by_topic::{TopicChange, outcomes, read_by_name, valid_changes};
+use crate::api::common::mutations::Mutations;
 use crate::api::configs::describe_configs::source_code;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::error::Failure;
-use crate::quotas::mutations::Mutations;
-use crate::topics::internal::CLUSTER_METADATA;
-use crate::{Broker, wire};
 
 /// The first version that knows THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const QUOTA_ERROR_FROM: i16 = 6;

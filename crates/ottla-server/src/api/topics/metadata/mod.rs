@@ -13,6 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerId, TopicId, TopicName};
+use ottla_broker::topics::auto_creation::is_creatable;
+use ottla_broker::topics::internal::is_internal;
+use ottla_broker::topics::{auto_creation, propagation};
+use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Image, Topic};
 use ottla_net::{ConnectionInfo, timer};
 use ottla_protocol::ErrorCode;
@@ -22,13 +26,9 @@ use ottla_protocol::messages::{self, MetadataRequest, MetadataResponse};
 use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;
+use crate::api::common::client_view::ClientView;
+use crate::api::common::mutations::charge_auto_creation;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
-use crate::cluster::client_view::ClientView;
-use crate::quotas::mutations::charge_auto_creation;
-use crate::topics::auto_creation::is_creatable;
-use crate::topics::internal::is_internal;
-use crate::topics::{auto_creation, propagation};
-use crate::{Broker, wire};
 
 /// The time for which a broker that is cut off answers a client that looks for leaders. An operator's command is done by then.
 const CUT_OFF_PATIENCE: Duration = Duration::from_millis(500);

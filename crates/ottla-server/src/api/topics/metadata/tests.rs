@@ -6,6 +6,7 @@ use ottla_base::{
     BrokerEpoch, BrokerId, DirectoryId, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex,
     TopicPartition, Uuid,
 };
+use ottla_broker::cluster::endpoints::EndpointResolver;
 use ottla_metadata::{
     ClusterIdRecord, LeaderRecoveryState, LevelRanges, Listener, PartitionRecord, Record, RegisterBrokerRecord,
     TopicRecord,
@@ -15,7 +16,6 @@ use ottla_protocol::{ApiKey, Response};
 
 use super::*;
 use crate::api::table::served_versions;
-use crate::cluster::endpoints::EndpointResolver;
 use crate::testing::{TestBroker, connection_to, run, settings};
 
 const NEAR: BrokerId = BrokerId(1);

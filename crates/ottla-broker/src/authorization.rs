@@ -1,0 +1,43 @@
+//! [`Authorization`]: gives each request its rights, by the ACLs that this broker has applied.
+
+use ottla_net::ConnectionInfo;
+use ottla_protocol::ApiKey;
+use ottla_security::acl::{Authorizer, Rights};
+use ottla_security::audit::Audit;
+
+use crate::{ClusterView, PublishedImage};
+
+/// The authorizer and the audit log.
+pub struct Authorization {
+    authorizer: Authorizer,
+    audit: Audit,
+    published: PublishedImage,
+}
+
+impl Authorization {
+    /// Authorizes by the ACLs of `cluster`.
+    pub fn new(authorizer: Authorizer, audit: Audit, cluster: &ClusterView) -> Authorization {
+        Authorization { authorizer, audit, published: cluster.published().clone() }
+    }
+
+    /// The rights of a client in a request that arrives now. A broker has no clients before it has caught up with the metadata.
+    #[inline]
+    pub fn rights(&self, connection: &ConnectionInfo, api: ApiKey) -> Rights {
+        self.authorizer.rights(connection, api.name(), || Some(self.published.get().acls.clone()))
+    }
+
+    /// The rights of a Redis client in a command that arrives now.
+    pub(crate) fn rights_of_redis(&self, connection: &ConnectionInfo) -> Rights {
+        self.authorizer.rights(connection, "Redis", || Some(self.published.get().acls.clone()))
+    }
+
+    /// The current rights of a request that has waited; `None` if the ACLs have not changed since it got `rights`.
+    pub fn renew(&self, rights: &Rights) -> Option<Rights> {
+        rights.renewed(|| self.published.get().acls.clone())
+    }
+
+    /// The audit log.
+    pub fn audit(&self) -> &Audit {
+        &self.audit
+    }
+}

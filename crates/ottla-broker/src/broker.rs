@@ -1,0 +1,188 @@
+//! [`Broker`]: assembles the services of a node.
+//!
+//! It has no logic of its own. A handler gets the whole broker, and a service keeps only the parts that it uses.
+
+use std::fmt;
+use std::sync::Arc;
+
+use ottla_base::{BrokerId, Clock, Workers};
+use ottla_coordinator::{GroupShard, Now, Outcome};
+use ottla_metadata::Image;
+use ottla_net::TaskScope;
+use ottla_net::transport::Transport;
+use ottla_protocol::ApiKey;
+use ottla_settings::BrokerSettings;
+
+use crate::cluster::BrokerLiveness;
+use crate::cluster::inter_broker::InterBroker;
+use crate::cluster::known_brokers::KnownBrokers;
+use crate::cluster::lost_leaders::LostLeaders;
+use crate::configs::ConfigManager;
+use crate::coordinators::{Query, ReplicaWriter};
+use crate::fetch::FetchState;
+use crate::metrics::request_errors::RequestErrors;
+use crate::metrics::request_times::RequestTimes;
+use crate::queues::Queues;
+use crate::streams::Streams;
+use crate::topics::creation::TopicCreator;
+use crate::transactions::Transactions;
+use crate::{
+    Authorization, BrokerConfig, ClusterView, ControllerChannel, Coordinators, LogDirs, Partitions, Quotas, Reports,
+    RequestMetrics, Telemetry,
+};
+
+/// The parts that the request handlers share. A node has one.
+pub struct Broker {
+    /// The broker's settings.
+    pub config: BrokerConfig,
+    /// Alters dynamic settings.
+    pub config_manager: ConfigManager,
+    /// The metadata that this broker has applied.
+    pub cluster: ClusterView,
+    /// The brokers that have just crashed.
+    pub liveness: BrokerLiveness,
+    /// The authorizer and the audit log.
+    pub authorization: Arc<Authorization>,
+    /// The channel to the active controller.
+    pub controller: ControllerChannel,
+    /// The connections to other brokers.
+    pub inter_broker: InterBroker,
+    /// Creates topics and partitions.
+    pub topic_creator: Arc<TopicCreator>,
+    /// The replicas on this broker.
+    pub partitions: Partitions,
+    /// The log directories that hold them.
+    pub log_dirs: LogDirs,
+    /// The state that Fetch requests share.
+    pub fetch: Arc<FetchState>,
+    /// The groups and transactions that this broker coordinates.
+    pub coordinators: Arc<Coordinators>,
+    /// Producer ids, verification and markers.
+    pub transactions: Arc<Transactions>,
+    /// The progress of share groups in the partitions that this broker leads.
+    pub queues: Arc<Queues>,
+    /// The Redis streams that this broker leads.
+    pub streams: Streams,
+    /// The quotas of clients.
+    pub quotas: Arc<Quotas>,
+    /// The metrics that clients have pushed.
+    pub telemetry: Telemetry,
+    /// The durations and errors of requests.
+    pub request_metrics: RequestMetrics,
+    /// The lag of groups, and the history of the traffic.
+    pub reports: Reports,
+    clock: Arc<dyn Clock>,
+    workers: Arc<dyn Workers>,
+}
+
+/// The parts of a [`Broker`] that the node provides.
+pub struct BrokerParts {
+    /// The broker's settings.
+    pub config: BrokerConfig,
+    /// The metadata that the broker has applied.
+    pub cluster: ClusterView,
+    /// The authorizer and the audit log.
+    pub authorization: Arc<Authorization>,
+    /// The channel to the active controller.
+    pub controller: ControllerChannel,
+    /// The replicas on this broker.
+    pub partitions: Partitions,
+    /// The log directories that hold them.
+    pub log_dirs: LogDirs,
+    /// The groups and transactions that this broker coordinates.
+    pub coordinators: Arc<Coordinators>,
+    /// The leaders that have probably just died.
+    pub lost_leaders: LostLeaders,
+    /// The node's clock.
+    pub clock: Arc<dyn Clock>,
+    /// Runs blocking work, such as reading data that is not in memory.
+    pub workers: Arc<dyn Workers>,
+    /// The APIs whose requests are timed, sorted by key.
+    pub served_apis: Vec<ApiKey>,
+    /// Connects to the inter-broker listener of other brokers.
+    pub to_brokers: Arc<dyn Transport>,
+    /// The scope of the connections to other brokers, and of other work that outlasts a request.
+    pub scope: TaskScope,
+}
+
+impl Broker {
+    /// A broker made of `parts`.
+    pub fn new(parts: BrokerParts) -> Broker {
+        let inter_broker = InterBroker {
+            cluster: parts.cluster.clone(),
+            transport: parts.to_brokers.clone(),
+            scope: parts.scope.clone(),
+        };
+        Broker {
+            config_manager: ConfigManager::new(&parts),
+            topic_creator: Arc::new(TopicCreator::new(&inter_broker, &parts.controller, &parts.log_dirs)),
+            fetch: Arc::new(FetchState::new(&parts)),
+            transactions: Arc::new(Transactions::new(&parts, &inter_broker)),
+            queues: Arc::new(Queues::new(&inter_broker, parts.clock.clone())),
+            streams: Streams::default(),
+            quotas: Arc::new(Quotas::new(&parts.config, parts.cluster.published().clone())),
+            telemetry: Telemetry::default(),
+            reports: Reports::new(parts.clock.now()),
+            request_metrics: RequestMetrics {
+                times: RequestTimes::new(parts.served_apis),
+                errors: RequestErrors::default(),
+            },
+            liveness: BrokerLiveness { known_brokers: KnownBrokers::default(), lost_leaders: parts.lost_leaders },
+            inter_broker,
+            config: parts.config,
+            cluster: parts.cluster,
+            authorization: parts.authorization,
+            controller: parts.controller,
+            partitions: parts.partitions,
+            log_dirs: parts.log_dirs,
+            coordinators: parts.coordinators,
+            clock: parts.clock,
+            workers: parts.workers,
+        }
+    }
+
+    /// Runs `operation` on the coordinator of `group_id`. The query fails if that is not this node.
+    pub fn query_group<R>(
+        &self,
+        group_id: &str,
+        operation: impl FnOnce(&mut GroupShard<ReplicaWriter>, Now) -> Outcome<R>,
+    ) -> Query<R> {
+        Query::on_group(&self.coordinators, &self.cluster, group_id, operation)
+    }
+
+    /// Shorthand for [`ClusterView::broker_id`].
+    #[inline]
+    pub fn broker_id(&self) -> BrokerId {
+        self.cluster.broker_id()
+    }
+
+    /// Shorthand for [`ClusterView::image`].
+    #[inline]
+    pub fn image(&self) -> Arc<Image> {
+        self.cluster.image()
+    }
+
+    /// Shorthand for [`BrokerConfig::at_startup`].
+    #[inline]
+    pub fn settings(&self) -> &BrokerSettings {
+        self.config.at_startup()
+    }
+
+    /// The node's clock.
+    #[inline]
+    pub fn clock(&self) -> &dyn Clock {
+        &*self.clock
+    }
+
+    /// The workers for blocking work.
+    #[inline]
+    pub fn workers(&self) -> &Arc<dyn Workers> {
+        &self.workers
+    }
+}
+
+impl fmt::Debug for Broker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Broker({})", self.broker_id())
+    }
+}

@@ -1,0 +1,107 @@
+//! [`ReplicaWriter`]: appends a shard's records to its partition, and reads them back when the shard is loaded.
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ottla_base::{Clock, LeaderEpoch, Offset};
+use ottla_coordinator::{AppendError, PartitionWriter, ReadError};
+use ottla_records::{Batch, ValidationError, batches};
+use ottla_replica::{Error, Partition};
+use ottla_storage::{Access, ReadRequest};
+
+/// Writes to a replica that this node leads. Reads are not limited by the high watermark.
+pub struct ReplicaWriter {
+    partition: Arc<Partition>,
+    clock: Arc<dyn Clock>,
+    read_bytes_max: usize,
+}
+
+impl ReplicaWriter {
+    /// A writer that reads about `read_bytes_max` bytes at a time.
+    pub(crate) fn new(partition: Arc<Partition>, clock: Arc<dyn Clock>, read_bytes_max: usize) -> ReplicaWriter {
+        ReplicaWriter { partition, clock, read_bytes_max }
+    }
+}
+
+impl PartitionWriter for ReplicaWriter {
+    fn append(&mut self, leader_epoch: LeaderEpoch, batch: Batch) -> Result<Offset, AppendError> {
+        match self.partition.append_as_coordinator(batch.bytes().clone(), leader_epoch, self.clock.wall()) {
+            Ok(appended) => Ok(appended.end_offset),
+            Err(error) => Err(refusal(error)),
+        }
+    }
+
+    fn read(&mut self, from: Offset) -> Result<Bytes, ReadError> {
+        self.partition.leader_epoch().map_err(|_| ReadError::NotLeader)?;
+        if self.partition.with_log(|log| log.corrupt_at()).is_some() {
+            // Without the corrupt records, an older record would pass for the last one of its key.
+            return Err(ReadError::Storage);
+        }
+        let log = self.partition.log();
+        let read = log.read(ReadRequest {
+            from: from.max(log.log_start_offset()),
+            up_to: Offset::MAX,
+            bytes_max: self.read_bytes_max,
+            at_least_one_batch: true,
+            access: Access::Copy,
+        });
+        let read = read.map_err(|error| {
+            tracing::error!(
+                code = "coordinator-load-failed",
+                partition = %self.partition.topic_partition(),
+                %error,
+                "failed to read coordinator partition"
+            );
+            ReadError::Storage
+        })?;
+        whole_batches(read.bytes)
+    }
+}
+
+/// Cuts off an incomplete batch at the end, which a read may return. Errors: the first batch is malformed.
+fn whole_batches(bytes: Bytes) -> Result<Bytes, ReadError> {
+    let mut len = 0;
+    for batch in batches(bytes.clone()) {
+        match batch {
+            Ok(batch) => len += batch.bytes().len(),
+            Err(_) if len > 0 => break,
+            Err(malformed) => return Err(malformed.into()),
+        }
+    }
+    Ok(bytes.slice(..len))
+}
+
+fn refusal(error: Error) -> AppendError {
+    match error {
+        Error::NotLeader | Error::Deleted | Error::FencedLeaderEpoch { .. } | Error::UnknownLeaderEpoch { .. } => {
+            AppendError::NotLeader
+        }
+        Error::NotEnoughReplicas(_) | Error::NotEnoughReplicasAfterAppend(_) => AppendError::NotEnoughReplicas,
+        Error::Invalid(ValidationError::TooLarge { .. } | ValidationError::LargerThanSegment { .. })
+        | Error::Log(ottla_storage::Error::LargerThanSegment { .. }) => AppendError::TooLarge,
+        Error::DirectoryOffline(_) => AppendError::Storage,
+        // The operator has been told of the disk.
+        error if error.is_no_space() => AppendError::DiskFull,
+        Error::Log(_)
+        | Error::Invalid(_)
+        | Error::NoTransaction { .. }
+        | Error::OnlyCompacted
+        | Error::QueueFull { .. }
+        | Error::StreamNotLoaded
+        | Error::StreamAhead
+        | Error::LogEndMoved
+        | Error::WouldBlock
+        | Error::OffsetOutOfRange { .. }
+        | Error::OffsetNotAvailable { .. } => {
+            tracing::error!(code = "coordinator-write-failed", %error, "failed to append to coordinator partition");
+            AppendError::Storage
+        }
+    }
+}
+
+impl fmt::Debug for ReplicaWriter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ReplicaWriter({})", self.partition.topic_partition())
+    }
+}

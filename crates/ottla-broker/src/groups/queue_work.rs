@@ -1,0 +1,218 @@
+//! [`tend_queues`]: has the partitions' leaders create and delete the queues of the share groups that this node coordinates.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use ottla_base::{Lane, Offset, PartitionIndex, TopicId};
+use ottla_coordinator::{QueueChange, QueueWork};
+use ottla_metadata::Image;
+use ottla_net::{offload, timer};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::queue::{COMMANDS_MAX, QueueAction, QueueCommand, QueueResult};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+
+use super::hosted::HostedShard;
+use crate::Broker;
+use crate::coordinators::{Leadership, Query};
+use crate::error::Failure;
+use crate::queues::run_commands;
+
+/// The pause after commands that have failed. It doubles with each further attempt, up to [`PAUSE_MAX`].
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// The least time between two searches for added partitions, each of which visits all topics.
+const SEARCH_PAUSE: Duration = Duration::from_millis(100);
+
+/// The longest time that a request waits for changes to queues. The requests have no timeout of their own, and clients give up after 30 s.
+pub const CHANGE_WAIT_MAX: Duration = Duration::from_secs(20);
+
+/// The groups that have work for leaders, and that [`tend_queues`] has not taken yet. A shard asks for one task for a group at a time.
+#[derive(Debug, Default)]
+pub(super) struct QueueTasks {
+    untaken: Mutex<Vec<(Arc<str>, Leadership)>>,
+    added: Notify,
+    /// Changes whenever a task has made an attempt.
+    attempted: watch::Sender<()>,
+}
+
+impl QueueTasks {
+    /// Asks for a task for each of `group_ids`, which are in the shard of `leadership`.
+    pub(super) fn add(&self, group_ids: Vec<Arc<str>>, leadership: &Leadership) {
+        if !group_ids.is_empty() {
+            self.untaken.lock().extend(group_ids.into_iter().map(|group_id| (group_id, leadership.clone())));
+            self.added.notify_one();
+        }
+    }
+
+    fn take(&self) -> Vec<(Arc<str>, Leadership)> {
+        std::mem::take(&mut *self.untaken.lock())
+    }
+}
+
+/// Does the work that the share groups of `broker` have for leaders, each group at its own pace. Never returns.
+pub async fn tend_queues(broker: Arc<Broker>) {
+    tokio::join!(run_tasks(&broker), follow_added_partitions(&broker));
+}
+
+/// Has the shards look for work whenever a topic has got more partitions. Returns when the node stops.
+async fn follow_added_partitions(broker: &Arc<Broker>) {
+    let mut images = broker.cluster.published().clone();
+    let mut known = images.get();
+    while images.changed().await {
+        let before = std::mem::replace(&mut known, images.get());
+        // A topic may have been created and extended between two images.
+        let count_before = |topic_id| before.topics.by_id(topic_id).map_or(1, |topic| topic.partitions.len());
+        if known.topics.iter().any(|topic| topic.partitions.len() > count_before(topic.topic_id)) {
+            let shards = broker.coordinators.groups.all();
+            // A shard that is loading may have searched an older image.
+            join_all(shards.iter().map(|shard| shard.loaded())).await;
+            let find = move || shards.iter().for_each(|shard| _ = shard.execute(|shard, _| shard.find_queue_work()));
+            offload(&**broker.workers(), Lane::Groups, find).await;
+        }
+        timer::sleep(SEARCH_PAUSE).await;
+    }
+}
+
+async fn run_tasks(broker: &Arc<Broker>) {
+    let tasks = &broker.coordinators.groups.shared().queue_tasks;
+    let mut under_way = FuturesUnordered::new();
+    loop {
+        under_way.extend(tasks.take().into_iter().map(|(group_id, leadership)| tend(broker, group_id, leadership)));
+        tokio::select! {
+            biased;
+            () = tasks.added.notified() => {}
+            Some(()) = under_way.next() => {}
+        }
+    }
+}
+
+/// Repeats a group's work until none is left, or until the shard ends. The next coordinator then finds the work in the log.
+async fn tend(broker: &Arc<Broker>, group_id: Arc<str>, leadership: Leadership) {
+    // A shard begins before the node publishes the image that made it the leader. An older image may lack a topic of the group, which
+    // would count as deleted.
+    let (topic_id, index) = (leadership.partition.topic_id(), leadership.partition.topic_partition().partition);
+    let leader_epoch = leadership.leader_epoch;
+    let has_leadership =
+        move |image: &Image| image.partition(topic_id, index).is_some_and(|it| it.leader_epoch >= leader_epoch);
+    broker.cluster.published().satisfies(has_leadership).await;
+    let groups = &broker.coordinators.groups;
+    let mut pause = PAUSE_MIN;
+    while let Some(shard) = groups.of_partition(index).ok().filter(|it| it.leadership().leader_epoch == leader_epoch) {
+        let attempt = attempt(broker, &shard, &group_id).await;
+        groups.shared().queue_tasks.attempted.send_replace(());
+        match attempt {
+            Ok(Attempt::NoWork) => return,
+            Ok(Attempt::Done) => pause = PAUSE_MIN,
+            Err(code) => {
+                tracing::debug!(group = &*group_id, %code, "failed to change the queues of a share group; retrying");
+                timer::sleep(pause).await;
+                pause = (pause * 2).min(PAUSE_MAX);
+            }
+        }
+    }
+    groups.shared().queue_tasks.attempted.send_replace(());
+}
+
+/// The result of an attempt that has not failed.
+enum Attempt {
+    NoWork,
+    Done,
+}
+
+async fn attempt(broker: &Arc<Broker>, shard: &HostedShard, group_id: &str) -> Result<Attempt, ErrorCode> {
+    let (work, wait_for) = shard
+        .execute(|shard, _| {
+            let outcome = shard.queue_work(group_id);
+            let wait_for = outcome.wait_for;
+            outcome.map(|work| (work, wait_for))
+        })?
+        .into_inner();
+    if work.is_empty() {
+        return Ok(Attempt::NoWork);
+    }
+    // Until then a failover can erase the decision, and the group would go on without its queues.
+    shard.leadership().reaches(wait_for).await?;
+    let results = join_all(work.iter().map(|work| carry_out(broker, group_id, work))).await;
+    let done = Vec::from_iter(work.into_iter().zip(&results).filter(|(_, it)| it.is_ok()).map(|(work, _)| work));
+    let recorded = shard.execute(|shard, now| shard.on_queue_work_done(group_id, &done, now))?.into_inner();
+    recorded.map_err(|error| Failure::from(error).code)?;
+    results.into_iter().collect::<Result<(), _>>().map(|()| Attempt::Done)
+}
+
+async fn carry_out(broker: &Arc<Broker>, group_id: &str, work: &QueueWork) -> Result<(), ErrorCode> {
+    let command = |index| QueueCommand {
+        group_id: group_id.to_owned(),
+        topic_id: work.topic_id,
+        partition: PartitionIndex(index),
+        action: match work.change {
+            QueueChange::Create => QueueAction::Create(Offset::ZERO),
+            QueueChange::Delete => QueueAction::Delete,
+        },
+    };
+    let results = run_in_parts(broker, work.partitions.clone().map(command).collect()).await;
+    results.into_iter().find_map(Result::err).map_or(Ok(()), |code| Err(error_code(code)))
+}
+
+/// Runs `commands`, and repeats those with a retriable error for `wait_max`, while `is_wanted` returns true.
+pub async fn command_leaders(
+    broker: &Arc<Broker>,
+    commands: Vec<QueueCommand>,
+    wait_max: Duration,
+    is_wanted: impl Fn() -> bool,
+) -> Vec<QueueResult> {
+    let mut results = vec![Err(ErrorCode::CoordinatorNotAvailable.code()); commands.len()];
+    let (deadline, mut pause) = (timer::now() + wait_max, PAUSE_MIN);
+    let is_open = |result: &QueueResult| result.as_ref().is_err_and(|code| error_code(*code).is_retriable());
+    loop {
+        let open = Vec::from_iter((0..commands.len()).filter(|at| is_open(&results[*at])));
+        let again = run_in_parts(broker, open.iter().map(|at| commands[*at].clone()).collect()).await;
+        open.into_iter().zip(again).for_each(|(at, result)| results[at] = result);
+        if !results.iter().any(is_open) || timer::now() + pause >= deadline {
+            return results;
+        }
+        timer::sleep(pause).await;
+        pause = (pause * 2).min(PAUSE_MAX);
+        if !is_wanted() {
+            return results;
+        }
+    }
+}
+
+async fn run_in_parts(broker: &Arc<Broker>, commands: Vec<QueueCommand>) -> Vec<QueueResult> {
+    let mut results = Vec::with_capacity(commands.len());
+    for part in commands.chunks(COMMANDS_MAX) {
+        results.extend(run_commands(broker, part.to_vec()).await);
+    }
+    results
+}
+
+/// The code of a command's error, which a newer leader may have sent.
+fn error_code(code: i16) -> ErrorCode {
+    ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError)
+}
+
+/// Waits until the queues of a group in `topic_ids` are deleted. Errors: those of its coordinator, and COORDINATOR_NOT_AVAILABLE after
+/// [`CHANGE_WAIT_MAX`]; the deletion goes on all the same.
+pub async fn queues_deleted(broker: &Broker, group_id: &str, topic_ids: &[TopicId]) -> Result<(), ErrorCode> {
+    if topic_ids.is_empty() {
+        return Ok(());
+    }
+    let mut attempted = broker.coordinators.groups.shared().queue_tasks.attempted.subscribe();
+    let deleted = async {
+        loop {
+            let query = Query::on_group(&broker.coordinators, &broker.cluster, group_id, |shard, _| {
+                shard.deleting_queue_topics(group_id)
+            });
+            if !query.acknowledged().await?.iter().any(|topic_id| topic_ids.contains(topic_id)) {
+                return Ok(());
+            }
+            attempted.changed().await.expect("the broker holds the sender");
+        }
+    };
+    timer::timeout(CHANGE_WAIT_MAX, deleted).await.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
+}

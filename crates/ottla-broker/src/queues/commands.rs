@@ -1,0 +1,218 @@
+//! Runs [`QueueCommand`]s: those of clients and other brokers on the queues that this broker leads, and its own wherever they belong.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use ottla_base::{DueKey, Lane, Mark, Offset, Timestamp};
+use ottla_metadata::{AclOperation, Image};
+use ottla_net::{offload, timer};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
+use ottla_protocol::queue::{self, COMMANDS_MAX, QueueAction, QueueCommand, QueueReply, QueueResult, RECORDS_MAX};
+use ottla_queue::{PartitionQueues, Queue};
+use ottla_records::batches;
+use ottla_replica::{Isolation, OffsetLookup, Partition};
+use ottla_security::acl::{Resource, Rights};
+
+use super::led::LedQueues;
+use super::{check_group, check_topic, open, policy_of, settings_of, status, wait_max};
+use crate::cluster::links::BatchedRequest;
+use crate::error::Failure;
+use crate::topics::internal::QUEUE_STATE;
+use crate::{Broker, ClusterView};
+
+/// Sends each of `commands` to the leader of its partition, once.
+pub(crate) fn run_commands(
+    broker: &Arc<Broker>,
+    commands: Vec<QueueCommand>,
+) -> impl Future<Output = Vec<QueueResult>> + use<> {
+    join_all(commands.into_iter().map(|command| route(broker.clone(), command)))
+}
+
+/// Serves the `commands` of a client with `rights`, or of another broker if there are none.
+pub async fn serve_commands(
+    broker: Arc<Broker>,
+    rights: Option<Rights>,
+    commands: Vec<QueueCommand>,
+) -> ShareAcknowledgeResponse {
+    if commands.len() > COMMANDS_MAX {
+        return ShareAcknowledgeResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
+    }
+    let listings = commands.iter().filter(|command| matches!(command.action, QueueAction::ListOpen { .. })).count();
+    let serve = async |mut command: QueueCommand| {
+        if let QueueAction::ListOpen { count, .. } = &mut command.action {
+            *count = (*count).min(RECORDS_MAX / listings);
+        }
+        rights.iter().try_for_each(|rights| authorize(&broker.image(), rights, &command))?;
+        run(&broker, command).await
+    };
+    let results = join_all(commands.into_iter().map(serve)).await;
+    queue::response_of(&results.into_iter().map(|result| result.map_err(|it| it.code.code())).collect::<Vec<_>>())
+}
+
+async fn route(broker: Arc<Broker>, command: QueueCommand) -> QueueResult {
+    let (topic_id, partition) = (command.topic_id, command.partition);
+    broker.image().topics.by_id(topic_id).ok_or(ErrorCode::UnknownTopicId.code())?;
+    let leader = move |image: &Image| image.partition(topic_id, partition)?.leader;
+    let to = leader(&broker.image()).ok_or(ErrorCode::NotLeaderOrFollower.code())?;
+    if to == broker.broker_id() {
+        return run(&broker, command).await.map_err(|failure| failure.code.code());
+    }
+    let result = tokio::select! {
+        biased;
+        result = broker.queues.command_links.send(to, command) => result,
+        () = broker.cluster.published().satisfies(move |image| leader(image) != Some(to)) => None,
+    };
+    result.unwrap_or(Err(ErrorCode::NotLeaderOrFollower.code()))
+}
+
+fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(), Failure> {
+    let operation = match command.action {
+        QueueAction::Describe | QueueAction::ListOpen { .. } => AclOperation::Describe,
+        QueueAction::Reopen(_) | QueueAction::RetryNow | QueueAction::Purge => AclOperation::Read,
+        QueueAction::CheckDuplicate(_) => {
+            return check_topic(image, rights, AclOperation::Write, (command.topic_id, command.partition));
+        }
+        QueueAction::Create(_) | QueueAction::Reset(_) | QueueAction::Delete => {
+            return Err(ErrorCode::ClusterAuthorizationFailed.into());
+        }
+    };
+    rights.check(operation, Resource::group(&command.group_id))?;
+    check_topic(image, rights, operation, (command.topic_id, command.partition))
+}
+
+async fn run(broker: &Arc<Broker>, command: QueueCommand) -> Result<QueueReply, Failure> {
+    let QueueCommand { group_id, topic_id, partition, action } = command;
+    check_group(&broker.image(), &group_id)?;
+    let partition = broker.partitions.get_by_id(topic_id, partition)?;
+    partition.leader_epoch()?;
+    let creates = matches!(action, QueueAction::Create(_) | QueueAction::Reset(_));
+    if !creates && broker.image().topics.by_name(QUEUE_STATE).is_none() {
+        return Ok(if action == QueueAction::Delete { QueueReply::Done } else { QueueReply::NoQueue });
+    }
+    let (led, deadline) = (open(broker, &partition)?, timer::now() + wait_max(broker));
+    led.loaded(deadline).await?;
+    let (of_broker, of_led) = (broker.clone(), led.clone());
+    let reply =
+        offload(&**broker.workers(), Lane::ColdRead, move || apply(&of_broker, &of_led, &group_id, action)).await?;
+    // This also fails if the queues have ended meanwhile, and only seemed to be missing.
+    led.write().confirmed(deadline).await?;
+    Ok(reply)
+}
+
+/// Blocks.
+fn apply(broker: &Broker, led: &LedQueues, group_id: &str, action: QueueAction) -> Result<QueueReply, Failure> {
+    let change =
+        |work: &dyn Fn(&mut Queue)| led.with_queue(group_id, |queue, _| work(queue)).map(|()| QueueReply::Done);
+    let reset = |start: Offset, is_forced: bool| {
+        let start = start.max(led.partition.log().log_start_offset());
+        let policy = policy_of(broker, &settings_of(broker, group_id), &led.partition);
+        led.rewind(group_id, start, |queues: &mut PartitionQueues, now| {
+            if is_forced || queues.get_mut(group_id).is_none() {
+                queues.reset(group_id, start, policy, now);
+            }
+            Ok(Some(QueueReply::Done))
+        })
+    };
+    let reply = match action {
+        QueueAction::Describe => status::status_of(led, group_id)?.map(|status| QueueReply::Status(Box::new(status))),
+        QueueAction::ListOpen { from, count } => {
+            led.with_queue(group_id, |queue, now| QueueReply::Open(queue.open_records(from, now).take(count).collect()))
+        }
+        QueueAction::Reopen(offsets) => reopen(led, group_id, offsets)?,
+        QueueAction::RetryNow => change(&Queue::retry_now),
+        QueueAction::Purge => {
+            let end = end_offset(led)?;
+            change(&|queue| queue.purge(end))
+        }
+        QueueAction::CheckDuplicate(offset) => {
+            let is_indexed = led.partition.config().queue.obeys_headers && offset >= Offset::ZERO;
+            Some(QueueReply::IsDuplicate(is_indexed && mark_of(&led.partition, offset)? == Some(Mark::Duplicate)))
+        }
+        QueueAction::Create(start) => reset(start, false)?,
+        QueueAction::Reset(start) => reset(start, true)?,
+        QueueAction::Delete => led.rewind(group_id, Offset::MAX, |queues, _| {
+            queues.delete(group_id);
+            Ok(Some(QueueReply::Done))
+        })?,
+    };
+    Ok(reply.unwrap_or(QueueReply::NoQueue))
+}
+
+/// Errors: POLICY_VIOLATION while the queue has `queue.max.open.records`.
+fn reopen(led: &LedQueues, group_id: &str, offsets: Vec<Offset>) -> Result<Option<QueueReply>, Failure> {
+    if offsets.len() > RECORDS_MAX {
+        return Err(ErrorCode::InvalidRequest.into());
+    }
+    let (partition, end) = (&*led.partition, end_offset(led)?);
+    let obeys_headers = led.with_queue(group_id, |queue, _| queue.delayed_from()).flatten().is_some();
+    let mut found = BTreeMap::new();
+    for &offset in offsets.iter().filter(|offset| **offset < end) {
+        if has_record(partition, offset)? {
+            let mark = if obeys_headers { mark_of(partition, offset)? } else { None };
+            found.insert(offset, if let Some(Mark::Due(at)) = mark { Some(at) } else { None });
+        }
+    }
+    led.rewind(group_id, found.keys().next().copied().unwrap_or(Offset::MAX), |queues, _| {
+        let Some(queue) = queues.get_mut(group_id) else { return Ok(None) };
+        if queue.counts().total() >= queue.policy().open_max {
+            return Err(ErrorCode::PolicyViolation.into());
+        }
+        // Retention has not been waiting for these records until now.
+        let found = found.split_off(&partition.log().log_start_offset());
+        found.iter().for_each(|(offset, due)| queue.reopen(*offset, *due));
+        let missing = offsets.into_iter().filter(|offset| !found.contains_key(offset)).collect();
+        Ok(Some(QueueReply::Reopened { missing }))
+    })
+}
+
+/// Returns false if retention or compaction has removed the record at `offset`, which is below the high watermark.
+fn has_record(partition: &Partition, offset: Offset) -> Result<bool, Failure> {
+    let is_in_log = offset >= partition.log().log_start_offset();
+    if !is_in_log || partition.config().log.compaction.is_none() {
+        return Ok(is_in_log);
+    }
+    let (bytes, _) = partition.read_batches(offset..offset + 1, 0, Isolation::ReadUncommitted)?;
+    let mut records = batches(bytes).flatten().flat_map(|batch| batch.records(usize::MAX)).flatten();
+    Ok(records.any(|record| record.offset == offset))
+}
+
+/// The mark of the record at `offset`, if it has one. Errors: OFFSET_NOT_AVAILABLE while the due index has not reached it.
+fn mark_of(partition: &Partition, offset: Offset) -> Result<Option<Mark>, Failure> {
+    let ahead = partition.look_ahead(offset, 1, DueKey::last_due_at(Timestamp(i64::MAX)), 0)?;
+    match ahead.marks.first() {
+        _ if ahead.index_end <= offset => Err(ErrorCode::OffsetNotAvailable.into()),
+        Some((marked, mark)) if *marked == offset => Ok(Some(*mark)),
+        _ => Ok(None),
+    }
+}
+
+/// The high watermark, once a new leader knows it.
+fn end_offset(led: &LedQueues) -> Result<Offset, Failure> {
+    let found = led.partition.find_offset(OffsetLookup::Latest, Isolation::ReadUncommitted, Some(led.leader_epoch))?;
+    Ok(found.ok_or(ErrorCode::OffsetNotAvailable)?.offset)
+}
+
+impl BatchedRequest for QueueCommand {
+    type Request = ShareAcknowledgeRequest;
+    type Reply = QueueResult;
+
+    const VERSION: i16 = 1;
+    const PURPOSE: &'static str = "queues";
+    const WEIGHT_MAX: usize = COMMANDS_MAX;
+
+    fn weight(&self) -> usize {
+        1
+    }
+
+    fn request(items: &[QueueCommand], cluster: &ClusterView, _: u64) -> Option<ShareAcknowledgeRequest> {
+        let mut request = queue::request_of(items);
+        queue::prove(&mut request.unknown_tagged_fields, &cluster.proof()?);
+        Some(request)
+    }
+
+    fn replies(_: &[QueueCommand], response: &ShareAcknowledgeResponse) -> Vec<QueueResult> {
+        queue::results_of(response).unwrap_or_default()
+    }
+}

@@ -1,0 +1,293 @@
+//! Dead letters (KIP-1191). A record is first *dying* durably, then its letter is appended with `acks=all`, and only then is it finished.
+//! So a crash may write a letter twice, and never loses one.
+//!
+//! Letters for another broker travel in a Produce with the sender's proof, because they need no ACL and may be of any size.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use ottla_base::{Lane, Offset, PartitionIndex, Timestamp, queue_headers};
+use ottla_coordinator::PartitionId;
+use ottla_metadata::Image;
+use ottla_net::{offload, timer};
+use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use ottla_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+use ottla_protocol::messages::{ProduceRequest, ProduceResponse};
+use ottla_protocol::{ErrorCode, queue};
+use ottla_queue::{Cause, Dying};
+use ottla_records::{Batch, BatchBuilder, Compression, Record, batches};
+use ottla_replica::Isolation;
+
+use super::driver::Retries;
+use super::led::LedQueues;
+use super::status::follow_log_start;
+use super::{check_broker, settings_of, wait_max};
+use crate::cluster::links::BatchedRequest;
+use crate::error::Failure;
+use crate::partitions::acknowledged;
+use crate::{Broker, ClusterView, wire};
+
+/// The most letters in a batch, and the size at which it is closed.
+const LETTERS_MAX: usize = 1000;
+const BATCH_BYTES: usize = 512 << 10;
+
+/// The longest wait for the replicas of the dead-letter topic.
+const APPEND_MAX: Duration = Duration::from_secs(5);
+
+/// The headers that a letter does not get from its record: it is neither delayed nor a duplicate in its new topic.
+const DROPPED_HEADERS: [&str; 4] =
+    [queue_headers::DELIVER_AT, queue_headers::DELAY_MS, queue_headers::UNIQUE, queue_headers::ONLY_GROUP];
+
+/// The prefix of the headers that say where a letter comes from.
+const HEADER_PREFIX: &str = "__dlq.errors.";
+
+/// A batch of letters for one partition.
+pub(super) struct Letters {
+    to: PartitionId,
+    batch: Bytes,
+}
+
+/// The letters of some dying records.
+struct Composed {
+    batch: Option<Batch>,
+    /// The records, each with true if it has a letter, and false if it is a marker or compaction has removed it.
+    handled: Vec<(Offset, bool)>,
+}
+
+/// Writes the letters of all dying records. Never returns.
+pub(super) async fn write_letters(broker: &Arc<Broker>, led: &Arc<LedQueues>) {
+    loop {
+        led.letters_are_due.notified().await;
+        let mut retries = Retries::new();
+        loop {
+            let groups = led.with_queues(|queues, _| {
+                let with_dying = queues.iter_mut().filter(|(_, queue)| queue.counts().dying > 0);
+                with_dying.map(|(group_id, _)| group_id.clone()).collect::<Vec<_>>()
+            });
+            let Some(groups) = groups.filter(|groups| !groups.is_empty()) else { break };
+            let results = join_all(groups.iter().map(|group_id| bury(broker, led, group_id))).await;
+            let failed = groups.iter().zip(&results).find_map(|(group, result)| Some((group, result.as_ref().err()?)));
+            match failed {
+                None => retries = Retries::new(),
+                Some((group, failure)) if retries.should_warn() => tracing::warn!(
+                    code = "dead-letters-failed",
+                    %group,
+                    partition = %led.partition.topic_partition(),
+                    error = ?failure.code,
+                    cause = failure.message,
+                    "failed to write dead letters; keeping the records and retrying"
+                ),
+                Some(_) => (),
+            }
+            if results.iter().all(Result::is_err) {
+                retries.pause().await;
+            }
+        }
+    }
+}
+
+/// Serves a Produce that has the proof of a broker.
+pub fn serve_letters(
+    broker: &Arc<Broker>,
+    rights: &ottla_security::acl::Rights,
+    connection: &ottla_net::ConnectionInfo,
+    memory: ottla_net::MemoryPermit,
+    request: ProduceRequest,
+) -> impl Future<Output = ProduceResponse> + use<> {
+    let is_broker = check_broker(broker, rights, connection, &request.unknown_tagged_fields);
+    let broker = broker.clone();
+    async move {
+        let serve = async |topic: TopicProduceData| {
+            let mut responses = Vec::new();
+            for PartitionProduceData { index, records, .. } in topic.partition_data {
+                let appended = async {
+                    is_broker?;
+                    let topic_id = wire::named_topic_id(topic.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+                    append(
+                        &broker,
+                        Letters { to: (topic_id, PartitionIndex(index)), batch: records.unwrap_or_default() },
+                    )
+                    .await
+                };
+                let Failure { code, message, .. } = appended.await.err().unwrap_or(ErrorCode::None.into());
+                let response = PartitionProduceResponse::default().with_index(index).with_error_code(code.code());
+                responses.push(response.with_error_message(message.map(wire::text)));
+            }
+            TopicProduceResponse::default().with_topic_id(topic.topic_id).with_partition_responses(responses)
+        };
+        let responses = join_all(request.topic_data.into_iter().map(serve)).await;
+        drop(memory);
+        ProduceResponse::default().with_responses(responses)
+    }
+}
+
+/// Writes the letters of a group's first dying records, and finishes those.
+async fn bury(broker: &Arc<Broker>, led: &Arc<LedQueues>, group_id: &Arc<str>) -> Result<(), Failure> {
+    let (rewinds, settings) = (led.rewinds(), settings_of(broker, group_id));
+    let Some(topic) = settings.dead_letter_topic else {
+        led.with_queue(group_id, |queue, _| queue.archive_dying());
+        led.write().request();
+        return Ok(());
+    };
+    let to = target(&broker.image(), &topic, led.id())?;
+    let dying = led.with_queue(group_id, |queue, _| queue.dying().take(LETTERS_MAX).collect::<Vec<_>>());
+    // Until this is durable, a failover may bring the records back, and a member may still accept them.
+    led.write().confirmed(timer::now() + wait_max(broker)).await?;
+    let (of_led, of_group) = (led.clone(), group_id.clone());
+    let write = move || compose(&of_led, &of_group, &dying.unwrap_or_default(), settings.copies_dead_letters);
+    let Composed { batch, handled } = offload(&**broker.workers(), Lane::ColdRead, write).await?;
+    if let Some(batch) = batch {
+        send(broker, Letters { to, batch: batch.bytes() }).await?;
+    }
+    led.with_dying(group_id, rewinds, |queue| {
+        handled.into_iter().for_each(|(offset, has_letter)| queue.bury(offset, has_letter));
+    });
+    led.write().request();
+    Ok(())
+}
+
+/// The partition of `topic` that takes the letters of `source`.
+fn target(image: &Image, topic: &str, source: PartitionId) -> Result<PartitionId, Failure> {
+    let unknown = || Failure::new(ErrorCode::UnknownTopicOrPartition, format!("the topic {topic} does not exist"));
+    let topic = image.topics.by_name(topic).ok_or_else(unknown)?;
+    if topic.topic_id == source.0 {
+        return Err(Failure::new(ErrorCode::InvalidTopic, "the group consumes its own dead-letter topic"));
+    }
+    let count = i32::try_from(topic.partitions.len()).expect("a topic has fewer than 2^31 partitions");
+    Ok((topic.topic_id, PartitionIndex(source.1.0 % count)))
+}
+
+/// Writes the letters of as many of `dying` as fit in a batch. Blocks.
+fn compose(led: &LedQueues, group_id: &str, dying: &[Dying], copies_records: bool) -> Result<Composed, Failure> {
+    let (partition, now) = (&led.partition, led.now().wall);
+    // If the log start has passed one of the records, the read fails, and the next attempt is without it.
+    follow_log_start(led, group_id);
+    // A record that was small enough for its topic only when compressed must not grow beyond a segment.
+    let (mut letters, mut handled) = (BatchBuilder::new(Compression::Lz4), Vec::new());
+    let mut rest = dying;
+    while let Some(first) = rest.first().filter(|_| letters.size_in_bytes() < BATCH_BYTES) {
+        let (bytes, _) = partition.read_batches(first.offset..first.offset + 1, 0, Isolation::ReadUncommitted)?;
+        let batch =
+            batches(bytes).next().ok_or(ErrorCode::OffsetNotAvailable)?.map_err(|_| ErrorCode::CorruptMessage)?;
+        let (in_batch, later) = rest.split_at(rest.partition_point(|it| it.offset < batch.header().next_offset()));
+        let mut records = batch.records(usize::MAX).peekable();
+        for wanted in in_batch {
+            while records.next_if(|record| record.as_ref().is_ok_and(|record| record.offset < wanted.offset)).is_some()
+            {
+            }
+            let record = records.next_if(|record| !record.as_ref().is_ok_and(|record| record.offset > wanted.offset));
+            let record = record.transpose().map_err(|error| Failure::new(ErrorCode::CorruptMessage, error))?;
+            let record = record.filter(|_| !batch.header().attributes.is_control());
+            if let Some(record) = &record {
+                append_letter(
+                    &mut letters,
+                    &source_headers(led, group_id, wanted),
+                    copies_records.then_some(record),
+                    now,
+                );
+            }
+            handled.push((wanted.offset, record.is_some()));
+        }
+        rest = later;
+    }
+    Ok(Composed { batch: (letters.record_count() > 0).then(|| letters.build()), handled })
+}
+
+/// Kafka's headers of a letter, and the id of its source topic. The messages are Kafka's too.
+fn source_headers(led: &LedQueues, group_id: &str, dying: &Dying) -> Vec<(String, String)> {
+    let source = led.partition.topic_partition();
+    let message = match dying.cause {
+        Cause::Rejected => "Offset rejected by client.",
+        Cause::Exhausted => "Offset delivery count exceeded the threshold.",
+    };
+    let headers = [
+        ("topic", source.topic.to_string()),
+        ("partition", source.partition.0.to_string()),
+        ("offset", dying.offset.to_string()),
+        ("group", group_id.to_owned()),
+        ("delivery.count", dying.delivery_count.to_string()),
+        ("message", message.to_owned()),
+        ("topic.id", led.partition.topic_id().0.to_string()),
+    ];
+    headers.into_iter().map(|(name, value)| (format!("{HEADER_PREFIX}{name}"), value)).collect()
+}
+
+fn append_letter(letters: &mut BatchBuilder, source: &[(String, String)], record: Option<&Record>, now: Timestamp) {
+    let own = record.iter().flat_map(|record| &record.headers).map(|header| (&header.key[..], header.value.as_deref()));
+    let is_kept = |key: &[u8]| {
+        !key.starts_with(HEADER_PREFIX.as_bytes()) && !DROPPED_HEADERS.iter().any(|name| name.as_bytes() == key)
+    };
+    let added = source.iter().map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())));
+    let headers: Vec<_> = own.filter(|(key, _)| is_kept(key)).chain(added).collect();
+    let (key, value) = record.map_or((None, None), |record| (record.key.as_deref(), record.value.as_deref()));
+    letters.append_with_any_headers(now, key, value, &headers);
+}
+
+async fn send(broker: &Arc<Broker>, letters: Letters) -> Result<(), Failure> {
+    let (topic_id, index) = letters.to;
+    let leader = move |image: &Image| image.partition(topic_id, index)?.leader;
+    let to = leader(&broker.image()).ok_or(ErrorCode::LeaderNotAvailable)?;
+    if to == broker.broker_id() {
+        return append(broker, letters).await;
+    }
+    tokio::select! {
+        biased;
+        result = broker.queues.letter_links.send(to, letters) => result.ok_or(ErrorCode::NetworkException)?,
+        () = broker.cluster.published().satisfies(move |image| leader(image) != Some(to)) => {
+            Err(ErrorCode::NotLeaderOrFollower.into())
+        }
+    }
+}
+
+/// Appends `letters` to a partition that this broker leads, and waits for its in-sync replicas.
+async fn append(broker: &Arc<Broker>, Letters { to, batch }: Letters) -> Result<(), Failure> {
+    let partition = broker.partitions.get_by_id(to.0, to.1)?;
+    if !partition.config().queue.takes_dead_letters {
+        return Err(Failure::new(
+            ErrorCode::PolicyViolation,
+            "the topic lacks errors.deadletterqueue.group.enable=true",
+        ));
+    }
+    crate::streams::await_load(broker, &partition).await;
+    let (of_job, now) = (partition.clone(), broker.clock().wall());
+    let appended = offload(&**broker.workers(), Lane::Append, move || of_job.append_dead_letters(batch, now)).await?;
+    timer::timeout(APPEND_MAX, acknowledged(&partition, &appended))
+        .await
+        .unwrap_or(Err(ErrorCode::RequestTimedOut.into()))
+}
+
+impl BatchedRequest for Letters {
+    type Request = ProduceRequest;
+    type Reply = Result<(), Failure>;
+
+    const VERSION: i16 = 13;
+    const PURPOSE: &'static str = "dead-letters";
+    const WEIGHT_MAX: usize = 8 * BATCH_BYTES;
+
+    fn weight(&self) -> usize {
+        self.batch.len()
+    }
+
+    fn request(items: &[Letters], cluster: &ClusterView, _: u64) -> Option<ProduceRequest> {
+        let topic = |Letters { to, batch }: &Letters| {
+            let partition = PartitionProduceData::default().with_index(to.1.0).with_records(Some(batch.clone()));
+            TopicProduceData::default().with_topic_id(wire::topic_id(to.0)).with_partition_data(vec![partition])
+        };
+        let mut request = ProduceRequest::default().with_acks(-1).with_topic_data(items.iter().map(topic).collect());
+        queue::prove(&mut request.unknown_tagged_fields, &cluster.proof()?);
+        Some(request)
+    }
+
+    fn replies(_: &[Letters], response: &ProduceResponse) -> Vec<Result<(), Failure>> {
+        let result = |partition: &PartitionProduceResponse| match ErrorCode::from_code(partition.error_code) {
+            Some(ErrorCode::None) => Ok(()),
+            code => {
+                let message = partition.error_message.as_ref().map(ToString::to_string);
+                Err(Failure { message, ..code.unwrap_or(ErrorCode::UnknownServerError).into() })
+            }
+        };
+        response.responses.iter().flat_map(|topic| &topic.partition_responses).map(result).collect()
+    }
+}

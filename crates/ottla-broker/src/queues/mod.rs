@@ -1,0 +1,238 @@
+//! [`Queues`]: the share groups' progress in the partitions that this broker leads. The rules are in `ottla-queue`.
+//!
+//! A partition's leader alone decides on its queues, and tells nobody of a change before that is durable in `__queue_state`.
+//!
+//! - `led.rs`: [`LedQueues`], the queues of one partition with their lock, and the line of fetches that wait for each.
+//! - `driver.rs`: their task, which loads and writes them and keeps their deadlines. `store.rs`: its calls to `__queue_state`.
+//! - `sessions.rs`: share sessions. `acknowledge.rs`: applies a request's acknowledgements.
+//! - `fetch.rs`: the long poll of ShareFetch. `claim.rs`: reserves and reads records for it, if possible from `read_ahead.rs`.
+//! - `letters.rs`: writes dead letters. `status.rs`: counts records, and holds retention back. `commands.rs`: the commands of operators.
+
+mod acknowledge;
+mod claim;
+mod commands;
+mod driver;
+mod fetch;
+mod led;
+mod letters;
+mod read_ahead;
+mod sessions;
+mod status;
+pub(crate) mod store;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_base::{Clock, TopicPartition};
+use ottla_coordinator::PartitionId;
+use ottla_metadata::{AclOperation, Image, SHARE_FEATURE};
+use ottla_net::timer;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::queue::{self, QueueCommand, QueueStatus};
+use ottla_queue::{Policy, RateLimit};
+use ottla_replica::Partition;
+use ottla_security::acl::{Resource, Rights};
+use ottla_settings::ShareGroupSettings;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, Semaphore};
+
+pub(crate) use acknowledge::Acknowledged;
+pub use acknowledge::{PartitionAcks, acknowledge};
+pub(crate) use claim::is_void;
+pub(crate) use commands::run_commands;
+pub use commands::serve_commands;
+pub(crate) use driver::{Retries, leadership_ends};
+pub use fetch::{FetchTerms, Fetched, fetch};
+pub use letters::serve_letters;
+pub use sessions::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
+pub(crate) use store::QueueStore;
+pub use store::serve_state_calls;
+
+use self::led::LedQueues;
+use self::letters::Letters;
+use self::read_ahead::READ_AHEADS_MAX;
+use self::sessions::ShareSessions;
+use self::store::StateCall;
+use crate::cluster::inter_broker::InterBroker;
+use crate::cluster::links::Links;
+use crate::error::Failure;
+use crate::{Broker, ClusterView};
+
+/// The longest id of a group with queues, in bytes. Each key in `__queue_state` repeats it.
+const GROUP_ID_BYTES_MAX: usize = 512;
+
+/// The open records of a node from which its queues grow only to their limit on locks. That holds up none whose records succeed.
+const NODE_OPEN_RECORDS_MAX: u64 = 2_000_000;
+
+/// The least time between two searches for partitions that are loaded without a request.
+const SEARCH_PAUSE: Duration = Duration::from_millis(500);
+
+/// The queues and the share sessions of a broker.
+pub struct Queues {
+    clock: Arc<dyn Clock>,
+    led: Mutex<BTreeMap<PartitionId, Arc<LedQueues>>>,
+    /// The open records in the published statuses of all queues.
+    open_records: AtomicU64,
+    /// The queues of a partition have ended although this broker still leads it.
+    was_fenced: Notify,
+    read_ahead_permits: Arc<Semaphore>,
+    sessions: ShareSessions,
+    // Commands and letters wait for writes of the state, so these never share their connections.
+    state_links: Arc<Links<StateCall>>,
+    command_links: Arc<Links<QueueCommand>>,
+    letter_links: Arc<Links<Letters>>,
+}
+
+impl Queues {
+    pub(crate) fn new(brokers: &InterBroker, clock: Arc<dyn Clock>) -> Queues {
+        Queues {
+            clock,
+            led: Mutex::default(),
+            open_records: AtomicU64::new(0),
+            was_fenced: Notify::new(),
+            read_ahead_permits: Arc::new(Semaphore::new(READ_AHEADS_MAX)),
+            sessions: ShareSessions::default(),
+            state_links: Links::new(brokers.clone()),
+            command_links: Links::new(brokers.clone()),
+            letter_links: Links::new(brokers.clone()),
+        }
+    }
+
+    /// The group, the partition and the status of each loaded queue. A status may be a few seconds old.
+    pub fn statuses(&self) -> Vec<(String, TopicPartition, QueueStatus)> {
+        let all: Vec<_> = self.led.lock().values().cloned().collect();
+        let statuses_of = |led: &Arc<LedQueues>| {
+            let name = led.partition.topic_partition().clone();
+            led.statuses().into_iter().map(move |(group_id, status)| (group_id.to_string(), name.clone(), status))
+        };
+        all.iter().flat_map(statuses_of).collect()
+    }
+}
+
+/// Loads the queues of topics that are meant for jobs as soon as this broker leads their partitions. So their retention, dead letters and
+/// metrics do not depend on a worker. Runs until the node stops.
+pub async fn load_job_queues(broker: Arc<Broker>) {
+    let mut images = broker.cluster.published().clone();
+    loop {
+        for partition in broker.partitions.replicas().all() {
+            let config = partition.config();
+            if config.queue.obeys_headers || config.queue.retains_until_finished {
+                // An error means that the broker is not the leader, or that share groups are disabled.
+                let _ = open(&broker, &partition);
+            }
+        }
+        tokio::select! {
+            biased;
+            is_running = images.changed() => if !is_running { return },
+            () = broker.queues.was_fenced.notified() => (),
+        }
+        timer::sleep(SEARCH_PAUSE).await;
+    }
+}
+
+/// Checks that all nodes of the cluster know queues, and that a group with this id can have some.
+pub fn check_group(image: &Image, group_id: &str) -> Result<(), Failure> {
+    check_enabled(image)?;
+    if group_id.len() > GROUP_ID_BYTES_MAX {
+        let message = format!("The id of a share group has at most {GROUP_ID_BYTES_MAX} bytes.");
+        return Err(Failure::new(ErrorCode::InvalidGroupId, message));
+    }
+    Ok(())
+}
+
+/// Returns true if the tagged `fields` of a request prove that a broker of this cluster has sent it.
+pub fn is_proven(cluster: &ClusterView, fields: &BTreeMap<i32, Bytes>) -> bool {
+    queue::proof_of(fields).is_some_and(|proof| cluster.accepts(&proof))
+}
+
+/// Checks that a request with the tagged `fields` comes from another broker. Errors: CLUSTER_AUTHORIZATION_FAILED.
+pub fn check_broker(
+    broker: &Broker,
+    rights: &ottla_security::acl::Rights,
+    connection: &ottla_net::ConnectionInfo,
+    fields: &BTreeMap<i32, Bytes>,
+) -> Result<(), ErrorCode> {
+    rights.check(AclOperation::ClusterAction, Resource::CLUSTER)?;
+    if !is_proven(&broker.cluster, fields) {
+        return Err(ErrorCode::ClusterAuthorizationFailed);
+    }
+    connection.session.mark_as_broker();
+    Ok(())
+}
+
+/// The settings of a share group.
+pub fn settings_of(broker: &Broker, group_id: &str) -> ShareGroupSettings {
+    broker.config.live().get().share_groups.of_group(broker.image().group_configs.get(group_id).map(Arc::as_ref))
+}
+
+/// The longest time that a request waits for its writes, each of which may have to wait for the one before it. A load gets half of that.
+pub fn wait_max(broker: &Broker) -> Duration {
+    broker.settings().share_groups.share_coordinator_write_timeout * 2
+}
+
+/// Checks that all nodes of the cluster know `__queue_state`.
+pub(crate) fn check_enabled(image: &Image) -> Result<(), Failure> {
+    if image.feature_level(SHARE_FEATURE) > 0 {
+        return Ok(());
+    }
+    Err(Failure::new(ErrorCode::UnsupportedVersion, "share groups are disabled until `ottla cluster upgrade` is run"))
+}
+
+/// Checks that `rights` allow `operation` on the topic of a partition. Errors: also UNKNOWN_TOPIC_ID.
+fn check_topic(image: &Image, rights: &Rights, operation: AclOperation, (id, _): PartitionId) -> Result<(), Failure> {
+    let topic = image.topics.by_id(id).ok_or(ErrorCode::UnknownTopicId)?;
+    rights.check(operation, Resource::topic(topic.name.as_str())).map_err(Failure::unauthorized)
+}
+
+/// The queues of a partition that a client with `rights` consumes. They may still be loading.
+fn find(broker: &Arc<Broker>, rights: &Rights, id: PartitionId) -> Result<Arc<LedQueues>, Failure> {
+    check_topic(&broker.image(), rights, AclOperation::Read, id)?;
+    open(broker, &broker.partitions.get_by_id(id.0, id.1)?)
+}
+
+/// The queues of `partition`, if this broker leads it. The first call in a leader epoch begins to load them.
+fn open(broker: &Arc<Broker>, partition: &Arc<Partition>) -> Result<Arc<LedQueues>, Failure> {
+    let id = (partition.topic_id(), partition.topic_partition().partition);
+    let mut all = broker.queues.led.lock();
+    let leader_epoch = partition.leader_epoch()?;
+    let is_current = |led: &&Arc<LedQueues>| led.leader_epoch == leader_epoch && Arc::ptr_eq(&led.partition, partition);
+    if let Some(led) = all.get(&id).filter(is_current) {
+        return Ok(led.clone());
+    }
+    check_enabled(&broker.image())?;
+    let led = Arc::new(LedQueues::new(partition.clone(), leader_epoch, &broker.queues));
+    all.insert(id, led.clone());
+    drop(all);
+    driver::start(broker, &led);
+    Ok(led)
+}
+
+/// The policy of a group with these `settings` in `partition`.
+fn policy_of(broker: &Broker, settings: &ShareGroupSettings, partition: &Partition) -> Policy {
+    let partitions = || broker.image().topics.by_id(partition.topic_id()).map_or(1, |topic| topic.partitions.len());
+    let (locks_max, open_max) =
+        (settings.record_locks_max.into(), broker.settings().share_groups.queue_max_open_records);
+    let is_node_full = broker.queues.open_records.load(Ordering::Relaxed) >= NODE_OPEN_RECORDS_MAX;
+    Policy {
+        lock_duration: settings.lock_duration,
+        delivery_count_limit: settings.delivery_count_limit,
+        locks_max,
+        open_max: (open_max as u64).min(if is_node_full { locks_max } else { u64::MAX }),
+        backoff: settings.retry_backoff,
+        backoff_max: settings.retry_backoff_max,
+        jitter: settings.retry_jitter,
+        rate_max: settings.delivery_rate_max.map(|per_second| RateLimit {
+            per_second,
+            partition: partition.topic_partition().partition.0.cast_unsigned(),
+            partition_count: partitions() as u32,
+        }),
+        is_strict: settings.is_strict,
+        allows_renew: settings.allows_renew,
+        is_read_committed: settings.is_read_committed,
+        has_dead_letters: settings.dead_letter_topic.is_some(),
+        obeys_headers: partition.config().queue.obeys_headers,
+    }
+}

@@ -1,0 +1,208 @@
+//! [`LedStream`]: the inbox of a stream that this broker leads, through which clients reach its task.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::{LeaderEpoch, Offset};
+use ottla_coordinator::PartitionId;
+use ottla_replica::Partition;
+use ottla_stream::{Command, Error, Outcome, Protocol};
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::sync::{Notify, oneshot};
+
+use super::watchers::Watcher;
+use super::{driver, errors, rights};
+use crate::{Broker, queues};
+
+/// Commands of one client for one stream.
+#[derive(Clone)]
+pub(super) struct Work {
+    pub(super) commands: Vec<Command>,
+    pub(super) protocol: Protocol,
+    /// True for a MULTI, of which all commands run, with no others between them.
+    pub(super) is_atomic: bool,
+}
+
+/// The durable result of [`Work`].
+pub(super) struct Done {
+    /// Those of the first commands; the others have not run.
+    pub(super) outcomes: Vec<Outcome>,
+    /// The work's share of the leader's time, for quotas.
+    pub(super) took: Duration,
+}
+
+/// The reason that work has no result.
+#[derive(Clone, Debug)]
+pub(super) enum Fault {
+    /// Nothing has run, and a later attempt may succeed.
+    Unavailable,
+    /// Nothing has run, and the client gets this error.
+    Rejected(Error),
+    /// The commands may have taken effect.
+    Unknown,
+}
+
+/// Work, and the way to its client. If that is dropped, the outcome is unknown.
+pub(super) struct Submitted {
+    pub(super) work: Work,
+    /// See [`ottla_stream::Job::confirmed_end`].
+    pub(super) confirmed_end: Offset,
+    pub(super) reply: oneshot::Sender<Result<Done, Fault>>,
+}
+
+/// A stream in one leader epoch.
+pub(super) struct LedStream {
+    pub(super) partition: Arc<Partition>,
+    pub(super) leader_epoch: LeaderEpoch,
+    /// `None` once the task has ended.
+    inbox: Mutex<Option<Inbox>>,
+    pub(super) has_mail: Notify,
+}
+
+/// Every item has a client that waits for it, which bounds the lists.
+#[derive(Default)]
+struct Inbox {
+    work: VecDeque<Submitted>,
+    watchers: Vec<Watcher>,
+    /// The first offset that the running round has appended.
+    unconfirmed_from: Option<Offset>,
+}
+
+impl Work {
+    /// Work that only finds out whether the stream is served.
+    pub(super) fn none() -> Work {
+        Work { commands: Vec::new(), protocol: Protocol::Resp2, is_atomic: false }
+    }
+}
+
+impl Done {
+    /// The result of work that has not reached the stream.
+    pub(super) fn at_once(outcomes: Vec<Outcome>) -> Done {
+        Done { outcomes, took: Duration::ZERO }
+    }
+}
+
+impl LedStream {
+    /// The stream of a partition that this broker leads. The first call in a leader epoch begins to load it.
+    pub(super) fn open(broker: &Arc<Broker>, id: PartitionId) -> Result<Arc<LedStream>, Fault> {
+        let partition = broker.partitions.get_by_id(id.0, id.1).map_err(|_| Fault::Unavailable)?;
+        let mut all = broker.streams.led.lock();
+        let leader_epoch = partition.leader_epoch().map_err(|_| Fault::Unavailable)?;
+        let is_current =
+            |led: &&Arc<LedStream>| led.leader_epoch == leader_epoch && Arc::ptr_eq(&led.partition, &partition);
+        if let Some(led) = all.get(&id).filter(is_current) {
+            return Ok(led.clone());
+        }
+        check_enabled(broker).map_err(Fault::Rejected)?;
+        let inbox = Mutex::new(Some(Inbox::default()));
+        let led = Arc::new(LedStream { partition, leader_epoch, inbox, has_mail: Notify::new() });
+        all.insert(id, led.clone());
+        drop(all);
+        // On the thread of its clients, the task takes the commands of all that are ready in one turn.
+        broker.inter_broker.scope.spawn_on(&Handle::current(), driver::run(broker.clone(), led.clone()));
+        Ok(led)
+    }
+
+    /// Runs `work`. The stream's task sets the deadline.
+    pub(super) async fn run(&self, mut work: Work) -> Result<Done, Fault> {
+        if self.partition.config().rules.is_compacted {
+            match rights::admit(&work.commands, work.is_atomic, rights::check_reads_only) {
+                Ok(count) => work.commands.truncate(count),
+                Err(outcomes) => return Ok(Done::at_once(outcomes)),
+            }
+        }
+        let (reply, replied) = oneshot::channel();
+        let visible_end = self.partition.last_stable_offset();
+        self.post(|inbox| {
+            let confirmed_end = visible_end.min(inbox.unconfirmed_from.unwrap_or(Offset::MAX));
+            inbox.work.push_back(Submitted { work, confirmed_end, reply });
+        })?;
+        replied.await.unwrap_or(Err(Fault::Unknown))
+    }
+
+    /// Waits until `read` may find something, or the task ends. Has no deadline: the caller sets one.
+    pub(super) async fn watch(&self, read: Command) -> Result<(), Fault> {
+        let (wake, woken) = oneshot::channel();
+        self.post(|inbox| inbox.watchers.push(Watcher { read, wake }))?;
+        woken.await.map_err(|_| Fault::Unavailable)
+    }
+
+    pub(super) fn id(&self) -> PartitionId {
+        (self.partition.topic_id(), self.partition.topic_partition().partition)
+    }
+
+    pub(super) fn is_leader(&self) -> bool {
+        self.partition.leader_epoch().is_ok_and(|leader_epoch| leader_epoch == self.leader_epoch)
+    }
+
+    /// Takes all work, in the order of its arrival.
+    pub(super) fn take_work(&self) -> Vec<Submitted> {
+        self.inbox.lock().iter_mut().flat_map(|inbox| inbox.work.drain(..)).collect()
+    }
+
+    /// Puts back `work` that was taken and has not run, ahead of what has arrived since.
+    pub(super) fn put_back(&self, work: Vec<Submitted>) {
+        if !work.is_empty() {
+            // Only the task calls this, and so the inbox is open.
+            let _ = self.post(|inbox| work.into_iter().rev().for_each(|submitted| inbox.work.push_front(submitted)));
+        }
+    }
+
+    /// Notes the first offset that the running round has appended, or with `None` that the round is about to reply.
+    pub(super) fn set_unconfirmed_from(&self, offset: Option<Offset>) {
+        self.inbox.lock().iter_mut().for_each(|inbox| inbox.unconfirmed_from = offset);
+    }
+
+    /// Ends the loading. The waiting work may have arrived before this leader knew what its predecessor had confirmed.
+    pub(super) fn on_loaded(&self) {
+        let visible_end = self.partition.last_stable_offset();
+        for submitted in self.inbox.lock().iter_mut().flat_map(|inbox| &mut inbox.work) {
+            submitted.confirmed_end = visible_end;
+        }
+    }
+
+    pub(super) fn take_watchers(&self) -> Vec<Watcher> {
+        self.inbox.lock().as_mut().map(|inbox| std::mem::take(&mut inbox.watchers)).unwrap_or_default()
+    }
+
+    /// Ends the stream, so that the next command loads it again. Work that has not run gets `fault`.
+    pub(super) fn close(self: &Arc<Self>, broker: &Broker, fault: &Fault) {
+        let mut all = broker.streams.led.lock();
+        if all.get(&self.id()).is_some_and(|current| Arc::ptr_eq(current, self)) {
+            all.remove(&self.id());
+        }
+        drop(all);
+        let inbox = self.inbox.lock().take().unwrap_or_default();
+        inbox.work.into_iter().for_each(|submitted| submitted.answer(Err(fault.clone())));
+    }
+
+    fn post(&self, add: impl FnOnce(&mut Inbox)) -> Result<(), Fault> {
+        self.inbox.lock().as_mut().map(add).ok_or(Fault::Unavailable)?;
+        self.has_mail.notify_one();
+        Ok(())
+    }
+}
+
+impl Submitted {
+    pub(super) fn answer(self, result: Result<Done, Fault>) {
+        // The client may be gone.
+        let _ = self.reply.send(result);
+    }
+}
+
+/// If appends to `partition` need the last ID of its stream, waits until that is loaded, or has failed to load.
+pub async fn await_load(broker: &Arc<Broker>, partition: &Partition) {
+    if partition.config().is_stream
+        && let Ok(led) = LedStream::open(broker, (partition.topic_id(), partition.topic_partition().partition))
+    {
+        // The caller's next append finds out which.
+        let _ = led.run(Work::none()).await;
+    }
+}
+
+/// Checks that all nodes of the cluster know `__queue_state`, and so streams.
+pub(super) fn check_enabled(broker: &Broker) -> Result<(), Error> {
+    queues::check_enabled(&broker.image()).map_err(|_| errors::not_upgraded())
+}

@@ -1,0 +1,12 @@
+//! Tests of the broker's services through the handlers, one file for each subject.
+
+mod configs;
+mod controller;
+mod groups;
+mod lost_leaders;
+mod quotas;
+mod share_groups;
+mod streams;
+mod telemetry;
+mod transaction_coordinator;
+mod transaction_partition;

@@ -1,4 +1,0 @@
-//! Tests, one file for each subject.
-
-mod coordinator;
-mod partition;

@@ -20,7 +20,8 @@ impl Authorization {
         Authorization { authorizer, audit, published: cluster.published().clone() }
     }
 
-    /// The rights of a client in a request that arrives now. A broker has no clients before it has caught up with the metadata.
+    /// The rights of a client in a request that arrives now. A broker has no clients before it has caught up with the
+    /// metadata.
     #[inline]
     pub fn rights(&self, connection: &ConnectionInfo, api: ApiKey) -> Rights {
         self.authorizer.rights(connection, api.name(), || Some(self.published.get().acls.clone()))

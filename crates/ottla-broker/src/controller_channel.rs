@@ -1,4 +1,5 @@
-//! [`ControllerChannel`]: submits requests to the active controller, and waits until this broker has applied its decisions.
+//! [`ControllerChannel`]: submits requests to the active controller, and waits until this broker has applied its
+//! decisions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,12 +28,12 @@ impl ControllerChannel {
         ControllerChannel { submissions, published: cluster.published().clone() }
     }
 
-    /// Submits `request`, and waits until this broker has applied the decision, so that a client's next request finds it in effect.
-    /// `timeout` bounds both waits together. If it is zero, this waits for the decision without a limit and does not wait for the broker to
-    /// apply it.
+    /// Submits `request`, and waits until this broker has applied the decision, so that a client's next request finds
+    /// it in effect. `timeout` bounds both waits together. If it is zero, this waits for the decision without a limit
+    /// and does not wait for the broker to apply it.
     ///
-    /// A decision that is not applied in time still stands, and its response is returned. Errors: REQUEST_TIMED_OUT if there was no
-    /// decision in time, after which the request may still be carried out, and NOT_CONTROLLER.
+    /// A decision that is not applied in time still stands, and its response is returned. Errors: REQUEST_TIMED_OUT if
+    /// there was no decision in time, after which the request may still be carried out, and NOT_CONTROLLER.
     pub async fn decide<R: RequestType>(&self, request: R, timeout: Duration) -> Result<R::Response, Failure> {
         let deadline = timer::now() + timeout;
         let submitted = self.submissions.submit(request);
@@ -56,8 +57,8 @@ impl ControllerChannel {
         let _ = self.decide(DeleteTopics { topics: Vec::new() }, timeout).await;
     }
 
-    /// [`ControllerChannel::decide`] for a request that came with metadata level 3 and names no timeout. Below that level it is rejected
-    /// here, because the active controller may run a version that cannot decode it.
+    /// [`ControllerChannel::decide`] for a request that came with metadata level 3 and names no timeout. Below that
+    /// level it is rejected here, because the active controller may run a version that cannot decode it.
     pub async fn decide_at_level_3<R: RequestType>(&self, request: R) -> Result<R::Response, Failure> {
         match self.published.get().record_level() {
             level @ ..3 => Err(Error::UpgradeRequired { level, required: 3 }.into()),
@@ -65,8 +66,9 @@ impl ControllerChannel {
         }
     }
 
-    /// Submits a request about the quorum itself, which changes nothing that a broker applies. Errors: REQUEST_TIMED_OUT if there was no
-    /// response within `timeout`, after which the request may still be carried out, and NOT_CONTROLLER.
+    /// Submits a request about the quorum itself, which changes nothing that a broker applies. Errors:
+    /// REQUEST_TIMED_OUT if there was no response within `timeout`, after which the request may still be carried out,
+    /// and NOT_CONTROLLER.
     pub async fn ask_quorum(&self, request: QuorumRequest, timeout: Duration) -> Result<QuorumResponse, Failure> {
         let asked = timer::timeout(timeout, self.submissions.ask_quorum(request)).await;
         Ok(asked.map_err(|_| ErrorCode::RequestTimedOut)??)

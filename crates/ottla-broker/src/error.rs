@@ -1,5 +1,5 @@
-//! [`Failure`]: an error as a client gets it. Only this file maps causes to Kafka's error codes. The matches are exhaustive, so that a new
-//! cause does not compile until it has a code.
+//! [`Failure`]: an error as a client gets it. Only this file maps causes to Kafka's error codes. The matches are
+//! exhaustive, so that a new cause does not compile until it has a code.
 
 use ottla_base::{InvalidTopicName, TopicName};
 use ottla_controller::MembershipError;
@@ -179,7 +179,7 @@ impl From<ottla_coordinator::TransactionError> for Failure {
             Error::Concurrent => ErrorCode::ConcurrentTransactions,
             Error::InvalidState => ErrorCode::InvalidTxnState,
             Error::NoProducerId => ErrorCode::CoordinatorLoadInProgress,
-            // Producers would give up at KAFKA_STORAGE_ERROR.
+            // Producers would not retry after KAFKA_STORAGE_ERROR.
             Error::MemoryFull | Error::Append(AppendError::DiskFull) => ErrorCode::CoordinatorNotAvailable,
             Error::Append(cause) => return ottla_coordinator::Error::Append(cause).into(),
         };

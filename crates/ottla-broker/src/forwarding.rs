@@ -1,4 +1,5 @@
-//! [`Forwarder`]: carries Kafka requests to any broker on behalf of a client that this node has authenticated over HTTP.
+//! [`Forwarder`]: carries Kafka requests to any broker on behalf of a client that this node has authenticated over
+//! HTTP.
 //!
 //! ```text
 //!   HTTP client ──► this node ──┬── pipe ──────────────────────────────► its own handlers
@@ -6,7 +7,8 @@
 //!                                   with a ForwardedClient
 //! ```
 //!
-//! Either way the handlers see the client's principal and address, so its ACLs, its quotas and the audit log apply as to a Kafka client.
+//! Either way the handlers see the client's principal and address, so its ACLs, its quotas and the audit log apply as
+//! to a Kafka client.
 
 use std::io;
 use std::net::SocketAddr;
@@ -53,7 +55,8 @@ impl Forwarder {
         &self.own_endpoint
     }
 
-    /// A transport that acts for `client`. It connects only to brokers of this cluster. This broker serves it in tasks of `scope`.
+    /// A transport that acts for `client`. It connects only to brokers of this cluster. This broker serves it in tasks
+    /// of `scope`.
     pub fn transport(&self, client: Forwarded, scope: TaskScope) -> Arc<dyn Transport> {
         Arc::new(ForwardingTransport { forwarder: self.clone(), client, scope })
     }

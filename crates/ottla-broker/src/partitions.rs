@@ -23,9 +23,9 @@ impl Partitions {
         Partitions { replicas, unserved, cluster: cluster.clone() }
     }
 
-    /// The replica of a partition. Errors: UNKNOWN_TOPIC_OR_PARTITION, also for a name that no topic can have, as in Kafka;
-    /// KAFKA_STORAGE_ERROR if the broker should lead the partition and could not open it; NOT_LEADER_OR_FOLLOWER if it has no replica here,
-    /// or if the broker [may have lost](ClusterView::may_have_lost) the partition.
+    /// The replica of a partition. Errors: UNKNOWN_TOPIC_OR_PARTITION, also for a name that no topic can have, as in
+    /// Kafka; KAFKA_STORAGE_ERROR if the broker should lead the partition and could not open it; NOT_LEADER_OR_FOLLOWER
+    /// if it has no replica here, or if the broker [may have lost](ClusterView::may_have_lost) the partition.
     #[inline]
     pub fn get(&self, topic: &str, partition: PartitionIndex) -> Result<Arc<Partition>, Failure> {
         if self.cluster.is_isolated() && self.cluster.may_have_lost(&self.cluster.image(), topic, partition) {
@@ -34,8 +34,8 @@ impl Partitions {
         self.replicas.get(topic, partition).ok_or_else(|| self.missing(topic, partition))
     }
 
-    /// The replica of a partition of the topic with this id. Errors: as [`Partitions::get`], and UNKNOWN_TOPIC_ID, also if the topic's name
-    /// belongs to another topic by now.
+    /// The replica of a partition of the topic with this id. Errors: as [`Partitions::get`], and UNKNOWN_TOPIC_ID, also
+    /// if the topic's name belongs to another topic by now.
     pub fn get_by_id(&self, topic_id: TopicId, partition: PartitionIndex) -> Result<Arc<Partition>, Failure> {
         let image = self.cluster.image();
         let topic = image.topics.by_id(topic_id).ok_or(ErrorCode::UnknownTopicId)?;
@@ -72,7 +72,8 @@ impl Partitions {
 /// Waits until every in-sync replica has the batch. Has no deadline: the caller sets one.
 pub async fn acknowledged(partition: &Partition, appended: &AppendResult) -> Result<(), Failure> {
     loop {
-        // The wait is created before the check, so that it does not miss an interruption between the check and the await.
+        // The wait is created before the check, so that it does not miss an interruption between the check and the
+        // await.
         let wait = partition.wait_for_high_watermark(appended.end_offset);
         if partition.is_acknowledged(appended)? {
             return Ok(());

@@ -1,5 +1,5 @@
-//! Converts the domain's names and ids to those in messages and back. Responses always get copies: a slice of the request would keep the
-//! connection's receive buffer from being reused while the response waits.
+//! Converts the domain's names and ids to those in messages and back. Responses always get copies: a slice of the
+//! request would keep the connection's receive buffer from being reused while the response waits.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -50,8 +50,8 @@ pub fn producer(id: messages::ProducerId, epoch: i16) -> Producer {
     Producer { id: ProducerId(id.0), epoch: ProducerEpoch(epoch) }
 }
 
-/// The items without repetitions, in the order in which they first occur. Otherwise a small request that repeats one item could cause a
-/// response of any size.
+/// The items without repetitions, in the order in which they first occur. Otherwise a small request that repeats one
+/// item could cause a response of any size.
 pub fn distinct<T: Ord + Clone>(items: impl IntoIterator<Item = T>) -> Vec<T> {
     distinct_by(items, T::clone)
 }

@@ -10,7 +10,8 @@ use ottla_net::{ConnectionInfo, Forwarded};
 use ottla_security::tls::RequestedName;
 use ottla_settings::BrokerSettings;
 
-/// Resolves brokers to the endpoints at which one client reaches them: those of the listener that the client itself has connected to.
+/// Resolves brokers to the endpoints at which one client reaches them: those of the listener that the client itself has
+/// connected to.
 #[derive(Clone, Debug)]
 pub struct EndpointResolver {
     listener: Arc<str>,
@@ -19,15 +20,17 @@ pub struct EndpointResolver {
 }
 
 impl EndpointResolver {
-    /// The resolver for the client of `connection`. It reaches this node at the endpoint in `advertised.listeners`. If there is none for
-    /// its listener, or one without a host or with port 0, the rest is that of the address that it has connected to, which has just worked.
+    /// The resolver for the client of `connection`. It reaches this node at the endpoint in `advertised.listeners`. If
+    /// there is none for its listener, or one without a host or with port 0, the rest is that of the address that it
+    /// has connected to, which has just worked.
     pub fn new(own_id: BrokerId, settings: &BrokerSettings, connection: &ConnectionInfo) -> EndpointResolver {
         // The certificate has the name that the client has asked for, and seldom the address.
         let requested = connection.session.get().map(|RequestedName(name)| name.clone());
         EndpointResolver::at(own_id, settings, &connection.listener, connection.local_address, requested)
     }
 
-    /// The resolver for an HTTP client, for which the node connects to the inter-broker listeners. `address` is that of its own.
+    /// The resolver for an HTTP client, for which the node connects to the inter-broker listeners. `address` is that of
+    /// its own.
     pub(crate) fn of_forwarded(own_id: BrokerId, settings: &BrokerSettings, address: SocketAddr) -> EndpointResolver {
         EndpointResolver::at(own_id, settings, &Forwarded::LISTENER.into(), address, None)
     }
@@ -68,8 +71,9 @@ impl EndpointResolver {
         Some(Endpoint::new(&listener.host, listener.port))
     }
 
-    /// The broker that responses name as the controller: this one if it is unfenced, else any unfenced broker that the client reaches. As
-    /// in Kafka, that need not be the active controller, because every broker forwards requests to it.
+    /// The broker that responses name as the controller: this one if it is unfenced, else any unfenced broker that the
+    /// client reaches. As in Kafka, that need not be the active controller, because every broker forwards requests to
+    /// it.
     pub fn controller_id(&self, image: &Image) -> Option<BrokerId> {
         let reachable = image.brokers.unfenced().filter(|broker| self.endpoint(broker).is_some());
         reachable.map(|broker| broker.broker_id).min_by_key(|broker_id| *broker_id != self.own_id)

@@ -1,7 +1,8 @@
 //! [`LostLeaders`]: holds back metadata that names a leader which has probably just died.
 //!
-//! A client asks for metadata in the moment in which its connection breaks, before the next leader is elected. If it is told the old one,
-//! librdkafka asks again up to a second later. This node's own connection to that leader has broken in the same moment, so it knows better.
+//! A client asks for metadata in the moment in which its connection breaks, before the next leader is elected. If it is
+//! told the old one, librdkafka asks again up to a second later. This node's own connection to that leader has broken
+//! in the same moment, so it knows better.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,8 +26,8 @@ impl LostLeaders {
         LostLeaders(lost)
     }
 
-    /// Finds the first of `leaders` that was lost a moment ago, and waits until it is fenced, answers again, or has had its time. `None` if
-    /// there is no such leader.
+    /// Finds the first of `leaders` that was lost a moment ago, and waits until it is fenced, answers again, or has had
+    /// its time. `None` if there is no such leader.
     pub fn wait_for_verdict(
         &self,
         leaders: &mut dyn Iterator<Item = BrokerId>,
@@ -36,7 +37,8 @@ impl LostLeaders {
         recent.retain(|_, lost_at| lost_at.elapsed() < DOUBT_MAX);
         let (leader, lost_at) =
             leaders.take_while(|_| !recent.is_empty()).find_map(|id| Some((id, *recent.get(&id)?)))?;
-        let (mut lost, published) = (self.0.clone(), published.clone());
+        let mut lost = self.0.clone();
+        let published = published.clone();
         Some(async move {
             tokio::select! {
                 biased;

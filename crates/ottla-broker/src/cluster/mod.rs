@@ -52,7 +52,8 @@ impl ClusterView {
         ClusterView { broker_id, published, inter_broker_listener, is_isolated: Arc::new(|| false) }
     }
 
-    /// The view of a broker in a cluster. `is_isolated` returns true while neither a controller nor a follower reaches the broker.
+    /// The view of a broker in a cluster. `is_isolated` returns true while neither a controller nor a follower reaches
+    /// the broker.
     pub fn with_isolation_check(self, is_isolated: impl Fn() -> bool + Send + Sync + 'static) -> ClusterView {
         ClusterView { is_isolated: Arc::new(is_isolated), ..self }
     }
@@ -105,8 +106,8 @@ impl ClusterView {
         (self.is_isolated)()
     }
 
-    /// Returns true if another broker may lead this partition by now, though `image` does not say so. A partition without other replicas
-    /// stays here.
+    /// Returns true if another broker may lead this partition by now, though `image` does not say so. A partition
+    /// without other replicas stays here.
     pub fn may_have_lost(&self, image: &Image, topic: &str, partition: PartitionIndex) -> bool {
         let has_others = || image.topics.by_name(topic)?.partition(partition).map(|it| it.replicas.len() > 1);
         self.is_isolated() && has_others().unwrap_or(false)

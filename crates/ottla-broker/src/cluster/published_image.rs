@@ -6,8 +6,8 @@ use ottla_base::Offset;
 use ottla_metadata::Image;
 use tokio::sync::watch;
 
-/// The newest metadata image that this node has applied to its partitions. Responses use this image, so that the node already acts on
-/// everything it tells clients.
+/// The newest metadata image that this node has applied to its partitions. Responses use this image, so that the node
+/// already acts on everything it tells clients.
 #[derive(Clone, Debug)]
 pub struct PublishedImage {
     images: watch::Receiver<Arc<Image>>,

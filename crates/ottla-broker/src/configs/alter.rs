@@ -1,8 +1,9 @@
 //! [`alter`]: changes dynamic settings, and waits until they are in effect on this broker.
 //!
-//! The broker computes and checks the new settings from those that it knows, since the controller knows no setting's type. The controller
-//! takes them only if the resource still has those settings; otherwise the broker catches up and begins again. So two clients that append
-//! to one list both succeed, and two changes that contradict each other do not.
+//! The broker computes and checks the new settings from those that it knows, since the controller knows no setting's
+//! type. The controller takes them only if the resource still has those settings; otherwise the broker catches up and
+//! begins again. So two clients that append to one list both succeed, and two changes that contradict each other do
+//! not.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,11 +23,11 @@ use super::{ConfigManager, authorize, dead_letters, invalid, tls};
 use crate::audit::settle;
 use crate::error::Failure;
 
-/// The requests have no timeout of their own. Clients give up after 30 s.
+/// The requests have no timeout of their own. Clients time out after 30 s.
 const TIMEOUT: Duration = Duration::from_secs(25);
 
-/// The settings of all brokers that [`Mode::Replace`] leaves alone unless they are named. Kafka has them in each node's file, or refuses to
-/// delete them, so no client means to.
+/// The settings of all brokers that [`Mode::Replace`] leaves alone unless they are named. Kafka has them in each node's
+/// file, or does not delete them, so no client means to.
 const KEPT: [&str; 5] = [
     "default.replication.factor",
     "log.write.caching",
@@ -140,7 +141,8 @@ impl Plan {
         mut operations: Operations,
         mode: Mode,
     ) -> Result<Plan, Failure> {
-        let (image, owner) = (manager.cluster.image(), owner(&resource));
+        let image = manager.cluster.image();
+        let owner = owner(&resource);
         let based_on = BTreeMap::clone(&image.configs(&resource));
         if mode == Mode::Replace {
             for name in based_on.keys().filter(|name| owner != Owner::Cluster || !KEPT.contains(&name.as_str())) {
@@ -169,7 +171,7 @@ impl Plan {
         }
     }
 
-    /// The outcome after the controller's decision; `None` if the plan has to be made anew.
+    /// The outcome after the controller's decision; `None` if the plan has to be made again.
     fn outcome(self, decided: Result<(), Error>, validate_only: bool) -> Option<Result<(), Failure>> {
         if decided.is_ok() && !validate_only && !self.alteration.changes.is_empty() {
             let resource = in_words(&self.resource);
@@ -198,7 +200,8 @@ impl Plan {
     }
 }
 
-/// Refuses a limit on connections that nobody could connect to undo. A restart would not help, because dynamic settings outlast it.
+/// Rejects a limit on connections that nobody could connect to undo. A restart would not help, because dynamic settings
+/// outlast it.
 fn check_way_back(image: &Image, alteration: &Alteration) -> Result<(), Failure> {
     let least = CONNECTIONS_PER_BROKER_MIN * image.brokers.len();
     for name in ["max.connections", "max.connections.per.ip"] {

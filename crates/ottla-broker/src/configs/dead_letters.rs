@@ -1,4 +1,5 @@
-//! The check of a share group's dead-letter topic against the metadata. The settings have checked its prefix, and that it is not internal.
+//! The check of a share group's dead-letter topic against the metadata. The settings have checked its prefix, and that
+//! it is not internal.
 
 use ottla_metadata::Image;
 use ottla_protocol::ErrorCode;
@@ -12,7 +13,8 @@ const NAME: &str = "errors.deadletterqueue.topic.name";
 /// The topic's setting by which it takes dead letters.
 const ENABLE: &str = "errors.deadletterqueue.group.enable";
 
-/// Refuses a new dead-letter topic that would not take the group's letters. The error would otherwise show only when a record is given up.
+/// Rejects a new dead-letter topic that would not take the group's letters. The error would otherwise show only when a
+/// record is dead-lettered.
 pub(super) fn check(image: &Image, alteration: &Alteration) -> Result<(), Failure> {
     let name = alteration.changes.get(NAME).and_then(|name| name.as_deref()).map(str::trim);
     let Some(name) = name.filter(|name| !name.is_empty()) else { return Ok(()) };

@@ -64,7 +64,8 @@ pub fn invalid<T>(message: impl ToString) -> Result<T, Failure> {
     Err(Failure::new(ErrorCode::InvalidRequest, message))
 }
 
-/// Checks a right to the settings of a resource, as requests name it. All but those of topics and groups belong to the cluster.
+/// Checks a right to the settings of a resource, as requests name it. All but those of topics and groups belong to the
+/// cluster.
 pub fn authorize(rights: &Rights, operation: AclOperation, type_code: i8, name: &str) -> Result<(), Failure> {
     let resource = match ResourceType::of(type_code) {
         Some(ResourceType::Topic) => Resource::topic(name),

@@ -22,7 +22,8 @@ pub const APPEND: i8 = 2;
 /// Removes items from a list.
 pub const SUBTRACT: i8 = 3;
 
-/// The most characters of an error's message. It may repeat a value, and early versions cannot carry a text of any length.
+/// The most characters of an error's message. It may repeat a value, and early versions cannot carry a text of any
+/// length.
 const MESSAGE_CHARS_MAX: usize = 2000;
 
 /// The operations on one resource, by the names of the settings.
@@ -73,7 +74,8 @@ impl ResourceRequest {
         Ok(operations)
     }
 
-    /// The resource that is named. A broker alters only itself, because it alone can check the result against its static settings.
+    /// The resource that is named. A broker alters only itself, because it alone can check the result against its
+    /// static settings.
     pub(super) fn target(&self, own_id: BrokerId, mode: Mode) -> Result<Target, Failure> {
         let resource = match (ResourceType::of(self.type_code), self.name.as_str()) {
             (Some(ResourceType::Topic), "") => return invalid("Default topic resources are not allowed."),

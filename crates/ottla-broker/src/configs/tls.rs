@@ -1,5 +1,5 @@
-//! Tries altered settings of TLS before they are stored, so that their operator hears at once of a wrong file or password, or of a
-//! certificate that other nodes would reject.
+//! Tries altered settings of TLS before they are stored, so that their operator hears at once of a wrong file or
+//! password, or of a certificate that other nodes would reject.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +11,8 @@ use ottla_settings::Alteration;
 use super::{ConfigManager, invalid};
 use crate::error::Failure;
 
-/// Checks that this broker's listeners can use its `configs` after `alteration`. `names` are those of the request: one that
-/// keeps its value asks for the file to be read again.
+/// Checks that this broker's listeners can use its `configs` after `alteration`. `names` are those of the request: one
+/// that keeps its value asks for the file to be read again.
 pub(super) async fn check(
     manager: &ConfigManager,
     names: &[String],
@@ -32,7 +32,8 @@ pub(super) async fn check(
         if !names.iter().any(|name| name.starts_with("ssl.") || name.to_lowercase().starts_with(&own)) {
             continue;
         }
-        let (layers, now) = (manager.config.layers().with_broker_configs(&configs), manager.clock.wall());
+        let layers = manager.config.layers().with_broker_configs(&configs);
+        let now = manager.clock.wall();
         let current =
             has_other_nodes(manager.config.at_startup(), &manager.cluster.image()).then(|| manager.config.layers());
         let check = move || {

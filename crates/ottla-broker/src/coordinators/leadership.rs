@@ -1,6 +1,7 @@
 //! [`Leadership`]: decides when clients may see a coordinator's reply.
 //!
-//! That is once the high watermark has passed all records that the reply depends on, and while the node still leads in the same epoch.
+//! That is once the high watermark has passed all records that the reply depends on, and while the node still leads in
+//! the same epoch.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,18 +52,19 @@ impl Leadership {
         self.partition.high_watermark() >= reply.wait_for && self.lasts()
     }
 
-    /// Waits until clients may see `reply`, and returns it. Errors: NOT_COORDINATOR if the node has ceased to lead; as in Kafka,
-    /// COORDINATOR_NOT_AVAILABLE after `offsets.commit.timeout.ms`.
+    /// Waits until clients may see `reply`, and returns it. Errors: NOT_COORDINATOR if the node has ceased to lead; as
+    /// in Kafka, COORDINATOR_NOT_AVAILABLE after `offsets.commit.timeout.ms`.
     pub async fn acknowledged<R>(&self, reply: Unacknowledged<R>) -> Result<R, ErrorCode> {
         let reached = timer::timeout(self.acknowledgement_timeout, self.reaches(reply.wait_for)).await;
         reached.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable)).map(|()| reply.reply)
     }
 
-    /// Waits until the high watermark has reached `offset`, without a deadline. Errors: NOT_COORDINATOR if the node has ceased to lead.
+    /// Waits until the high watermark has reached `offset`, without a deadline. Errors: NOT_COORDINATOR if the node has
+    /// ceased to lead.
     pub async fn reaches(&self, offset: Offset) -> Result<(), ErrorCode> {
         loop {
-            // The wait is created before the checks, so that it does not miss an interruption between them and the await. The high
-            // watermark is read first: that of a later epoch may count other records.
+            // The wait is created before the checks, so that it does not miss an interruption between them and the
+            // await. The high watermark is read first: that of a later epoch may count other records.
             let wait = self.partition.wait_for_high_watermark(offset);
             let is_reached = self.partition.high_watermark() >= offset;
             if !self.lasts() {

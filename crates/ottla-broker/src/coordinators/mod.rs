@@ -1,6 +1,8 @@
-//! [`Coordinators`]: hosts the coordinators of this node. A coordinator is a *shard*: the state in one partition of an internal topic.
+//! [`Coordinators`]: hosts the coordinators of this node. A coordinator is a *shard*: the state in one partition of an
+//! internal topic.
 //!
-//! - `shards.rs`: [`Shards`], those of one kind by partition. They begin and end with the leadership of their partitions.
+//! - `shards.rs`: [`Shards`], those of one kind by partition. They begin and end with the leadership of their
+//!   partitions.
 //! - `hosted.rs`: [`Hosted`], one shard with its lock and its timer, and [`Coordinator`], which each kind implements.
 //! - `writer.rs`: [`ReplicaWriter`], by which a shard reads and writes its partition.
 //! - `leadership.rs`: the wait for the high watermark. `query.rs`: [`Query`], the responses that wait for it.
@@ -78,7 +80,8 @@ impl Coordinators {
         &self.seams.entropy
     }
 
-    /// Called when the node begins to lead `partition` in `leader_epoch`. If that holds a shard, this starts its coordinator.
+    /// Called when the node begins to lead `partition` in `leader_epoch`. If that holds a shard, this starts its
+    /// coordinator.
     pub fn lead(&self, partition: &Arc<Partition>, leader_epoch: LeaderEpoch) {
         let acknowledgement_timeout = self.acknowledgement_timeout;
         let leadership = Leadership { partition: partition.clone(), leader_epoch, acknowledgement_timeout };
@@ -87,7 +90,8 @@ impl Coordinators {
         self.queue_states.lead(&leadership, &self.seams);
     }
 
-    /// Deletes the committed offsets and the queues of `topics`, which are deleted. This broker must take no commits for them any more.
+    /// Deletes the committed offsets and the queues of `topics`, which are deleted. This broker must take no commits
+    /// for them any more.
     pub fn forget<'a>(&self, topics: impl Iterator<Item = &'a Topic>) {
         let partitions_of = |topic: &'a Topic| {
             topic.indexed_partitions().map(|(index, _)| DeletedPartition {

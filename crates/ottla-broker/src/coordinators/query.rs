@@ -1,11 +1,12 @@
-//! [`Query`]: an operation that a handler has run on a coordinator, and the response, which waits for the high watermark.
+//! [`Query`]: an operation that a handler has run on a coordinator, and the response, which waits for the high
+//! watermark.
 
 use ottla_protocol::ErrorCode;
 
 use super::{Leadership, Unacknowledged};
 
-/// An operation that was run on a coordinator. It holds the reply, or the reason that there is none. No client may see the reply before
-/// [`Leadership::is_acknowledged`].
+/// An operation that was run on a coordinator. It holds the reply, or the reason that there is none. No client may see
+/// the reply before [`Leadership::is_acknowledged`].
 pub struct Query<R>(Result<(Leadership, Unacknowledged<R>), ErrorCode>);
 
 impl<R> Query<R> {
@@ -15,7 +16,7 @@ impl<R> Query<R> {
     }
 
     /// A query that fails with `code`, and reaches no coordinator.
-    pub fn refused(code: ErrorCode) -> Query<R> {
+    pub fn rejected(code: ErrorCode) -> Query<R> {
         Query(Err(code))
     }
 

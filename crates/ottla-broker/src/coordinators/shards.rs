@@ -76,7 +76,8 @@ impl<C: Coordinator> Shards<C> {
         self.by_partition.read().get(&partition).cloned().ok_or(ErrorCode::NotCoordinator)
     }
 
-    /// The shard that coordinates `key`. Errors: NOT_COORDINATOR if this node does not host it, or if another node may do so by now.
+    /// The shard that coordinates `key`. Errors: NOT_COORDINATOR if this node does not host it, or if another node may
+    /// do so by now.
     pub fn of_key(&self, cluster: &ClusterView, key: &str) -> Result<Arc<Hosted<C>>, ErrorCode> {
         let image = cluster.image();
         let partition = partition_of(C::TOPIC, key, &image).filter(|it| !cluster.may_have_lost(&image, C::TOPIC, *it));

@@ -13,10 +13,12 @@ use crate::topics::internal::{QUEUE_STATE, TRANSACTION_STATE};
 /// The longest time that the response waits for the topic, which is well below clients' request timeouts.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// The largest write to `__queue_state`, which is one batch: a tombstone for each of a million scattered records, when a queue is purged.
+/// The largest write to `__queue_state`, which is one batch: a tombstone for each of a million scattered records, when
+/// a queue is purged.
 const QUEUE_WRITE_BYTES_MAX: usize = 100 << 20;
 
-/// Creates the topic of coordinators that has `name`, unless it exists, and waits up to [`WAIT_MAX`] until this broker has applied it.
+/// Creates the topic of coordinators that has `name`, unless it exists, and waits up to [`WAIT_MAX`] until this broker
+/// has applied it.
 pub async fn create_topic(creator: &TopicCreator, settings: &BrokerSettings, name: &str) -> Result<(), Failure> {
     let image = creator.cluster().image();
     if image.topics.by_name(name).is_some() {
@@ -39,10 +41,12 @@ pub async fn create_topic(creator: &TopicCreator, settings: &BrokerSettings, nam
     }
 }
 
-/// The topic is compacted, so that retention never deletes from it. It has at least the replicas that the settings ask for, or one on each
-/// broker if there are fewer brokers; Kafka would wait for more brokers instead.
+/// The topic is compacted, so that retention never deletes from it. It has at least the replicas that the settings ask
+/// for, or one on each broker if there are fewer brokers; Kafka would wait for more brokers instead.
 fn new_topic(settings: &BrokerSettings, image: &Image, name: &str) -> NewTopic {
-    let (groups, transactions, shares) = (&settings.groups, &settings.transactions, &settings.share_groups);
+    let groups = &settings.groups;
+    let transactions = &settings.transactions;
+    let shares = &settings.share_groups;
     let factor = |replicas| internal_replication_factor(image, replicas);
     // The topics in which a lost record would break a promise.
     let strict = |partitions, replicas: i32, min_isr: i32, segment_bytes: String| {
@@ -52,8 +56,9 @@ fn new_topic(settings: &BrokerSettings, image: &Image, name: &str) -> NewTopic {
             ("segment.bytes", segment_bytes),
             ("unclean.leader.election.enable", "false".to_owned()),
         ];
-        // In two cases the cluster's own minimum applies. Kafka's sample files have 1 for both settings, but a cluster keeps more replicas.
-        // And with too few brokers, this minimum could need every replica, so that no broker could restart.
+        // In two cases the cluster's own minimum applies. Kafka's sample files have 1 for both settings, but a cluster
+        // keeps more replicas. And with too few brokers, this minimum could need every replica, so that no broker could
+        // restart.
         if (replicas > 1 || min_isr > 1) && factor(replicas) >= replicas {
             configs.push(("min.insync.replicas", min_isr.to_string()));
         }

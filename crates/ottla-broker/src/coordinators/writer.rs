@@ -28,7 +28,7 @@ impl PartitionWriter for ReplicaWriter {
     fn append(&mut self, leader_epoch: LeaderEpoch, batch: Batch) -> Result<Offset, AppendError> {
         match self.partition.append_as_coordinator(batch.bytes().clone(), leader_epoch, self.clock.wall()) {
             Ok(appended) => Ok(appended.end_offset),
-            Err(error) => Err(refusal(error)),
+            Err(error) => Err(rejection(error)),
         }
     }
 
@@ -72,7 +72,7 @@ fn whole_batches(bytes: Bytes) -> Result<Bytes, ReadError> {
     Ok(bytes.slice(..len))
 }
 
-fn refusal(error: Error) -> AppendError {
+fn rejection(error: Error) -> AppendError {
     match error {
         Error::NotLeader | Error::Deleted | Error::FencedLeaderEpoch { .. } | Error::UnknownLeaderEpoch { .. } => {
             AppendError::NotLeader

@@ -1,5 +1,6 @@
-//! [`EndedWaits`]: tells a session which of its partitions to look at again. Each partition at its end has one wait, which lasts from
-//! request to request, so that a request costs nothing for the partitions in which nothing has happened.
+//! [`EndedWaits`]: tells a session which of its partitions to look at again. Each partition at its end has one wait,
+//! which lasts from request to request, so that a request costs nothing for the partitions in which nothing has
+//! happened.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -40,7 +41,8 @@ impl Wake for KeyWaker {
 }
 
 impl EndedWaits {
-    /// Begins `wait`: `key` is noted when it ends. Returns the wait, to be kept until then; `None` if it has ended already.
+    /// Begins `wait`: `key` is noted when it ends. Returns the wait, to be kept until then; `None` if it has ended
+    /// already.
     pub(super) fn begin(self: &Arc<Self>, key: u64, mut wait: Wait) -> Option<Wait> {
         let waker = Waker::from(Arc::new(KeyWaker { ended: self.clone(), key }));
         match Pin::new(&mut wait).poll(&mut Context::from_waker(&waker)) {

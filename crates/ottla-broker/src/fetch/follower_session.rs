@@ -1,9 +1,11 @@
 //! [`FollowerSession`]: the partitions in which a follower waits for records, from one Fetch to the next (KIP-227).
 //!
-//! A partition that a request has named *stands* in the session until a response has news of it: records, a divergence or an error. The
-//! follower names it again when it has applied them. So a request costs nothing for the partitions in which nothing happens.
+//! A partition that a request has named *stands* in the session until a response has news of it: records, a divergence
+//! or an error. The follower names it again when it has applied them. So a request costs nothing for the partitions in
+//! which nothing happens.
 //!
-//! The session belongs to the follower's connection: it takes no place from those of consumers, and ends with the connection.
+//! The session belongs to the follower's connection: it takes no place from those of consumers, and ends with the
+//! connection.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -64,7 +66,7 @@ impl FollowerSession {
         Ok(self.requests)
     }
 
-    /// Ends the standing of a partition, because the follower has named it anew.
+    /// Ends the standing of a partition, because the follower has named it again.
     pub fn remove(&mut self, topic_id: TopicId, index: PartitionIndex) {
         self.held.remove(&(topic_id, index));
         if let Some(slot) = self.slots.get(&(topic_id, index)) {
@@ -93,7 +95,8 @@ impl FollowerSession {
         due
     }
 
-    /// Takes the partitions whose waits have ended, once there are any. Returns none if `request` is not the connection's newest any more.
+    /// Takes the partitions whose waits have ended, once there are any. Returns none if `request` is not the
+    /// connection's newest any more.
     pub fn poll_ended(&mut self, request: u64, context: &Context<'_>) -> Poll<Vec<FollowerQuery>> {
         if request != self.requests {
             return Poll::Ready(Vec::new());

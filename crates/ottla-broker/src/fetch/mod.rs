@@ -1,11 +1,12 @@
-//! [`PendingFetch`]: one Fetch in progress, from its first read of the partitions until it has enough bytes or its time is up.
+//! [`PendingFetch`]: one Fetch in progress, from its first read of the partitions until it has enough bytes or its time
+//! is up.
 //!
-//! It holds the last result of each partition. While it waits, it reads again only the partitions whose high watermark has moved. It knows
-//! no messages: the handler makes it from a request, and makes the response from its results.
+//! It holds the last result of each partition. While it waits, it reads again only the partitions whose high watermark
+//! has moved. It knows no messages: the handler makes it from a request, and makes the response from its results.
 //!
-//! A request of a fetch session reads only the partitions in which something has happened: `sessions.rs` has the sessions of all clients,
-//! `session.rs` the partitions of one, and `session_fetch.rs` one of its requests. Followers have sessions of their own
-//! (`follower_session.rs`).
+//! A request of a fetch session reads only the partitions in which something has happened: `sessions.rs` has the
+//! sessions of all clients, `session.rs` the partitions of one, and `session_fetch.rs` one of its requests. Followers
+//! have sessions of their own (`follower_session.rs`).
 
 mod ended_waits;
 mod follower_session;
@@ -90,8 +91,8 @@ pub struct PartitionQuery {
 }
 
 impl PartitionQuery {
-    /// The read by these terms of partition `index` of `topic`. Errors: TOPIC_AUTHORIZATION_FAILED, and those of [`Partitions::get`] and
-    /// [`Partitions::get_by_id`].
+    /// The read by these terms of partition `index` of `topic`. Errors: TOPIC_AUTHORIZATION_FAILED, and those of
+    /// [`Partitions::get`] and [`Partitions::get_by_id`].
     pub fn find(
         partitions: &Partitions,
         rights: &Rights,
@@ -164,7 +165,8 @@ struct PartitionProgress {
     /// The read that is asked for; `None` if this node has no such partition.
     query: Option<PartitionQuery>,
     result: PartitionResult,
-    /// The wait for the partition's next records. It was created before the last read, so that it does not miss an interruption since then.
+    /// The wait for the partition's next records. It was created before the last read, so that it does not miss an
+    /// interruption since then.
     wait: Option<Wait>,
 }
 
@@ -173,8 +175,8 @@ struct PartitionProgress {
 pub struct Terms {
     /// The client's `isolation.level`.
     pub isolation: Isolation,
-    /// The response waits for this many bytes of records, until its time is up. If the partitions together cannot return so many, that
-    /// would always last until then.
+    /// The response waits for this many bytes of records, until its time is up. If the partitions together cannot
+    /// return so many, that would always last until then.
     pub bytes_min: usize,
     /// The response has at most this many bytes of records, unless its first batch alone is larger.
     pub bytes_max: usize,
@@ -233,10 +235,11 @@ impl PendingFetch {
         self.partitions.extend(added);
     }
 
-    /// The replica in the client's rack, if the client is to read from that and not from this node. A client with another leader epoch,
-    /// or with an offset out of range, gets its error from the leader.
+    /// The replica in the client's rack, if the client is to read from that and not from this node. A client with
+    /// another leader epoch, or with an offset out of range, gets its error from the leader.
     fn nearer_replica(&self, PartitionQuery { partition, terms }: &PartitionQuery) -> Option<NearerReplica> {
-        let (rack, image) = (self.rack.as_ref()?, self.state.partitions.cluster().image());
+        let rack = self.rack.as_ref()?;
+        let image = self.state.partitions.cluster().image();
         let is_near = |id| image.brokers.get(id).is_some_and(|it| !it.fenced && it.rack.as_ref() == Some(rack));
         partition.check_leader_epoch(terms.leader_epoch).ok()?;
         Some(NearerReplica {
@@ -247,8 +250,9 @@ impl PendingFetch {
         })
     }
 
-    /// Returns true if the response need not wait: there are enough bytes, or a partition has an error or a diverging epoch to report, or
-    /// more records than the response may take. Whole batches seldom add up to a limit, so with a backlog the bytes may never be enough.
+    /// Returns true if the response need not wait: there are enough bytes, or a partition has an error or a diverging
+    /// epoch to report, or more records than the response may take. Whole batches seldom add up to a limit, so with a
+    /// backlog the bytes may never be enough.
     pub fn is_done(&self) -> bool {
         // An empty response would only bring the same request again.
         let is_due = |result: &PartitionResult| result.is_urgent() || (self.bytes > 0 && result.leaves_records());
@@ -268,7 +272,8 @@ impl PendingFetch {
             let progress = &self.partitions[index];
             if let (Some(query), PartitionResult::Cold) = (&progress.query, &progress.result) {
                 let request = self.read_request(query, 0, bytes_before, true);
-                let (partition, terms) = (query.partition.clone(), self.terms);
+                let partition = query.partition.clone();
+                let terms = self.terms;
                 let read = move || terms.read(&partition, &request);
                 let read = offload(&*self.state.workers, Lane::ColdRead, read).await;
                 self.set_result(index, PartitionResult::of(read));
@@ -292,7 +297,8 @@ impl PendingFetch {
         }
     }
 
-    /// Reads the partitions whose indexes fulfil `is_due`. Where that needs the disk, the result is [`PartitionResult::Cold`].
+    /// Reads the partitions whose indexes fulfil `is_due`. Where that needs the disk, the result is
+    /// [`PartitionResult::Cold`].
     fn read_if_in_memory(&mut self, is_due: impl Fn(usize) -> bool) {
         let mut bytes_before = 0;
         for index in 0..self.partitions.len() {
@@ -308,7 +314,8 @@ impl PendingFetch {
         }
     }
 
-    /// The read of a partition whose result has `bytes` so far. The response has `bytes_before` bytes of records before it.
+    /// The read of a partition whose result has `bytes` so far. The response has `bytes_before` bytes of records before
+    /// it.
     fn read_request(&self, query: &PartitionQuery, bytes: usize, bytes_before: usize, may_block: bool) -> ReadRequest {
         let bytes_of_others = self.bytes - bytes;
         ReadRequest {

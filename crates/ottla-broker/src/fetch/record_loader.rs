@@ -1,9 +1,10 @@
 //! [`RecordLoader`]: brings the records of Fetch responses into memory before they are sent.
 //!
-//! A response holds slices of the log's maps, and no copies. Its first piece is in memory when it is made, and an error of the disk is told
-//! to the client as an error of that partition. The rest is loaded piece by piece as the client takes it. If the disk cannot read one of
-//! these, the connection ends, because the response has begun to go out. From then on each response is loaded whole before it is sent, so
-//! that the client's next attempt gets everything before the damage, and then the error.
+//! A response holds slices of the log's maps, and no copies. Its first piece is in memory when it is made, and an error
+//! of the disk is told to the client as an error of that partition. The rest is loaded piece by piece as the client
+//! takes it. If the disk cannot read one of these, the connection ends, because the response has begun to go out. From
+//! then on each response is loaded whole before it is sent, so that the client's next attempt gets everything before
+//! the damage, and then the error.
 
 use std::io;
 use std::sync::Arc;
@@ -37,7 +38,8 @@ impl RecordLoader {
         if records.iter().all(|records| disk::is_in_memory(records)) {
             return None;
         }
-        let (loader, records) = (self.clone(), records.to_vec());
+        let loader = self.clone();
+        let records = records.to_vec();
         let load = move || records.iter().try_for_each(|records| disk::load(records));
         Some(Box::pin(async move {
             let loaded = offload(&*loader.workers, Lane::ColdRead, load).await;

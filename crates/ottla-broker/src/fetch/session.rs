@@ -1,8 +1,8 @@
 //! [`Session`]: the partitions that one client follows by incremental Fetch requests (KIP-227).
 //!
-//! A request names only the partitions in which the client has changed something, and a response only those with news. In between, a
-//! partition is either *due*, which means that the next request reads it, or it is at its end and has a wait in [`EndedWaits`]. So the cost
-//! of a request follows the number of partitions in which something has happened.
+//! A request names only the partitions in which the client has changed something, and a response only those with news.
+//! In between, a partition is either *due*, which means that the next request reads it, or it is at its end and has a
+//! wait in [`EndedWaits`]. So the cost of a request follows the number of partitions in which something has happened.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -42,8 +42,8 @@ pub(super) struct Session {
     /// True if requests name topics by id.
     has_topic_ids: bool,
     isolation_level: i8,
-    /// The partitions in the order in which they are read. Those that have just returned records come last, as in Kafka, so that responses
-    /// without room for all do not always leave out the same ones.
+    /// The partitions in the order in which they are read. Those that have just returned records come last, as in
+    /// Kafka, so that responses without space for all do not always leave out the same ones.
     partitions: BTreeMap<u64, SessionPartition>,
     /// The key of each partition in `partitions`.
     keys: BTreeMap<RequestedTopic, BTreeMap<i32, u64>>,
@@ -93,7 +93,8 @@ impl Session {
         }
     }
 
-    /// Applies the changes in `request`, and returns the partitions to read, in order. If an earlier request still waits, it ends.
+    /// Applies the changes in `request`, and returns the partitions to read, in order. If an earlier request still
+    /// waits, it ends.
     ///
     /// Errors, with nothing changed: INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR.
     pub(super) fn advance(
@@ -128,7 +129,8 @@ impl Session {
         Ok(self.due.iter().copied().collect())
     }
 
-    /// Called before each request. If the ACLs have changed, that looks at all partitions, so that the client hears of a lost right.
+    /// Called before each request. If the ACLs have changed, that looks at all partitions, so that the client hears of
+    /// a lost right.
     pub(super) fn on_rights(&mut self, rights: &Rights, now: Instant) {
         if let Some(acls) = rights.acls().filter(|acls| Arc::as_ptr(acls) != self.acls.as_ptr()) {
             (self.acls, self.all_due_at) = (Arc::downgrade(acls), now);
@@ -157,7 +159,8 @@ impl Session {
 
     /// Adds a partition, or changes the terms of one. It is due.
     fn set(&mut self, topic: &RequestedTopic, partition: &FetchPartition) {
-        let (index, terms) = (partition.partition, PartitionTerms::of(partition));
+        let index = partition.partition;
+        let terms = PartitionTerms::of(partition);
         let known = self.keys.get(topic).and_then(|keys| keys.get(&index));
         if let Some(partition) = known.and_then(|key| self.partitions.get_mut(key)) {
             self.bytes_max = self.bytes_max - partition.terms.bytes_max + terms.bytes_max;
@@ -200,7 +203,8 @@ impl Session {
         self.due.remove(&key);
     }
 
-    /// Takes the partitions whose waits have ended, which are due now. If there are none, the task is woken by the next one.
+    /// Takes the partitions whose waits have ended, which are due now. If there are none, the task is woken by the next
+    /// one.
     pub(super) fn poll_ended(&mut self, context: &Context<'_>) -> Poll<Vec<u64>> {
         self.ended.poll(context).map(|ended| self.end_waits(ended))
     }
@@ -218,7 +222,8 @@ impl Session {
         keys
     }
 
-    /// Called after a read of a partition. `wait` is the one for its next records, if the read has reached the end and returned none.
+    /// Called after a read of a partition. `wait` is the one for its next records, if the read has reached the end and
+    /// returned none.
     pub(super) fn on_read(&mut self, key: u64, wait: Option<Wait>) {
         let Some(partition) = self.partitions.get_mut(&key) else { return };
         partition.wait = wait.and_then(|wait| self.ended.begin(key, wait));
@@ -229,8 +234,8 @@ impl Session {
         }
     }
 
-    /// The read of the partition with this key. As in Kafka, the id of a topic that was deleted during the session still stands for its
-    /// name, so the error tells whether there is a new topic of that name.
+    /// The read of the partition with this key. As in Kafka, the id of a topic that was deleted during the session
+    /// still stands for its name, so the error tells whether there is a new topic of that name.
     pub(super) fn query(
         &mut self,
         partitions: &Partitions,
@@ -257,8 +262,8 @@ impl Session {
         self.ended.take_task();
     }
 
-    /// Returns the name of a partition if the response must have it, with `result`: there are records or an error, or the client was told
-    /// other offsets before. Source: Kafka `CachedPartition.maybeUpdateResponseData`.
+    /// Returns the name of a partition if the response must have it, with `result`: there are records or an error, or
+    /// the client was told other offsets before. Source: Kafka `CachedPartition.maybeUpdateResponseData`.
     pub(super) fn tell(&mut self, key: u64, result: &Result<ReadResult, Unread>) -> Option<(RequestedTopic, i32)> {
         let partition = self.partitions.get_mut(&key)?;
         let offsets = result.as_ref().ok().map(|read| (read.high_watermark, read.log_start_offset));

@@ -1,5 +1,5 @@
-//! [`SessionFetch`]: one request of a fetch session. It connects the session, which knows the partitions in which something has happened,
-//! with the [`PendingFetch`] that reads them.
+//! [`SessionFetch`]: one request of a fetch session. It connects the session, which knows the partitions in which
+//! something has happened, with the [`PendingFetch`] that reads them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
@@ -63,7 +63,8 @@ impl SessionFetch {
         keys.iter().map(|key| session.query(partitions, rights, *key)).collect()
     }
 
-    /// Waits until `fetch` is done, up to `wait_max`. Reads each partition of the session in which something happens meanwhile.
+    /// Waits until `fetch` is done, up to `wait_max`. Reads each partition of the session in which something happens
+    /// meanwhile.
     pub async fn wait(&mut self, fetch: &mut PendingFetch, wait_max: Duration) {
         let deadline = timer::now() + wait_max;
         let mut indexes: BTreeMap<u64, usize> = self.keys.iter().copied().zip(0..).collect();
@@ -88,7 +89,8 @@ impl SessionFetch {
         }
     }
 
-    /// Waits until something has happened in some partitions, and returns their keys. `None` if the session's next request has come.
+    /// Waits until something has happened in some partitions, and returns their keys. `None` if the session's next
+    /// request has come.
     async fn ended(&self) -> Option<Vec<u64>> {
         let ended = poll_fn(|context| {
             let mut session = self.session.lock();
@@ -100,7 +102,8 @@ impl SessionFetch {
         ended.await
     }
 
-    /// Hands the waits for the partitions with `indexes` over to the session, as far as they were read since the last call.
+    /// Hands the waits for the partitions with `indexes` over to the session, as far as they were read since the last
+    /// call.
     fn hand_over_waits(&self, fetch: &mut PendingFetch, indexes: impl IntoIterator<Item = usize>) {
         let mut session = self.session.lock();
         if session.epoch() != self.next_epoch {
@@ -114,7 +117,8 @@ impl SessionFetch {
         }
     }
 
-    /// The partitions that the response must have. Errors: INVALID_FETCH_SESSION_EPOCH if the session's next request has come.
+    /// The partitions that the response must have. Errors: INVALID_FETCH_SESSION_EPOCH if the session's next request
+    /// has come.
     pub fn finish(self, mut fetch: PendingFetch) -> Result<Vec<News>, ErrorCode> {
         self.hand_over_waits(&mut fetch, 0..self.keys.len());
         let mut session = self.session.lock();

@@ -1,6 +1,7 @@
 //! [`FetchSessions`]: the fetch sessions of all clients, and the rules by which they begin and end (KIP-227).
 //!
-//! A client can do without. If there is no room for its session, the response names session 0, and the client sends full requests.
+//! A client can do without. If there is no space for its session, the response names session 0, and the client sends
+//! full requests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ const FINAL_EPOCH: i32 = -1;
 /// The most memory of all sessions.
 const MEMORY_MAX: usize = 128 * 1024 * 1024;
 
-/// The time after which an unused session makes room for any other, and one in use for a larger one. Source: Kafka
+/// The time after which an unused session makes space for any other, and one in use for a larger one. Source: Kafka
 /// `KafkaBroker.MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`.
 const EVICTION_AGE: Duration = Duration::from_secs(120);
 
@@ -44,7 +45,8 @@ struct Table {
 /// A session, with its size after the last request.
 #[derive(Debug)]
 struct Entry {
-    /// The client that began it. For all others it does not exist, so that they can neither see its topics nor disturb it.
+    /// The client that began it. For all others it does not exist, so that they can neither see its topics nor disturb
+    /// it.
     owner: Principal,
     session: Arc<Mutex<Session>>,
     partition_count: usize,
@@ -59,8 +61,8 @@ impl FetchSessions {
         FetchSessions { sessions_max, entropy, table: Mutex::default() }
     }
 
-    /// Begins, continues or ends a session, as `request` wants it. `None` if the request has no session: its response has the partitions
-    /// that it names.
+    /// Begins, continues or ends a session, as `request` wants it. `None` if the request has no session: its response
+    /// has the partitions that it names.
     ///
     /// Errors: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR. Source: Kafka
     /// `FetchManager.newContext`.
@@ -81,7 +83,7 @@ impl FetchSessions {
                 if request.session_id != 0 && own_session().is_some() {
                     self.end(request.session_id);
                 }
-                // A client that may read nothing must not take the room of those that may.
+                // A client that may read nothing must not take the space of those that may.
                 let begins = request.session_epoch == INITIAL_EPOCH
                     && rights.allows_on_any(AclOperation::Read, AclResourceType::Topic);
                 let begun = if begins { self.begin(version, request, principal.clone(), now) } else { None };
@@ -93,7 +95,9 @@ impl FetchSessions {
         let mut state = session.lock();
         state.on_rights(rights, now);
         let due = state.advance(version, request, now)?;
-        let (next_epoch, partition_count, memory) = (state.epoch(), state.partition_count(), state.memory());
+        let next_epoch = state.epoch();
+        let partition_count = state.partition_count();
+        let memory = state.memory();
         drop(state);
         let has_memory = self.table.lock().on_request(session_id, partition_count, memory, now);
         if partition_count == 0 || !has_memory {
@@ -103,7 +107,7 @@ impl FetchSessions {
         Ok(Some(SessionFetch::new(session_id, next_epoch, session, due)))
     }
 
-    /// Begins a session for the partitions of `request`, if there is room.
+    /// Begins a session for the partitions of `request`, if there is space.
     fn begin(
         &self,
         version: i16,
@@ -115,10 +119,11 @@ impl FetchSessions {
         // Dropped after the lock, because that ends a wait for each partition.
         let mut evicted = Vec::new();
         let mut table = self.table.lock();
-        if !table.make_room(self.sessions_max, partition_count, now, &mut evicted) {
+        if !table.make_space(self.sessions_max, partition_count, now, &mut evicted) {
             return None;
         }
-        let (session_id, session) = (table.new_id(&*self.entropy), Arc::new(Mutex::new(Session::new(version, now))));
+        let session_id = table.new_id(&*self.entropy);
+        let session = Arc::new(Mutex::new(Session::new(version, now)));
         let entry = Entry {
             owner,
             session: session.clone(),
@@ -139,9 +144,9 @@ impl FetchSessions {
 }
 
 impl Table {
-    /// Returns true if there is room for another session with `partition_count` partitions. If need be, removes others, and adds them to
-    /// `evicted`. Source: Kafka `FetchSessionCacheShard.tryEvict`.
-    fn make_room(
+    /// Returns true if there is space for another session with `partition_count` partitions. If need be, removes
+    /// others, and adds them to `evicted`. Source: Kafka `FetchSessionCacheShard.tryEvict`.
+    fn make_space(
         &mut self,
         sessions_max: usize,
         partition_count: usize,
@@ -171,7 +176,8 @@ impl Table {
         old.map(|(id, entry)| (entry.partition_count, *id)).min()
     }
 
-    /// An id that no session has. It is random, so that a client's session from before a restart is not taken for another one.
+    /// An id that no session has. It is random, so that a client's session from before a restart is not taken for
+    /// another one.
     fn new_id(&self, entropy: &dyn Entropy) -> i32 {
         loop {
             let id = i32::try_from(1 + entropy.below(i32::MAX as u64)).expect("the bound is that of the type");
@@ -220,7 +226,7 @@ mod tests {
         FetchRequest::default().with_session_epoch(0).with_topics(vec![topic])
     }
 
-    /// Begins a session, and returns its id if there is room.
+    /// Begins a session, and returns its id if there is space.
     fn begin(sessions: &FetchSessions, partition_count: i32, now: Instant) -> Option<i32> {
         let begun = sessions
             .open(12, &full(partition_count), Principal::anonymous(), &Rights::UNLIMITED, now)
@@ -237,7 +243,8 @@ mod tests {
     #[test]
     fn a_session_takes_the_slot_of_a_stale_one() {
         let sessions = sessions(2);
-        let (first, second) = (begin(&sessions, 9, at(0)).unwrap(), begin(&sessions, 9, at(0)).unwrap());
+        let first = begin(&sessions, 9, at(0)).unwrap();
+        let second = begin(&sessions, 9, at(0)).unwrap();
         assert!(go_on(&sessions, first, 1, at(100)));
         assert_eq!(begin(&sessions, 1, at(120)), None);
         assert!(begin(&sessions, 1, at(121)).is_some());
@@ -247,7 +254,8 @@ mod tests {
     #[test]
     fn a_session_takes_the_slot_of_a_smaller_one_that_is_not_new() {
         let sessions = sessions(2);
-        let (large, small) = (begin(&sessions, 9, at(0)).unwrap(), begin(&sessions, 5, at(0)).unwrap());
+        let large = begin(&sessions, 9, at(0)).unwrap();
+        let small = begin(&sessions, 5, at(0)).unwrap();
         let use_both = |epoch, now| go_on(&sessions, large, epoch, now) && go_on(&sessions, small, epoch, now);
         assert!(use_both(1, at(100)));
         assert_eq!(begin(&sessions, 6, at(120)), None, "both are new");

@@ -29,8 +29,8 @@ impl PendingFetch {
         }
     }
 
-    /// Waits until the partition's high watermark has passed the one of its last result. `None` if there is nothing to wait for. If it has
-    /// moved before the future is first polled, the wait ends at once.
+    /// Waits until the partition's high watermark has passed the one of its last result. `None` if there is nothing to
+    /// wait for. If it has moved before the future is first polled, the wait ends at once.
     fn wait_for(&mut self, index: usize) -> Option<impl Future<Output = usize> + use<>> {
         let partition = &mut self.partitions[index];
         let query = partition.query.as_ref()?;

@@ -1,4 +1,5 @@
-//! [`NodeCluster`]: the metadata and the settings of this node, as the coordinators of consumer and share groups read them.
+//! [`NodeCluster`]: the metadata and the settings of this node, as the coordinators of consumer and share groups read
+//! them.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
@@ -37,7 +38,8 @@ impl Cluster for NodeCluster {
 
     fn consumer_config(&self, group_id: &str) -> ConsumerConfig {
         let (published, settings) = self.sources();
-        let (image, broker) = (published.get(), settings.get());
+        let image = published.get();
+        let broker = settings.get();
         let all = &broker.consumer_groups;
         let own = all.times_of(image.group_configs.get(group_id).map(Arc::as_ref));
         let policy_is = |one_way| {
@@ -58,7 +60,8 @@ impl Cluster for NodeCluster {
 
     fn share_config(&self, group_id: &str) -> ShareConfig {
         let (published, settings) = self.sources();
-        let (image, broker) = (published.get(), settings.get());
+        let image = published.get();
+        let broker = settings.get();
         let own = broker.share_groups.of_group(image.group_configs.get(group_id).map(Arc::as_ref));
         ShareConfig {
             session_timeout: own.session_timeout,
@@ -109,7 +112,8 @@ pub fn compile_expression(expression: &str) -> Option<Pattern> {
 
 /// Spells out the text between `\Q` and `\E`. Java's `Pattern.quote` writes those, and the engine does not know them.
 fn unquoted(expression: &str) -> String {
-    let (mut out, mut rest) = (String::new(), expression);
+    let mut out = String::new();
+    let mut rest = expression;
     while let Some((before, escaped)) = rest.split_once('\\') {
         out.push_str(before);
         if let Some(quote) = escaped.strip_prefix('Q') {
@@ -148,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_and_huge_expressions_are_refused() {
+    fn malformed_and_huge_expressions_are_rejected() {
         for expression in ["(", "a)(b", "[", "a\\", r"(a)\1", "(?=a)a", "(a{1000}){1000}", &"(".repeat(30_000)] {
             assert!(compile_expression(expression).is_none(), "{expression}");
         }

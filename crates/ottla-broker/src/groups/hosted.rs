@@ -24,9 +24,10 @@ use crate::{ClusterView, Coordinators, PublishedImage};
 /// The most memory of what the members of all groups say of themselves: names, subscriptions and assignments.
 const MEMBER_MEMORY_BYTES: usize = 128 * 1024 * 1024;
 
-/// Time for which a member is kept waiting if its join or assignment could not be recorded, as on a full disk. Clients then look for the
-/// coordinator, which is this node again. Without the pause some would try again thousands of times a second.
-const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
+/// Time for which a member is kept waiting if its join or assignment could not be recorded, as on a full disk. Clients
+/// then look for the coordinator, which is this node again. Without the pause some would try again thousands of times a
+/// second.
+const REJECTION_PAUSE: Duration = Duration::from_secs(1);
 
 /// A shard of groups that this node hosts.
 pub(super) type HostedShard = Hosted<GroupCoordinator>;
@@ -46,7 +47,8 @@ pub struct GroupSettings {
 
 impl GroupSettings {
     pub(crate) fn new(settings: &BrokerSettings, entropy: Arc<dyn Entropy>) -> GroupSettings {
-        let (groups, cluster) = (&settings.groups, Arc::new(NodeCluster::default()));
+        let groups = &settings.groups;
+        let cluster = Arc::new(NodeCluster::default());
         let config = Config {
             initial_rebalance_delay: groups.group_initial_rebalance_delay,
             session_timeout_min: groups.group_min_session_timeout,
@@ -81,7 +83,8 @@ impl Coordinator for GroupCoordinator {
         clock: &Arc<dyn Clock>,
     ) -> Result<(GroupCoordinator, LoadReport), LoadError> {
         let writer = ReplicaWriter::new(leadership.partition.clone(), clock.clone(), settings.read_bytes_max);
-        let (config, entropy) = (settings.config.clone(), settings.entropy.clone());
+        let config = settings.config.clone();
+        let entropy = settings.entropy.clone();
         let (mut shard, report) =
             GroupShard::load(writer, leadership.leader_epoch, config, entropy, || Now::of(&**clock))?;
         let queue_tasks = settings.queue_tasks.clone();
@@ -137,8 +140,8 @@ impl HostedShard {
         })
     }
 
-    /// Runs `operation`, whose reply comes when a later operation completes its ticket. [`HostedShard::completed`] waits for that. Errors:
-    /// as [`HostedShard::execute`].
+    /// Runs `operation`, whose reply comes when a later operation completes its ticket. [`HostedShard::completed`]
+    /// waits for that. Errors: as [`HostedShard::execute`].
     pub fn park(
         &self,
         operation: impl FnOnce(&mut GroupShard<ReplicaWriter>, Now) -> Outcome<Ticket>,
@@ -152,15 +155,16 @@ impl HostedShard {
         })
     }
 
-    /// Waits until a parked request is completed and clients may see its reply. The shard's deadlines bound the wait for the completion.
-    /// Errors: as [`Leadership::acknowledged`]. A reply that says that nothing could be recorded comes after [`REFUSAL_PAUSE`].
+    /// Waits until a parked request is completed and clients may see its reply. The shard's deadlines bound the wait
+    /// for the completion. Errors: as [`Leadership::acknowledged`]. A reply that says that nothing could be recorded
+    /// comes after [`REJECTION_PAUSE`].
     pub async fn completed(
         &self,
         parked: oneshot::Receiver<Unacknowledged<ParkedReply>>,
     ) -> Result<ParkedReply, ErrorCode> {
         let reply = self.leadership().acknowledged(parked.await.map_err(|_| ErrorCode::NotCoordinator)?).await?;
         if let ParkedReply::Join(Err(Error::Append(_))) | ParkedReply::Sync(Err(Error::Append(_))) = &reply {
-            timer::sleep(REFUSAL_PAUSE).await;
+            timer::sleep(REJECTION_PAUSE).await;
         }
         Ok(reply)
     }
@@ -176,7 +180,7 @@ impl<R> Query<R> {
     ) -> Query<R> {
         match coordinators.groups.of_key(cluster, group_id) {
             Ok(shard) => Query::on_shard(shard, operation),
-            Err(code) => Query::refused(code),
+            Err(code) => Query::rejected(code),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Transactions in a shard of groups: their offsets, and the markers that end them.
 //!
-//! Both are appended under the shard's lock. So the shard applies them in the order of the log, and no marker can come between the check
-//! that a transaction is open and the append of its offsets, which would then be pending for ever.
+//! Both are appended under the shard's lock. So the shard applies them in the order of the log, and no marker can come
+//! between the check that a transaction is open and the append of its offsets, which would then be pending for ever.
 
 use ottla_base::{LeaderEpoch, Offset, PartitionIndex, ProducerId};
 use ottla_coordinator::{CommitOffsets, ItemResults, Producer};
@@ -15,7 +15,8 @@ use crate::coordinators::{Query, Unacknowledged};
 use crate::error::Failure;
 
 impl HostedShard {
-    /// Commits offsets in the transaction of `producer`, which must be open in the shard's partition, or begin under `guard`.
+    /// Commits offsets in the transaction of `producer`, which must be open in the shard's partition, or begin under
+    /// `guard`.
     pub fn commit_in_transaction(
         &self,
         request: &CommitOffsets,
@@ -34,12 +35,14 @@ impl HostedShard {
     }
 }
 
-/// Has `append` write the marker that ends the transaction of `producer_id`, and commits or drops the transaction's offsets.
+/// Has `append` write the marker that ends the transaction of `producer_id`, and commits or drops the transaction's
+/// offsets.
 ///
-/// `append` must refuse unless the partition is led in the epoch that it is given, and returns the offset after the marker. So does this
-/// function; the caller waits for the high watermark, as in any other partition.
+/// `append` must fail unless the partition is led in the epoch that it is given, and returns the offset after the
+/// marker. So does this function; the caller waits for the high watermark, as in any other partition.
 ///
-/// Errors, after which nothing is written: those of `append`; NOT_LEADER_OR_FOLLOWER if the shard is not here or is still being loaded.
+/// Errors, after which nothing is written: those of `append`; NOT_LEADER_OR_FOLLOWER if the shard is not here or is
+/// still being loaded.
 pub fn write_marker(
     coordinators: &Coordinators,
     index: PartitionIndex,

@@ -20,8 +20,8 @@ type ShareGroupTopic = (Arc<str>, usize, TopicId);
 type StateKeys = (PartitionId, Vec<Bytes>);
 
 impl Coordinators {
-    /// Kafka's name of the state of each group that this node coordinates. The groups of a shard that is loading, or is blocked by a disk,
-    /// are left out.
+    /// Kafka's name of the state of each group that this node coordinates. The groups of a shard that is loading, or is
+    /// blocked by a disk, are left out.
     pub fn group_states(&self) -> Vec<&'static str> {
         let shards = self.groups.all();
         let listed =
@@ -40,7 +40,8 @@ impl Coordinators {
         shard.inspect(WORKER_LOCK_WAIT_MAX, |it| it.shard.fetch_offsets(group_id, Some(partitions)).response)
     }
 
-    /// The progress of the group `group_id` or of all, in topics that exist, and true if no shard had to be left out. Call it on a worker.
+    /// The progress of the group `group_id` or of all, in topics that exist, and true if no shard had to be left out.
+    /// Call it on a worker.
     pub(crate) fn group_progress(&self, group_id: Option<&str>, image: &Image) -> (Vec<GroupProgress>, bool) {
         let shards = match group_id {
             Some(group_id) => self.of_group(group_id, image).into_iter().collect(),

@@ -1,9 +1,11 @@
 //! The group coordinators of this node: the shards of `__consumer_offsets`, which `coordinators/` hosts.
 //!
-//! - `hosted.rs`: [`GroupCoordinator`], one shard with its parked requests, and the queries by which handlers run operations on it.
+//! - `hosted.rs`: [`GroupCoordinator`], one shard with its parked requests, and the queries by which handlers run
+//!   operations on it.
 //! - `markers.rs`: the offsets of transactions, and the markers that end them.
 //! - `cluster.rs`: the topics and settings that consumer groups depend on, and their regular expressions.
-//! - `queue_work.rs`: the commands by which the coordinators of share groups have leaders create, describe and delete queues.
+//! - `queue_work.rs`: the commands by which the coordinators of share groups have leaders create, describe and delete
+//!   queues.
 //! - `metrics.rs`: the progress of groups, for metrics and reports.
 
 mod cluster;

@@ -1,6 +1,7 @@
 //! [`LogDirs`]: this broker's log directories, as far as requests depend on them.
 //!
-//! - `move_queue.rs`: the replicas that are moving between them. `unserved.rs`: the partitions that could not be opened.
+//! - `move_queue.rs`: the replicas that are moving between them. `unserved.rs`: the partitions that could not be
+//!   opened.
 //! - `inspector.rs`: finds their stray directories and corrupt replicas.
 
 mod inspector;
@@ -57,8 +58,8 @@ impl LogDirs {
         &self.moves
     }
 
-    /// Checks that a log directory has space for new partitions: the metadata log could still record them, but their files could not be
-    /// written. Those that `are_internal` may use the space that is kept free.
+    /// Checks that a log directory has space for new partitions: the metadata log could still record them, but their
+    /// files could not be written. Those that `are_internal` may use the space that is kept free.
     ///
     /// Errors: KAFKA_STORAGE_ERROR if all disks are full.
     pub(crate) async fn check_disk_space(&self, are_internal: bool) -> Result<(), Failure> {
@@ -66,7 +67,7 @@ impl LogDirs {
         let healths = self.directories.iter().map(|directory| directory.health());
         let mut disks = healths.filter(|health| health.failure().is_none()).map(DirectoryHealth::room).peekable();
         if disks.peek().is_some()
-            && disks.all(|room| if are_internal { room.is_exhausted() } else { room.full.is_some() })
+            && disks.all(|space| if are_internal { space.is_exhausted() } else { space.full.is_some() })
         {
             return Err(Failure::new(
                 ErrorCode::KafkaStorageError,
@@ -88,9 +89,11 @@ impl LogDirs {
         self.directories.iter().zip(self.inspectors.iter().map(|inspector| inspector.latest()))
     }
 
-    /// Measures the space of all log directories. For a disk that does not respond in time, the previous measurement stands.
+    /// Measures the space of all log directories. For a disk that does not respond in time, the previous measurement
+    /// stands.
     pub async fn measure_disk_space(&self) {
-        let (directories, now) = (self.directories.clone(), self.clock.wall());
+        let directories = self.directories.clone();
+        let now = self.clock.wall();
         let measured = offload(&*self.workers, Lane::Background, move || {
             for directory in directories {
                 let _ = directory.health().measure_disk_space(&**directory.file_system(), now);

@@ -1,4 +1,5 @@
-//! [`Unserved`]: the partitions that this node leads by the metadata and could not open, mostly because the disk was full.
+//! [`Unserved`]: the partitions that this node leads by the metadata and could not open, mostly because the disk was
+//! full.
 //!
 //! Clients see them as partitions without a leader, as in Kafka, and come back. The node goes on trying to open them.
 

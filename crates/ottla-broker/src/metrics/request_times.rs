@@ -7,12 +7,12 @@ use ottla_base::{DurationCounts, DurationHistogram};
 use ottla_net::ConnectionId;
 use ottla_protocol::ApiKey;
 
-/// The number of sets of histograms. Each connection uses one set, so that threads that serve different connections mostly write to
-/// different cache lines.
+/// The number of sets of histograms. Each connection uses one set, so that threads that serve different connections
+/// mostly write to different cache lines.
 const SHARDS: u64 = 16;
 
-/// Histograms of the durations of requests, by API. A duration begins before the request is decoded and ends when the response is encoded,
-/// and includes all waits between.
+/// Histograms of the durations of requests, by API. A duration begins before the request is decoded and ends when the
+/// response is encoded, and includes all waits between.
 pub struct RequestTimes {
     /// The served APIs, sorted by key.
     apis: Vec<ApiKey>,

@@ -1,4 +1,5 @@
-//! [`Bucket`]: a token bucket that can be overdrawn. It counts in time: an amount costs the time in which the quota allows it.
+//! [`Bucket`]: a token bucket that can be overdrawn. It counts in time: an amount costs the time in which the quota
+//! allows it.
 
 use std::time::Duration;
 
@@ -42,8 +43,8 @@ impl Bucket {
 
     /// Takes the credit of `seconds`. Returns the time that was taken, which is less if the debt has reached its limit.
     pub(super) fn take(&mut self, seconds: f64, now: Instant) -> Duration {
-        let room = (self.capacity + DEBT_MAX).saturating_sub(self.missing(now));
-        let taken = Duration::try_from_secs_f64(seconds).map_or(room, |cost| cost.min(room));
+        let space = (self.capacity + DEBT_MAX).saturating_sub(self.missing(now));
+        let taken = Duration::try_from_secs_f64(seconds).map_or(space, |cost| cost.min(space));
         self.full_at = self.full_at.max(now) + taken;
         taken
     }

@@ -1,10 +1,11 @@
 //! The rates of new connections: of an address, of a listener and of the broker (KIP-612).
 //!
-//! A connection counts with its first request, and not when it is accepted as in Kafka. Only then is it known to be a client's: other nodes
-//! come by the same listeners, and a storm of clients must not keep followers from their leader.
+//! A connection counts with its first request, and not when it is accepted as in Kafka. Only then is it known to be a
+//! client's: other nodes come by the same listeners, and a storm of clients must not keep followers from their leader.
 //!
-//! A login counts before its password is looked at, or guesses would have no limit. A node's cannot be told from a guess by then. But
-//! clients ask for versions first and nodes do not, so at the listener between brokers such logins have the rates to themselves.
+//! A login counts before its password is looked at, or guesses would have no limit. A node's cannot be told from a
+//! guess by then. But clients ask for versions first and nodes do not, so at the listener between brokers such logins
+//! have the rates to themselves.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,10 +35,11 @@ pub(super) enum Queue {
 /// Says that a connection has had its first request.
 struct Counted;
 
-/// Counts `connection` if this is its first request, unless it `is_exempt`. Returns the time until which the request must wait, if it must.
+/// Counts `connection` if this is its first request, unless it `is_exempt`. Returns the time until which the request
+/// must wait, if it must.
 ///
-/// Errors: the name of the limit for which it would have to wait too long. That is more than one window for its address, as in Kafka, and
-/// more than all windows for the others, by when clients have given up.
+/// Errors: the name of the limit for which it would have to wait too long. That is more than one window for its
+/// address, as in Kafka, and more than all windows for the others, by when clients have timed out.
 pub fn admit_connection(
     quotas: &Quotas,
     connection: &ConnectionInfo,
@@ -53,7 +55,8 @@ pub fn admit_connection(
     Ok(connection.session.muted_until())
 }
 
-/// Counts `connection` if its login is its first request, and mutes it until its turn. Returns false if that is too far off.
+/// Counts `connection` if its login is its first request, and mutes it until its turn. Returns false if that is too far
+/// off.
 pub fn admit_login(quotas: &Quotas, connection: &ConnectionInfo) -> bool {
     if !connection.session.begin(Counted) {
         return true;
@@ -72,7 +75,8 @@ fn count(quotas: &Quotas, connection: &ConnectionInfo, queue: Queue) -> Result<(
 }
 
 fn count_for_address(quotas: &Quotas, connection: &ConnectionInfo) -> Result<(), &'static str> {
-    let (kind, now) = (QuotaKind::ConnectionCreationRate, timer::now());
+    let kind = QuotaKind::ConnectionCreationRate;
+    let now = timer::now();
     let address = connection.peer_address.ip().to_canonical().to_string();
     let account = quotas.rules.load().of_address(&address).map(|rule| rule.account("", &address, now));
     let Some(account) = account else { return Ok(()) };
@@ -85,7 +89,9 @@ fn count_for_address(quotas: &Quotas, connection: &ConnectionInfo) -> Result<(),
 }
 
 fn count_for_listener(quotas: &Quotas, connection: &ConnectionInfo, queue: Queue) -> Result<(), &'static str> {
-    let (settings, listener, now) = (quotas.live_settings.get(), &connection.listener, timer::now());
+    let settings = quotas.live_settings.get();
+    let listener = &connection.listener;
+    let now = timer::now();
     let of_listener = settings.listener_connection_rates.get(&listener.to_uppercase()).copied().unwrap_or(UNLIMITED);
     let limits = [(Some(listener.clone()), of_listener), (None, settings.network.max_connection_creation_rate)];
     let capacity = windows(QuotaKind::ConnectionCreationRate, &settings.quotas).all;

@@ -1,13 +1,14 @@
 //! [`Quotas`]: slow down the clients that take more than an operator allows them (KIP-13, KIP-124, KIP-599, KIP-612).
 //!
-//! A request is served first and paid for afterwards. A client in debt gets its response at once, with the time to pause, and its
-//! connection is muted for as long (KIP-219).
+//! A request is served first and paid for afterwards. A client in debt gets its response at once, with the time to
+//! pause, and its connection is muted for as long (KIP-219).
 //!
 //! - `rules.rs`: finds the quota that applies to a client. `rule.rs`: one quota, with the accounts of its clients.
 //! - `bucket.rs`: the arithmetic of an account.
 //! - `connections.rs`: charges a new connection. The handlers charge their requests.
 //!
-//! Each broker counts by itself and in memory. While no quota is set, a request takes no lock here, and allocates nothing.
+//! Each broker counts by itself and in memory. While no quota is set, a request takes no lock here, and allocates
+//! nothing.
 
 mod bucket;
 mod connections;
@@ -42,17 +43,21 @@ pub struct Quotas {
 
 impl Quotas {
     pub(crate) fn new(config: &BrokerConfig, published: PublishedImage) -> Quotas {
-        let (settings, live_settings) = (&config.at_startup().quotas, config.live().clone());
+        let settings = &config.at_startup().quotas;
+        let live_settings = config.live().clone();
         let rules = Arc::new(ArcSwap::from_pointee(Rules::default().updated(&published.get().client_quotas, settings)));
         Quotas { rules, listeners: ListenerBuckets::default(), settings: settings.clone(), live_settings, published }
     }
 
     /// Takes up each change of the quotas in the metadata, until the node stops.
     pub fn follow_metadata(&self) -> impl Future<Output = ()> + Send + use<> {
-        let (rules, settings, mut published) = (self.rules.clone(), self.settings.clone(), self.published.clone());
+        let rules = self.rules.clone();
+        let settings = self.settings.clone();
+        let mut published = self.published.clone();
         async move {
             while published.changed().await {
-                let (current, quotas) = (rules.load(), &published.get().client_quotas);
+                let current = rules.load();
+                let quotas = &published.get().client_quotas;
                 if !current.are_of(quotas) {
                     rules.store(Arc::new(current.updated(quotas, &settings)));
                 }

@@ -99,7 +99,7 @@ impl Rule {
         if let Some(account) = accounts.by_name.get(&name) {
             return account.clone();
         }
-        let name = if accounts.make_room(now) { name } else { (String::new(), OTHERS.to_owned()) };
+        let name = if accounts.make_space(now) { name } else { (String::new(), OTHERS.to_owned()) };
         accounts.by_name.entry(name).or_insert_with(|| Arc::new(Account::new(self.terms, now))).clone()
     }
 
@@ -115,8 +115,8 @@ impl Rule {
 }
 
 impl Terms {
-    /// The credit of a new account. Streams of bytes keep to their rate from the start; everything else comes in bursts, such as that of
-    /// a client that starts.
+    /// The credit of a new account. Streams of bytes keep to their rate from the start; everything else comes in
+    /// bursts, such as that of a client that starts.
     fn first_credit(&self) -> Duration {
         use QuotaKind::*;
         match self.kind {
@@ -127,9 +127,9 @@ impl Terms {
 }
 
 impl Accounts {
-    /// Returns true if there is room for another account. If need be, and at most once a second, this drops the accounts whose clients
-    /// would gain nothing by a new one.
-    fn make_room(&mut self, now: Instant) -> bool {
+    /// Returns true if there is space for another account. If need be, and at most once a second, this drops the
+    /// accounts whose clients would gain nothing by a new one.
+    fn make_space(&mut self, now: Instant) -> bool {
         if self.by_name.len() >= ACCOUNTS_MAX && self.swept_at.is_none_or(|at| now - at >= Duration::from_secs(1)) {
             self.swept_at = Some(now);
             self.by_name.retain(|_, account| {
@@ -173,7 +173,8 @@ impl Account {
             pause = pause.min(self.terms.windows.one);
         }
         if !pause.is_zero() {
-            let (from, until) = (state.throttled_until.max(now), now + pause);
+            let from = state.throttled_until.max(now);
+            let until = now + pause;
             state.throttled += until.saturating_duration_since(from);
             state.throttled_until = until.max(from);
             session.mute(until);
@@ -212,7 +213,8 @@ mod tests {
 
     #[test]
     fn any_number_of_client_ids_takes_bounded_memory_and_clears_no_debt() {
-        let (rule, now) = (rule(None, Some(EntityName::Default)), timer::now());
+        let rule = rule(None, Some(EntityName::Default));
+        let now = timer::now();
         rule.account("", "debtor", now).charge(100.0, now);
         for number in 0..ACCOUNTS_MAX + 50 {
             rule.account("", &format!("{number}{}", "é".repeat(200)), now).charge(1.0, now);

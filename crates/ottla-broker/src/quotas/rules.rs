@@ -1,7 +1,7 @@
 //! [`Rules`]: the quotas of the metadata, arranged to find the one that applies to a client.
 //!
-//! For each kind of quota the most specific entity counts. The user decides first and then the client id, each in the order: its name, the
-//! default, none. Source: Kafka `ClientQuotaManager.DefaultQuotaCallback`.
+//! For each kind of quota the most specific entity counts. The user decides first and then the client id, each in the
+//! order: its name, the default, none. Source: Kafka `ClientQuotaManager.DefaultQuotaCallback`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -112,7 +112,8 @@ mod tests {
         let settings = ottla_settings::load(None, &[]).unwrap().broker.quotas;
         let weakest_first =
             [("", "*"), ("", "c"), ("*", ""), ("*", "*"), ("*", "c"), ("u", ""), ("u", "*"), ("u", "c")];
-        let (mut quotas, mut rules) = (ClientQuotas::default(), Rules::default());
+        let mut quotas = ClientQuotas::default();
+        let mut rules = Rules::default();
         for ((user, client_id), number) in weakest_first.into_iter().zip(1..) {
             let value = QuotaValue::new(f64::from(number));
             let entity = QuotaEntity { user: part(user), client_id: part(client_id), ip: None };

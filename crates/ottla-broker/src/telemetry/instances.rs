@@ -1,7 +1,7 @@
-//! [`Instances`]: the clients that take part in telemetry. Each makes one request in its interval, and its first push may follow at once.
-//! Source: Kafka `ClientMetricsInstance`.
+//! [`Instances`]: the clients that take part in telemetry. Each makes one request in its interval, and its first push
+//! may follow at once. Source: Kafka `ClientMetricsInstance`.
 //!
-//! A client for which there is no room is answered like a new one each time, and its metrics are dropped.
+//! A client for which there is no space is answered like a new one each time, and its metrics are dropped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -60,7 +60,8 @@ impl Instances {
         Ok(())
     }
 
-    /// Notes a push. Errors: THROTTLING_QUOTA_EXCEEDED if it is too early and not the last; INVALID_REQUEST after the last.
+    /// Notes a push. Errors: THROTTLING_QUOTA_EXCEEDED if it is too early and not the last; INVALID_REQUEST after the
+    /// last.
     pub fn on_push(&mut self, terms: &Terms, is_last: bool, now: Instant) -> Result<(), ErrorCode> {
         let Some(instance) = self.find_or_add(terms, now) else { return Ok(()) };
         instance.step = match instance.step {
@@ -80,7 +81,7 @@ impl Instances {
         self.by_id.entry(instance_id).and_modify(|instance| instance.step = Step::None);
     }
 
-    /// Replaces the report of a client. If there is no room for it, the client has none.
+    /// Replaces the report of a client. If there is no space for it, the client has none.
     pub fn store(&mut self, report: Report) {
         self.dropped_values += report.dropped_values;
         if let Some(instance) = self.by_id.get_mut(&report.instance_id) {
@@ -124,12 +125,12 @@ impl Instances {
         Some(instance)
     }
 
-    /// Forgets the clients that are gone, and those without a report if room is short. Does so at most once a second.
+    /// Forgets the clients that are gone, and those without a report if space is short. Does so at most once a second.
     fn sweep(&mut self, now: Instant) {
         if self.swept_at.is_none_or(|at| now - at >= Duration::from_secs(1)) {
             self.swept_at = Some(now);
-            let has_room = self.by_id.len() < INSTANCES_MAX;
-            self.by_id.retain(|_, instance| instance.expires_at > now && (has_room || instance.report.is_some()));
+            let has_space = self.by_id.len() < INSTANCES_MAX;
+            self.by_id.retain(|_, instance| instance.expires_at > now && (has_space || instance.report.is_some()));
             self.bytes = self.by_id.values().filter_map(|instance| Some(instance.report.as_ref()?.bytes)).sum();
         }
     }
@@ -142,8 +143,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_and_their_reports_are_bounded_and_make_room_when_they_are_gone() {
-        let (mut instances, now) = (Instances::default(), timer::now());
+    fn clients_and_their_reports_are_bounded_and_free_their_space_when_they_are_gone() {
+        let mut instances = Instances::default();
+        let now = timer::now();
         let mut push = |number: usize, now| {
             let instance_id = Uuid((number as u128).to_be_bytes());
             let terms = Terms { instance_id, metrics: [].into(), interval: Duration::from_secs(1), subscription_id: 1 };

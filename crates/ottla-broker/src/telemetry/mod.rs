@@ -1,5 +1,5 @@
-//! [`Telemetry`]: the metrics that clients push of themselves (KIP-714). Kafka hands them to a plug-in; here the last report of each client
-//! is kept in memory for `/metrics`.
+//! [`Telemetry`]: the metrics that clients push of themselves (KIP-714). Kafka hands them to a plug-in; here the last
+//! report of each client is kept in memory for `/metrics`.
 //!
 //! - `subscriptions.rs`: the metrics that the metadata asks of a client.
 //! - `instances.rs`: the clients, with the order of their requests and their reports.
@@ -53,14 +53,15 @@ impl Telemetry {
         self.instances.lock().reports(timer::now())
     }
 
-    /// The number of values that were pushed and found no room.
+    /// The number of values that were pushed and found no space.
     pub fn dropped_values(&self) -> u64 {
         self.instances.lock().dropped_values()
     }
 }
 
 impl Push {
-    /// Makes the metrics the client's report. Errors: TELEMETRY_TOO_LARGE, and INVALID_RECORD if they cannot be decoded.
+    /// Makes the metrics the client's report. Errors: TELEMETRY_TOO_LARGE, and INVALID_RECORD if they cannot be
+    /// decoded.
     pub async fn store(self, telemetry: &Telemetry, bytes_max: usize, workers: &dyn Workers) -> Result<(), ErrorCode> {
         let turn = telemetry.turn.clone().lock_owned().await;
         let earlier = telemetry.instances.lock().report_of(self.instance_id);

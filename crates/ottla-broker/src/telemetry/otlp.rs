@@ -1,6 +1,7 @@
 //! The part of OpenTelemetry's protocol that Kafka's clients use: gauges and sums. Decoding skips all other fields.
 //!
-//! Source: `opentelemetry/proto/metrics/v1/metrics.proto`. The members of a `oneof` are optional fields, which is the same on the wire.
+//! Source: `opentelemetry/proto/metrics/v1/metrics.proto`. The members of a `oneof` are optional fields, which is the
+//! same on the wire.
 
 #![expect(missing_docs, reason = "the names are those of the specification")]
 

@@ -24,7 +24,7 @@ pub struct Report {
     pub(super) instance_id: Uuid,
     /// The memory of `values`.
     pub bytes: usize,
-    /// The number of values that found no room.
+    /// The number of values that found no space.
     pub(super) dropped_values: u64,
 }
 

@@ -1,4 +1,5 @@
-//! [`Subscriptions`]: finds the [`Terms`] on which a client is to push its metrics. Source: Kafka `ClientMetricsManager`.
+//! [`Subscriptions`]: finds the [`Terms`] on which a client is to push its metrics. Source: Kafka
+//! `ClientMetricsManager`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -1,8 +1,9 @@
 //! Creates topics that clients request metadata about (`auto.create.topics.enable`).
 //!
-//! Kafka answers such a request with UNKNOWN_TOPIC_OR_PARTITION while it creates the topic, and the client asks again. Here the response
-//! waits until the topic exists, so that a client's first record is not delayed by the client's retry backoff. That holds up the client's
-//! other requests, so while creations time out, as without a quorum, the response comes at once here too.
+//! Kafka answers such a request with UNKNOWN_TOPIC_OR_PARTITION while it creates the topic, and the client asks again.
+//! Here the response waits until the topic exists, so that a client's first record is not delayed by the client's retry
+//! backoff. That holds up the client's other requests, so while creations time out, as without a quorum, the response
+//! comes at once here too.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,21 +40,23 @@ impl AutoCreation {
     }
 }
 
-/// Returns true if a Metadata request may create the topic. Internal topics are created with their own settings by the component that
-/// writes them, or not at all.
+/// Returns true if a Metadata request may create the topic. Internal topics are created with their own settings by the
+/// component that writes them, or not at all.
 pub fn is_creatable(name: &TopicName) -> bool {
     !is_internal(name.as_str()) && name.as_str() != CLUSTER_METADATA
 }
 
-/// Creates the topics `names` with the broker's defaults, and waits until the brokers serve them, up to [`WAIT_MAX`]. Returns the
-/// topics whose creation was refused, with the error. After an attempt that has timed out it does not wait, and the client asks again.
+/// Creates the topics `names` with the broker's defaults, and waits until the brokers serve them, up to [`WAIT_MAX`].
+/// Returns the topics whose creation was rejected, with the error. After an attempt that has timed out it does not
+/// wait, and the client asks again.
 pub async fn create(creator: &Arc<TopicCreator>, names: Vec<TopicName>) -> BTreeMap<TopicName, ErrorCode> {
     let AutoCreation { is_stalled, background, scope } = &creator.auto_creation;
     if !is_stalled.load(Ordering::Relaxed) {
         return attempt(creator, names).await;
     }
     if let Ok(permit) = background.clone().try_acquire_owned() {
-        let (creator, stopping) = (creator.clone(), scope.stopping());
+        let creator = creator.clone();
+        let stopping = scope.stopping();
         scope.spawn(async move {
             let _permit = permit;
             tokio::select! {
@@ -80,7 +83,7 @@ async fn attempt(creator: &TopicCreator, names: Vec<TopicName>) -> BTreeMap<Topi
     creator.auto_creation.is_stalled.store(began_at.elapsed() >= WAIT_MAX, Ordering::Relaxed);
     match created {
         Ok(results) => {
-            names.into_iter().zip(results).filter_map(|(name, result)| Some((name, refusal(result)?))).collect()
+            names.into_iter().zip(results).filter_map(|(name, result)| Some((name, rejection(result)?))).collect()
         }
         Err(failure) if failure.code == ErrorCode::KafkaStorageError => {
             names.into_iter().map(|name| (name, failure.code)).collect()
@@ -92,7 +95,7 @@ async fn attempt(creator: &TopicCreator, names: Vec<TopicName>) -> BTreeMap<Topi
     }
 }
 
-fn refusal<T>(result: Result<T, Error>) -> Option<ErrorCode> {
+fn rejection<T>(result: Result<T, Error>) -> Option<ErrorCode> {
     match result {
         // Another request has created the topic meanwhile.
         Ok(_) | Err(Error::TopicExists { .. }) => None,

@@ -43,8 +43,8 @@ impl TopicCreator {
 
     /// Creates topics, and waits until the brokers serve them: see [`ControllerChannel::decide`] and [`Propagation`].
     ///
-    /// A cluster that starts may not have all its brokers yet. Topics that need them wait for at most half of `timeout`. Then they get the
-    /// replicas for which there are brokers, and the others later.
+    /// A cluster that starts may not have all its brokers yet. Topics that need them wait for at most half of
+    /// `timeout`. Then they get the replicas for which there are brokers, and the others later.
     pub async fn create(
         &self,
         request: CreateTopics,

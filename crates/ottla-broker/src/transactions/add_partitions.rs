@@ -19,16 +19,18 @@ pub struct AddPartitions {
     pub producer_epoch: ProducerEpoch,
     /// The partitions that it writes to.
     pub partitions: Vec<TopicPartition>,
-    /// True if the partitions must be in the transaction already: the producer is of the older generation, and adds them itself.
+    /// True if the partitions must be in the transaction already: the producer is of the older generation, and adds
+    /// them itself.
     pub verify_only: bool,
 }
 
-/// Adds the partitions to the transaction, or verifies that they are in it. Returns one code for each partition, in their order, once the
-/// coordinator's log has them on every in-sync replica. Waits a bounded time for the producer's previous transaction to complete.
+/// Adds the partitions to the transaction, or verifies that they are in it. Returns one code for each partition, in
+/// their order, once the coordinator's log has them on every in-sync replica. Waits a bounded time for the producer's
+/// previous transaction to complete.
 ///
-/// The codes are those of AddPartitionsToTxn 5: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE,
-/// CONCURRENT_TRANSACTIONS, INVALID_REQUEST, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, and TRANSACTION_ABORTABLE for a partition that
-/// is not in the transaction.
+/// The codes are those of AddPartitionsToTxn 5: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
+/// COORDINATOR_NOT_AVAILABLE, CONCURRENT_TRANSACTIONS, INVALID_REQUEST, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED,
+/// and TRANSACTION_ABORTABLE for a partition that is not in the transaction.
 pub async fn add_partitions(service: &Transactions, request: &AddPartitions) -> Vec<ErrorCode> {
     let AddPartitions { transactional_id: id, producer_id, producer_epoch, partitions, verify_only } = request;
     let producer = Producer { id: *producer_id, epoch: *producer_epoch };
@@ -49,7 +51,8 @@ pub async fn add_partitions(service: &Transactions, request: &AddPartitions) -> 
     }
 }
 
-/// Adds partitions for a producer of the older generation, which asks for that itself. Errors: the codes of [`add_partitions`].
+/// Adds partitions for a producer of the older generation, which asks for that itself. Errors: the codes of
+/// [`add_partitions`].
 pub async fn add_partitions_of_client(
     service: &Transactions,
     transactional_id: &str,

@@ -1,4 +1,5 @@
-//! [`end_transactions`]: takes each decided transaction of this node's coordinators through its markers to its completion.
+//! [`end_transactions`]: takes each decided transaction of this node's coordinators through its markers to its
+//! completion.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,10 +18,12 @@ use super::Transactions;
 use super::markers::{Fenced, deliver};
 use crate::coordinators::Leadership;
 
-/// The pause of a coordinator that a partition takes for replaced. If it is, its shard ends long before the pause is over.
+/// The pause of a coordinator that a partition takes for replaced. If it is, its shard ends long before the pause is
+/// over.
 const FENCED_PAUSE: Duration = Duration::from_secs(10);
 
-/// The decided transactions that [`end_transactions`] has not taken yet. Each shard has at most one for a transactional id.
+/// The decided transactions that [`end_transactions`] has not taken yet. Each shard has at most one for a transactional
+/// id.
 #[derive(Debug, Default)]
 pub(super) struct Endings {
     queue: Mutex<Vec<Delivery>>,
@@ -47,8 +50,8 @@ impl Endings {
     }
 }
 
-/// Ends the transactions that this node's coordinators decide, each at its own pace. Never returns. Several tasks may run this, one on
-/// each thread: they take new transactions in turn.
+/// Ends the transactions that this node's coordinators decide, each at its own pace. Never returns. Several tasks may
+/// run this, one on each thread: they take new transactions in turn.
 pub async fn end_transactions(service: Arc<Transactions>) {
     let endings = &service.coordinators.transactions.shared().endings;
     let mut under_way = FuturesUnordered::new();
@@ -75,9 +78,10 @@ async fn end(service: &Transactions, ending: Ending, leadership: &Leadership) ->
     let Ending { transactional_id, producer, result, version, partitions, wait_for } = ending;
     // Until then a failover can erase the decision, and the next coordinator may take the other one.
     leadership.reaches(wait_for).await?;
-    // A shard begins before the node publishes the image that made it the leader. An older image may lack a topic of the transaction, which
-    // would count as deleted and get no marker.
-    let (topic_id, index) = (leadership.partition.topic_id(), leadership.partition.topic_partition().partition);
+    // A shard begins before the node publishes the image that made it the leader. An older image may lack a topic of
+    // the transaction, which would count as deleted and get no marker.
+    let topic_id = leadership.partition.topic_id();
+    let index = leadership.partition.topic_partition().partition;
     let leader_epoch = leadership.leader_epoch;
     let has_leadership =
         move |image: &Image| image.partition(topic_id, index).is_some_and(|it| it.leader_epoch >= leader_epoch);

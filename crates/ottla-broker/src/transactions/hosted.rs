@@ -1,4 +1,5 @@
-//! [`TransactionCoordinator`]: a shard of transactional ids with the requests that wait for it, and [`run`], by which handlers reach it.
+//! [`TransactionCoordinator`]: a shard of transactional ids with the requests that wait for it, and [`run`], by which
+//! handlers reach it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,8 +25,8 @@ use crate::topics::internal::TRANSACTION_STATE;
 /// The most memory of the transactional ids of a node, which is enough for some 800,000.
 const MEMORY_BYTES: usize = 256 << 20;
 
-/// The longest time that a client's request is held for the markers of the previous transaction. They take a few milliseconds unless a
-/// partition has no leader, whereas clients pause for 20 to 100 ms at CONCURRENT_TRANSACTIONS.
+/// The longest time that a client's request is held for the markers of the previous transaction. They take a few
+/// milliseconds unless a partition has no leader, whereas clients pause for 20 to 100 ms at CONCURRENT_TRANSACTIONS.
 pub const HOLD_MAX: Duration = Duration::from_secs(1);
 
 /// The settings of a node's shards of transactional ids, and their decided transactions.
@@ -57,7 +58,8 @@ pub struct TransactionCoordinator {
     pub shard: TransactionShard<ReplicaWriter>,
     leadership: Leadership,
     endings: Arc<Endings>,
-    /// One channel for each transaction whose markers are being written. It carries nothing, and closes when they are or the shard ends.
+    /// One channel for each transaction whose markers are being written. It carries nothing, and closes when they are
+    /// or the shard ends.
     preparing: BTreeMap<Arc<str>, watch::Sender<()>>,
 }
 
@@ -91,7 +93,8 @@ impl Coordinator for TransactionCoordinator {
         let writer = ReplicaWriter::new(leadership.partition.clone(), clock.clone(), settings.read_bytes_max);
         let now = || Now::of(&**clock);
         let (shard, report) = TransactionShard::load(writer, leadership.leader_epoch, settings.config.clone(), now)?;
-        let (leadership, endings) = (leadership.clone(), settings.endings.clone());
+        let leadership = leadership.clone();
+        let endings = settings.endings.clone();
         Ok((TransactionCoordinator { shard, leadership, endings, preparing: BTreeMap::new() }, report))
     }
 
@@ -106,14 +109,15 @@ impl Coordinator for TransactionCoordinator {
         self.send_endings();
     }
 
-    /// A deleted partition stays in its transactions. It needs no marker, but its topic may be created again and written to meanwhile.
+    /// A deleted partition stays in its transactions. It needs no marker, but its topic may be created again and
+    /// written to meanwhile.
     fn forget_partitions(&mut self, _: &[DeletedPartition], _: Now) {}
 
     fn resign(self) {}
 }
 
-/// Checks that all nodes of the cluster can take part in transactions. Errors: TRANSACTIONAL_ID_AUTHORIZATION_FAILED, which older nodes
-/// return too, and which both librdkafka and the Java client take for final at once.
+/// Checks that all nodes of the cluster can take part in transactions. Errors: TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+/// which older nodes return too, and which both librdkafka and the Java client take for final at once.
 pub fn check_enabled(image: &Image) -> Result<(), Failure> {
     if image.feature_level(TRANSACTION_FEATURE) > 0 {
         return Ok(());
@@ -124,8 +128,8 @@ pub fn check_enabled(image: &Image) -> Result<(), Failure> {
 
 /// Runs `operation` on the coordinator of `transactional_id`, and returns its response once clients may see that.
 ///
-/// The operation runs again when the previous transaction is complete, if that is within `hold_max`, and when it has lacked a producer id.
-/// Errors: those of the operation, of the shard's host and of [`Leadership::acknowledged`].
+/// The operation runs again when the previous transaction is complete, if that is within `hold_max`, and when it has
+/// lacked a producer id. Errors: those of the operation, of the shard's host and of [`Leadership::acknowledged`].
 pub async fn run<R>(
     service: &Transactions,
     transactional_id: &str,
@@ -136,7 +140,8 @@ pub async fn run<R>(
         return Err(ErrorCode::InvalidRequest);
     }
     let hosted = service.coordinators.transactions.of_key(&service.cluster, transactional_id)?;
-    let (id, held_until) = (Arc::<str>::from(transactional_id), timer::now() + hold_max);
+    let id = Arc::<str>::from(transactional_id);
+    let held_until = timer::now() + hold_max;
     let mut fetched = None;
     loop {
         let (Reply { response, wait_for }, completed) = hosted.operate(|coordinator, now| {

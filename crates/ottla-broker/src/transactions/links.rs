@@ -1,4 +1,5 @@
-//! The requests about transactions that a broker sends to others over its [`Links`]. They have an error code for each partition.
+//! The requests about transactions that a broker sends to others over its [`Links`]. They have an error code for each
+//! partition.
 
 use std::sync::Arc;
 
@@ -43,8 +44,8 @@ impl BrokerLinks {
     }
 }
 
-/// Sends `item` to the broker `to`, and returns the code of each of its partitions. After NETWORK_EXCEPTION the item may have been carried
-/// out, or still be.
+/// Sends `item` to the broker `to`, and returns the code of each of its partitions. After NETWORK_EXCEPTION the item
+/// may have been carried out, or still be.
 pub(super) async fn send<E: TransactionItem>(links: &Arc<Links<E>>, to: BrokerId, item: E) -> Vec<ErrorCode> {
     let count = item.targets().len();
     links.send(to, item).await.unwrap_or_else(|| vec![ErrorCode::NetworkException; count])

@@ -8,7 +8,8 @@ use ottla_coordinator::{Tally, TransactionState};
 
 use super::{TransactionCoordinator, Transactions};
 
-/// The longest wait for a shard's lock. Its holder is quicker unless the disk hangs, and then the shard's ids are left out.
+/// The longest wait for a shard's lock. Its holder is quicker unless the disk hangs, and then the shard's ids are left
+/// out.
 const LOCK_WAIT_MAX: Duration = Duration::from_millis(1);
 
 /// The time after the longest timeout from which on an open transaction counts as late. It is Kafka's.
@@ -26,7 +27,8 @@ pub struct TransactionMetrics {
 }
 
 impl Transactions {
-    /// The number of partitions that this node leads in which a transaction is open that its coordinator should have ended long ago.
+    /// The number of partitions that this node leads in which a transaction is open that its coordinator should have
+    /// ended long ago.
     pub fn partitions_with_late_transactions(&self) -> usize {
         let late = self.config.at_startup().transactions.transaction_max_timeout + LATE_TRANSACTION_MARGIN;
         let since = Timestamp(self.clock.wall().0.saturating_sub_unsigned(late.as_millis() as u64));
@@ -34,11 +36,13 @@ impl Transactions {
         partitions.iter().filter(|it| it.leader_epoch().is_ok() && it.has_transaction_idle_since(since)).count()
     }
 
-    /// The transactional ids that this node coordinates. Those of a shard that is loading, or blocked by a disk, are left out.
+    /// The transactional ids that this node coordinates. Those of a shard that is loading, or blocked by a disk, are
+    /// left out.
     pub fn metrics(&self) -> TransactionMetrics {
         let shards = &self.coordinators.transactions;
         let now = self.clock.wall();
-        let (mut counts, mut oldest_ms) = (TransactionState::ALL.map(|state| (state, 0)), 0);
+        let mut counts = TransactionState::ALL.map(|state| (state, 0));
+        let mut oldest_ms = 0;
         for hosted in shards.all() {
             hosted.inspect(LOCK_WAIT_MAX, |TransactionCoordinator { shard, .. }| {
                 for (_, transaction) in shard.iter() {

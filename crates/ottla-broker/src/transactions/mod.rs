@@ -1,10 +1,14 @@
-//! The transaction coordinators of this node, and the two ways in which they and the leaders of partitions reach each other.
+//! The transaction coordinators of this node, and the two ways in which they and the leaders of partitions reach each
+//! other.
 //!
-//! - `hosted.rs`: [`TransactionCoordinator`], one shard of `__transaction_state`, and [`run`], by which handlers reach it.
+//! - `hosted.rs`: [`TransactionCoordinator`], one shard of `__transaction_state`, and [`run`], by which handlers reach
+//!   it.
 //! - `endings.rs`: takes decided transactions to their completion. `metrics.rs`: their state for the metrics.
 //! - `add_partitions.rs`: adds partitions to a transaction that this node coordinates, or verifies that they are in it.
-//! - `verification.rs`: has the coordinator verify or add a partition that this node leads. `markers.rs`: delivers and appends markers.
-//! - `links.rs`: the requests by which both reach other brokers. `stamp.rs`: the field that they add to Kafka's requests.
+//! - `verification.rs`: has the coordinator verify or add a partition that this node leads. `markers.rs`: delivers and
+//!   appends markers.
+//! - `links.rs`: the requests by which both reach other brokers. `stamp.rs`: the field that they add to Kafka's
+//!   requests.
 //! - `producer_ids.rs`: allocates producer ids.
 
 mod add_partitions;

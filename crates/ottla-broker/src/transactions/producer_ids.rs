@@ -13,7 +13,8 @@ use parking_lot::Mutex;
 use crate::ClusterView;
 use crate::error::Failure;
 
-/// Allocates producer ids. Each is unique in the life of the cluster. A restart drops the rest of the block, whose ids are then never used.
+/// Allocates producer ids. Each is unique in the life of the cluster. A restart drops the rest of the block, whose ids
+/// are then never used.
 pub struct ProducerIds {
     cluster: ClusterView,
     controller: Arc<dyn Submit>,
@@ -31,8 +32,8 @@ impl ProducerIds {
         self.block.lock().next().map(ProducerId)
     }
 
-    /// Takes a producer id, from a new block if necessary. Errors: COORDINATOR_LOAD_IN_PROGRESS, as in Kafka, if the controller allocates
-    /// none. Clients retry after that.
+    /// Takes a producer id, from a new block if necessary. Errors: COORDINATOR_LOAD_IN_PROGRESS, as in Kafka, if the
+    /// controller allocates none. Clients retry after that.
     pub async fn next(&self) -> Result<ProducerId, ErrorCode> {
         let fetched = match (self.take(), self.cluster.broker_epoch()) {
             (Some(producer_id), _) => Ok(producer_id),
@@ -50,8 +51,8 @@ impl ProducerIds {
         })
     }
 
-    /// Requests a new block from the controller and takes its first id. Concurrent callers each get a block, and all but the last block are
-    /// dropped. That wastes ids and does no other harm.
+    /// Requests a new block from the controller and takes its first id. Concurrent callers each get a block, and all
+    /// but the last block are dropped. That wastes ids and does no other harm.
     async fn fetch(&self, broker_epoch: BrokerEpoch) -> Result<ProducerId, Failure> {
         let request = AllocateProducerIds { broker_id: self.cluster.broker_id(), broker_epoch };
         let ProducerIdBlock { first, len } = self.controller.submit(request).await?.response?;

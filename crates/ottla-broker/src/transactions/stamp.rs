@@ -1,7 +1,9 @@
-//! [`Stamp`]: the tagged field that a broker adds to each partition in its requests about transactions. Kafka has no such field.
+//! [`Stamp`]: the tagged field that a broker adds to each partition in its requests about transactions. Kafka has no
+//! such field.
 //!
-//! It says which topic of that name the sender means, and in which leader epoch. It also proves, as the Fetch of a follower does, that the
-//! sender is a broker of the cluster. Format, big endian: topic id, leader epoch i32, broker id i32, broker epoch i64, round u64, proof.
+//! It says which topic of that name the sender means, and in which leader epoch. It also proves, as the Fetch of a
+//! follower does, that the sender is a broker of the cluster. Format, big endian: topic id, leader epoch i32, broker id
+//! i32, broker epoch i64, round u64, proof.
 
 use std::collections::BTreeMap;
 
@@ -41,8 +43,10 @@ impl Stamp {
     /// The stamp among `fields`, if a broker of this cluster has made one.
     pub fn of(cluster: &ClusterView, fields: &Fields) -> Option<Stamp> {
         let (topic_id, mut rest) = fields.get(&tags::TRANSACTION_STAMP)?.split_first_chunk()?;
-        let (leader_epoch, broker_id) = (rest.try_get_i32().ok()?, rest.try_get_i32().ok()?);
-        let (broker_epoch, number) = (rest.try_get_i64().ok()?, rest.try_get_u64().ok()?);
+        let leader_epoch = rest.try_get_i32().ok()?;
+        let broker_id = rest.try_get_i32().ok()?;
+        let broker_epoch = rest.try_get_i64().ok()?;
+        let number = rest.try_get_u64().ok()?;
         let generation = cluster.image().generation.clone()?;
         is_follower_proof(&generation.secret.0, broker_id, broker_epoch, rest).then_some(Stamp {
             topic_id: TopicId(Uuid(*topic_id)),
@@ -62,7 +66,8 @@ pub struct Stamper {
 impl Stamper {
     /// The stamper of this broker in its round `number`; `None` if it is no registered member of a cluster.
     pub fn new(cluster: &ClusterView, number: u64) -> Option<Stamper> {
-        let (broker_id, broker_epoch) = (cluster.broker_id().0, cluster.broker_epoch().ok()?.0);
+        let broker_id = cluster.broker_id().0;
+        let broker_epoch = cluster.broker_epoch().ok()?.0;
         let proof = follower_proof(&cluster.image().generation.as_ref()?.secret.0, broker_id, broker_epoch);
         let sender =
             [&broker_id.to_be_bytes()[..], &broker_epoch.to_be_bytes(), &number.to_be_bytes(), &proof].concat();

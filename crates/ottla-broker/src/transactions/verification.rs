@@ -1,4 +1,5 @@
-//! Makes sure that the coordinator knows a partition as part of a transaction, before the first batch of it is appended there (KIP-890).
+//! Makes sure that the coordinator knows a partition as part of a transaction, before the first batch of it is appended
+//! there (KIP-890).
 //!
 //! Source of the error codes: Kafka `AddPartitionsToTxnManager`.
 
@@ -23,8 +24,8 @@ use crate::wire;
 /// The most bytes of records that wait for coordinators. A larger request may wait alone.
 const WAITING_BYTES_MAX: u32 = 64 << 20;
 
-/// The memory of the requests that wait for a coordinator. They give back their part of `queued.max.request.bytes`: the coordinator's
-/// answer depends on requests of other brokers, which need that memory.
+/// The memory of the requests that wait for a coordinator. They give back their part of `queued.max.request.bytes`: the
+/// coordinator's answer depends on requests of other brokers, which need that memory.
 #[derive(Debug)]
 pub struct VerificationMemory(Arc<Semaphore>);
 
@@ -71,11 +72,13 @@ pub struct Writer {
     pub generation: Generation,
 }
 
-/// Has the coordinator verify or add `partitions`, which this broker leads. Returns a guard for each, in order, which the append checks.
-/// Asks nothing about a partition in which the transaction [is open](Partition::is_in_transaction). Ends within a few seconds.
+/// Has the coordinator verify or add `partitions`, which this broker leads. Returns a guard for each, in order, which
+/// the append checks. Asks nothing about a partition in which the transaction [is open](Partition::is_in_transaction).
+/// Ends within a few seconds.
 ///
-/// Errors: those of the partition and of the coordinator. COORDINATOR_NOT_AVAILABLE stands for all causes that pass by themselves, and
-/// CONCURRENT_TRANSACTIONS is left when the previous transaction has not ended while the coordinator waited for that.
+/// Errors: those of the partition and of the coordinator. COORDINATOR_NOT_AVAILABLE stands for all causes that pass by
+/// themselves, and CONCURRENT_TRANSACTIONS is left when the previous transaction has not ended while the coordinator
+/// waited for that.
 pub async fn verify_partition(
     service: &Transactions,
     writer: &Writer,
@@ -120,7 +123,9 @@ fn guard(
     if !guard.needs_coordinator() {
         return Ok((guard, None));
     }
-    let (image, name, topic_id) = (service.cluster.image(), partition.topic_partition().clone(), partition.topic_id());
+    let image = service.cluster.image();
+    let name = partition.topic_partition().clone();
+    let topic_id = partition.topic_id();
     if image.feature_level(TRANSACTION_FEATURE) == 0 {
         return Err(Failure::new(
             ErrorCode::InvalidTxnState,
@@ -132,7 +137,8 @@ fn guard(
     Ok((guard, Some(Target { name, topic_id, leader_epoch: known.leader_epoch })))
 }
 
-/// Checks a guard once the coordinator has agreed. The marker that has broken it may be that of the previous transaction.
+/// Checks a guard once the coordinator has agreed. The marker that has broken it may be that of the previous
+/// transaction.
 fn check(partition: &Partition, writer: &Writer, guard: TransactionGuard) -> Result<TransactionGuard, Failure> {
     match partition.check_transaction(writer.producer_id, writer.producer_epoch, Some(&guard)) {
         Ok(()) => Ok(guard),
@@ -141,7 +147,8 @@ fn check(partition: &Partition, writer: &Writer, guard: TransactionGuard) -> Res
     }
 }
 
-/// Returns the coordinator's code for each partition. The wait for another broker ends when that ceases to be the coordinator.
+/// Returns the coordinator's code for each partition. The wait for another broker ends when that ceases to be the
+/// coordinator.
 async fn ask(service: &Transactions, enlistment: Verification) -> Vec<ErrorCode> {
     let unavailable = vec![ErrorCode::CoordinatorNotAvailable; enlistment.targets.len()];
     let Some(index) = partition_of(TRANSACTION_STATE, &enlistment.writer.transactional_id, &service.cluster.image())

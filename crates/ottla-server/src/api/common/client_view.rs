@@ -1,5 +1,5 @@
-//! [`ClientView`]: partitions as one client sees them, in Metadata and DescribeTopicPartitions. The client cannot reach brokers that do not
-//! have its listener.
+//! [`ClientView`]: partitions as one client sees them, in Metadata and DescribeTopicPartitions. The client cannot reach
+//! brokers that do not have its listener.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -51,8 +51,8 @@ impl ClientView {
         partitions.map(|(index, partition)| self.partition(image, index, partition, is_unserved(index))).collect()
     }
 
-    /// Describes one partition. One that its leader could not open (`is_unserved`), or may have lost, is shown without a leader. Source:
-    /// Kafka `KRaftMetadataCache.getPartitionMetadata`.
+    /// Describes one partition. One that its leader could not open (`is_unserved`), or may have lost, is shown without
+    /// a leader. Source: Kafka `KRaftMetadataCache.getPartitionMetadata`.
     fn partition(
         &self,
         image: &Image,
@@ -62,12 +62,14 @@ impl ClientView {
     ) -> MetadataResponsePartition {
         let is_alive =
             |id: &BrokerId| image.brokers.get(*id).is_some_and(|broker| !broker.fenced && self.reaches(broker));
-        // Version 0 has no field for offline replicas. It leaves out unreachable brokers, and reports that by REPLICA_NOT_AVAILABLE.
+        // Version 0 has no field for offline replicas. It leaves out unreachable brokers, and reports that by
+        // REPLICA_NOT_AVAILABLE.
         let shown = |ids: &[BrokerId]| -> Vec<messages::BrokerId> {
             let ids = ids.iter().filter(|id| self.version > 0 || is_alive(id));
             ids.map(|id| messages::BrokerId(id.0)).collect()
         };
-        let (replicas, isr) = (shown(&partition.replicas), shown(&partition.isr));
+        let replicas = shown(&partition.replicas);
+        let isr = shown(&partition.isr);
         let may_be_lost = self.is_isolated && partition.replicas.len() > 1 && self.endpoints.is_own(partition.leader);
         let leader =
             if is_unserved || may_be_lost { Err(ErrorCode::LeaderNotAvailable) } else { self.leader(image, partition) };
@@ -89,8 +91,8 @@ impl ClientView {
             .with_isr_nodes(isr)
     }
 
-    /// The leader, if the client can reach it. Errors: LEADER_NOT_AVAILABLE if there is none; if the leader does not have the client's
-    /// listener, LISTENER_NOT_FOUND from version 6 on and LEADER_NOT_AVAILABLE before.
+    /// The leader, if the client can reach it. Errors: LEADER_NOT_AVAILABLE if there is none; if the leader does not
+    /// have the client's listener, LISTENER_NOT_FOUND from version 6 on and LEADER_NOT_AVAILABLE before.
     fn leader(&self, image: &Image, partition: &Partition) -> Result<BrokerId, ErrorCode> {
         let leader =
             partition.leader.and_then(|leader| image.brokers.get(leader)).ok_or(ErrorCode::LeaderNotAvailable)?;
@@ -108,7 +110,8 @@ impl ClientView {
 
     /// Returns true if the broker's replica is online and the client can reach the broker.
     fn serves(&self, image: &Image, partition: &Partition, broker_id: BrokerId) -> bool {
-        let (broker, directory) = (image.brokers.get(broker_id), partition.directory_of(broker_id));
+        let broker = image.brokers.get(broker_id);
+        let directory = partition.directory_of(broker_id);
         broker.zip(directory).is_some_and(|(broker, directory)| broker.serves(directory) && self.reaches(broker))
     }
 }

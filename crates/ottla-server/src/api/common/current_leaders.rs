@@ -1,5 +1,5 @@
-//! [`CurrentLeaders`]: tells a client that has asked the wrong broker which one leads the partition, and where it is (KIP-951). The client
-//! can go on without a Metadata request.
+//! [`CurrentLeaders`]: tells a client that has asked the wrong broker which one leads the partition, and where it is
+//! (KIP-951). The client can go on without a Metadata request.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +33,8 @@ impl CurrentLeaders {
         CurrentLeaders { image: broker.image(), endpoints, nodes: BTreeMap::new() }
     }
 
-    /// The leader of a partition and its epoch, as fields of a message. `None` if there is none, or if the client cannot reach it.
+    /// The leader of a partition and its epoch, as fields of a message. `None` if there is none, or if the client
+    /// cannot reach it.
     pub(crate) fn find(&mut self, name: &str, topic_id: Uuid, index: i32) -> Option<(messages::BrokerId, i32)> {
         let topics = &self.image.topics;
         let topic = match wire::named_topic_id(topic_id) {

@@ -34,8 +34,8 @@ impl Meter {
         }
     }
 
-    /// Charges a request of `bytes` whose ordered part `took` some time. A client in debt is muted now, and not only with the response,
-    /// because it may have sent many more requests already.
+    /// Charges a request of `bytes` whose ordered part `took` some time. A client in debt is muted now, and not only
+    /// with the response, because it may have sent many more requests already.
     pub(crate) fn on_request(&self, session: &Session, bytes: usize, took: impl FnOnce() -> Duration) {
         if let Some(account) = &self.request_bytes {
             charge(account, bytes as f64, session);
@@ -52,7 +52,8 @@ impl Meter {
         }
     }
 
-    /// Runs `work`, which follows the ordered part, and charges its time. The client pauses for it after its next request.
+    /// Runs `work`, which follows the ordered part, and charges its time. The client pauses for it after its next
+    /// request.
     pub(crate) fn timed<T>(&self, clock: &dyn Clock, work: impl FnOnce() -> T) -> T {
         let Some(account) = &self.thread_time else { return work() };
         let began_at = clock.now();

@@ -1,7 +1,8 @@
-//! [`Mutations`]: charges the partitions that a request creates or deletes to its client's `controller_mutation_rate` (KIP-599).
+//! [`Mutations`]: charges the partitions that a request creates or deletes to its client's `controller_mutation_rate`
+//! (KIP-599).
 //!
-//! A topic of any size is let through while the client has no debt. After that, versions that know THROTTLING_QUOTA_EXCEEDED get it, with
-//! the time after which to try again. Older versions are served, and then muted.
+//! A topic of any size is let through while the client has no debt. After that, versions that know
+//! THROTTLING_QUOTA_EXCEEDED get it, with the time after which to try again. Older versions are served, and then muted.
 
 use std::sync::Arc;
 
@@ -19,46 +20,47 @@ use crate::api::handler::Call;
 pub(crate) struct Mutations {
     account: Option<Arc<Account>>,
     session: Session,
-    may_refuse: bool,
-    has_refused: bool,
+    may_reject: bool,
+    has_rejected: bool,
     /// One for each change that goes to the controller.
     receipts: Vec<Receipt>,
 }
 
 impl Mutations {
-    /// No charges yet for `call`, whose API knows the error from the version `refuses_from` on.
-    pub(crate) fn new(quotas: &Quotas, call: &Call<'_>, refuses_from: i16) -> Mutations {
+    /// No charges yet for `call`, whose API knows the error from the version `rejects_from` on.
+    pub(crate) fn new(quotas: &Quotas, call: &Call<'_>, rejects_from: i16) -> Mutations {
         Mutations {
             account: call.account(quotas, QuotaKind::ControllerMutationRate),
             session: call.connection.session.clone(),
-            may_refuse: call.version >= refuses_from,
-            has_refused: false,
+            may_reject: call.version >= rejects_from,
+            has_rejected: false,
             receipts: Vec::new(),
         }
     }
 
-    /// Charges the `partitions` of each valid change, or refuses it.
+    /// Charges the `partitions` of each valid change, or rejects it.
     pub(crate) fn charge<K, T>(&mut self, changes: &mut [TopicChange<K, T>], partitions: impl Fn(&T) -> usize) {
         let Some(account) = &self.account else { return };
         let now = timer::now();
         for TopicChange { change, .. } in changes {
             let Ok(valid) = change else { continue };
-            if self.may_refuse && !account.debt(now).is_zero() {
+            if self.may_reject && !account.debt(now).is_zero() {
                 *change =
                     Err(Failure::new(ErrorCode::ThrottlingQuotaExceeded, "The throttling quota has been exceeded."));
-                self.has_refused = true;
+                self.has_rejected = true;
             } else {
                 self.receipts.push(account.charge(partitions(valid) as f64, now));
             }
         }
     }
 
-    /// Refunds the changes that the controller has refused, and has the client pause if it must. `decided` is empty if nothing was decided.
+    /// Refunds the changes that the controller has rejected, and has the client pause if it must. `decided` is empty if
+    /// nothing was decided.
     pub(crate) fn settle<R>(self, decided: &[Result<R, Error>]) {
         let Some(account) = self.account else { return };
-        let refused = self.receipts.into_iter().zip(decided).filter(|(_, result)| result.is_err());
-        refused.for_each(|(receipt, _)| account.refund(receipt));
-        if self.has_refused || !self.may_refuse {
+        let rejected = self.receipts.into_iter().zip(decided).filter(|(_, result)| result.is_err());
+        rejected.for_each(|(receipt, _)| account.refund(receipt));
+        if self.has_rejected || !self.may_reject {
             account.throttle(&self.session, timer::now());
         }
     }

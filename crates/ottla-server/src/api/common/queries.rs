@@ -8,7 +8,8 @@ use ottla_protocol::ErrorCode;
 
 use crate::api::Outcome;
 
-/// Responds to a request that consists of one query. `response` makes the response from the reply, once clients may see that.
+/// Responds to a request that consists of one query. `response` makes the response from the reply, once clients may see
+/// that.
 pub(crate) fn respond<R: Send + 'static, T>(
     query: Query<Result<R, Error>>,
     response: impl FnOnce(Result<R, Failure>) -> T + Send + 'static,
@@ -24,8 +25,8 @@ pub(crate) fn respond<R: Send + 'static, T>(
     Outcome::later(async move { response(query.acknowledged().await) })
 }
 
-/// Responds to a request that consists of several queries, to one coordinator or to many. `response` gets the replies in the order of
-/// `queries`.
+/// Responds to a request that consists of several queries, to one coordinator or to many. `response` gets the replies
+/// in the order of `queries`.
 pub(crate) fn respond_to_all<R: Send + 'static, T>(
     queries: Vec<Query<R>>,
     response: impl FnOnce(Vec<Result<R, ErrorCode>>) -> T + Send + 'static,

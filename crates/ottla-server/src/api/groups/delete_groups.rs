@@ -39,7 +39,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteGroupsRequest) ->
             let outcome = shard.delete_group(group_id, now);
             outcome.map(|deleted| deleted.map(|()| shard.deleting_queue_topics(group_id).response))
         }),
-        Err(code) => Query::refused(code),
+        Err(code) => Query::rejected(code),
     };
     let (queries, broker) = (Vec::from_iter(group_ids.iter().map(query)), broker.clone());
     Outcome::begun(async move {

@@ -35,7 +35,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeGroupsRequest) 
     let group_ids = wire::distinct(request.groups.iter().map(|group_id| group_id.to_string()));
     let query = |group_id: &String| match call.rights.check(AclOperation::Describe, Resource::group(group_id)) {
         Ok(()) => broker.query_group(group_id, |shard, _| shard.describe_group(group_id)),
-        Err(code) => Query::refused(code),
+        Err(code) => Query::rejected(code),
     };
     let queries = group_ids.iter().map(query).collect();
     respond_to_all(queries, move |replies| {

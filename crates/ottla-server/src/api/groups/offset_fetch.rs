@@ -109,7 +109,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> 
                 let checked = shard.check_fetching_member(&group.group_id, member_id.as_deref(), *member_epoch);
                 shard.fetch_offsets(&group.group_id, partitions.as_deref()).map(|fetched| checked.map(|()| fetched))
             }),
-            Err(code) => Query::refused(code),
+            Err(code) => Query::rejected(code),
         }
     };
     let queries = groups.iter().map(query).collect();

@@ -41,9 +41,9 @@ fn handle(
     let query = |group_id: &String| match served(group_id)
         .and_then(|()| rights.check(AclOperation::Describe, Resource::group(group_id)))
     {
-        Ok(()) if group_id.is_empty() => Query::refused(ErrorCode::InvalidGroupId),
+        Ok(()) if group_id.is_empty() => Query::rejected(ErrorCode::InvalidGroupId),
         Ok(()) => broker.query_group(group_id, |shard, _| shard.describe_share_group(group_id)),
-        Err(code) => Query::refused(code),
+        Err(code) => Query::rejected(code),
     };
     let queries = group_ids.iter().map(query).collect();
     respond_to_all(queries, move |replies| {

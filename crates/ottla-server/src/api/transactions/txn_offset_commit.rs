@@ -78,7 +78,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: TxnOffsetCommitRequest)
             .expect("there is a result for the partition");
         let query = match enlisted {
             Ok(guard) => shard.commit_in_transaction(&commit, producer, Some(&guard)),
-            Err(failure) => Query::refused(failure.code),
+            Err(failure) => Query::rejected(failure.code),
         };
         drop(memory);
         finish(query)

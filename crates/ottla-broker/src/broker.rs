@@ -5,12 +5,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use ottla_base::{BrokerId, Clock, Workers};
+use ottla_base::{BrokerId, Clock, TopicName, Workers};
 use ottla_coordinator::{GroupShard, Now, Outcome};
 use ottla_metadata::Image;
 use ottla_net::TaskScope;
 use ottla_net::transport::Transport;
 use ottla_protocol::ApiKey;
+use ottla_security::audit::Stream;
 use ottla_settings::BrokerSettings;
 
 use crate::cluster::BrokerLiveness;
@@ -20,15 +21,17 @@ use crate::cluster::lost_leaders::LostLeaders;
 use crate::configs::ConfigManager;
 use crate::coordinators::{Query, ReplicaWriter};
 use crate::fetch::FetchState;
+use crate::internal_append::InternalAppender;
 use crate::metrics::request_errors::RequestErrors;
 use crate::metrics::request_times::RequestTimes;
 use crate::queues::Queues;
+use crate::state_store::StateStore;
 use crate::streams::Streams;
 use crate::topics::creation::TopicCreator;
 use crate::transactions::Transactions;
 use crate::{
-    Authorization, BrokerConfig, ClusterView, ControllerChannel, Coordinators, LogDirs, Partitions, Quotas, Reports,
-    RequestMetrics, Telemetry,
+    AuditTopic, Authorization, BrokerConfig, ClusterView, ControllerChannel, Coordinators, LogDirs, Partitions, Quotas,
+    Reports, RequestMetrics, Telemetry,
 };
 
 /// The parts that the request handlers share. A node has one.
@@ -62,7 +65,9 @@ pub struct Broker {
     /// The progress of share groups in the partitions that this broker leads.
     pub queues: Arc<Queues>,
     /// The Redis streams that this broker leads.
-    pub streams: Streams,
+    pub streams: Arc<Streams>,
+    /// The stored state of queues and streams.
+    pub state_store: Arc<StateStore>,
     /// The quotas of clients.
     pub quotas: Arc<Quotas>,
     /// The metrics that clients have pushed.
@@ -71,6 +76,7 @@ pub struct Broker {
     pub request_metrics: RequestMetrics,
     /// The lag of groups, and the history of the traffic.
     pub reports: Reports,
+    appender: InternalAppender,
     clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
 }
@@ -108,27 +114,32 @@ pub struct BrokerParts {
 impl Broker {
     /// A broker made of `parts`.
     pub fn new(parts: BrokerParts) -> Broker {
-        let inter_broker = InterBroker {
-            cluster: parts.cluster.clone(),
-            transport: parts.to_brokers.clone(),
-            scope: parts.scope.clone(),
-        };
+        let inter_broker = InterBroker::new(parts.cluster.clone(), parts.to_brokers.clone(), parts.scope.clone());
+        let topic_creator = Arc::new(TopicCreator::new(&inter_broker, &parts.controller, &parts.log_dirs));
+        let quotas = Arc::new(Quotas::new(&parts.config, parts.cluster.published().clone()));
+        let state_store = Arc::new(StateStore::new(&parts, &inter_broker, topic_creator.clone()));
+        let streams =
+            Arc::new(Streams::new(&parts, &inter_broker, state_store.clone(), topic_creator.clone(), quotas.clone()));
+        let appender =
+            InternalAppender { streams: streams.clone(), clock: parts.clock.clone(), workers: parts.workers.clone() };
         Broker {
             config_manager: ConfigManager::new(&parts),
-            topic_creator: Arc::new(TopicCreator::new(&inter_broker, &parts.controller, &parts.log_dirs)),
             fetch: Arc::new(FetchState::new(&parts)),
             transactions: Arc::new(Transactions::new(&parts, &inter_broker)),
-            queues: Arc::new(Queues::new(&inter_broker, parts.clock.clone())),
-            streams: Streams::default(),
-            quotas: Arc::new(Quotas::new(&parts.config, parts.cluster.published().clone())),
+            queues: Arc::new(Queues::new(&parts, &inter_broker, state_store.clone(), appender.clone())),
             telemetry: Telemetry::default(),
-            reports: Reports::new(parts.clock.now()),
+            reports: Reports::new(&inter_broker, parts.clock.now()),
             request_metrics: RequestMetrics {
                 times: RequestTimes::new(parts.served_apis),
                 errors: RequestErrors::default(),
             },
             liveness: BrokerLiveness { known_brokers: KnownBrokers::default(), lost_leaders: parts.lost_leaders },
             inter_broker,
+            topic_creator,
+            quotas,
+            state_store,
+            streams,
+            appender,
             config: parts.config,
             cluster: parts.cluster,
             authorization: parts.authorization,
@@ -139,6 +150,19 @@ impl Broker {
             clock: parts.clock,
             workers: parts.workers,
         }
+    }
+
+    /// The writer of one `stream` of the audit log; `None` if the settings name no topic.
+    pub fn audit_topic(&self, stream: Stream) -> Option<AuditTopic> {
+        Some(AuditTopic {
+            name: TopicName::new(self.settings().authorization.audit_log_topic.as_ref()?).ok()?,
+            stream,
+            config: self.config.clone(),
+            brokers: self.inter_broker.clone(),
+            partitions: self.partitions.clone(),
+            topic_creator: self.topic_creator.clone(),
+            appender: self.appender.clone(),
+        })
     }
 
     /// Runs `operation` on the coordinator of `group_id`. The query fails if that is not this node.

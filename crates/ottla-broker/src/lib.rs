@@ -8,6 +8,7 @@
 //! - `controller_channel.rs`: [`ControllerChannel`], for requests to the active controller. `topics/`: creates topics.
 //! - `configs/`: [`BrokerConfig`], and the altering of configs and of the levels of [`Loggers`].
 //! - `coordinators/`: [`Coordinators`], which hosts the shards of groups, transactions and queue state.
+//! - `state_store/`: the leased state of queues and streams. `internal_append.rs`: appends the broker's own records.
 //! - `error.rs`: maps every cause to one of Kafka's error codes. `wire.rs`: converts the names and ids in messages.
 //!
 //! The services:
@@ -34,12 +35,14 @@ pub mod error;
 pub mod fetch;
 pub mod forwarding;
 pub mod groups;
+mod internal_append;
 mod log_dirs;
 mod metrics;
 pub mod partitions;
 pub mod queues;
 pub mod quotas;
 pub mod reports;
+pub mod state_store;
 pub mod streams;
 pub mod telemetry;
 pub mod topics;

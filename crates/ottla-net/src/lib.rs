@@ -11,6 +11,7 @@
 //! frame may be, and nothing else of a message.
 
 mod acceptor;
+mod backoff;
 mod client;
 mod clients;
 mod connection;
@@ -34,6 +35,7 @@ mod traffic;
 pub mod transport;
 
 pub use acceptor::{Acceptor, AcceptorCounts};
+pub use backoff::Backoff;
 pub use client::{CallError, Client, ClientOptions};
 pub use clients::Clients;
 pub use end::End;

@@ -68,7 +68,7 @@ pub(crate) fn start(
         scope: replication.scope.clone(),
     }));
     context.scope.spawn(broker.quotas.follow_metadata());
-    context.scope.spawn(ottla_broker::load_job_queues(broker.clone()));
+    context.scope.spawn(ottla_broker::load_job_queues(broker.queues.clone()));
     replication.scope.spawn(ottla_broker::tend_queues(broker.clone()));
     for thread in &*replication.threads {
         thread.spawn(ottla_broker::end_transactions(broker.transactions.clone()));

@@ -178,14 +178,14 @@ pub fn request_of(commands: &[QueueCommand]) -> ShareAcknowledgeRequest {
     ShareAcknowledgeRequest::default().with_unknown_tagged_field(tags::QUEUE_COMMANDS, json_field::encode(&commands))
 }
 
-/// The commands of `request`; `None` if it has none that this version understands.
-pub fn commands_of(request: &ShareAcknowledgeRequest) -> Option<Vec<QueueCommand>> {
-    json_field::decode(&request.unknown_tagged_fields, tags::QUEUE_COMMANDS)
+/// The commands in a request's tagged `field`; `None` if this version does not understand them.
+pub fn decode_commands(field: &[u8]) -> Option<Vec<QueueCommand>> {
+    serde_json::from_slice(field).ok()
 }
 
-/// The response that carries `results`, which are in the order of the commands.
-pub fn response_of(results: &[QueueResult]) -> ShareAcknowledgeResponse {
-    ShareAcknowledgeResponse::default().with_unknown_tagged_field(tags::QUEUE_COMMANDS, json_field::encode(&results))
+/// The response's tagged field for `results`, which are in the order of the commands.
+pub fn encode_results(results: &[QueueResult]) -> Bytes {
+    json_field::encode(&results)
 }
 
 /// The results of `response`; `None` if the broker, such as Kafka, has not understood the commands.

@@ -9,7 +9,7 @@
 //!              reserve           grant            deliver          accept
 //!   ──► ready ────────► reserved ─────► granted ─────────► held ──────────► finished
 //!        ▲  ▲              │ revoke        │ revoke         │ release, expiry    ▲
-//!        │  └──────────────┴───────────────┘                ├──► dying ──────────┘
+//!        │  └──────────────┴───────────────┘                ├──► DLQ-pending ────┘
 //!        └─────────────────────── paused ◄──────────────────┘    (rejected, or out of attempts)
 //! ```
 //!
@@ -30,6 +30,6 @@ mod tests;
 pub use open_set::{Cause, Counts, Ticket};
 pub use partition_queues::PartitionQueues;
 pub use policy::Policy;
-pub use queue::{AckError, AckKind, Acknowledgement, Acquired, Cursors, Dying, Queue, Suspicion, Want};
+pub use queue::{AckError, AckKind, Acknowledgement, Acquired, Cursors, DlqPending, Queue, Suspicion, Want};
 pub use rate::RateLimit;
 pub use stored::{Change, Malformed};

@@ -46,7 +46,7 @@ pub(crate) enum State {
         due: Timestamp,
         check_at: Instant,
     },
-    Dying(Cause),
+    DlqPending(Cause),
 }
 
 /// The state of an open record, and its deliveries so far.
@@ -66,13 +66,13 @@ pub struct Counts {
     /// Records in their backoff.
     pub paused: u64,
     /// Records that wait for their dead letter.
-    pub dying: u64,
+    pub dlq_pending: u64,
 }
 
 impl Counts {
     /// All open records.
     pub fn total(&self) -> u64 {
-        self.ready + self.locked + self.paused + self.dying
+        self.ready + self.locked + self.paused + self.dlq_pending
     }
 
     fn of(&mut self, state: &State) -> &mut u64 {
@@ -80,7 +80,7 @@ impl Counts {
             State::Ready => &mut self.ready,
             State::Reserved(_) | State::Granted { .. } | State::Held { .. } => &mut self.locked,
             State::Paused { .. } | State::Early { .. } => &mut self.paused,
-            State::Dying(_) => &mut self.dying,
+            State::DlqPending(_) => &mut self.dlq_pending,
         }
     }
 }
@@ -93,7 +93,7 @@ pub(crate) struct OpenSet {
     ready: BTreeSet<Offset>,
     held: BTreeSet<(Instant, Offset)>,
     paused: BTreeSet<(Instant, Offset)>,
-    dying: BTreeSet<Offset>,
+    dlq_pending: BTreeSet<Offset>,
     counts: Counts,
     /// The pages that have changed since they were last taken for a write.
     pub(crate) changed_pages: BTreeSet<i64>,
@@ -134,9 +134,9 @@ impl OpenSet {
         self.held.iter().map(|(_, start)| self.run(*start))
     }
 
-    /// The dying runs, ascending.
-    pub(crate) fn dying(&self) -> impl Iterator<Item = (Range<Offset>, &Condition)> {
-        self.dying.iter().map(|start| self.run(*start))
+    /// The DLQ-pending runs, ascending.
+    pub(crate) fn dlq_pending(&self) -> impl Iterator<Item = (Range<Offset>, &Condition)> {
+        self.dlq_pending.iter().map(|start| self.run(*start))
     }
 
     /// The run whose lock or pause ends first, and that time.
@@ -201,7 +201,7 @@ impl OpenSet {
             State::Paused { until } | State::Early { check_at: until, .. } => {
                 self.paused.insert((until, offsets.start))
             }
-            State::Dying(_) => self.dying.insert(offsets.start),
+            State::DlqPending(_) => self.dlq_pending.insert(offsets.start),
             State::Reserved(_) | State::Granted { .. } => false,
         };
         self.runs.insert(offsets.start, (offsets.end, condition));
@@ -214,7 +214,7 @@ impl OpenSet {
             State::Ready => self.ready.remove(&start),
             State::Held { until, .. } => self.held.remove(&(until, start)),
             State::Paused { until } | State::Early { check_at: until, .. } => self.paused.remove(&(until, start)),
-            State::Dying(_) => self.dying.remove(&start),
+            State::DlqPending(_) => self.dlq_pending.remove(&start),
             State::Reserved(_) | State::Granted { .. } => false,
         };
         (end, condition)

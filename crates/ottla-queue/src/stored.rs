@@ -135,8 +135,8 @@ pub(crate) fn encode_page(open: &OpenSet, page: i64, lock_duration: Duration, no
             State::Granted { owner, .. } => (HELD, &**owner, now.monotonic + lock_duration),
             State::Held { owner, until, .. } => (HELD, &**owner, *until),
             State::Paused { until } => (PAUSED, "", *until),
-            State::Dying(Cause::Rejected) => (REJECTED, "", now.monotonic),
-            State::Dying(Cause::Exhausted) => (EXHAUSTED, "", now.monotonic),
+            State::DlqPending(Cause::Rejected) => (REJECTED, "", now.monotonic),
+            State::DlqPending(Cause::Exhausted) => (EXHAUSTED, "", now.monotonic),
         };
         StoredRun {
             start: offsets.start - first,
@@ -171,8 +171,8 @@ pub(crate) fn decode_page(open: &mut OpenSet, page: i64, bytes: &[u8], now: Now)
             READY => run.due.map_or(State::Ready, |due| State::due_at(Timestamp(due), now)),
             HELD => State::Held { owner: run.owner.into(), since: now.monotonic, until },
             PAUSED => State::Paused { until },
-            REJECTED => State::Dying(Cause::Rejected),
-            EXHAUSTED => State::Dying(Cause::Exhausted),
+            REJECTED => State::DlqPending(Cause::Rejected),
+            EXHAUSTED => State::DlqPending(Cause::Exhausted),
             _ => return Err(Malformed),
         };
         let count = run.delivery_count.try_into().map_err(|_| Malformed)?;

@@ -1,7 +1,8 @@
-//! [`Links`]: carries requests about transactions and queues to other brokers, over the listener between brokers.
+//! [`Links`]: batches requests to other brokers.
 //!
-//! Each kind of [`BatchedRequest`] has a few connections of its own to each broker, with one request in flight on each. So a response that
-//! waits for markers never stands before one that brings them. Items that find all connections busy travel together in the next request.
+//! Each kind of [`BatchedRequest`] has a few requests in flight to each broker, each on its own connection. So a
+//! response that waits for markers never stands before one that brings them. Items that find all connections busy
+//! travel together in the next request.
 //!
 //! Every item has a caller that waits for it, which bounds the queues.
 
@@ -11,25 +12,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ottla_base::BrokerId;
-use ottla_net::Client;
 use ottla_protocol::Request;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::ClusterView;
-use super::inter_broker::InterBroker;
+use super::inter_broker::{CONNECT_TIMEOUT, InterBroker};
 
 /// The most connections to one broker, for each kind of item.
 const CONNECTIONS_MAX: usize = 4;
 
 /// The most items in a request, each of which may have a transactional id of 32 KiB.
 const ITEMS_MAX: usize = 64;
-
-/// The time to connect, which takes six round trips with TLS and SASL.
-const CONNECTING_MAX: Duration = Duration::from_secs(3);
-
-/// The time for a response. It is longer than the other broker waits for its replicas.
-const RESPONSE_MAX: Duration = Duration::from_secs(8);
 
 /// An item of a request, which may have several.
 pub(crate) trait BatchedRequest: Send + Sync + Sized + 'static {
@@ -45,11 +39,16 @@ pub(crate) trait BatchedRequest: Send + Sync + Sized + 'static {
     /// The end of the connections' client id.
     const PURPOSE: &'static str;
 
+    /// The time for a response. The default is longer than the other broker waits for its replicas.
+    const TIMEOUT: Duration = Duration::from_secs(8);
+
     /// The largest sum of [weights](BatchedRequest::weight) in a request, unless its first item alone has more.
     const WEIGHT_MAX: usize;
 
     /// The item's size, in any unit.
-    fn weight(&self) -> usize;
+    fn weight(&self) -> usize {
+        1
+    }
 
     /// The request for `items`, after `round` requests have failed; `None` if this broker is not registered.
     fn request(items: &[Self], cluster: &ClusterView, round: u64) -> Option<Self::Request>;
@@ -58,20 +57,20 @@ pub(crate) trait BatchedRequest: Send + Sync + Sized + 'static {
     fn replies(items: &[Self], response: &<Self::Request as Request>::Response) -> Vec<Self::Reply>;
 }
 
-/// The connections to other brokers for one kind of item.
+/// The items of one kind that wait to be sent.
 pub(crate) struct Links<E: BatchedRequest> {
     brokers: InterBroker,
-    /// The number of requests that have timed out or failed. Such a request may still arrive, after its items have been repeated.
+    /// The number of requests that have timed out or failed. Such a request may still arrive, after its items have been
+    /// repeated.
     round: AtomicU64,
     by_broker: Mutex<BTreeMap<BrokerId, Link<E>>>,
 }
 
-/// The items for one broker, and the connections to it.
+/// The items for one broker.
 struct Link<E: BatchedRequest> {
     waiting: VecDeque<Waiting<E>>,
-    idle: Vec<Client>,
     /// The number of tasks that carry items, each over one connection.
-    carriers: usize,
+    senders: usize,
 }
 
 impl<E: BatchedRequest> Links<E> {
@@ -79,22 +78,23 @@ impl<E: BatchedRequest> Links<E> {
         Arc::new(Links { brokers, round: AtomicU64::new(0), by_broker: Mutex::default() })
     }
 
-    /// Sends `item` to the broker `to`, and returns its reply. Without one, the item may have been carried out, or still be.
+    /// Sends `item` to the broker `to`, and returns its reply. Without one, the item may have been carried out, or
+    /// still be.
     pub(crate) async fn send(self: &Arc<Self>, to: BrokerId, item: E) -> Option<E::Reply> {
         let (reply, replied) = oneshot::channel();
-        let needs_carrier = self.with_link(to, |link| {
+        let needs_sender = self.with_link(to, |link| {
             link.waiting.push_back((item, reply));
-            let has_capacity = link.carriers < CONNECTIONS_MAX;
-            link.carriers += usize::from(has_capacity);
+            let has_capacity = link.senders < CONNECTIONS_MAX;
+            link.senders += usize::from(has_capacity);
             has_capacity
         });
-        if needs_carrier {
+        if needs_sender {
             let links = self.clone();
             self.brokers.scope.spawn(async move {
                 tokio::select! {
                     biased;
                     () = links.brokers.scope.stopping() => (),
-                    () = links.carry(to) => (),
+                    () = links.send_batches(to) => (),
                 }
             });
         }
@@ -102,12 +102,11 @@ impl<E: BatchedRequest> Links<E> {
     }
 
     /// Sends requests until no item is left.
-    async fn carry(&self, to: BrokerId) {
-        while let Some((waiting, client)) = self.with_link(to, Link::take_turn) {
+    async fn send_batches(&self, to: BrokerId) {
+        while let Some(waiting) = self.with_link(to, Link::next_batch) {
             let (items, callers): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
-            match self.exchange(to, client, &items).await {
-                Ok((client, replies)) => {
-                    self.with_link(to, |link| link.idle.push(client));
+            match self.exchange(to, &items).await {
+                Ok(replies) => {
                     for (caller, reply) in callers.into_iter().zip(replies) {
                         // The caller may have lost interest.
                         let _ = caller.send(reply);
@@ -122,30 +121,21 @@ impl<E: BatchedRequest> Links<E> {
                     );
                     // The round ends before the callers hear of it, which they do when `callers` is dropped.
                     self.round.fetch_add(1, Ordering::SeqCst);
-                    self.with_link(to, |link| link.idle.clear());
                 }
             }
         }
     }
 
-    async fn exchange(
-        &self,
-        to: BrokerId,
-        client: Option<Client>,
-        items: &[E],
-    ) -> Result<(Client, Vec<E::Reply>), String> {
-        let client = match client {
-            Some(client) => client,
-            None => self.brokers.connect(to, E::PURPOSE, CONNECTING_MAX).await?,
-        };
+    async fn exchange(&self, to: BrokerId, items: &[E]) -> Result<Vec<E::Reply>, String> {
+        let connection = self.brokers.connection(to, E::PURPOSE, CONNECT_TIMEOUT).await?;
         let round = self.round.load(Ordering::SeqCst);
         let request = E::request(items, &self.brokers.cluster, round).ok_or("this broker is not registered")?;
-        let response = client.call(E::VERSION, &request, RESPONSE_MAX).await.map_err(|error| error.to_string())?;
-        Ok((client, E::replies(items, &response)))
+        let response = connection.call(E::VERSION, &request, E::TIMEOUT).await.map_err(|error| error.to_string())?;
+        Ok(E::replies(items, &response))
     }
 
     fn with_link<R>(&self, to: BrokerId, work: impl FnOnce(&mut Link<E>) -> R) -> R {
-        let new = || Link { waiting: VecDeque::new(), idle: Vec::new(), carriers: 0 };
+        let new = || Link { waiting: VecDeque::new(), senders: 0 };
         work(self.by_broker.lock().entry(to).or_insert_with(new))
     }
 }
@@ -153,15 +143,12 @@ impl<E: BatchedRequest> Links<E> {
 /// An item, and the way to its caller.
 type Waiting<E> = (E, oneshot::Sender<<E as BatchedRequest>::Reply>);
 
-/// The items of one request, and an open connection if there is one.
-type Turn<E> = (Vec<Waiting<E>>, Option<Client>);
-
 impl<E: BatchedRequest> Link<E> {
-    /// The next turn of a carrier. If there is none, the carrier has ended.
-    fn take_turn(&mut self) -> Option<Turn<E>> {
+    /// The items of the next request. If there are none, the sender has ended.
+    fn next_batch(&mut self) -> Option<Vec<Waiting<E>>> {
         self.waiting.retain(|(_, reply)| !reply.is_closed());
         if self.waiting.is_empty() {
-            self.carriers -= 1;
+            self.senders -= 1;
             return None;
         }
         let mut weight = 0;
@@ -170,7 +157,6 @@ impl<E: BatchedRequest> Link<E> {
             weight <= E::WEIGHT_MAX
         });
         let count = fitting.count().max(1);
-        self.idle.retain(|client| !client.is_closed());
-        Some((self.waiting.drain(..count).collect(), self.idle.pop()))
+        Some(self.waiting.drain(..count).collect())
     }
 }

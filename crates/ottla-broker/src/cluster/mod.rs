@@ -3,7 +3,7 @@
 //! - `published_image.rs`: [`PublishedImage`], the metadata that the broker has applied.
 //! - `endpoints.rs`: the endpoints at which one client reaches the brokers.
 //! - `known_brokers.rs`, `lost_leaders.rs`: brokers that have just crashed.
-//! - `inter_broker.rs`, `links.rs`: connections to other brokers, and the requests that share them.
+//! - `inter_broker.rs`: the pool of connections to other brokers. `links.rs`: batches requests to them.
 
 pub mod endpoints;
 pub(crate) mod inter_broker;
@@ -13,9 +13,12 @@ pub(crate) mod lost_leaders;
 mod published_image;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, PartitionIndex};
+use ottla_coordinator::PartitionId;
 use ottla_metadata::Image;
+use ottla_net::timer;
 use ottla_net::transport::Endpoint;
 use ottla_protocol::{BrokerProof, ErrorCode};
 use ottla_settings::BrokerSettings;
@@ -25,6 +28,9 @@ use self::lost_leaders::LostLeaders;
 use crate::error::Failure;
 
 pub use published_image::PublishedImage;
+
+/// The time for which a former leader may still respond to a call.
+const FORMER_LEADER_GRACE: Duration = Duration::from_secs(1);
 
 /// The applied metadata, and this broker's place in it. Clones share it.
 #[derive(Clone)]
@@ -89,8 +95,25 @@ impl ClusterView {
     }
 
     /// Returns true if a broker of this cluster has made `proof`.
-    pub(crate) fn accepts(&self, proof: &BrokerProof) -> bool {
+    pub fn accepts(&self, proof: &BrokerProof) -> bool {
         self.image().generation.as_ref().is_some_and(|generation| proof.is_valid(&generation.secret.0))
+    }
+
+    /// The leader of a partition.
+    pub(crate) fn leader_of(&self, (topic_id, index): PartitionId) -> Option<BrokerId> {
+        self.image().partition(topic_id, index)?.leader
+    }
+
+    /// Waits until `leader` no longer leads the partition.
+    pub(crate) async fn leader_changes(&self, (topic_id, index): PartitionId, leader: BrokerId) {
+        let current = move |image: &Image| image.partition(topic_id, index)?.leader;
+        self.published.satisfies(move |image| current(image) != Some(leader)).await;
+    }
+
+    /// Waits until `leader` has lost the partition, and has had the time to respond to calls that are unsafe to repeat.
+    pub(crate) async fn leader_is_gone(&self, id: PartitionId, leader: BrokerId) {
+        self.leader_changes(id, leader).await;
+        timer::sleep(FORMER_LEADER_GRACE).await;
     }
 
     /// The inter-broker endpoint of another broker.

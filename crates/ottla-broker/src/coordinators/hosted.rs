@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use ottla_base::{Clock, Instant, Lane, Workers};
 use ottla_coordinator::{DeletedPartition, LoadError, LoadReport, Now};
-use ottla_net::{offload, timer};
+use ottla_net::{Backoff, offload, timer};
 use ottla_protocol::ErrorCode;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -88,15 +88,14 @@ impl<C: Coordinator> Hosted<C> {
     /// Loads the shard, and then runs what is due at its deadlines, until the shard ends.
     pub async fn run(self: Arc<Self>, shared: Arc<C::Shared>, workers: Arc<dyn Workers>) {
         let mut deadline = self.deadline.subscribe();
-        let mut pause = RELOAD_PAUSE_MIN;
-        loop {
+        let backoff = Backoff::new(RELOAD_PAUSE_MIN, RELOAD_PAUSE_MAX);
+        for failures in 0.. {
             let (hosted, shared) = (self.clone(), shared.clone());
             let has_failed = offload(&*workers, Lane::Background, move || hosted.load(&shared)).await;
             // Only its end changes the deadline of a shard that is not loaded.
-            if !has_failed || timer::timeout(pause, deadline.changed()).await.is_ok() {
+            if !has_failed || timer::timeout(backoff.delay_after(failures), deadline.changed()).await.is_ok() {
                 break;
             }
-            pause = (pause * 2).min(RELOAD_PAUSE_MAX);
         }
         loop {
             let next = *deadline.borrow_and_update();

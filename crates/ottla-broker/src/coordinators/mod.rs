@@ -34,7 +34,7 @@ pub use topic::create_topic;
 pub(crate) use writer::ReplicaWriter;
 
 use crate::groups::{GroupCoordinator, GroupSettings};
-use crate::queues::QueueStore;
+use crate::state_store::QueueStore;
 use crate::transactions::{TransactionCoordinator, TransactionSettings};
 
 /// The seams through which coordinators reach the clock, randomness, threads and tasks.

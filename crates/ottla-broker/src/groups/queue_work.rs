@@ -9,7 +9,7 @@ use futures_util::stream::FuturesUnordered;
 use ottla_base::{Lane, Offset, PartitionIndex, TopicId};
 use ottla_coordinator::{QueueChange, QueueWork};
 use ottla_metadata::Image;
-use ottla_net::{offload, timer};
+use ottla_net::{Backoff, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{COMMANDS_MAX, QueueAction, QueueCommand, QueueResult};
 use parking_lot::Mutex;
@@ -101,17 +101,16 @@ async fn tend(broker: &Arc<Broker>, group_id: Arc<str>, leadership: Leadership) 
         move |image: &Image| image.partition(topic_id, index).is_some_and(|it| it.leader_epoch >= leader_epoch);
     broker.cluster.published().satisfies(has_leadership).await;
     let groups = &broker.coordinators.groups;
-    let mut pause = PAUSE_MIN;
+    let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     while let Some(shard) = groups.of_partition(index).ok().filter(|it| it.leadership().leader_epoch == leader_epoch) {
         let attempt = attempt(broker, &shard, &group_id).await;
         groups.shared().queue_tasks.attempted.send_replace(());
         match attempt {
             Ok(Attempt::NoWork) => return,
-            Ok(Attempt::Done) => pause = PAUSE_MIN,
+            Ok(Attempt::Done) => backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX),
             Err(code) => {
                 tracing::debug!(group = &*group_id, %code, "failed to change the queues of a share group; retrying");
-                timer::sleep(pause).await;
-                pause = (pause * 2).min(PAUSE_MAX);
+                backoff.wait().await;
             }
         }
     }
@@ -166,17 +165,17 @@ pub async fn command_leaders(
     is_wanted: impl Fn() -> bool,
 ) -> Vec<QueueResult> {
     let mut results = vec![Err(ErrorCode::CoordinatorNotAvailable.code()); commands.len()];
-    let (deadline, mut pause) = (timer::now() + wait_max, PAUSE_MIN);
+    let deadline = timer::now() + wait_max;
+    let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     let is_open = |result: &QueueResult| result.as_ref().is_err_and(|code| error_code(*code).is_retriable());
     loop {
         let open = Vec::from_iter((0..commands.len()).filter(|at| is_open(&results[*at])));
         let again = run_in_parts(broker, open.iter().map(|at| commands[*at].clone()).collect()).await;
         open.into_iter().zip(again).for_each(|(at, result)| results[at] = result);
-        if !results.iter().any(is_open) || timer::now() + pause >= deadline {
+        if !results.iter().any(is_open) || timer::now() + backoff.delay() >= deadline {
             return results;
         }
-        timer::sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        backoff.wait().await;
         if !is_wanted() {
             return results;
         }
@@ -186,7 +185,7 @@ pub async fn command_leaders(
 async fn run_in_parts(broker: &Arc<Broker>, commands: Vec<QueueCommand>) -> Vec<QueueResult> {
     let mut results = Vec::with_capacity(commands.len());
     for part in commands.chunks(COMMANDS_MAX) {
-        results.extend(run_commands(broker, part.to_vec()).await);
+        results.extend(run_commands(&broker.queues, part.to_vec()).await);
     }
     results
 }

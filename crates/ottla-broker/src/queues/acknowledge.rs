@@ -9,16 +9,15 @@ use ottla_protocol::ErrorCode;
 use ottla_queue::{AckError, Acknowledgement};
 use ottla_security::acl::Rights;
 
-use super::led::Write;
-use super::{ShareSession, find, policy_of, settings_of, wait_max};
-use crate::Broker;
+use super::leader::Write;
+use super::{Queues, ShareSession, find, policy_of, settings_of, wait_max};
 use crate::error::Failure;
 
 /// The acknowledgements for one partition, or the cause for which they are malformed.
 pub type PartitionAcks = (PartitionId, Result<Vec<Acknowledgement>, Failure>);
 
-/// The outcome of a request's acknowledgements in memory. Their writes begin only when they are asked for, so that the deliveries of the
-/// same request share them.
+/// The outcome of a request's acknowledgements in memory. Their writes begin only when they are asked for, so that the
+/// deliveries of the same request share them.
 pub struct Acknowledged {
     partitions: Vec<(PartitionId, Result<Write, Failure>)>,
     /// The writes of the records that a closed session has released.
@@ -28,19 +27,20 @@ pub struct Acknowledged {
 /// Applies the acknowledgements of the member of `session`. Those of a partition succeed or fail together.
 /// Offsets below the start offset are ignored, as in Kafka, unless the request `is_strict`.
 pub async fn acknowledge(
-    broker: &Arc<Broker>,
+    host: &Arc<Queues>,
     rights: &Rights,
     session: &ShareSession,
     partitions: Vec<PartitionAcks>,
     is_strict: bool,
 ) -> Acknowledged {
-    let (deadline, settings) = (timer::now() + wait_max(broker) / 2, &settings_of(broker, &session.group_id));
+    let deadline = timer::now() + wait_max(host) / 2;
+    let settings = &settings_of(host, &session.group_id);
     let apply = async |id, acknowledgements: Result<Vec<Acknowledgement>, Failure>| {
         let acknowledgements = acknowledgements?;
-        let led = find(broker, rights, id)?;
-        led.loaded(deadline).await?;
-        let policy = policy_of(broker, settings, &led.partition);
-        let applied = led.with_queue(&session.group_id, |queue, now| {
+        let leader = find(host, rights, id)?;
+        leader.loaded(deadline).await?;
+        let policy = policy_of(host, settings, &leader.partition);
+        let applied = leader.with_queue(&session.group_id, |queue, now| {
             queue.set_policy(policy);
             queue.on_time(now);
             if let Some(first) =
@@ -54,11 +54,11 @@ pub async fn acknowledge(
             Some(applied) => applied?,
             None if acknowledgements.is_empty() => (),
             None => {
-                led.loaded(deadline).await?;
+                leader.loaded(deadline).await?;
                 return Err(Failure::new(ErrorCode::InvalidRecordState, "The group has acquired no record here."));
             }
         }
-        Ok(led.write())
+        Ok(leader.write())
     };
     let apply = &apply;
     let partitions =
@@ -68,11 +68,11 @@ pub async fn acknowledge(
 
 impl Acknowledged {
     /// Closes `session`, which releases the other records of its member.
-    pub fn close(&mut self, broker: &Broker, session: &ShareSession) {
-        self.releases = broker.queues.close_session(session);
+    pub fn close(&mut self, host: &Queues, session: &ShareSession) {
+        self.releases = host.close_session(session);
     }
 
-    /// Has the writes begin.
+    /// Schedules the writes.
     pub(super) fn request_writes(&self) {
         self.partitions.iter().filter_map(|(_, write)| write.as_ref().ok()).for_each(Write::request);
     }

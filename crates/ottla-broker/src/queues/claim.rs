@@ -1,7 +1,8 @@
 //! [`Claim`]: the records that one fetch takes from one queue, from their reservation to their delivery.
 //!
-//! A worker reserves offsets, reads their batches without the lock, and grants what it has read. Offsets with nothing to deliver are
-//! finished on the way. As in Kafka, transaction markers are delivered, and clients acknowledge them as gaps.
+//! A worker reserves offsets, reads their batches without the lock, and grants what it has read. Offsets with nothing
+//! to deliver are finished on the way. As in Kafka, transaction markers are delivered, and clients acknowledge them as
+//! gaps.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,9 +20,9 @@ use ottla_storage::AbortedTxn;
 
 use super::ShareSession;
 use super::fetch::Delivery;
-use super::led::{LedQueues, isolation_of};
+use super::leader::{LeaderQueues, isolation_of};
+use super::measure::follow_log_start;
 use super::read_ahead::{ReadAhead, is_light};
-use super::status::follow_log_start;
 use crate::error::Failure;
 
 /// The age of a grant from which the stored lock is corrected at the delivery.
@@ -48,7 +49,7 @@ pub(super) struct ClaimTerms {
 
 /// Reserved or granted records. If the claim is dropped before their delivery, they are ready again.
 pub(super) struct Claim {
-    led: Arc<LedQueues>,
+    leader: Arc<LeaderQueues>,
     group_id: Arc<str>,
     member_id: Arc<str>,
     ticket: Ticket,
@@ -76,16 +77,15 @@ struct Scan {
 }
 
 impl Claim {
-    pub(super) fn new(led: Arc<LedQueues>, session: &ShareSession, ticket: Ticket) -> Claim {
-        let (group_id, member_id) = (session.group_id.clone(), session.member_id.clone());
-        let (reserved, batches, began_at) = (Vec::new(), BytesMut::new(), led.now().monotonic);
+    pub(super) fn new(leader: Arc<LeaderQueues>, session: &ShareSession, ticket: Ticket) -> Claim {
+        let began_at = leader.now().monotonic;
         Claim {
-            led,
-            group_id,
-            member_id,
+            leader,
+            group_id: session.group_id.clone(),
+            member_id: session.member_id.clone(),
             ticket,
-            reserved,
-            batches,
+            reserved: Vec::new(),
+            batches: BytesMut::new(),
             record_count: 0,
             began_at,
             read_ahead: None,
@@ -95,7 +95,7 @@ impl Claim {
     }
 
     pub(super) fn partition_id(&self) -> PartitionId {
-        self.led.id()
+        self.leader.id()
     }
 
     pub(super) fn record_count(&self) -> u64 {
@@ -113,7 +113,7 @@ impl Claim {
 
     /// Returns true if the records are in memory, so that [`Claim::fill`] does not block.
     pub(super) fn find_in_memory(&mut self, terms: &ClaimTerms) -> bool {
-        self.read_ahead = self.led.read_ahead(&self.group_id, terms.records_max);
+        self.read_ahead = self.leader.read_ahead(&self.group_id, terms.records_max);
         self.read_ahead.is_some()
     }
 
@@ -122,8 +122,9 @@ impl Claim {
         if self.read_ahead.is_none() && self.with_queue(|_, _| ()).is_none() {
             self.create_queue(terms)?;
         }
-        follow_log_start(&self.led, &self.group_id);
-        let (ticket, end) = (self.ticket, self.led.partition.visible_end(isolation_of(&terms.policy)));
+        follow_log_start(&self.leader, &self.group_id);
+        let ticket = self.ticket;
+        let end = self.leader.partition.visible_end(isolation_of(&terms.policy));
         let end = self.read_ahead.as_ref().map_or(end, |read_ahead| read_ahead.end());
         self.reserve(terms.records_max, end, terms, |queue, want, now| queue.reserve(ticket, want, now))?;
         self.suspicion =
@@ -144,13 +145,13 @@ impl Claim {
             }
         });
         match (self.read_ahead.take(), self.record_count) {
-            (Some(_), 0) => self.led.set_read_ahead(&self.group_id, None),
+            (Some(_), 0) => self.leader.set_read_ahead(&self.group_id, None),
             (None, records @ 1..)
-                if !scan.has_heavy_batch && self.led.read_ahead(&self.group_id, records).is_none() =>
+                if !scan.has_heavy_batch && self.leader.read_ahead(&self.group_id, records).is_none() =>
             {
                 let is_wanted = |batch: &Batch| is_light(batch, CUT_BYTES_MIN);
-                let next = ReadAhead::read(&self.led, &self.group_id, (records, self.batches.len()), is_wanted);
-                self.led.set_read_ahead(&self.group_id, next);
+                let next = ReadAhead::read(&self.leader, &self.group_id, (records, self.batches.len()), is_wanted);
+                self.leader.set_read_ahead(&self.group_id, next);
             }
             _ => (),
         }
@@ -166,35 +167,36 @@ impl Claim {
         });
         let Some(acquired) = delivered.flatten() else { return Delivery::default() };
         if let Some(Suspicion::Abandoned(offset)) = self.suspicion {
-            session.isolate(self.led.id(), offset);
+            session.isolate(self.leader.id(), offset);
         }
         let reserved = std::mem::take(&mut self.reserved);
-        if self.led.now().monotonic.since(self.began_at) > GRANT_AGE_MAX {
+        if self.leader.now().monotonic.since(self.began_at) > GRANT_AGE_MAX {
             self.with_queue(|queue, _| reserved.into_iter().for_each(|offsets| queue.store_locks(offsets)));
-            self.led.write().request();
+            self.leader.write().request();
         }
-        self.led.partition.count_delivery(self.batches.len(), self.record_count);
+        self.leader.partition.count_delivery(self.batches.len(), self.record_count);
         (std::mem::take(&mut self.batches).freeze(), acquired)
     }
 
     fn with_queue<R>(&self, work: impl FnOnce(&mut Queue, Now) -> R) -> Option<R> {
-        self.led.with_queue(&self.group_id, work)
+        self.leader.with_queue(&self.group_id, work)
     }
 
     fn create_queue(&self, terms: &ClaimTerms) -> Result<(), Failure> {
-        let find =
-            |lookup| self.led.partition.find_offset(lookup, isolation_of(&terms.policy), Some(self.led.leader_epoch));
+        let find = |lookup| {
+            self.leader.partition.find_offset(lookup, isolation_of(&terms.policy), Some(self.leader.leader_epoch))
+        };
         let found = match terms.offset_reset.ok_or(ErrorCode::GroupIdNotFound)? {
             OffsetReset::Earliest => find(OffsetLookup::Earliest)?,
             OffsetReset::Latest => None,
             OffsetReset::ByDuration(age) => {
                 let age_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
-                find(OffsetLookup::AtOrAfter(Timestamp(self.led.now().wall.0.saturating_sub(age_ms).max(0))))?
+                find(OffsetLookup::AtOrAfter(Timestamp(self.leader.now().wall.0.saturating_sub(age_ms).max(0))))?
             }
         };
         let found = if found.is_some() { found } else { find(OffsetLookup::Latest)? };
         let start = found.ok_or(ErrorCode::OffsetNotAvailable)?.offset;
-        self.led.rewind(&self.group_id, start, |queues, now| {
+        self.leader.rewind(&self.group_id, start, |queues, now| {
             if queues.get_mut(&self.group_id).is_none() {
                 queues.reset(&self.group_id, start, terms.policy, now);
             }
@@ -215,7 +217,7 @@ impl Claim {
             (count, queue.delayed_from().map(|_| queue.cursors()), queue.lookahead_sizes(count as usize))
         });
         let Some((count @ 1.., cursors, (marks_max, due_max))) = wants else { return Ok(()) };
-        let look_ahead = |at: Cursors| self.led.partition.look_ahead(at.offset, marks_max, at.time, due_max);
+        let look_ahead = |at: Cursors| self.leader.partition.look_ahead(at.offset, marks_max, at.time, due_max);
         let own =
             cursors.filter(|_| self.read_ahead.is_none()).map(|at| look_ahead(at).map(|it| (at, it))).transpose()?;
         let index = self.read_ahead.as_ref().map_or(own.as_ref(), |read_ahead| read_ahead.index.as_ref());
@@ -264,7 +266,7 @@ impl Claim {
                 read_ahead.aborted.clone(),
             ));
         }
-        let (bytes, aborted) = self.led.partition.read_batches(offsets, bytes_max, isolation_of(&terms.policy))?;
+        let (bytes, aborted) = self.leader.partition.read_batches(offsets, bytes_max, isolation_of(&terms.policy))?;
         if bytes.is_empty() {
             return Err(ErrorCode::OffsetNotAvailable.into());
         }
@@ -273,7 +275,8 @@ impl Claim {
 
     /// Adds `batch` to the response if it has reserved records. Returns false if it does not fit.
     fn add(&mut self, batch: &Batch, terms: &ClaimTerms) -> Result<bool, Failure> {
-        let (ticket, offsets) = (self.ticket, batch.header().base_offset..batch.header().next_offset());
+        let ticket = self.ticket;
+        let offsets = batch.header().base_offset..batch.header().next_offset();
         let last_end = self.reserved.last().map_or(Offset::ZERO, |last| last.end);
         if terms.rounds_up && offsets.start < last_end && last_end < offsets.end {
             let count = (offsets.end - last_end).cast_unsigned();
@@ -321,7 +324,7 @@ impl Drop for Claim {
             self.with_queue(|queue, now| {
                 reserved.into_iter().for_each(|offsets| queue.revoke(self.ticket, offsets, now))
             });
-            self.led.write().request();
+            self.leader.write().request();
         }
     }
 }

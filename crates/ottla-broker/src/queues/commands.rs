@@ -1,12 +1,14 @@
-//! Runs [`QueueCommand`]s: those of clients and other brokers on the queues that this broker leads, and its own wherever they belong.
+//! Runs [`QueueCommand`]s: those of clients and other brokers on the queues that this broker leads, and its own
+//! wherever they belong.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_base::{DueKey, Lane, Mark, Offset, Timestamp};
 use ottla_metadata::{AclOperation, Image};
-use ottla_net::{offload, timer};
+use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use ottla_protocol::queue::{self, COMMANDS_MAX, QueueAction, QueueCommand, QueueReply, QueueResult, RECORDS_MAX};
@@ -15,54 +17,53 @@ use ottla_records::batches;
 use ottla_replica::{Isolation, OffsetLookup, Partition};
 use ottla_security::acl::{Resource, Rights};
 
-use super::led::LedQueues;
-use super::{check_group, check_topic, open, policy_of, settings_of, status, wait_max};
+use super::leader::LeaderQueues;
+use super::measure::measure;
+use super::{Queues, check_group, check_topic, open, policy_of, settings_of, wait_max};
+use crate::ClusterView;
+use crate::cluster::inter_broker::INTERNAL_CALL_VERSION;
 use crate::cluster::links::BatchedRequest;
 use crate::error::Failure;
 use crate::topics::internal::QUEUE_STATE;
-use crate::{Broker, ClusterView};
 
 /// Sends each of `commands` to the leader of its partition, once.
 pub(crate) fn run_commands(
-    broker: &Arc<Broker>,
+    host: &Arc<Queues>,
     commands: Vec<QueueCommand>,
 ) -> impl Future<Output = Vec<QueueResult>> + use<> {
-    join_all(commands.into_iter().map(|command| route(broker.clone(), command)))
+    join_all(commands.into_iter().map(|command| route(host.clone(), command)))
 }
 
-/// Serves the `commands` of a client with `rights`, or of another broker if there are none.
-pub async fn serve_commands(
-    broker: Arc<Broker>,
-    rights: Option<Rights>,
-    commands: Vec<QueueCommand>,
-) -> ShareAcknowledgeResponse {
-    if commands.len() > COMMANDS_MAX {
-        return ShareAcknowledgeResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
-    }
+/// Serves the encoded commands of a client with `rights`, or of another broker if there are none.
+pub async fn serve_commands(host: Arc<Queues>, rights: Option<Rights>, body: Bytes) -> Result<Bytes, ErrorCode> {
+    let commands =
+        queue::decode_commands(&body).filter(|it| it.len() <= COMMANDS_MAX).ok_or(ErrorCode::InvalidRequest)?;
+    drop(body);
     let listings = commands.iter().filter(|command| matches!(command.action, QueueAction::ListOpen { .. })).count();
     let serve = async |mut command: QueueCommand| {
         if let QueueAction::ListOpen { count, .. } = &mut command.action {
             *count = (*count).min(RECORDS_MAX / listings);
         }
-        rights.iter().try_for_each(|rights| authorize(&broker.image(), rights, &command))?;
-        run(&broker, command).await
+        rights.iter().try_for_each(|rights| authorize(&host.cluster.image(), rights, &command))?;
+        run(&host, command).await
     };
     let results = join_all(commands.into_iter().map(serve)).await;
-    queue::response_of(&results.into_iter().map(|result| result.map_err(|it| it.code.code())).collect::<Vec<_>>())
+    Ok(queue::encode_results(
+        &results.into_iter().map(|result| result.map_err(|it| it.code.code())).collect::<Vec<_>>(),
+    ))
 }
 
-async fn route(broker: Arc<Broker>, command: QueueCommand) -> QueueResult {
-    let (topic_id, partition) = (command.topic_id, command.partition);
-    broker.image().topics.by_id(topic_id).ok_or(ErrorCode::UnknownTopicId.code())?;
-    let leader = move |image: &Image| image.partition(topic_id, partition)?.leader;
-    let to = leader(&broker.image()).ok_or(ErrorCode::NotLeaderOrFollower.code())?;
-    if to == broker.broker_id() {
-        return run(&broker, command).await.map_err(|failure| failure.code.code());
+async fn route(host: Arc<Queues>, command: QueueCommand) -> QueueResult {
+    let id = (command.topic_id, command.partition);
+    host.cluster.image().topics.by_id(command.topic_id).ok_or(ErrorCode::UnknownTopicId.code())?;
+    let to = host.cluster.leader_of(id).ok_or(ErrorCode::NotLeaderOrFollower.code())?;
+    if to == host.cluster.broker_id() {
+        return run(&host, command).await.map_err(|failure| failure.code.code());
     }
     let result = tokio::select! {
         biased;
-        result = broker.queues.command_links.send(to, command) => result,
-        () = broker.cluster.published().satisfies(move |image| leader(image) != Some(to)) => None,
+        result = host.command_links.send(to, command) => result,
+        () = host.cluster.leader_changes(id, to) => None,
     };
     result.unwrap_or(Err(ErrorCode::NotLeaderOrFollower.code()))
 }
@@ -82,33 +83,33 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
     check_topic(image, rights, operation, (command.topic_id, command.partition))
 }
 
-async fn run(broker: &Arc<Broker>, command: QueueCommand) -> Result<QueueReply, Failure> {
+async fn run(host: &Arc<Queues>, command: QueueCommand) -> Result<QueueReply, Failure> {
     let QueueCommand { group_id, topic_id, partition, action } = command;
-    check_group(&broker.image(), &group_id)?;
-    let partition = broker.partitions.get_by_id(topic_id, partition)?;
+    check_group(&host.cluster.image(), &group_id)?;
+    let partition = host.partitions.get_by_id(topic_id, partition)?;
     partition.leader_epoch()?;
     let creates = matches!(action, QueueAction::Create(_) | QueueAction::Reset(_));
-    if !creates && broker.image().topics.by_name(QUEUE_STATE).is_none() {
+    if !creates && host.cluster.image().topics.by_name(QUEUE_STATE).is_none() {
         return Ok(if action == QueueAction::Delete { QueueReply::Done } else { QueueReply::NoQueue });
     }
-    let (led, deadline) = (open(broker, &partition)?, timer::now() + wait_max(broker));
-    led.loaded(deadline).await?;
-    let (of_broker, of_led) = (broker.clone(), led.clone());
+    let leader = open(host, &partition)?;
+    let deadline = timer::now() + wait_max(host);
+    leader.loaded(deadline).await?;
     let reply =
-        offload(&**broker.workers(), Lane::ColdRead, move || apply(&of_broker, &of_led, &group_id, action)).await?;
+        host.offload(Lane::ColdRead, &leader, move |host, leader| apply(host, leader, &group_id, action)).await?;
     // This also fails if the queues have ended meanwhile, and only seemed to be missing.
-    led.write().confirmed(deadline).await?;
+    leader.write().confirmed(deadline).await?;
     Ok(reply)
 }
 
 /// Blocks.
-fn apply(broker: &Broker, led: &LedQueues, group_id: &str, action: QueueAction) -> Result<QueueReply, Failure> {
+fn apply(host: &Queues, leader: &LeaderQueues, group_id: &str, action: QueueAction) -> Result<QueueReply, Failure> {
     let change =
-        |work: &dyn Fn(&mut Queue)| led.with_queue(group_id, |queue, _| work(queue)).map(|()| QueueReply::Done);
+        |work: &dyn Fn(&mut Queue)| leader.with_queue(group_id, |queue, _| work(queue)).map(|()| QueueReply::Done);
     let reset = |start: Offset, is_forced: bool| {
-        let start = start.max(led.partition.log().log_start_offset());
-        let policy = policy_of(broker, &settings_of(broker, group_id), &led.partition);
-        led.rewind(group_id, start, |queues: &mut PartitionQueues, now| {
+        let start = start.max(leader.partition.log().log_start_offset());
+        let policy = policy_of(host, &settings_of(host, group_id), &leader.partition);
+        leader.rewind(group_id, start, |queues: &mut PartitionQueues, now| {
             if is_forced || queues.get_mut(group_id).is_none() {
                 queues.reset(group_id, start, policy, now);
             }
@@ -116,23 +117,22 @@ fn apply(broker: &Broker, led: &LedQueues, group_id: &str, action: QueueAction) 
         })
     };
     let reply = match action {
-        QueueAction::Describe => status::status_of(led, group_id)?.map(|status| QueueReply::Status(Box::new(status))),
-        QueueAction::ListOpen { from, count } => {
-            led.with_queue(group_id, |queue, now| QueueReply::Open(queue.open_records(from, now).take(count).collect()))
-        }
-        QueueAction::Reopen(offsets) => reopen(led, group_id, offsets)?,
+        QueueAction::Describe => measure(leader, group_id)?.map(|it| QueueReply::Status(Box::new(it.status))),
+        QueueAction::ListOpen { from, count } => leader
+            .with_queue(group_id, |queue, now| QueueReply::Open(queue.open_records(from, now).take(count).collect())),
+        QueueAction::Reopen(offsets) => reopen(leader, group_id, offsets)?,
         QueueAction::RetryNow => change(&Queue::retry_now),
         QueueAction::Purge => {
-            let end = end_offset(led)?;
+            let end = end_offset(leader)?;
             change(&|queue| queue.purge(end))
         }
         QueueAction::CheckDuplicate(offset) => {
-            let is_indexed = led.partition.config().queue.obeys_headers && offset >= Offset::ZERO;
-            Some(QueueReply::IsDuplicate(is_indexed && mark_of(&led.partition, offset)? == Some(Mark::Duplicate)))
+            let is_indexed = leader.partition.config().queue.obeys_headers && offset >= Offset::ZERO;
+            Some(QueueReply::IsDuplicate(is_indexed && mark_of(&leader.partition, offset)? == Some(Mark::Duplicate)))
         }
         QueueAction::Create(start) => reset(start, false)?,
         QueueAction::Reset(start) => reset(start, true)?,
-        QueueAction::Delete => led.rewind(group_id, Offset::MAX, |queues, _| {
+        QueueAction::Delete => leader.rewind(group_id, Offset::MAX, |queues, _| {
             queues.delete(group_id);
             Ok(Some(QueueReply::Done))
         })?,
@@ -141,12 +141,13 @@ fn apply(broker: &Broker, led: &LedQueues, group_id: &str, action: QueueAction) 
 }
 
 /// Errors: POLICY_VIOLATION while the queue has `queue.max.open.records`.
-fn reopen(led: &LedQueues, group_id: &str, offsets: Vec<Offset>) -> Result<Option<QueueReply>, Failure> {
+fn reopen(leader: &LeaderQueues, group_id: &str, offsets: Vec<Offset>) -> Result<Option<QueueReply>, Failure> {
     if offsets.len() > RECORDS_MAX {
         return Err(ErrorCode::InvalidRequest.into());
     }
-    let (partition, end) = (&*led.partition, end_offset(led)?);
-    let obeys_headers = led.with_queue(group_id, |queue, _| queue.delayed_from()).flatten().is_some();
+    let partition = &*leader.partition;
+    let end = end_offset(leader)?;
+    let obeys_headers = leader.with_queue(group_id, |queue, _| queue.delayed_from()).flatten().is_some();
     let mut found = BTreeMap::new();
     for &offset in offsets.iter().filter(|offset| **offset < end) {
         if has_record(partition, offset)? {
@@ -154,7 +155,7 @@ fn reopen(led: &LedQueues, group_id: &str, offsets: Vec<Offset>) -> Result<Optio
             found.insert(offset, if let Some(Mark::Due(at)) = mark { Some(at) } else { None });
         }
     }
-    led.rewind(group_id, found.keys().next().copied().unwrap_or(Offset::MAX), |queues, _| {
+    leader.rewind(group_id, found.keys().next().copied().unwrap_or(Offset::MAX), |queues, _| {
         let Some(queue) = queues.get_mut(group_id) else { return Ok(None) };
         if queue.counts().total() >= queue.policy().open_max {
             return Err(ErrorCode::PolicyViolation.into());
@@ -178,7 +179,8 @@ fn has_record(partition: &Partition, offset: Offset) -> Result<bool, Failure> {
     Ok(records.any(|record| record.offset == offset))
 }
 
-/// The mark of the record at `offset`, if it has one. Errors: OFFSET_NOT_AVAILABLE while the due index has not reached it.
+/// The mark of the record at `offset`, if it has one. Errors: OFFSET_NOT_AVAILABLE while the due index has not reached
+/// it.
 fn mark_of(partition: &Partition, offset: Offset) -> Result<Option<Mark>, Failure> {
     let ahead = partition.look_ahead(offset, 1, DueKey::last_due_at(Timestamp(i64::MAX)), 0)?;
     match ahead.marks.first() {
@@ -189,8 +191,9 @@ fn mark_of(partition: &Partition, offset: Offset) -> Result<Option<Mark>, Failur
 }
 
 /// The high watermark, once a new leader knows it.
-fn end_offset(led: &LedQueues) -> Result<Offset, Failure> {
-    let found = led.partition.find_offset(OffsetLookup::Latest, Isolation::ReadUncommitted, Some(led.leader_epoch))?;
+fn end_offset(leader: &LeaderQueues) -> Result<Offset, Failure> {
+    let found =
+        leader.partition.find_offset(OffsetLookup::Latest, Isolation::ReadUncommitted, Some(leader.leader_epoch))?;
     Ok(found.ok_or(ErrorCode::OffsetNotAvailable)?.offset)
 }
 
@@ -198,13 +201,9 @@ impl BatchedRequest for QueueCommand {
     type Request = ShareAcknowledgeRequest;
     type Reply = QueueResult;
 
-    const VERSION: i16 = 1;
+    const VERSION: i16 = INTERNAL_CALL_VERSION;
     const PURPOSE: &'static str = "queues";
     const WEIGHT_MAX: usize = COMMANDS_MAX;
-
-    fn weight(&self) -> usize {
-        1
-    }
 
     fn request(items: &[QueueCommand], cluster: &ClusterView, _: u64) -> Option<ShareAcknowledgeRequest> {
         let mut request = queue::request_of(items);

@@ -1,4 +1,5 @@
-//! The long poll of ShareFetch: claims records from a session's partitions when it is its turn, and waits in their lines until then.
+//! The long poll of ShareFetch: claims records from a session's partitions when it is its turn, and is on their wait
+//! lists until then.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,9 +18,8 @@ use ottla_settings::ShareGroupSettings;
 use tokio::sync::Notify;
 
 use super::claim::{Claim, ClaimTerms};
-use super::led::{Place, Turn, Write};
-use super::{Acknowledged, ShareSession, check_topic, find, policy_of, wait_max};
-use crate::Broker;
+use super::leader::{Turn, Waiter, Write};
+use super::{Acknowledged, Queues, ShareSession, check_topic, find, policy_of, wait_max};
 use crate::error::Failure;
 
 /// The most bytes of records in a response, unless its first batch is larger. They are copies, unlike those of a Fetch.
@@ -45,11 +45,13 @@ pub struct FetchTerms {
     pub wait_max: Duration,
     /// The partitions that the request adds to its session.
     pub added: BTreeSet<PartitionId>,
-    /// True for a worker that uses HTTP. It is no member, so its group may be deleted while it fetches, and must not begin anew then.
+    /// True for a worker that uses HTTP. It is no member, so its group may be deleted while it fetches, and must not be
+    /// recreated then.
     pub is_outsider: bool,
 }
 
-/// The records of a fetch, whose deliveries are being written. If it is dropped, they are ready again and have lost no attempt.
+/// The records of a fetch, whose deliveries are being written. If it is dropped, they are ready again and have lost no
+/// attempt.
 #[derive(Default)]
 pub struct Fetched {
     claims: Vec<(Claim, Write)>,
@@ -59,51 +61,55 @@ pub struct Fetched {
 /// The batches of one partition, and the records in them that the member holds.
 pub(crate) type Delivery = (Bytes, Vec<Acquired>);
 
-/// Waits until a partition has records or an error, or the time is up. The writes of `acknowledged` begin before any wait.
+/// Waits until a partition has records or an error, or the time is up. The writes of `acknowledged` begin before any
+/// wait.
 pub async fn fetch(
-    broker: &Arc<Broker>,
+    host: &Arc<Queues>,
     rights: &Rights,
     session: &Arc<ShareSession>,
     terms: &FetchTerms,
     acknowledged: &Acknowledged,
 ) -> Fetched {
     // The session of an outsider may serve many workers.
-    if !terms.is_outsider && terms.added.is_empty() && broker.queues.holds_isolated_record(session) {
+    if !terms.is_outsider && terms.added.is_empty() && host.holds_isolated_record(session) {
         acknowledged.request_writes();
         timer::sleep(terms.wait_max.min(ISOLATION_PAUSE)).await;
         return Fetched::default();
     }
-    let (bell, began_at) = (Arc::new(Notify::new()), timer::now());
-    let (mut fetched, mut places) = (Fetched::default(), Vec::new());
+    let notify = Arc::new(Notify::new());
+    let began_at = timer::now();
+    let mut fetched = Fetched::default();
+    let mut waiters = Vec::new();
     for id in session.partitions() {
-        match find(broker, rights, id) {
-            Ok(led) => {
+        match find(host, rights, id) {
+            Ok(leader) => {
                 // The newest session is the only one of a queue with one worker.
                 if terms.added.contains(&id) && !terms.is_outsider {
-                    led.move_task_here();
+                    leader.move_task_here();
                 }
-                let policy = policy_of(broker, &terms.settings, &led.partition);
-                places.push(Place::new(led, session.group_id.clone(), bell.clone(), policy));
+                let policy = policy_of(host, &terms.settings, &leader.partition);
+                waiters.push(Waiter::new(leader, session.group_id.clone(), notify.clone(), policy));
             }
             Err(failure) => fetched.failures.push((id, failure)),
         }
     }
     let priorities = &terms.settings.topic_priorities;
-    places.sort_by_key(|place| {
-        let topic = place.led.partition.topic_partition().topic.as_str();
+    waiters.sort_by_key(|waiter| {
+        let topic = waiter.leader.partition.topic_partition().topic.as_str();
         priorities.iter().position(|name| name == topic).unwrap_or(priorities.len())
     });
-    // The first fetch fixes where a group begins, so it waits for the load. Later ones go on with the partitions that are available.
-    let loads = places.iter().map(|place| &place.led).filter(|led| terms.added.contains(&led.id()));
-    join_all(loads.map(|led| led.loaded(began_at + wait_max(broker) / 2))).await;
+    // The first fetch fixes where a group begins, so it waits for the load. Later ones go on with the partitions that
+    // are available.
+    let loads = waiters.iter().map(|waiter| &waiter.leader).filter(|leader| terms.added.contains(&leader.id()));
+    join_all(loads.map(|leader| leader.loaded(began_at + wait_max(host) / 2))).await;
 
     let mut was_stalled = false;
     loop {
         fetched.claims.iter_mut().for_each(|(claim, _)| claim.has_advanced = false);
-        let had_turn = fetched.take_turns(broker, session, terms, &mut places).await;
+        let had_turn = fetched.take_turns(host, session, terms, &mut waiters).await;
         acknowledged.request_writes();
         let left = (began_at + terms.wait_max).saturating_duration_since(timer::now());
-        let is_over = left.is_zero() || places.is_empty() || session.has_ended();
+        let is_over = left.is_zero() || waiters.is_empty() || session.has_ended();
         if fetched.record_count() > 0 || !fetched.failures.is_empty() || is_over {
             return fetched;
         }
@@ -111,15 +117,16 @@ pub async fn fetch(
         if std::mem::replace(&mut was_stalled, is_stalled) && is_stalled {
             timer::sleep(STALL_PAUSE).await;
         }
-        // After a turn without records, the fetch must first join that line again.
-        if !had_turn && timer::timeout(left, bell.notified()).await.is_err() {
+        // After a turn without records, the fetch must first join that wait list again.
+        if !had_turn && timer::timeout(left, notify.notified()).await.is_err() {
             return fetched;
         }
     }
 }
 
 impl Fetched {
-    /// Waits until the deliveries are durable. Those that are not within the time are left out: the client would give up at the error.
+    /// Waits until the deliveries are durable. Those that are not within the time are left out: the client would fail
+    /// at the error.
     pub async fn confirm(&mut self, deadline: timer::Instant) {
         for (claim, write) in std::mem::take(&mut self.claims) {
             match write.confirmed(deadline).await {
@@ -133,15 +140,15 @@ impl Fetched {
     /// Starts the locks of the confirmed records, and returns the partitions that have records or an error.
     pub fn deliver(
         self,
-        broker: &Broker,
+        host: &Queues,
         rights: &Rights,
         session: &ShareSession,
     ) -> impl Iterator<Item = (PartitionId, Result<Delivery, Failure>)> {
         // The client chooses how long a request waits, and must not get what was written after it has lost its rights.
-        let renewed = broker.authorization.renew(rights);
+        let renewed = host.authorization.renew(rights);
         let deliver = move |claim: Claim| {
             if let Some(rights) = &renewed {
-                check_topic(&broker.image(), rights, AclOperation::Read, claim.partition_id())?;
+                check_topic(&host.cluster.image(), rights, AclOperation::Read, claim.partition_id())?;
                 if rights.check(AclOperation::Read, Resource::group(&session.group_id)).is_err() {
                     return Ok(Delivery::default());
                 }
@@ -153,44 +160,45 @@ impl Fetched {
         deliveries.chain(self.failures.into_iter().map(|(id, failure)| (id, Err(failure))))
     }
 
-    /// Claims records wherever it is the fetch's turn, in order, until it has enough. Returns true if it has had a turn.
+    /// Claims records wherever it is the fetch's turn, in order, until it has enough. Returns true if it has had a
+    /// turn.
     async fn take_turns(
         &mut self,
-        broker: &Broker,
+        host: &Queues,
         session: &ShareSession,
         terms: &FetchTerms,
-        places: &mut [Place],
+        waiters: &mut [Waiter],
     ) -> bool {
         let mut had_turn = false;
-        for place in places {
-            let turn = match place.ask(!terms.wait_max.is_zero()) {
+        for waiter in waiters {
+            let turn = match waiter.try_turn(!terms.wait_max.is_zero()) {
                 Ok(Some(turn)) => turn,
                 Ok(None) => continue,
                 Err(code) => {
-                    self.failures.push((place.led.id(), code.into()));
+                    self.failures.push((waiter.leader.id(), code.into()));
                     continue;
                 }
             };
-            let claim_terms = self.terms_of_turn(terms, turn, place.led.id());
-            if claim_terms.records_max == 0 && !terms.added.contains(&place.led.id()) {
+            let claim_terms = self.terms_of_turn(terms, turn, waiter.leader.id());
+            if claim_terms.records_max == 0 && !terms.added.contains(&waiter.leader.id()) {
                 continue;
             }
-            let mut claim = Claim::new(place.led.clone(), session, turn.ticket);
+            let mut claim = Claim::new(waiter.leader.clone(), session, turn.ticket);
             let filled = match claim.find_in_memory(&claim_terms) {
                 true => claim.fill(&claim_terms),
-                false => offload(&**broker.workers(), Lane::ColdRead, move || claim.fill(&claim_terms)).await,
+                false => offload(&*host.workers, Lane::ColdRead, move || claim.fill(&claim_terms)).await,
             };
             match filled {
                 // Even a claim without records may have created the queue.
                 Ok(claim) => {
-                    let write = place.led.write();
+                    let write = waiter.leader.write();
                     write.request();
                     self.claims.retain(|(earlier, _)| earlier.partition_id() != claim.partition_id());
                     self.claims.push((claim, write));
                 }
-                Err(failure) => self.failures.push((place.led.id(), failure)),
+                Err(failure) => self.failures.push((waiter.leader.id(), failure)),
             }
-            place.leave();
+            waiter.leave();
             had_turn = true;
         }
         had_turn

@@ -1,37 +1,39 @@
 //! [`Queues`]: the share groups' progress in the partitions that this broker leads. The rules are in `ottla-queue`.
 //!
-//! A partition's leader alone decides on its queues, and tells nobody of a change before that is durable in `__queue_state`.
+//! A partition's leader alone decides on its queues, and tells nobody of a change before that is durable in
+//! `__queue_state`.
 //!
-//! - `led.rs`: [`LedQueues`], the queues of one partition with their lock, and the line of fetches that wait for each.
-//! - `driver.rs`: their task, which loads and writes them and keeps their deadlines. `store.rs`: its calls to `__queue_state`.
+//! - `leader/`: [`LeaderQueues`], the queues of one partition with their lock, and the fetches that wait for them.
+//! - `driver.rs`: their task, which loads and writes them and keeps their deadlines.
 //! - `sessions.rs`: share sessions. `acknowledge.rs`: applies a request's acknowledgements.
-//! - `fetch.rs`: the long poll of ShareFetch. `claim.rs`: reserves and reads records for it, if possible from `read_ahead.rs`.
-//! - `letters.rs`: writes dead letters. `status.rs`: counts records, and holds retention back. `commands.rs`: the commands of operators.
+//! - `fetch.rs`: the long poll of ShareFetch. `claim.rs`: reserves and reads records for it, if possible from
+//!   `read_ahead.rs`.
+//! - `dead_letters.rs`: writes dead letters. `commands.rs`: the commands of operators.
+//! - `measure.rs`: counts the records of a queue. `status.rs`: publishes the counts, and holds retention back.
 
 mod acknowledge;
 mod claim;
 mod commands;
+mod dead_letters;
 mod driver;
 mod fetch;
-mod led;
-mod letters;
+mod leader;
+mod measure;
 mod read_ahead;
 mod sessions;
 mod status;
-pub(crate) mod store;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
-use ottla_base::{Clock, TopicPartition};
+use ottla_base::{Clock, Lane, TopicPartition, Workers};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::{AclOperation, Image, SHARE_FEATURE};
-use ottla_net::timer;
+use ottla_net::{TaskScope, offload, timer};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::queue::{self, QueueCommand, QueueStatus};
+use ottla_protocol::queue::{QueueCommand, QueueStatus};
 use ottla_queue::{Policy, RateLimit};
 use ottla_replica::Partition;
 use ottla_security::acl::{Resource, Rights};
@@ -39,32 +41,30 @@ use ottla_settings::ShareGroupSettings;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
-pub(crate) use acknowledge::Acknowledged;
-pub use acknowledge::{PartitionAcks, acknowledge};
+pub use acknowledge::{Acknowledged, PartitionAcks, acknowledge};
 pub(crate) use claim::is_void;
 pub(crate) use commands::run_commands;
 pub use commands::serve_commands;
-pub(crate) use driver::{Retries, leadership_ends};
+pub use dead_letters::serve_dead_letters;
 pub use fetch::{FetchTerms, Fetched, fetch};
-pub use letters::serve_letters;
 pub use sessions::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
-pub(crate) use store::QueueStore;
-pub use store::serve_state_calls;
 
-use self::led::LedQueues;
-use self::letters::Letters;
+use self::dead_letters::DeadLetters;
+use self::leader::LeaderQueues;
 use self::read_ahead::READ_AHEADS_MAX;
 use self::sessions::ShareSessions;
-use self::store::StateCall;
 use crate::cluster::inter_broker::InterBroker;
 use crate::cluster::links::Links;
 use crate::error::Failure;
-use crate::{Broker, ClusterView};
+use crate::internal_append::InternalAppender;
+use crate::state_store::StateStore;
+use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, Partitions};
 
 /// The longest id of a group with queues, in bytes. Each key in `__queue_state` repeats it.
 const GROUP_ID_BYTES_MAX: usize = 512;
 
-/// The open records of a node from which its queues grow only to their limit on locks. That holds up none whose records succeed.
+/// The open records of a node from which its queues grow only to their limit on locks. That holds up none whose records
+/// succeed.
 const NODE_OPEN_RECORDS_MAX: u64 = 2_000_000;
 
 /// The least time between two searches for partitions that are loaded without a request.
@@ -72,62 +72,92 @@ const SEARCH_PAUSE: Duration = Duration::from_millis(500);
 
 /// The queues and the share sessions of a broker.
 pub struct Queues {
+    config: BrokerConfig,
+    cluster: ClusterView,
+    scope: TaskScope,
+    partitions: Partitions,
+    authorization: Arc<Authorization>,
+    store: Arc<StateStore>,
+    appender: InternalAppender,
     clock: Arc<dyn Clock>,
-    led: Mutex<BTreeMap<PartitionId, Arc<LedQueues>>>,
+    workers: Arc<dyn Workers>,
+    leaders: Mutex<BTreeMap<PartitionId, Arc<LeaderQueues>>>,
     /// The open records in the published statuses of all queues.
     open_records: AtomicU64,
     /// The queues of a partition have ended although this broker still leads it.
     was_fenced: Notify,
     read_ahead_permits: Arc<Semaphore>,
     sessions: ShareSessions,
-    // Commands and letters wait for writes of the state, so these never share their connections.
-    state_links: Arc<Links<StateCall>>,
     command_links: Arc<Links<QueueCommand>>,
-    letter_links: Arc<Links<Letters>>,
+    dlq_links: Arc<Links<DeadLetters>>,
 }
 
 impl Queues {
-    pub(crate) fn new(brokers: &InterBroker, clock: Arc<dyn Clock>) -> Queues {
+    pub(crate) fn new(
+        parts: &BrokerParts,
+        brokers: &InterBroker,
+        store: Arc<StateStore>,
+        appender: InternalAppender,
+    ) -> Queues {
         Queues {
-            clock,
-            led: Mutex::default(),
+            config: parts.config.clone(),
+            cluster: parts.cluster.clone(),
+            scope: parts.scope.clone(),
+            partitions: parts.partitions.clone(),
+            authorization: parts.authorization.clone(),
+            clock: parts.clock.clone(),
+            workers: parts.workers.clone(),
+            store,
+            appender,
+            leaders: Mutex::default(),
             open_records: AtomicU64::new(0),
             was_fenced: Notify::new(),
             read_ahead_permits: Arc::new(Semaphore::new(READ_AHEADS_MAX)),
             sessions: ShareSessions::default(),
-            state_links: Links::new(brokers.clone()),
             command_links: Links::new(brokers.clone()),
-            letter_links: Links::new(brokers.clone()),
+            dlq_links: Links::new(brokers.clone()),
         }
     }
 
     /// The group, the partition and the status of each loaded queue. A status may be a few seconds old.
     pub fn statuses(&self) -> Vec<(String, TopicPartition, QueueStatus)> {
-        let all: Vec<_> = self.led.lock().values().cloned().collect();
-        let statuses_of = |led: &Arc<LedQueues>| {
-            let name = led.partition.topic_partition().clone();
-            led.statuses().into_iter().map(move |(group_id, status)| (group_id.to_string(), name.clone(), status))
+        let all: Vec<_> = self.leaders.lock().values().cloned().collect();
+        let statuses_of = |leader: &Arc<LeaderQueues>| {
+            let name = leader.partition.topic_partition().clone();
+            leader.statuses().into_iter().map(move |(group_id, status)| (group_id.to_string(), name.clone(), status))
         };
         all.iter().flat_map(statuses_of).collect()
     }
+
+    /// Runs blocking `work` for `leader` on a worker.
+    async fn offload<R: Send + 'static>(
+        self: &Arc<Self>,
+        lane: Lane,
+        leader: &Arc<LeaderQueues>,
+        work: impl FnOnce(&Queues, &LeaderQueues) -> R + Send + 'static,
+    ) -> R {
+        let host = self.clone();
+        let leader = leader.clone();
+        offload(&*self.workers, lane, move || work(&host, &leader)).await
+    }
 }
 
-/// Loads the queues of topics that are meant for jobs as soon as this broker leads their partitions. So their retention, dead letters and
-/// metrics do not depend on a worker. Runs until the node stops.
-pub async fn load_job_queues(broker: Arc<Broker>) {
-    let mut images = broker.cluster.published().clone();
+/// Loads the queues of topics that are meant for jobs as soon as this broker leads their partitions. So their
+/// retention, dead letters and metrics do not depend on a worker. Runs until the node stops.
+pub async fn load_job_queues(host: Arc<Queues>) {
+    let mut images = host.cluster.published().clone();
     loop {
-        for partition in broker.partitions.replicas().all() {
+        for partition in host.partitions.replicas().all() {
             let config = partition.config();
             if config.queue.obeys_headers || config.queue.retains_until_finished {
                 // An error means that the broker is not the leader, or that share groups are disabled.
-                let _ = open(&broker, &partition);
+                let _ = open(&host, &partition);
             }
         }
         tokio::select! {
             biased;
             is_running = images.changed() => if !is_running { return },
-            () = broker.queues.was_fenced.notified() => (),
+            () = host.was_fenced.notified() => (),
         }
         timer::sleep(SEARCH_PAUSE).await;
     }
@@ -143,34 +173,15 @@ pub fn check_group(image: &Image, group_id: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns true if the tagged `fields` of a request prove that a broker of this cluster has sent it.
-pub fn is_proven(cluster: &ClusterView, fields: &BTreeMap<i32, Bytes>) -> bool {
-    queue::proof_of(fields).is_some_and(|proof| cluster.accepts(&proof))
-}
-
-/// Checks that a request with the tagged `fields` comes from another broker. Errors: CLUSTER_AUTHORIZATION_FAILED.
-pub fn check_broker(
-    broker: &Broker,
-    rights: &ottla_security::acl::Rights,
-    connection: &ottla_net::ConnectionInfo,
-    fields: &BTreeMap<i32, Bytes>,
-) -> Result<(), ErrorCode> {
-    rights.check(AclOperation::ClusterAction, Resource::CLUSTER)?;
-    if !is_proven(&broker.cluster, fields) {
-        return Err(ErrorCode::ClusterAuthorizationFailed);
-    }
-    connection.session.mark_as_broker();
-    Ok(())
-}
-
 /// The settings of a share group.
-pub fn settings_of(broker: &Broker, group_id: &str) -> ShareGroupSettings {
-    broker.config.live().get().share_groups.of_group(broker.image().group_configs.get(group_id).map(Arc::as_ref))
+pub fn settings_of(host: &Queues, group_id: &str) -> ShareGroupSettings {
+    host.config.live().get().share_groups.of_group(host.cluster.image().group_configs.get(group_id).map(Arc::as_ref))
 }
 
-/// The longest time that a request waits for its writes, each of which may have to wait for the one before it. A load gets half of that.
-pub fn wait_max(broker: &Broker) -> Duration {
-    broker.settings().share_groups.share_coordinator_write_timeout * 2
+/// The longest time that a request waits for its writes, each of which may have to wait for the one before it. A load
+/// gets half of that.
+pub fn wait_max(host: &Queues) -> Duration {
+    host.config.at_startup().share_groups.share_coordinator_write_timeout * 2
 }
 
 /// Checks that all nodes of the cluster know `__queue_state`.
@@ -188,34 +199,36 @@ fn check_topic(image: &Image, rights: &Rights, operation: AclOperation, (id, _):
 }
 
 /// The queues of a partition that a client with `rights` consumes. They may still be loading.
-fn find(broker: &Arc<Broker>, rights: &Rights, id: PartitionId) -> Result<Arc<LedQueues>, Failure> {
-    check_topic(&broker.image(), rights, AclOperation::Read, id)?;
-    open(broker, &broker.partitions.get_by_id(id.0, id.1)?)
+fn find(host: &Arc<Queues>, rights: &Rights, id: PartitionId) -> Result<Arc<LeaderQueues>, Failure> {
+    check_topic(&host.cluster.image(), rights, AclOperation::Read, id)?;
+    open(host, &host.partitions.get_by_id(id.0, id.1)?)
 }
 
 /// The queues of `partition`, if this broker leads it. The first call in a leader epoch begins to load them.
-fn open(broker: &Arc<Broker>, partition: &Arc<Partition>) -> Result<Arc<LedQueues>, Failure> {
+fn open(host: &Arc<Queues>, partition: &Arc<Partition>) -> Result<Arc<LeaderQueues>, Failure> {
     let id = (partition.topic_id(), partition.topic_partition().partition);
-    let mut all = broker.queues.led.lock();
+    let mut all = host.leaders.lock();
     let leader_epoch = partition.leader_epoch()?;
-    let is_current = |led: &&Arc<LedQueues>| led.leader_epoch == leader_epoch && Arc::ptr_eq(&led.partition, partition);
-    if let Some(led) = all.get(&id).filter(is_current) {
-        return Ok(led.clone());
+    let is_current =
+        |leader: &&Arc<LeaderQueues>| leader.leader_epoch == leader_epoch && Arc::ptr_eq(&leader.partition, partition);
+    if let Some(leader) = all.get(&id).filter(is_current) {
+        return Ok(leader.clone());
     }
-    check_enabled(&broker.image())?;
-    let led = Arc::new(LedQueues::new(partition.clone(), leader_epoch, &broker.queues));
-    all.insert(id, led.clone());
+    check_enabled(&host.cluster.image())?;
+    let leader = Arc::new(LeaderQueues::new(partition.clone(), leader_epoch, host));
+    all.insert(id, leader.clone());
     drop(all);
-    driver::start(broker, &led);
-    Ok(led)
+    driver::start(host, &leader);
+    Ok(leader)
 }
 
 /// The policy of a group with these `settings` in `partition`.
-fn policy_of(broker: &Broker, settings: &ShareGroupSettings, partition: &Partition) -> Policy {
-    let partitions = || broker.image().topics.by_id(partition.topic_id()).map_or(1, |topic| topic.partitions.len());
-    let (locks_max, open_max) =
-        (settings.record_locks_max.into(), broker.settings().share_groups.queue_max_open_records);
-    let is_node_full = broker.queues.open_records.load(Ordering::Relaxed) >= NODE_OPEN_RECORDS_MAX;
+fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition) -> Policy {
+    let partitions =
+        || host.cluster.image().topics.by_id(partition.topic_id()).map_or(1, |topic| topic.partitions.len());
+    let locks_max = settings.record_locks_max.into();
+    let open_max = host.config.at_startup().share_groups.queue_max_open_records;
+    let is_node_full = host.open_records.load(Ordering::Relaxed) >= NODE_OPEN_RECORDS_MAX;
     Policy {
         lock_duration: settings.lock_duration,
         delivery_count_limit: settings.delivery_count_limit,

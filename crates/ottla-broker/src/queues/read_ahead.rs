@@ -11,7 +11,7 @@ use ottla_replica::Isolation;
 use ottla_storage::AbortedTxn;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::led::{LedQueues, isolation_of};
+use super::leader::{LeaderQueues, isolation_of};
 
 /// The most read-aheads of a broker.
 pub(super) const READ_AHEADS_MAX: usize = 512;
@@ -37,34 +37,35 @@ pub(super) struct ReadAhead {
     _permit: OwnedSemaphorePermit,
 }
 
-/// Returns true if a connection's thread can afford to cut `batch` down. Compressed ones are sent whole below `cut_bytes_min`.
+/// Returns true if a connection's thread can afford to cut `batch` down. Compressed ones are sent whole below
+/// `cut_bytes_min`.
 pub(super) fn is_light(batch: &Batch, cut_bytes_min: usize) -> bool {
     let is_plain = batch.header().attributes.compression() == Ok(Compression::None);
     batch.size_in_bytes() < cut_bytes_min || (is_plain && batch.size_in_bytes() <= BATCH_BYTES_MAX)
 }
 
 impl ReadAhead {
-    /// Reads the next batches that fulfil `is_wanted`, if the group has a backlog of several claims like one of `records` and `bytes`.
-    /// Blocks. Errors are left to the claim that needs the records.
+    /// Reads the next batches that fulfil `is_wanted`, if the group has a backlog of several claims like one of
+    /// `records` and `bytes`. Blocks. Errors are left to the claim that needs the records.
     pub(super) fn read(
-        led: &LedQueues,
+        leader: &LeaderQueues,
         group_id: &str,
         (records, bytes): (u64, usize),
         is_wanted: impl Fn(&Batch) -> bool,
     ) -> Option<ReadAhead> {
-        let facts = led.with_queue(group_id, |queue, now| {
+        let facts = leader.with_queue(group_id, |queue, now| {
             takes_new_records(queue, now).then(|| (queue.cursors(), isolation_of(queue.policy()), queue.delayed_from()))
         });
         let (cursors, isolation, delayed_from) = facts.flatten()?;
-        let mut end = led.partition.visible_end(isolation);
+        let mut end = leader.partition.visible_end(isolation);
         if end - cursors.offset < records.cast_signed() * CLAIMS_MIN || bytes > BYTES_MAX / CLAIMS_MIN as usize {
             return None;
         }
-        let _permit = led.read_ahead_permits.clone().try_acquire_owned().ok()?;
-        let look_ahead = |_| led.partition.look_ahead(cursors.offset, MARKS_MAX, cursors.time, 1);
+        let _permit = leader.read_ahead_permits.clone().try_acquire_owned().ok()?;
+        let look_ahead = |_| leader.partition.look_ahead(cursors.offset, MARKS_MAX, cursors.time, 1);
         let lookahead = delayed_from.map(look_ahead).transpose().ok()?;
         end = lookahead.as_ref().map_or(end, |lookahead| end.min(lookahead.marks_end));
-        let (bytes, aborted) = led.partition.read_batches(cursors.offset..end, BYTES_MAX, isolation).ok()?;
+        let (bytes, aborted) = leader.partition.read_batches(cursors.offset..end, BYTES_MAX, isolation).ok()?;
         let batches: Vec<_> = batches(bytes).map_while(Result::ok).take_while(is_wanted).collect();
         let offsets = cursors.offset..end.min(batches.last()?.header().next_offset());
         Some(ReadAhead { isolation, offsets, batches, aborted, index: lookahead.map(|it| (cursors, it)), _permit })

@@ -1,5 +1,6 @@
-//! Share sessions: the partitions that a member fetches from this broker, and the order of its requests. A session ends with its
-//! connection, and the member's records are released then. Source: Kafka `SharePartitionManager`, `ShareSessionCache`.
+//! Share sessions: the partitions that a member fetches from this broker, and the order of its requests. A session ends
+//! with its connection, and the member's records are released then. Source: Kafka `SharePartitionManager`,
+//! `ShareSessionCache`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use ottla_protocol::ErrorCode;
 use parking_lot::Mutex;
 
 use super::Queues;
-use super::led::Write;
+use super::leader::Write;
 use crate::error::Failure;
 
 /// The epoch of the request that opens a session.
@@ -60,7 +61,8 @@ struct OpenedSessions {
 }
 
 impl Queues {
-    /// Opens a member's session in place of any that it has, whose records it keeps. Errors: SHARE_SESSION_LIMIT_REACHED.
+    /// Opens a member's session in place of any that it has, whose records it keeps. Errors:
+    /// SHARE_SESSION_LIMIT_REACHED.
     pub fn open_session(
         self: &Arc<Self>,
         (group_id, member_id): (&str, &str),
@@ -87,7 +89,8 @@ impl Queues {
         Ok(session)
     }
 
-    /// The session that a request with `epoch` continues or closes. Errors: SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH.
+    /// The session that a request with `epoch` continues or closes. Errors: SHARE_SESSION_NOT_FOUND,
+    /// INVALID_SHARE_SESSION_EPOCH.
     pub fn continue_session(
         &self,
         (group_id, member_id): (&str, &str),
@@ -111,11 +114,12 @@ impl Queues {
     /// Returns true while the member of `session` holds the record of [`ShareSession::isolate`].
     pub(super) fn holds_isolated_record(&self, session: &ShareSession) -> bool {
         let Some((id, offset)) = session.state.lock().isolated else { return false };
-        let Some(led) = self.led.lock().get(&id).cloned() else { return false };
-        led.with_queue(&session.group_id, |queue, _| queue.is_held_by(&session.member_id, offset)).unwrap_or(false)
+        let Some(leader) = self.leaders.lock().get(&id).cloned() else { return false };
+        leader.with_queue(&session.group_id, |queue, _| queue.is_held_by(&session.member_id, offset)).unwrap_or(false)
     }
 
-    /// Closes `session` unless it has ended, and releases its member's records. Returns the writes of that, which have been requested.
+    /// Closes `session` unless it has ended, and releases its member's records. Returns the writes of that, which have
+    /// been requested.
     pub(super) fn close_session(&self, session: &ShareSession) -> Vec<Write> {
         let mut all = self.sessions.0.lock();
         if session.has_ended.swap(true, Ordering::SeqCst) {
@@ -124,9 +128,9 @@ impl Queues {
         all.remove(&(session.group_id.clone(), session.member_id.clone()));
         drop(all);
         let release = |id| {
-            let led = self.led.lock().get(&id).cloned()?;
-            led.with_queue(&session.group_id, |queue, _| queue.release_all(&session.member_id))?;
-            Some(led.write())
+            let leader = self.leaders.lock().get(&id).cloned()?;
+            leader.with_queue(&session.group_id, |queue, _| queue.release_all(&session.member_id))?;
+            Some(leader.write())
         };
         session.partitions().into_iter().filter_map(release).inspect(Write::request).collect()
     }

@@ -1,30 +1,25 @@
-//! The status of a queue, which joins its open records with the log and the due index, and the task that publishes it.
-//!
-//! The published statuses are those of `/metrics`. Their lowest start offset is also the limit of `retention.until.finished`.
+//! Publishes the statuses of a partition's queues, for `/metrics` and for `retention.until.finished`, which keeps the
+//! log from their lowest start offset.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ottla_base::{Delayed, DueKey, Lane, Offset, Timestamp};
-use ottla_net::{offload, timer};
+use ottla_base::{Lane, Offset};
+use ottla_net::timer;
 use ottla_protocol::queue::QueueStatus;
-use ottla_queue::Cursors;
-use ottla_replica::Partition;
 
-use super::led::{LedQueues, Rewinds, isolation_of};
-use super::{policy_of, settings_of, wait_max};
-use crate::Broker;
+use super::leader::LeaderQueues;
+use super::measure::{Measurement, SkippedCount, measure, report_loss};
+use super::{Queues, policy_of, settings_of, wait_max};
 use crate::error::Failure;
 
-const PUBLISH_INTERVAL: Duration = Duration::from_secs(1);
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
 
-/// The least pause after a refresh, as a multiple of its duration. It competes with fetches for the due index.
+/// The pause after a refresh, as a multiple of its duration. It competes with fetches for the due index.
 const PAUSE_FACTOR: u32 = 200;
-
-/// The marks that are searched for the first record without one.
-const SEARCHED_MARKS_MAX: usize = 1024;
 
 /// One partition's part of the node's open records.
 struct OpenRecords<'a> {
@@ -45,183 +40,90 @@ impl Drop for OpenRecords<'_> {
     }
 }
 
-/// The delayed records that a queue has skipped and not come back to. Only the due index knows them, and it forgets those that the log
-/// loses, so a loss shows as a difference between two counts.
-#[derive(Clone, Copy)]
-struct SkippedCount {
-    /// Their number, less [`ottla_queue::Queue::skipped_balance`].
-    beyond_balance: i64,
-    floor: Offset,
-    rewinds: Rewinds,
+/// Everything that the statuses depend on, apart from the time and the due index.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Inputs {
     log_start_offset: Offset,
+    high_watermark: Offset,
+    metadata_offset: Offset,
+    writes_begun: u64,
 }
 
-impl SkippedCount {
-    fn lost_since(self, earlier: SkippedCount) -> u64 {
-        let is_comparable = (self.floor, self.rewinds) == (earlier.floor, earlier.rewinds);
-        let missing = u64::try_from(earlier.beyond_balance - self.beyond_balance).unwrap_or(0);
-        if is_comparable && self.log_start_offset > earlier.log_start_offset { missing } else { 0 }
-    }
+/// Each group's count at the last refresh.
+type SkippedCounts = BTreeMap<Arc<str>, SkippedCount>;
+
+type Statuses = Vec<(Arc<str>, QueueStatus)>;
+
+/// The result of measuring all queues once.
+struct Refresh {
+    statuses: Result<Statuses, Failure>,
+    skipped: SkippedCounts,
+    elapsed: Duration,
 }
 
 /// Publishes the statuses of the queues whenever they may have changed. Never returns.
-pub(super) async fn publish_statuses(broker: &Arc<Broker>, led: &Arc<LedQueues>) {
-    let (mut settled, mut open_records) = (None, OpenRecords { of_node: &broker.queues.open_records, count: 0 });
-    let mut counts = BTreeMap::new();
+pub(super) async fn publish_statuses(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) {
+    let mut open_records = OpenRecords { of_node: &host.open_records, count: 0 };
+    let mut skipped = SkippedCounts::new();
+    // The inputs for which the published statuses stay correct.
+    let mut valid_for = None;
     loop {
-        let (partition, rewinds) = (&led.partition, led.rewinds());
-        let offsets = [partition.log().log_start_offset(), partition.high_watermark(), broker.image().metadata_offset];
-        led.write().request();
-        let mut pause = PUBLISH_INTERVAL;
-        let inputs = Some((offsets, led.writes_begun()));
-        if inputs != settled {
-            let (of_broker, of_led) = (broker.clone(), led.clone());
-            let timed = move || (of_led.now(), refresh(&of_broker, &of_led, &mut counts), of_led.now(), counts);
-            let (before, statuses, after);
-            (before, statuses, after, counts) = offload(&**broker.workers(), Lane::ColdRead, timed).await;
-            pause = (after.monotonic.since(before.monotonic) * PAUSE_FACTOR).clamp(pause, PUBLISH_INTERVAL * 10);
-            // Retention must not delete a record that a failover would bring back.
-            if let Ok(statuses) = statuses
-                && led.write().confirmed(timer::now() + wait_max(broker)).await.is_ok()
-            {
-                // Delayed records become due, and the index catches up, without any other change.
-                let is_idle = |(_, status): &(_, QueueStatus)| status.delayed == 0 && status.waiting == 0;
-                settled = inputs.filter(|_| statuses.iter().all(is_idle) || !partition.config().queue.obeys_headers);
-                open_records
-                    .set(statuses.iter().map(|(_, status)| status.active + status.retrying + status.dying).sum());
-                led.publish(statuses, rewinds);
-            }
+        let rewinds = leader.rewinds();
+        leader.write().request();
+        let inputs = Inputs {
+            log_start_offset: leader.partition.log().log_start_offset(),
+            high_watermark: leader.partition.high_watermark(),
+            metadata_offset: host.cluster.image().metadata_offset,
+            writes_begun: leader.writes_begun(),
+        };
+        if valid_for == Some(inputs) {
+            timer::sleep(PAUSE_MIN).await;
+            continue;
         }
-        timer::sleep(pause).await;
+        let refresh = host.offload(Lane::ColdRead, leader, move |host, leader| refresh(host, leader, skipped)).await;
+        skipped = refresh.skipped;
+        // Retention must not delete a record that a failover would bring back.
+        if let Ok(statuses) = refresh.statuses
+            && leader.write().confirmed(timer::now() + wait_max(host)).await.is_ok()
+        {
+            valid_for = (!changes_with_time(leader, &statuses)).then_some(inputs);
+            open_records.set(statuses.iter().map(|(_, status)| status.active + status.retrying + status.dying).sum());
+            leader.publish(statuses, rewinds);
+        }
+        timer::sleep((refresh.elapsed * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)).await;
     }
 }
 
-/// Drops the records of a group's queue that the log no longer has.
-pub(super) fn follow_log_start(led: &LedQueues, group_id: &str) {
-    let log_start_offset = led.partition.log().log_start_offset();
-    if let Some(records @ 1..) = led.with_queue(group_id, |queue, _| queue.on_log_start(log_start_offset)) {
-        report_loss(led, group_id, records, log_start_offset);
-    }
+/// Delayed records become due, and the due index catches up, without any change of the [`Inputs`].
+fn changes_with_time(leader: &LeaderQueues, statuses: &Statuses) -> bool {
+    leader.partition.config().queue.obeys_headers && statuses.iter().any(|(_, it)| it.delayed > 0 || it.waiting > 0)
 }
 
-fn report_loss(led: &LedQueues, group_id: &str, records: u64, log_start_offset: Offset) {
-    tracing::warn!(
-        code = "queue-records-lost",
-        group = group_id,
-        partition = %led.partition.topic_partition(),
-        records,
-        %log_start_offset,
-        "retention or DeleteRecords removed records that a share group had not finished"
-    );
+/// Blocks.
+fn refresh(host: &Queues, leader: &LeaderQueues, mut skipped: SkippedCounts) -> Refresh {
+    let began_at = host.clock.now();
+    let statuses = measure_all(host, leader, &mut skipped);
+    Refresh { statuses, skipped, elapsed: host.clock.now().since(began_at) }
 }
 
-/// The status of a group's queue; `None` if it has none. Blocks.
-pub(super) fn status_of(led: &LedQueues, group_id: &str) -> Result<Option<QueueStatus>, Failure> {
-    Ok(measure(led, group_id)?.map(|(status, _)| status))
-}
-
-/// The status, and the count of skipped records if the queue has delays and nothing has disturbed the counting.
-fn measure(led: &LedQueues, group_id: &str) -> Result<Option<(QueueStatus, Option<SkippedCount>)>, Failure> {
-    let circumstances = || (led.rewinds(), led.partition.log().log_start_offset());
-    let (rewinds, log_start_offset) = circumstances();
-    follow_log_start(led, group_id);
-    let (partition, now) = (&*led.partition, led.now().wall);
-    let facts = led.with_queue(group_id, |queue, _| {
-        let (counts, cursors, end) =
-            (queue.counts(), queue.cursors(), partition.visible_end(isolation_of(queue.policy())));
-        let status = QueueStatus {
-            start_offset: queue.start_offset(),
-            leader_epoch: led.leader_epoch.0,
-            end_offset: partition.high_watermark(),
-            waiting: counts.ready + (end - cursors.offset).max(0).cast_unsigned(),
-            active: counts.locked,
-            retrying: counts.paused,
-            dying: counts.dying,
-            totals: queue.totals().clone(),
-            ..QueueStatus::default()
-        };
-        (status, cursors, queue.delayed_from(), queue.first_ready(), queue.skipped_balance())
-    });
-    let Some((mut status, cursors, delayed_from, first_ready, balance)) = facts else { return Ok(None) };
-    let (mut first_new, mut first_due, mut skipped) = (cursors.offset, None, None);
-    if let Some(floor) = delayed_from {
-        skipped = count_delayed(partition, &mut status, cursors, floor, now)?
-            .filter(|_| circumstances() == (rewinds, log_start_offset))
-            .map(|count| SkippedCount {
-                beyond_balance: count.cast_signed() - balance,
-                floor,
-                rewinds,
-                log_start_offset,
-            });
-        let ahead = partition.look_ahead(cursors.offset, SEARCHED_MARKS_MAX, cursors.time, 1)?;
-        first_new +=
-            (0..).zip(&ahead.marks).take_while(|(n, (offset, _))| *offset == cursors.offset + *n).count() as i64;
-        first_new = if first_new < ahead.marks_end { first_new } else { Offset::MAX };
-        first_due = ahead.due.first().filter(|key| key.at <= now && key.offset >= floor).map(|key| key.at);
-    }
-    if status.waiting > 0 {
-        let is_read_committed = led.with_queue(group_id, |queue, _| queue.policy().is_read_committed) == Some(true);
-        let time_of = |offset| {
-            let offsets = offset..status.end_offset;
-            let first = if is_read_committed {
-                partition.log().locate_committed(offsets)
-            } else {
-                partition.log().locate(offsets)
-            };
-            first.map(|it| it.map(|it| it.timestamp))
-        };
-        let times = [first_ready.map(time_of).transpose()?.flatten(), time_of(first_new)?, first_due];
-        status.oldest_waiting = times.into_iter().flatten().filter(|time| *time != Timestamp::NONE).min();
-    }
-    Ok(Some((status, skipped)))
-}
-
-/// Gives all queues their current settings, and returns their statuses. `counts` has those of the last refresh.
-fn refresh(
-    broker: &Broker,
-    led: &LedQueues,
-    counts: &mut BTreeMap<Arc<str>, SkippedCount>,
-) -> Result<Vec<(Arc<str>, QueueStatus)>, Failure> {
-    let groups = led.with_queues(|queues, _| queues.iter_mut().map(|(id, _)| id.clone()).collect::<Vec<_>>());
+/// Gives all queues their current settings, measures them, and reports delayed records that the log has lost.
+fn measure_all(host: &Queues, leader: &LeaderQueues, counts: &mut SkippedCounts) -> Result<Statuses, Failure> {
+    let groups = leader.with_queues(|queues, _| queues.iter_mut().map(|(id, _)| id.clone()).collect::<Vec<_>>());
     let mut statuses = Vec::new();
     for group_id in groups.unwrap_or_default() {
-        let policy = policy_of(broker, &settings_of(broker, &group_id), &led.partition);
-        led.with_queue(&group_id, |queue, _| queue.set_policy(policy));
-        let Some((mut status, count)) = measure(led, &group_id)? else { continue };
-        if let Some(count) = count
-            && let Some(lost @ 1..) = counts.insert(group_id.clone(), count).map(|earlier| count.lost_since(earlier))
+        let policy = policy_of(host, &settings_of(host, &group_id), &leader.partition);
+        leader.with_queue(&group_id, |queue, _| queue.set_policy(policy));
+        let Some(Measurement { mut status, skipped }) = measure(leader, &group_id)? else { continue };
+        if let Some(count) = skipped
+            && let Some(earlier) = counts.insert(group_id.clone(), count)
+            && let lost @ 1.. = count.lost_since(earlier)
         {
-            led.with_queue(&group_id, |queue, _| queue.on_skipped_lost(lost));
+            leader.with_queue(&group_id, |queue, _| queue.on_skipped_lost(lost));
             status.totals.lost += lost;
-            report_loss(led, &group_id, lost, count.log_start_offset);
+            report_loss(leader, &group_id, lost, count.log_start_offset);
         }
         statuses.push((group_id, status));
     }
-    counts.retain(|_, count| count.rewinds == led.rewinds());
+    counts.retain(|_, count| count.rewinds == leader.rewinds());
     Ok(statuses)
-}
-
-/// Corrects `status`, which so far counts neither the records that the offset cursor has skipped nor those that it will skip. Returns the
-/// number of the former, if it is known.
-fn count_delayed(
-    partition: &Partition,
-    status: &mut QueueStatus,
-    cursors: Cursors,
-    floor: Offset,
-    now: Timestamp,
-) -> Result<Option<u64>, Failure> {
-    let has_all_skipped = partition.high_watermark() >= cursors.offset;
-    let unpassed = partition.delayed_after(cursors.time, floor)?.filter(|_| has_all_skipped);
-    let unread = partition.delayed_after(cursors.time, cursors.offset)?;
-    let not_due = partition.delayed_after(cursors.time.max(DueKey::last_due_at(now)), floor)?;
-    let (Some(Delayed { count, first_offset }), Some(unread), Some(not_due)) = (unpassed, unread, not_due) else {
-        // The index is being rebuilt, or this leader is new. So any record from the floor on may be unfinished.
-        status.start_offset = status.start_offset.min(floor.max(partition.log().log_start_offset()));
-        return Ok(None);
-    };
-    status.start_offset = status.start_offset.min(first_offset.unwrap_or(Offset::MAX));
-    status.waiting = (status.waiting + count).saturating_sub(unread.count + not_due.count);
-    status.delayed = not_due.count;
-    // Records that were appended between the two queries are only in the second.
-    Ok(count.checked_sub(unread.count).filter(|_| partition.high_watermark() == status.end_offset))
 }

@@ -41,7 +41,7 @@ pub(super) async fn count(broker: &Arc<Broker>) -> Vec<(String, u64)> {
 
 /// The place of a group in each partition of its dead-letter topic; `None` if it has no such topic, or another node has the places.
 fn places(broker: &Broker, image: &Image, group_id: &str) -> Option<Vec<(TopicPartition, Place)>> {
-    let topic = image.topics.by_name(&settings_of(broker, group_id).dead_letter_topic?)?;
+    let topic = image.topics.by_name(&settings_of(&broker.queues, group_id).dead_letter_topic?)?;
     let names =
         (0..).take(topic.partitions.len()).map(|index| TopicPartition::new(topic.name.clone(), PartitionIndex(index)));
     let offsets = broker.coordinators.committed_offsets(&place_group(group_id), &Vec::from_iter(names), image)?;

@@ -40,6 +40,7 @@ pub use self::lag::{Lags, lags_within};
 use self::monitor::Monitor;
 use self::positions::Positions;
 pub use self::readers::{Readers, redis_groups_within};
+use crate::cluster::inter_broker::InterBroker;
 use crate::{Broker, ClusterView};
 
 /// The state behind the reports of a broker.
@@ -54,14 +55,14 @@ pub struct Reports {
 }
 
 impl Reports {
-    pub(crate) fn new(now: Instant) -> Reports {
+    pub(crate) fn new(brokers: &InterBroker, now: Instant) -> Reports {
         let history = Mutex::new(History::new(now));
         Reports {
             lag: Monitor::new(),
             queues: Monitor::new(),
             redis_groups: Monitor::new(),
             redis_thread: OnceLock::new(),
-            positions: Positions::new(),
+            positions: Positions::new(brokers),
             history,
             clients: OnceLock::new(),
         }

@@ -7,14 +7,16 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use ottla_base::{BrokerId, Lane, Offset, PartitionIndex};
 use ottla_coordinator::PartitionId;
-use ottla_net::{Client, offload, timer};
+use ottla_net::{offload, timer};
+use ottla_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use ottla_protocol::report::{Position, Probe, Report, ReportRequest};
 use ottla_replica::Partition;
-use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::void_tails::VoidTails;
-use crate::Broker;
+use crate::cluster::inter_broker::InterBroker;
+use crate::cluster::links::{BatchedRequest, Links};
+use crate::{Broker, ClusterView};
 
 /// The most probes in one request, which stays below the limit on frames with the longest topic names.
 const PROBES_MAX: usize = 5000;
@@ -27,15 +29,15 @@ const READ_TIME_MAX: Duration = Duration::from_millis(1500);
 
 /// The state that lookups share.
 pub(super) struct Positions {
-    connections: Mutex<BTreeMap<BrokerId, Client>>,
+    links: Arc<Links<Probes>>,
     /// Held by the job that reads logs, so that a disk that hangs holds one thread only.
     disk: Arc<Semaphore>,
     void_tails: Arc<VoidTails>,
 }
 
 impl Positions {
-    pub(super) fn new() -> Positions {
-        Positions { connections: Mutex::default(), disk: Arc::new(Semaphore::new(1)), void_tails: Arc::default() }
+    pub(super) fn new(brokers: &InterBroker) -> Positions {
+        Positions { links: Links::new(brokers.clone()), disk: Arc::new(Semaphore::new(1)), void_tails: Arc::default() }
     }
 }
 
@@ -63,36 +65,24 @@ pub(super) async fn as_leader(broker: &Broker, probes: Vec<Probe>) -> Vec<Option
 }
 
 async fn of_leader(broker: &Broker, mut leader: Option<BrokerId>, probes: &[Probe]) -> Vec<Option<Position>> {
+    let links = &broker.reports.positions.links;
     let mut positions = Vec::with_capacity(probes.len());
     for probes in probes.chunks(PROBES_MAX) {
         let reported = match leader {
-            Some(leader) => timer::timeout(REQUEST_TIME_MAX, ask(broker, leader, probes)).await.ok().flatten(),
+            Some(leader) => {
+                timer::timeout(REQUEST_TIME_MAX, links.send(leader, Probes(probes.to_vec()))).await.ok().flatten()
+            }
             None => None,
         };
         match reported.filter(|reported| reported.len() == probes.len()) {
             Some(reported) => positions.extend(reported),
             None => {
-                // The next measurement opens a new connection.
-                leader.take().map(|leader| broker.reports.positions.connections.lock().remove(&leader));
+                leader = None;
                 positions.extend(in_own_logs(broker, probes, |_| true).await);
             }
         }
     }
     positions
-}
-
-async fn ask(broker: &Broker, leader: BrokerId, probes: &[Probe]) -> Option<Vec<Option<Position>>> {
-    let connections = &broker.reports.positions.connections;
-    let open = connections.lock().get(&leader).filter(|client| !client.is_closed()).cloned();
-    let client = match open {
-        Some(client) => client,
-        None => broker.inter_broker.connect(leader, "lag", REQUEST_TIME_MAX).await.ok()?,
-    };
-    connections.lock().insert(leader, client.clone());
-    let request =
-        ReportRequest { probes: Some((broker.cluster.proof()?, probes.to_vec())), ..ReportRequest::default() };
-    let response = client.call(0, &request.to_wire(), REQUEST_TIME_MAX).await.ok()?;
-    Some(Report::of(&response)?.positions)
 }
 
 async fn in_own_logs(broker: &Broker, probes: &[Probe], is_usable: fn(&Partition) -> bool) -> Vec<Option<Position>> {
@@ -157,4 +147,26 @@ fn read(partition: &Partition, committed: Offset, processed: Option<Offset>, tai
 
 fn id_of(partition: &Partition) -> PartitionId {
     (partition.topic_id(), partition.topic_partition().partition)
+}
+
+/// The probes for one leader. Each has a request to itself.
+struct Probes(Vec<Probe>);
+
+impl BatchedRequest for Probes {
+    type Request = DescribeClusterRequest;
+    type Reply = Vec<Option<Position>>;
+
+    const VERSION: i16 = 0;
+    const PURPOSE: &'static str = "lag";
+    const TIMEOUT: Duration = REQUEST_TIME_MAX;
+    const WEIGHT_MAX: usize = 1;
+
+    fn request(items: &[Probes], cluster: &ClusterView, _: u64) -> Option<DescribeClusterRequest> {
+        let probes = Some((cluster.proof()?, items.first()?.0.clone()));
+        Some(ReportRequest { probes, ..ReportRequest::default() }.to_wire())
+    }
+
+    fn replies(_: &[Probes], response: &DescribeClusterResponse) -> Vec<Self::Reply> {
+        Vec::from_iter(Report::of(response).map(|report| report.positions))
+    }
 }

@@ -88,7 +88,8 @@ async fn measure_queues(broker: &Arc<Broker>, topics: &Selection) -> Readers<Que
         }
         items.push(QueueReport { group, topic: topic.name.to_string(), members, ..QueueReport::default() });
     }
-    let replies = ask_leaders(&image, calls, QUEUE_CALLS_MAX, |command| run_commands(broker, vec![command])).await;
+    let replies =
+        ask_leaders(&image, calls, QUEUE_CALLS_MAX, |command| run_commands(&broker.queues, vec![command])).await;
     let now = broker.clock().wall();
     for (index, reply) in item_of_call.into_iter().zip(replies) {
         let queue = &mut items[index];
@@ -127,7 +128,7 @@ async fn measure_redis_groups(broker: Arc<Broker>, topics: Selection) -> Readers
         Some((id, topic.name.to_string(), keys))
     }));
     let calls = Vec::from_iter(streams.iter().map(|(id, ..)| (*id, *id)));
-    let replies = ask_leaders(&image, calls, STREAM_CALLS_MAX, |id| groups::describe(broker.clone(), id)).await;
+    let replies = ask_leaders(&image, calls, STREAM_CALLS_MAX, |id| groups::describe(broker.streams.clone(), id)).await;
     let mut items = Vec::new();
     for (((_, partition), topic, keys), reply) in streams.into_iter().zip(replies) {
         let infos = reply.flatten().unwrap_or_default();

@@ -1,4 +1,5 @@
-//! [`StreamClient`]: runs the commands of one Redis connection, with its rights and quotas, wherever their streams are led.
+//! [`StreamClient`]: runs the commands of one Redis connection, with its rights and quotas, wherever their streams are
+//! led.
 
 use std::collections::BTreeMap;
 use std::slice;
@@ -9,16 +10,14 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, select_all, try_join_all};
 use ottla_metadata::{AclOperation, QuotaKind};
-use ottla_net::{ConnectionInfo, timer};
+use ottla_net::{Backoff, ConnectionInfo, timer};
 use ottla_security::acl::{Resource, Rights};
 use ottla_stream::{Command, EntryId, Error, Kind, Outcome, Protocol};
 use parking_lot::Mutex;
 
 use super::keys::{self, Key};
-use super::led::{Done, Fault, Work};
-use super::{errors, rights, route};
-use crate::Broker;
-use crate::queues::Retries;
+use super::leader::{Done, Fault, Work};
+use super::{Streams, errors, rights, route};
 use crate::quotas::percent_seconds;
 
 /// The time for which a command waits for an election.
@@ -30,7 +29,8 @@ const WATCH_MAX: Duration = Duration::from_secs(30);
 /// The time for which a read of `$` that has timed out still waits for the sync of other clients' entries.
 const LAST_READ_MAX: Duration = Duration::from_millis(50);
 
-/// The most streams that one read takes entries from at the same time, and the bytes from which it leaves the others to the next read.
+/// The most streams that one read takes entries from at the same time, and the bytes from which it leaves the others to
+/// the next read.
 const STREAMS_AT_A_TIME: usize = 8;
 const READ_BYTES_MAX: usize = 32 << 20;
 
@@ -43,18 +43,19 @@ pub struct UnknownOutcome;
 
 /// One Redis connection's access to streams.
 pub struct StreamClient {
-    broker: Arc<Broker>,
+    streams: Arc<Streams>,
     connection: ConnectionInfo,
     client_id: String,
-    /// The watches of the last blocked read that have not fired, by their arguments. A client's next read is usually the same, and a watch
-    /// that is dropped costs the connection to its leader. The lock is never taken: it only makes the client `Sync`.
+    /// The watches of the last blocked read that have not fired, by their arguments. A client's next read is usually
+    /// the same, and a watch that is dropped costs the connection to its leader. The lock is never taken: it only makes
+    /// the client `Sync`.
     watches: Mutex<BTreeMap<Vec<Bytes>, BoxFuture<'static, ()>>>,
 }
 
 impl StreamClient {
     /// The client of `connection`, whose session names its principal and is muted by quotas.
-    pub fn new(broker: Arc<Broker>, connection: ConnectionInfo) -> StreamClient {
-        StreamClient { broker, connection, client_id: String::new(), watches: Mutex::default() }
+    pub fn new(streams: Arc<Streams>, connection: ConnectionInfo) -> StreamClient {
+        StreamClient { streams, connection, client_id: String::new(), watches: Mutex::default() }
     }
 
     /// Sets the name by which quotas find the client.
@@ -62,8 +63,8 @@ impl StreamClient {
         name.clone_into(&mut self.client_id);
     }
 
-    /// Runs `commands`, which are all for one key, and returns when their effects are durable. Unless they are atomic, it may run only the
-    /// first ones.
+    /// Runs `commands`, which are all for one key, and returns when their effects are durable. Unless they are atomic,
+    /// it may run only the first ones.
     pub async fn run(
         &self,
         commands: &[Command],
@@ -79,15 +80,15 @@ impl StreamClient {
             Ok(done) => done,
             Err(Fault::Unknown) => return Err(UnknownOutcome),
             Err(Fault::Rejected(error)) => Done::at_once(rights::rejection(commands, is_atomic, &error)),
-            // Each command of a long pipeline would wait for the election anew.
+            // Each command of a long pipeline would wait for the election again.
             Err(Fault::Unavailable) => Done::at_once(rights::rejection(commands, true, &errors::unavailable())),
         };
         self.charge_for(commands, &done);
         Ok(done.outcomes)
     }
 
-    /// Runs the parts of an XREAD or XREADGROUP, and returns the outcome of each. If all are empty, it waits for entries for `block`, or
-    /// for ever if that is zero.
+    /// Runs the parts of an XREAD or XREADGROUP, and returns the outcome of each. If all are empty, it waits for
+    /// entries for `block`, or for ever if that is zero.
     pub async fn read(
         &mut self,
         reads: &[Command],
@@ -123,12 +124,13 @@ impl StreamClient {
     pub fn exists(&self, key: &[u8]) -> Result<bool, Error> {
         let key = Key::parse(key)?;
         rights::check_topic(&self.rights(), AclOperation::Describe, &key.topic)?;
-        Ok(key.find(&self.broker.image())?.is_some())
+        Ok(key.find(&self.streams.cluster.image())?.is_some())
     }
 
     /// The keys of all streams that the client may describe, sorted.
     pub fn keys(&self) -> Vec<Bytes> {
-        let (image, rights) = (self.broker.image(), self.rights());
+        let image = self.streams.cluster.image();
+        let rights = self.rights();
         let topics =
             image.topics.iter().filter(|it| rights.allows(AclOperation::Describe, Resource::topic(it.name.as_str())));
         let mut keys: Vec<_> = topics.flat_map(|topic| keys::keys_of(topic)).collect();
@@ -140,15 +142,16 @@ impl StreamClient {
     pub async fn delete(&self, key: &[u8]) -> Result<bool, Error> {
         let key = Key::parse(key)?;
         rights::check_topic_or_cluster(&self.rights(), AclOperation::Delete, &key.topic)?;
-        key.catch_up(&self.broker).await;
-        let Some(topic_id) = key.whole_topic(&self.broker.image())? else { return Ok(false) };
+        key.catch_up(&self.streams).await;
+        let Some(topic_id) = key.whole_topic(&self.streams.cluster.image())? else { return Ok(false) };
         self.charge(QuotaKind::ControllerMutationRate, || 1.0);
-        Ok(keys::delete(&self.broker, &[topic_id]).await? > 0)
+        Ok(keys::delete(&self.streams, &[topic_id]).await? > 0)
     }
 
     /// Deletes the topics with `redis.stream=true` that the client may describe, or none if it may not delete them all.
     pub async fn flush(&self) -> Result<(), Error> {
-        let (image, rights) = (self.broker.image(), self.rights());
+        let image = self.streams.cluster.image();
+        let rights = self.rights();
         let mut topics = Vec::new();
         for topic in image.topics.iter().filter(|topic| keys::is_marked(topic)) {
             if rights.allows(AclOperation::Describe, Resource::topic(topic.name.as_str())) {
@@ -158,7 +161,7 @@ impl StreamClient {
         }
         self.charge(QuotaKind::ControllerMutationRate, || topics.len() as f64);
         for topics in topics.chunks(DELETIONS_MAX) {
-            keys::delete(&self.broker, topics).await?;
+            keys::delete(&self.streams, topics).await?;
         }
         Ok(())
     }
@@ -177,7 +180,7 @@ impl StreamClient {
             Ok(count) => &commands[..count],
             Err(outcomes) => return Ok(Done::at_once(outcomes)),
         };
-        let mut failing: Option<(Retries, timer::Instant)> = None;
+        let mut backoff = None;
         let mut before = Vec::new();
         loop {
             let attempt = self.attempt(key, commands, protocol, is_atomic, &mut before).await;
@@ -189,20 +192,21 @@ impl StreamClient {
             if !may_repeat {
                 return attempt;
             }
-            let (retries, since) = failing.get_or_insert_with(|| (Retries::new(), timer::now()));
-            if since.elapsed() >= ELECTION_MAX {
+            let backoff = backoff.get_or_insert_with(Backoff::default);
+            if backoff.elapsed() >= ELECTION_MAX {
                 return Err(Fault::Unavailable);
             }
-            let changed = self.broker.cluster.published().reaches(self.broker.image().metadata_offset + 1);
+            let changed = self.streams.cluster.published().reaches(self.streams.cluster.image().metadata_offset + 1);
             tokio::select! {
                 biased;
-                () = retries.pause() => (),
+                () = backoff.wait() => (),
                 () = changed => (),
             }
         }
     }
 
-    /// `before` keeps the outcomes of the commands ahead of the one that has created the stream, because the next attempt finds it there.
+    /// `before` keeps the outcomes of the commands ahead of the one that has created the stream, because the next
+    /// attempt finds it there.
     async fn attempt(
         &self,
         key: &Key,
@@ -211,11 +215,11 @@ impl StreamClient {
         is_atomic: bool,
         before: &mut Vec<Outcome>,
     ) -> Result<Done, Fault> {
-        let find = || key.find(&self.broker.image()).map_err(Fault::Rejected);
+        let find = || key.find(&self.streams.cluster.image()).map_err(Fault::Rejected);
         let mut found = find()?;
         // The controller itself tells a command that creates the stream whether it exists.
         if found.is_none() && !commands[0].creates_stream() {
-            key.catch_up(&self.broker).await;
+            key.catch_up(&self.streams).await;
             found = find()?;
         }
         let id = match found {
@@ -231,11 +235,11 @@ impl StreamClient {
             }
         };
         let work = Work { commands: commands[before.len()..].to_vec(), protocol, is_atomic };
-        let mut done = match route::run(&self.broker, id, work).await {
+        let mut done = match route::run(&self.streams, id, work).await {
             // Whatever they did is gone with the stream, so they may as well come after its deletion.
             Err(Fault::Unknown)
                 if commands.iter().all(|command| command.group().is_some())
-                    && keys::is_deleted(&self.broker, id.0).await =>
+                    && keys::is_deleted(&self.streams, id.0).await =>
             {
                 return Err(Fault::Unavailable);
             }
@@ -246,17 +250,18 @@ impl StreamClient {
     }
 
     async fn create(&self, key: &Key, creator: &Command) -> Result<(), Error> {
-        if creator.kind() != Kind::Consume && !self.broker.settings().topics.auto_create_topics_enable {
+        if creator.kind() != Kind::Consume && !self.streams.config.at_startup().topics.auto_create_topics_enable {
             return Err(Error::new(
                 "ERR the stream does not exist, and auto.create.topics.enable is false; XGROUP CREATE with MKSTREAM creates it",
             ));
         }
         rights::check_topic_or_cluster(&self.rights(), AclOperation::Create, &key.topic)?;
         self.charge(QuotaKind::ControllerMutationRate, || 1.0);
-        key.create(&self.broker).await
+        key.create(&self.streams).await
     }
 
-    /// Runs `commands`, which are for different streams, a few at a time. Once their replies are large, the others count as empty.
+    /// Runs `commands`, which are for different streams, a few at a time. Once their replies are large, the others
+    /// count as empty.
     async fn run_each(&self, commands: &[Command], protocol: Protocol) -> Result<Vec<Outcome>, UnknownOutcome> {
         if commands.len() <= 1 {
             return self.run(commands, protocol, false).await;
@@ -285,7 +290,7 @@ impl StreamClient {
         let watches = self.watches.get_mut();
         let mut earlier = std::mem::take(watches);
         for read in reads {
-            let new = || route::watch(self.broker.clone(), read.clone(), wait).boxed();
+            let new = || route::watch(self.streams.clone(), read.clone(), wait).boxed();
             let kept = earlier.remove(read.args());
             watches.entry(read.args().to_vec()).or_insert_with(|| kept.unwrap_or_else(new));
         }
@@ -294,7 +299,7 @@ impl StreamClient {
     }
 
     fn rights(&self) -> Rights {
-        self.broker.authorization.rights_of_redis(&self.connection)
+        self.streams.authorization.rights_of_redis(&self.connection)
     }
 
     fn charge_for(&self, commands: &[Command], Done { outcomes, took }: &Done) {
@@ -313,7 +318,7 @@ impl StreamClient {
     /// Charges `amount`, if the client has a quota of this kind, and mutes a client in debt.
     fn charge(&self, kind: QuotaKind, amount: impl FnOnce() -> f64) {
         let session = &self.connection.session;
-        let Some(account) = self.broker.quotas.account_of(kind, session, &self.client_id) else { return };
+        let Some(account) = self.streams.quotas.account_of(kind, session, &self.client_id) else { return };
         let amount = amount();
         if amount > 0.0 {
             account.charge(amount, timer::now());

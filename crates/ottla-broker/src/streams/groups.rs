@@ -8,9 +8,9 @@ use ottla_base::PartitionIndex;
 use ottla_coordinator::PartitionId;
 use ottla_stream::{Command, Outcome, Protocol};
 
-use super::led::Work;
+use super::Streams;
+use super::leader::Work;
 use super::route;
-use crate::Broker;
 
 /// The numbers of one group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,11 +26,11 @@ pub(crate) fn stream_of((topic_id, PartitionIndex(index)): PartitionId) -> Optio
 }
 
 /// The groups of a stream by name; `None` if its leader is unavailable. The caller sets the deadline.
-pub(crate) async fn describe(broker: Arc<Broker>, id: PartitionId) -> Option<BTreeMap<Bytes, GroupInfo>> {
+pub(crate) async fn describe(streams: Arc<Streams>, id: PartitionId) -> Option<BTreeMap<Bytes, GroupInfo>> {
     // The stream is found by its id, and not by the command's key.
     let command = Command::from_args(&["XINFO", "GROUPS", "key"].map(Bytes::from)).ok()?;
     let work = Work { commands: vec![command], protocol: Protocol::Resp2, is_atomic: false };
-    match route::run(&broker, id, work).await.ok()?.outcomes.pop()? {
+    match route::run(&streams, id, work).await.ok()?.outcomes.pop()? {
         Outcome::Reply(reply) => parse(&reply),
         Outcome::Empty(_) => None,
     }

@@ -8,21 +8,21 @@ use futures_util::future::join_all;
 use ottla_base::{PartitionIndex, TopicId, TopicName};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::{CreateTopics, DeleteTopics, Image, NewTopic, Topic, TopicReference};
-use ottla_net::timer;
+use ottla_net::{Backoff, timer};
 use ottla_stream::{Error, key_of, topic_of};
 
+use super::Streams;
 use super::errors::error_of;
-use super::led::{Work, check_enabled};
+use super::leader::{Work, check_enabled};
 use super::remote;
-use crate::Broker;
 use crate::error::Failure;
-use crate::queues::Retries;
 use crate::topics::internal::{CLUSTER_METADATA, is_internal};
 
 /// The longest time that a command waits for the controller.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// The longest time that a command waits for a broker to learn what the controller has decided. Without a quorum, streams are still served.
+/// The longest time that a command waits for a broker to learn what the controller has decided. Without a quorum,
+/// streams are still served.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
 /// The setting that marks the topics which Redis commands have created.
@@ -60,7 +60,8 @@ impl Key {
             (Some(index), _) => Ok(topic.partition(index).map(|_| (topic.topic_id, index))),
             (None, 1) => Ok(Some((topic.topic_id, PartitionIndex(0)))),
             (None, count) => {
-                let (name, last) = (&self.topic, count - 1);
+                let name = &self.topic;
+                let last = count - 1;
                 Err(Error::new(format!(
                     "ERR the topic '{name}' has {count} partitions, and a stream is one of them: '{name}#0' to '{name}#{last}'"
                 )))
@@ -68,17 +69,18 @@ impl Key {
         }
     }
 
-    /// Makes sure that a stream is not missing only because this broker has yet to learn of it: the client may have come from another.
-    pub(super) async fn catch_up(&self, broker: &Broker) {
-        let image = broker.image();
+    /// Makes sure that a stream is not missing only because this broker has yet to learn of it: the client may have
+    /// come from another.
+    pub(super) async fn catch_up(&self, streams: &Streams) {
+        let image = streams.cluster.image();
         if matches!(self.find(&image), Ok(None)) && image.brokers.iter().nth(1).is_some() {
-            Box::pin(broker.controller.catch_up(CATCH_UP_MAX)).await;
+            Box::pin(streams.controller.catch_up(CATCH_UP_MAX)).await;
         }
     }
 
     /// Creates the topic, unless it exists, and waits until this broker has applied it.
-    pub(super) async fn create(&self, broker: &Broker) -> Result<(), Error> {
-        check_enabled(broker)?;
+    pub(super) async fn create(&self, streams: &Streams) -> Result<(), Error> {
+        check_enabled(streams)?;
         if let Some(index) = self.partition {
             return Err(Error::new(format!(
                 "ERR the key names partition {index} of the topic '{}', which does not exist",
@@ -89,7 +91,7 @@ impl Key {
         let configs = CONFIGS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         let topic = NewTopic { name, partitions: 1, replication_factor: -1, assignments: Vec::new(), configs };
         let request = CreateTopics { topics: vec![topic], validate_only: false };
-        match broker.topic_creator.create(request, WAIT_MAX).await.map_err(error_of)?.pop() {
+        match streams.topic_creator.create(request, WAIT_MAX).await.map_err(error_of)?.pop() {
             // Another client has created the topic meanwhile.
             Some(Ok(_) | Err(ottla_metadata::Error::TopicExists { .. })) | None => Ok(()),
             Some(Err(error)) => Err(error_of(error)),
@@ -107,14 +109,15 @@ impl Key {
 }
 
 /// Returns true if the topic is known to be deleted. Its leader may have learnt that before this broker.
-pub(super) async fn is_deleted(broker: &Broker, topic_id: TopicId) -> bool {
-    Box::pin(broker.controller.catch_up(CATCH_UP_MAX)).await;
-    broker.image().topics.by_id(topic_id).is_none()
+pub(super) async fn is_deleted(streams: &Streams, topic_id: TopicId) -> bool {
+    Box::pin(streams.controller.catch_up(CATCH_UP_MAX)).await;
+    streams.cluster.image().topics.by_id(topic_id).is_none()
 }
 
 /// The keys of the streams in `topic`.
 pub(super) fn keys_of(topic: &Topic) -> impl Iterator<Item = Bytes> {
-    let (name, is_whole) = (topic.name.as_str(), topic.partitions.len() == 1);
+    let name = topic.name.as_str();
+    let is_whole = topic.partitions.len() == 1;
     let partitions = topic.indexed_partitions().filter(move |_| !is_internal(name));
     partitions.map(move |(index, _)| key_of(name, (!is_whole).then_some(index)))
 }
@@ -124,22 +127,24 @@ pub fn is_marked(topic: &Topic) -> bool {
     topic.configs.get(MARK.0).is_some_and(|value| value.trim().eq_ignore_ascii_case(MARK.1))
 }
 
-/// Deletes topics, and waits until this broker and their leaders have applied that. Returns the number of those that still existed.
-pub(super) async fn delete(broker: &Broker, topics: &[TopicId]) -> Result<usize, Error> {
-    if !broker.settings().topics.delete_topic_enable {
+/// Deletes topics, and waits until this broker and their leaders have applied that. Returns the number of those that
+/// still existed.
+pub(super) async fn delete(streams: &Streams, topics: &[TopicId]) -> Result<usize, Error> {
+    if !streams.config.at_startup().topics.delete_topic_enable {
         return Err(Error::new("ERR streams cannot be deleted, because delete.topic.enable is false"));
     }
     let request = DeleteTopics { topics: topics.iter().copied().map(TopicReference::Id).collect() };
-    let (image, first) = (broker.image(), PartitionIndex(0));
+    let image = streams.cluster.image();
+    let first = PartitionIndex(0);
     let leaders: BTreeMap<_, _> =
         topics.iter().filter_map(|&id| Some((image.partition(id, first)?.leader?, (id, first)))).collect();
-    let results = broker.controller.decide(request, WAIT_MAX).await.map_err(error_of)?;
+    let results = streams.controller.decide(request, WAIT_MAX).await.map_err(error_of)?;
     // A leader that is late would confirm the next XADD, into the deleted topic.
-    let others = leaders.into_iter().filter(|(leader, _)| *leader != broker.broker_id());
+    let others = leaders.into_iter().filter(|(leader, _)| *leader != streams.cluster.broker_id());
     let has_dropped = async |(leader, id)| {
-        let mut retries = Retries::new();
-        while remote::run(broker, leader, id, Work::none()).await.is_ok() {
-            retries.pause().await;
+        let mut backoff = Backoff::default();
+        while remote::run(streams, leader, id, Work::none()).await.is_ok() {
+            backoff.wait().await;
         }
     };
     let _ = timer::timeout(CATCH_UP_MAX, join_all(others.map(has_dropped))).await;

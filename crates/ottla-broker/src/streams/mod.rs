@@ -1,14 +1,16 @@
-//! [`Streams`]: the Redis streams whose partitions this broker leads, and the way to all others. The rules are in `ottla-stream`.
+//! [`Streams`]: the Redis streams whose partitions this broker leads, and the way to all others. The rules are in
+//! `ottla-stream`.
 //!
 //! ```text
-//!   StreamClient ──► route ──┬──────────────────────► LedStream ──► its task: run, wait for the log, write the state, reply
-//!   rights, quotas           └─► another broker ────►
+//!   StreamClient ──► route ──┬────────────────────► LeaderStream ──► its task: run, commit, write the state, reply
+//!   rights, quotas           └─► another broker ──►
 //! ```
 //!
 //! - `client.rs`: [`StreamClient`], the commands of one Redis connection. `rights.rs`: the ACLs that they need.
 //! - `keys.rs`: finds, creates and deletes the topic of a key. `route.rs`: reaches its leader, through elections.
 //! - `remote.rs`: both ends of a call to another broker.
-//! - `led.rs`: [`LedStream`], the inbox of one stream. `driver.rs`: its task. `watchers.rs`: the blocked reads that the task wakes.
+//! - `leader.rs`: [`LeaderStream`], the inbox of one stream. `driver.rs`: its task. `watchers.rs`: the blocked reads
+//!   that the task wakes.
 //! - `partition_log.rs`: the partition as the rules see it. `errors.rs`: Redis' errors for Kafka's.
 //! - `groups.rs`: the groups of a stream, for reports.
 
@@ -17,7 +19,7 @@ mod driver;
 mod errors;
 pub(crate) mod groups;
 mod keys;
-mod led;
+mod leader;
 mod partition_log;
 mod remote;
 mod rights;
@@ -27,22 +29,59 @@ mod watchers;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_base::BrokerId;
+use ottla_base::{Clock, Workers};
 use ottla_coordinator::PartitionId;
-use ottla_net::Client;
 use parking_lot::Mutex;
 
 pub use client::{StreamClient, UnknownOutcome};
 pub use keys::is_marked;
-pub use led::await_load;
+pub use leader::await_load;
 pub use remote::serve_call;
 
-use self::led::LedStream;
+use self::leader::LeaderStream;
+use crate::cluster::inter_broker::InterBroker;
+use crate::state_store::StateStore;
+use crate::topics::creation::TopicCreator;
+use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Partitions, Quotas};
 
-/// The streams that a broker has loaded, and its connections to the leaders of others. Both are empty until a stream is used.
-#[derive(Default)]
+/// The Redis streams of a broker.
 pub struct Streams {
-    led: Mutex<BTreeMap<PartitionId, Arc<LedStream>>>,
-    /// The connections that have no call under way.
-    idle: Mutex<BTreeMap<BrokerId, Vec<Client>>>,
+    config: BrokerConfig,
+    cluster: ClusterView,
+    inter_broker: InterBroker,
+    partitions: Partitions,
+    store: Arc<StateStore>,
+    controller: ControllerChannel,
+    topic_creator: Arc<TopicCreator>,
+    authorization: Arc<Authorization>,
+    quotas: Arc<Quotas>,
+    clock: Arc<dyn Clock>,
+    workers: Arc<dyn Workers>,
+    /// The loaded streams. Empty until one is used.
+    leaders: Mutex<BTreeMap<PartitionId, Arc<LeaderStream>>>,
+}
+
+impl Streams {
+    pub(crate) fn new(
+        parts: &BrokerParts,
+        inter_broker: &InterBroker,
+        store: Arc<StateStore>,
+        topic_creator: Arc<TopicCreator>,
+        quotas: Arc<Quotas>,
+    ) -> Streams {
+        Streams {
+            config: parts.config.clone(),
+            cluster: parts.cluster.clone(),
+            partitions: parts.partitions.clone(),
+            controller: parts.controller.clone(),
+            authorization: parts.authorization.clone(),
+            clock: parts.clock.clone(),
+            workers: parts.workers.clone(),
+            inter_broker: inter_broker.clone(),
+            store,
+            topic_creator,
+            quotas,
+            leaders: Mutex::default(),
+        }
+    }
 }

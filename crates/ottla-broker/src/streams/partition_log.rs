@@ -10,13 +10,13 @@ use ottla_replica::{AppendResult, ExplicitIds};
 use ottla_stream::{AppendError, Appended, Error, Explicit, IdKind, Log, Tail, Window};
 
 use super::errors::error_of;
-use super::led::LedStream;
+use super::leader::LeaderStream;
 use crate::error::Failure;
 use crate::queues::is_void;
 
 /// The committed records of a partition, and those that the round has appended.
 pub(super) struct PartitionLog<'a> {
-    led: &'a LedStream,
+    leader: &'a LeaderStream,
     now: Timestamp,
     visible: Range<Offset>,
     /// No reply may be sent before this is acknowledged.
@@ -24,19 +24,24 @@ pub(super) struct PartitionLog<'a> {
 }
 
 impl PartitionLog<'_> {
-    pub(super) fn new(led: &LedStream, now: Timestamp) -> PartitionLog<'_> {
-        let start = led.partition.log().log_start_offset();
-        PartitionLog { led, now, visible: start..led.partition.last_stable_offset().max(start), last_append: None }
+    pub(super) fn new(leader: &LeaderStream, now: Timestamp) -> PartitionLog<'_> {
+        let start = leader.partition.log().log_start_offset();
+        PartitionLog {
+            leader,
+            now,
+            visible: start..leader.partition.last_stable_offset().max(start),
+            last_append: None,
+        }
     }
 }
 
 impl Log for PartitionLog<'_> {
     fn topic_id(&self) -> TopicId {
-        self.led.partition.topic_id()
+        self.leader.partition.topic_id()
     }
 
     fn ids(&self) -> IdKind {
-        let config = self.led.partition.config();
+        let config = self.leader.partition.config();
         match config.rules.timestamp_type {
             TimestampType::CreateTime => IdKind::Offsets,
             TimestampType::LogAppendTime if config.is_stream => IdKind::Any,
@@ -49,7 +54,7 @@ impl Log for PartitionLog<'_> {
     }
 
     fn read(&mut self, from: Offset, bytes_max: usize) -> Result<Window, Error> {
-        let partition = &self.led.partition;
+        let partition = &self.leader.partition;
         let (read, aborted) = match partition.read_entries(from..self.visible.end, bytes_max) {
             Ok(read) => read,
             Err(error) => {
@@ -70,16 +75,16 @@ impl Log for PartitionLog<'_> {
     }
 
     fn decoded_bytes_max(&self) -> usize {
-        self.led.partition.config().rules.decoded_bytes_max
+        self.leader.partition.config().rules.decoded_bytes_max
     }
 
     fn batch_bytes_max(&self) -> usize {
-        let rules = &self.led.partition.config().rules;
+        let rules = &self.leader.partition.config().rules;
         rules.max_message_bytes.min(rules.segment_bytes)
     }
 
     fn tail(&self) -> Tail {
-        let partition = &self.led.partition;
+        let partition = &self.leader.partition;
         // After an error, the append fails too.
         let unknown = |_| (partition.log().log_end_offset(), self.now);
         let (end_offset, append_time) = partition.append_position(self.now).unwrap_or_else(unknown);
@@ -87,9 +92,9 @@ impl Log for PartitionLog<'_> {
     }
 
     fn append(&mut self, batch: Bytes, explicit: Option<Explicit>) -> Result<Appended, AppendError> {
-        let partition = &self.led.partition;
+        let partition = &self.leader.partition;
         let ids = explicit.map(|Explicit { base_offset, next_time_min }| ExplicitIds { base_offset, next_time_min });
-        let appended = match partition.append_entries(batch, self.led.leader_epoch, ids, self.now) {
+        let appended = match partition.append_entries(batch, self.leader.leader_epoch, ids, self.now) {
             Ok(appended) => appended,
             Err(ottla_replica::Error::LogEndMoved) => return Err(AppendError::Moved),
             Err(error) => return Err(AppendError::Rejected(error_of(error))),
@@ -98,12 +103,12 @@ impl Log for PartitionLog<'_> {
             self.visible.end = appended.end_offset;
         }
         if self.last_append.replace(appended).is_none() {
-            self.led.set_unconfirmed_from(Some(appended.base_offset));
+            self.leader.set_unconfirmed_from(Some(appended.base_offset));
         }
         Ok(Appended { base_offset: appended.base_offset, append_time: appended.log_append_time })
     }
 
     fn hold_append_time(&mut self, next_time_min: Timestamp) {
-        self.led.partition.hold_append_time(self.led.leader_epoch, next_time_min);
+        self.leader.partition.hold_append_time(self.leader.leader_epoch, next_time_min);
     }
 }

@@ -1,6 +1,6 @@
 //! Both ends of a call to the broker that leads a stream. The broker that the client talks to has checked its rights.
 //!
-//! A call travels as protobuf in a tagged field of ShareAcknowledge, alone on its connection. It has the commands' arguments, and its
+//! It is an internal call in protobuf. It has the commands' arguments, and its
 //! response their RESP. **The numbers of the fields are on the wire.**
 
 use std::sync::Arc;
@@ -9,29 +9,19 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_base::{BrokerId, PartitionIndex, TopicId, Uuid};
 use ottla_coordinator::PartitionId;
-use ottla_metadata::Image;
-use ottla_net::{Client, timer};
-use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
-use ottla_protocol::{queue, tags};
+use ottla_net::timer;
+use ottla_protocol::{ErrorCode, tags};
 use ottla_stream::{Command, EntryId, Error, Outcome, Protocol};
 use prost::Message;
 
+use super::Streams;
 use super::driver::ROUND_MAX;
-use super::led::{Done, Fault, LedStream, Work};
+use super::leader::{Done, Fault, LeaderStream, Work};
 use super::rights::rejection;
-use crate::Broker;
+use crate::cluster::inter_broker::{CONNECT_TIMEOUT, INTERNAL_CALL_VERSION, internal_call};
 
 /// The most bytes of commands in a call, which is below the limit of a frame without records.
 const CALL_BYTES_MAX: usize = 4_000_000;
-
-/// The time to connect, with TLS and SASL.
-const CONNECTING_MAX: Duration = Duration::from_secs(3);
-
-/// The time for which a broker that no longer leads the stream may still tell what became of a call.
-const FAREWELL_MAX: Duration = Duration::from_secs(1);
-
-/// The most idle connections to one broker.
-const IDLE_MAX: usize = 256;
 
 #[derive(Clone, PartialEq, Message)]
 struct StreamCall {
@@ -85,7 +75,7 @@ struct SentOutcome {
 }
 
 /// Runs as much of `work` on `leader` as fits into a call.
-pub(super) async fn run(broker: &Broker, leader: BrokerId, id: PartitionId, work: Work) -> Result<Done, Fault> {
+pub(super) async fn run(streams: &Streams, leader: BrokerId, id: PartitionId, work: Work) -> Result<Done, Fault> {
     let mut bytes = 0;
     let fits = |arguments: &Arguments| {
         bytes += prost::encoding::message::encoded_len(3, arguments);
@@ -101,12 +91,12 @@ pub(super) async fn run(broker: &Broker, leader: BrokerId, id: PartitionId, work
     let is_resp3 = work.protocol == Protocol::Resp3;
     let call = StreamCall { commands, is_resp3, is_atomic: work.is_atomic, ..StreamCall::about(id) };
     // The call may wait for the round before its own.
-    exchange(broker, leader, id, &call, ROUND_MAX * 2).await
+    exchange(streams, leader, id, &call, ROUND_MAX * 2).await
 }
 
 /// Waits up to `wait` until `read` may find something on `leader`.
 pub(super) async fn watch(
-    broker: &Broker,
+    streams: &Streams,
     leader: BrokerId,
     id: PartitionId,
     read: &Command,
@@ -114,73 +104,51 @@ pub(super) async fn watch(
 ) -> Result<(), Fault> {
     let watch_ms = Some(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
     let call = StreamCall { commands: vec![Arguments::of(read)], watch_ms, ..StreamCall::about(id) };
-    exchange(broker, leader, id, &call, wait + ROUND_MAX).await.map(drop)
+    exchange(streams, leader, id, &call, wait + ROUND_MAX).await.map(drop)
 }
 
-/// Serves the `call` in the tagged field of another broker's request.
-pub fn serve_call(broker: Arc<Broker>, call: &[u8]) -> impl Future<Output = ShareAcknowledgeResponse> + use<> {
+/// Serves the encoded call of another broker.
+pub async fn serve_call(streams: Arc<Streams>, body: Bytes) -> Result<Bytes, ErrorCode> {
     // Decoding a slice copies the arguments, which the stream may keep, out of the connection's buffer.
-    let call = StreamCall::decode(call).unwrap_or_default();
-    async move {
-        let reply = StreamReply::of(serve(&broker, call).await).encode_to_vec();
-        ShareAcknowledgeResponse::default().with_unknown_tagged_field(tags::STREAM_CALL, reply.into())
-    }
+    let call = StreamCall::decode(&body[..]).unwrap_or_default();
+    drop(body);
+    Ok(StreamReply::of(serve(&streams, call).await).encode_to_vec().into())
 }
 
-async fn serve(broker: &Arc<Broker>, call: StreamCall) -> Result<Done, Fault> {
+async fn serve(streams: &Arc<Streams>, call: StreamCall) -> Result<Done, Fault> {
     let topic_id = call.topic_id[..].try_into().map_err(|_| Fault::Unavailable)?;
-    let led = LedStream::open(broker, (TopicId(Uuid(topic_id)), PartitionIndex(call.partition)))?;
+    let leader = LeaderStream::open(streams, (TopicId(Uuid(topic_id)), PartitionIndex(call.partition)))?;
     let commands = call.commands.iter().map(|command| Command::from_args(&command.arguments));
     let mut commands = commands.collect::<Result<Vec<_>, _>>().map_err(Fault::Rejected)?;
     let Some(wait) = call.watch_ms.map(Duration::from_millis) else {
         let protocol = if call.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 };
-        return led.run(Work { commands, protocol, is_atomic: call.is_atomic }).await;
+        return leader.run(Work { commands, protocol, is_atomic: call.is_atomic }).await;
     };
-    let watched = timer::timeout(wait, led.watch(commands.pop().ok_or(Fault::Unavailable)?)).await;
+    let watched = timer::timeout(wait, leader.watch(commands.pop().ok_or(Fault::Unavailable)?)).await;
     watched.unwrap_or(Ok(())).map(|()| Done::at_once(Vec::new()))
 }
 
 async fn exchange(
-    broker: &Broker,
+    streams: &Streams,
     leader: BrokerId,
     id: PartitionId,
     call: &StreamCall,
     within: Duration,
 ) -> Result<Done, Fault> {
-    let call = call.encode_to_vec().into();
-    let mut request = ShareAcknowledgeRequest::default().with_unknown_tagged_field(tags::STREAM_CALL, call);
-    queue::prove(&mut request.unknown_tagged_fields, &broker.cluster.proof().ok_or(Fault::Unavailable)?);
-    let client = connection(broker, leader).await?;
-    let has_moved = move |image: &Image| image.partition(id.0, id.1).and_then(|it| it.leader) != Some(leader);
-    let is_deposed = async {
-        broker.cluster.published().satisfies(has_moved).await;
-        timer::sleep(FAREWELL_MAX).await;
-    };
+    let request =
+        internal_call(&streams.cluster, tags::STREAM_CALL, call.encode_to_vec().into()).ok_or(Fault::Unavailable)?;
+    let connection = streams.inter_broker.connection(leader, "streams", CONNECT_TIMEOUT).await.map_err(|error| {
+        tracing::debug!(broker_id = leader.0, error, "failed to connect to the leader of a stream");
+        Fault::Unavailable
+    })?;
     let response = tokio::select! {
         biased;
-        response = client.call(1, &request, within) => response.map_err(|_| Fault::Unknown)?,
-        () = is_deposed => return Err(Fault::Unknown),
+        response = connection.call(INTERNAL_CALL_VERSION, &request, within) => response.map_err(|_| Fault::Unknown)?,
+        () = streams.cluster.leader_is_gone(id, leader) => return Err(Fault::Unknown),
     };
-    let mut idle = broker.streams.idle.lock();
-    if let Some(idle) = Some(idle.entry(leader).or_default()).filter(|idle| idle.len() < IDLE_MAX) {
-        idle.push(client);
-    }
-    drop(idle);
     // A broker that does not accept this one's proof yet has run nothing.
     let reply = response.unknown_tagged_fields.get(&tags::STREAM_CALL).ok_or(Fault::Unavailable)?;
     StreamReply::decode(reply.clone()).map_err(|_| Fault::Unknown)?.into_result()
-}
-
-async fn connection(broker: &Broker, to: BrokerId) -> Result<Client, Fault> {
-    let pop_open = |idle: &mut Vec<Client>| std::iter::from_fn(|| idle.pop()).find(|client| !client.is_closed());
-    let idle = broker.streams.idle.lock().get_mut(&to).and_then(pop_open);
-    match idle {
-        Some(client) => Ok(client),
-        None => broker.inter_broker.connect(to, "streams", CONNECTING_MAX).await.map_err(|error| {
-            tracing::debug!(broker_id = to.0, error, "failed to connect to the leader of a stream");
-            Fault::Unavailable
-        }),
-    }
 }
 
 impl StreamCall {
@@ -225,5 +193,28 @@ impl StreamReply {
                 took: Duration::from_nanos(took_nanos),
             }),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_encoding_is_that_of_released_brokers() {
+        let commands = vec![Arguments { arguments: vec!["x".into()] }];
+        let call = StreamCall {
+            topic_id: vec![1],
+            partition: 2,
+            commands,
+            is_resp3: true,
+            is_atomic: true,
+            watch_ms: Some(6),
+        };
+        assert_eq!(call.encode_to_vec(), b"\x0a\x01\x01\x10\x02\x1a\x03\x0a\x01x\x20\x01\x28\x01\x30\x06");
+        let outcomes = vec![SentOutcome { reply: Some("r".into()), ms: 2, seq: 3 }];
+        let reply =
+            StreamReply { outcomes, took_nanos: 2, is_unavailable: true, is_unknown: true, error: Some("x".into()) };
+        assert_eq!(reply.encode_to_vec(), b"\x0a\x07\x0a\x01r\x10\x02\x18\x03\x10\x02\x18\x01\x20\x01\x2a\x01x");
     }
 }

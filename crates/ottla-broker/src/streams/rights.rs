@@ -4,7 +4,8 @@ use ottla_metadata::AclOperation;
 use ottla_security::acl::{Resource, Rights};
 use ottla_stream::{Command, Error, Kind, Outcome};
 
-/// Returns the number of commands before the first that `check` rejects. If that leaves none, or splits a MULTI, returns the replies.
+/// Returns the number of commands before the first that `check` rejects. If that leaves none, or splits a MULTI,
+/// returns the replies.
 pub(super) fn admit(
     commands: &[Command],
     is_atomic: bool,

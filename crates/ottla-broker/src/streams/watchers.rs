@@ -1,7 +1,7 @@
 //! [`Watchers`]: the blocked reads of one stream.
 //!
-//! A read is only woken here, and then runs again like any command. So a client that has gone away, perhaps with the node that it talked
-//! to, is never handed an entry.
+//! A read is only woken here, and then runs again like any command. So a client that has gone away, perhaps with the
+//! node that it talked to, is never handed an entry.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use ottla_stream::Command;
 use tokio::sync::oneshot;
 
 /// The time that the woken consumers of a group have to take its entries, before all are woken.
-const PATIENCE: Duration = Duration::from_millis(20);
+const WAKE_ALL_AFTER: Duration = Duration::from_millis(20);
 
 /// A blocked read.
 pub(super) struct Watcher {
@@ -28,7 +28,7 @@ pub(super) struct Watchers {
     /// The end of the visible entries at the last look.
     seen_end: Offset,
     /// Set while consumers are left waiting although their group has entries.
-    patience_ends_at: Option<Instant>,
+    wake_all_at: Option<Instant>,
 }
 
 impl Watchers {
@@ -42,14 +42,16 @@ impl Watchers {
 
     /// The time for the next [`Watchers::wake`], if nothing happens before.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.patience_ends_at
+        self.wake_all_at
     }
 
-    /// Wakes the reads that `is_ready` names. Of a group's consumers it wakes one for each entry since the last call, up to `end`.
+    /// Wakes the reads that `is_ready` names. Of a group's consumers it wakes one for each entry since the last call,
+    /// up to `end`.
     pub(super) fn wake(&mut self, end: Offset, now: Instant, is_ready: impl Fn(&Command) -> bool) {
-        let is_overdue = self.patience_ends_at.is_some_and(|deadline| deadline <= now);
+        let is_overdue = self.wake_all_at.is_some_and(|deadline| deadline <= now);
         let share = if is_overdue { i64::MAX } else { (end - self.seen_end).max(1) };
-        let (mut woken, mut has_passed_over) = (BTreeMap::<Bytes, i64>::new(), false);
+        let mut woken = BTreeMap::<Bytes, i64>::new();
+        let mut has_passed_over = false;
         let is_due = |watcher: &mut Watcher| {
             if watcher.wake.is_closed() {
                 return true;
@@ -63,7 +65,7 @@ impl Watchers {
         };
         // The client may be gone.
         self.waiting.extract_if(.., is_due).for_each(|watcher| _ = watcher.wake.send(()));
-        self.patience_ends_at = has_passed_over.then(|| self.patience_ends_at.unwrap_or(now + PATIENCE));
+        self.wake_all_at = has_passed_over.then(|| self.wake_all_at.unwrap_or(now + WAKE_ALL_AFTER));
         self.seen_end = end;
     }
 }

@@ -73,10 +73,6 @@ impl BatchedRequest for AwaitedOffset {
     const PURPOSE: &'static str = "topics";
     const WEIGHT_MAX: usize = usize::MAX;
 
-    fn weight(&self) -> usize {
-        0
-    }
-
     fn request(items: &[Self], _: &ClusterView, _: u64) -> Option<MetadataRequest> {
         let Offset(offset) = items.iter().map(|item| item.0).max()?;
         let mut request = MetadataRequest::default().with_topics(Some(Vec::new()));

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use ottla_base::{BrokerId, Lane, LeaderEpoch, TopicPartition};
 use ottla_metadata::Image;
-use ottla_net::{offload, timer};
+use ottla_net::{Backoff, offload, timer};
 use ottla_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use ottla_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use ottla_protocol::{ErrorCode, with_transaction_version};
@@ -169,7 +169,7 @@ impl Attempt {
             }
         }
         if !attempted.left.is_empty() {
-            timer::sleep(PAUSE_MIN.saturating_mul(2_u32.saturating_pow(failures)).min(PAUSE_MAX)).await;
+            timer::sleep(Backoff::new(PAUSE_MIN, PAUSE_MAX).delay_after(failures)).await;
         }
         attempted
     }

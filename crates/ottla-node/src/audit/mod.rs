@@ -34,7 +34,7 @@ pub(crate) struct AuditLog {
 
 enum Sink {
     File(Arc<AuditFile>, Arc<dyn Workers>),
-    Topic(AuditTopic),
+    Topic(Box<AuditTopic>),
 }
 
 impl AuditLog {
@@ -62,8 +62,8 @@ impl AuditLog {
     /// Starts to write to `audit.log.topic`, if that is set.
     pub(crate) fn start_topic(&self, broker: &Arc<Broker>) {
         for stream in STREAMS {
-            if let Some(topic) = AuditTopic::new(broker.clone(), stream) {
-                self.write(stream, Sink::Topic(topic));
+            if let Some(topic) = broker.audit_topic(stream) {
+                self.write(stream, Sink::Topic(Box::new(topic)));
             }
         }
     }

@@ -158,7 +158,7 @@ impl Queue {
 
     fn give_up(&mut self, offsets: Range<Offset>, count: u16, cause: Cause) {
         if self.policy.has_dead_letters {
-            self.open.insert(offsets, Condition { count, state: State::Dying(cause) });
+            self.open.insert(offsets, Condition { count, state: State::DlqPending(cause) });
         } else {
             self.totals.archived += len(&offsets);
         }

@@ -23,7 +23,7 @@ use ottla_protocol::queue::{OpenRecord, OpenState, QueueTotals};
 pub use acknowledge::{AckError, AckKind, Acknowledgement};
 pub use delivery::{Acquired, Want};
 pub use suspects::Suspicion;
-pub use upkeep::Dying;
+pub use upkeep::DlqPending;
 
 use crate::Policy;
 use crate::open_set::{Counts, OpenSet, State};
@@ -155,7 +155,7 @@ impl Queue {
                 }
                 State::Paused { until } => OpenState::Retrying { until: wall_time(*until, now) },
                 State::Early { due, .. } => OpenState::Retrying { until: *due },
-                State::Dying(_) => OpenState::Dying,
+                State::DlqPending(_) => OpenState::Dying,
             };
             let delivery_count = condition.count;
             (offsets.start.0..offsets.end.0).map(move |offset| OpenRecord {

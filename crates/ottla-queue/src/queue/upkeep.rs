@@ -11,7 +11,7 @@ const EVERYTHING: Range<Offset> = Offset::ZERO..Offset::MAX;
 
 /// A record that waits for its dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Dying {
+pub struct DlqPending {
     /// Its offset.
     pub offset: Offset,
     /// Its deliveries.
@@ -22,10 +22,10 @@ pub struct Dying {
 
 impl Queue {
     /// The records that wait for their dead letters, ascending.
-    pub fn dying(&self) -> impl Iterator<Item = Dying> {
-        self.open.dying().flat_map(|(offsets, Condition { count, state })| {
-            let State::Dying(cause) = *state else { unreachable!("the index has only dying runs") };
-            (offsets.start.0..offsets.end.0).map(move |offset| Dying {
+    pub fn dlq_pending(&self) -> impl Iterator<Item = DlqPending> {
+        self.open.dlq_pending().flat_map(|(offsets, Condition { count, state })| {
+            let State::DlqPending(cause) = *state else { unreachable!("the index has only dlq_pending runs") };
+            (offsets.start.0..offsets.end.0).map(move |offset| DlqPending {
                 offset: Offset(offset),
                 delivery_count: *count,
                 cause,
@@ -33,15 +33,15 @@ impl Queue {
         })
     }
 
-    /// Finishes a dying record, whose letter is durable if `has_letter`, and which the log no longer has otherwise.
-    pub fn bury(&mut self, offset: Offset, has_letter: bool) {
-        let buried = self.open.take(offset..offset + 1, is_dying).len() as u64;
-        *if has_letter { &mut self.totals.dead_lettered } else { &mut self.totals.lost } += buried;
+    /// Finishes a DLQ-pending record, whose letter is durable if `has_letter`, and which the log no longer has otherwise.
+    pub fn archive(&mut self, offset: Offset, has_letter: bool) {
+        let archived = self.open.take(offset..offset + 1, is_dlq_pending).len() as u64;
+        *if has_letter { &mut self.totals.dead_lettered } else { &mut self.totals.lost } += archived;
     }
 
-    /// Finishes all dying records without letters, because the group no longer has a dead-letter topic.
-    pub fn archive_dying(&mut self) {
-        self.totals.archived += self.remove(EVERYTHING, is_dying);
+    /// Finishes all DLQ-pending records without letters, because the group no longer has a dead-letter topic.
+    pub fn archive_dlq_pending(&mut self) {
+        self.totals.archived += self.remove(EVERYTHING, is_dlq_pending);
     }
 
     /// Drops the unfinished records below the log's start, and returns their number. Those that a member has stay until it gives them back.
@@ -70,7 +70,7 @@ impl Queue {
         }
         let record = offset..offset + 1;
         self.end_backoffs(record.clone());
-        self.remove(record.clone(), is_dying);
+        self.remove(record.clone(), is_dlq_pending);
         // The offset cursor will take in the records from there on.
         if offset < self.head.cursors.offset && self.open.within(record.clone()).next().is_none() {
             self.open.insert(record, Condition { count: 0, state: State::Ready });
@@ -84,7 +84,7 @@ impl Queue {
 
     /// Finishes all records below `end`, but for those that wait for their dead letters.
     pub fn purge(&mut self, end: Offset) {
-        self.remove(EVERYTHING, |state| !is_dying(state));
+        self.remove(EVERYTHING, |state| !is_dlq_pending(state));
         self.head.cursors.offset = self.head.cursors.offset.max(end);
         self.head.floor = self.head.cursors.offset;
     }
@@ -103,6 +103,6 @@ impl Queue {
     }
 }
 
-fn is_dying(state: &State) -> bool {
-    matches!(state, State::Dying(_))
+fn is_dlq_pending(state: &State) -> bool {
+    matches!(state, State::DlqPending(_))
 }

@@ -128,10 +128,10 @@ fn drain(leader: &mut Leader, seen: &mut Seen) {
     leader.pass(1_000_000);
     leader.pass(1_000_000);
     loop {
-        for dying in leader.queue().dying().collect::<Vec<_>>() {
-            assert!(seen.deliveries.contains_key(&dying.offset.0));
-            seen.finished.insert(dying.offset.0);
-            leader.queue().bury(dying.offset, true);
+        for dlq_pending in leader.queue().dlq_pending().collect::<Vec<_>>() {
+            assert!(seen.deliveries.contains_key(&dlq_pending.offset.0));
+            seen.finished.insert(dlq_pending.offset.0);
+            leader.queue().archive(dlq_pending.offset, true);
         }
         let (end, now) = (leader.end(), leader.now);
         if !leader.queue().may_deliver(end, now) {

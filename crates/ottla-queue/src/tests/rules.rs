@@ -1,6 +1,6 @@
 use super::*;
 use crate::AckKind::{Accept, Reject, Release, Renew};
-use crate::{Cause, Dying, RateLimit, Suspicion};
+use crate::{Cause, DlqPending, RateLimit, Suspicion};
 
 const STRICT: Policy = Policy { is_strict: true, obeys_headers: false, ..POLICY };
 
@@ -60,9 +60,9 @@ fn the_backoff_doubles_and_the_last_failure_is_a_dead_letter() {
     leader.pass(30_000);
     leader.write();
     leader.fail_over();
-    let dying = Dying { offset: Offset(0), delivery_count: 3, cause: Cause::Exhausted };
-    assert_eq!(leader.queue().dying().collect::<Vec<_>>(), [dying]);
-    leader.queue().bury(Offset(0), true);
+    let dlq_pending = DlqPending { offset: Offset(0), delivery_count: 3, cause: Cause::Exhausted };
+    assert_eq!(leader.queue().dlq_pending().collect::<Vec<_>>(), [dlq_pending]);
+    leader.queue().archive(Offset(0), true);
     leader.queue().reopen(Offset(0), None);
     assert_eq!(leader.fetch("a", 1), [(0, 1)]);
 }
@@ -139,7 +139,7 @@ fn a_strict_queue_confirms_no_acknowledgement_of_a_finished_record() {
     let mut leader = Leader::new(STRICT, 2);
     leader.fetch("a", 2);
     leader.acknowledge("a", 0..1, Reject).unwrap();
-    leader.queue().bury(Offset(0), true);
+    leader.queue().archive(Offset(0), true);
     for kind in [Accept, Release, Reject, Renew] {
         assert_eq!(leader.acknowledge("a", 0..2, kind), Err(AckError::NotHeld(Offset(0))));
     }
@@ -290,7 +290,7 @@ fn a_purge_ends_delayed_records_and_a_deletion_leaves_no_entry() {
     let end = leader.end();
     leader.queue().purge(end);
     leader.pass(60_000);
-    assert_eq!((leader.fetch("a", 10), leader.queue().counts().dying), (vec![], 1));
+    assert_eq!((leader.fetch("a", 10), leader.queue().counts().dlq_pending), (vec![], 1));
     leader.queues.delete(GROUP);
     leader.write();
     assert_eq!(leader.stored, BTreeMap::new());

@@ -2,6 +2,7 @@
 //!
 //! - `table.rs`: the table of served APIs. To add an API, write its handler in a file of its own and name it there.
 //! - `handler.rs`: [`handler::Handler`], which each API implements, and how a request is decoded, handled and answered.
+//! - `internal_calls.rs`: the table of Ottla's own calls between brokers.
 //! - `access/`: the rights that an API needs.
 //! - `records/`, `topics/`, `groups/`, `share_groups/`, `queues/`, `transactions/`, `cluster/`, `configs/`, `security/`,
 //!   `telemetry/`: the handlers.
@@ -13,6 +14,7 @@ pub(crate) mod common;
 pub(crate) mod configs;
 pub(crate) mod groups;
 pub(crate) mod handler;
+mod internal_calls;
 pub(crate) mod queues;
 pub(crate) mod records;
 pub(crate) mod security;

@@ -48,7 +48,7 @@ impl Story {
 
     /// Sends one command on a new connection, and returns its reply with spaces for line ends.
     async fn send(&self, line: &str) -> Result<String, UnknownOutcome> {
-        let mut client = StreamClient::new(self.broker.broker().clone(), connection_to("127.0.0.1:6379"));
+        let mut client = StreamClient::new(self.broker.broker().streams.clone(), connection_to("127.0.0.1:6379"));
         let args: Vec<_> = line.split(' ').map(|word| Bytes::copy_from_slice(word.as_bytes())).collect();
         let outcomes = match parse(&args).unwrap().unwrap() {
             Parsed::Command(command) => client.run(&[command], Protocol::Resp2, false).await?,

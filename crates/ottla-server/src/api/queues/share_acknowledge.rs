@@ -1,24 +1,25 @@
 //! ShareAcknowledge (key 79): acknowledges records without a fetch (KIP-932). Version 2 adds the renewal of locks (KIP-1222).
 //!
-//! In tagged fields of our own, the request also carries the commands of operators, and the calls between brokers about queues and streams.
+//! The request also carries [internal calls](crate::api::internal_calls).
 
 use std::sync::Arc;
 
 use ottla_broker::error::Failure;
 use ottla_broker::queues::{self, FINAL_EPOCH};
-use ottla_broker::{Broker, streams, wire};
+use ottla_broker::{Broker, wire};
 use ottla_net::timer;
 use ottla_protocol::messages::share_acknowledge_response::{
     LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeTopicResponse,
 };
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use ottla_protocol::share::{LockTimeout, RenewAck};
-use ottla_protocol::{ErrorCode, queue, tags};
+use ottla_protocol::{ErrorCode, tags};
 
 use super::member_request::{acknowledgements, by_topic, member_of, partition_id};
 use crate::api::access::Access;
 use crate::api::common::current_leaders::{CurrentLeaders, is_due};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::api::internal_calls::{InternalCall, is_proven};
 
 pub(crate) struct ShareAcknowledge;
 
@@ -50,22 +51,15 @@ impl Handler for ShareAcknowledge {
     }
 
     fn is_from_broker(broker: &Broker, request: &ShareAcknowledgeRequest) -> bool {
-        queues::is_proven(&broker.cluster, &request.unknown_tagged_fields)
+        is_proven(&broker.cluster, &request.unknown_tagged_fields)
     }
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareAcknowledgeRequest) -> Outcome<ShareAcknowledgeResponse> {
-    let has = |tag| request.unknown_tagged_fields.contains_key(&tag);
-    let served = if has(tags::QUEUE_CALLS) {
-        serve_state_calls(broker, &call, &request)
-    } else if has(tags::STREAM_CALL) {
-        serve_stream_call(broker, &call, &request)
-    } else if has(tags::QUEUE_COMMANDS) {
-        serve_commands(broker, call, &request)
-    } else {
-        serve_member(broker, call, &request)
-    };
-    served.unwrap_or_else(|Failure { code, message, .. }| {
+    if let Some(internal) = InternalCall::find(&request.unknown_tagged_fields) {
+        return internal.handle(broker, call, &request.unknown_tagged_fields);
+    }
+    serve_member(broker, call, &request).unwrap_or_else(|Failure { code, message, .. }| {
         let response = ShareAcknowledgeResponse::default().with_error_code(code.code());
         Outcome::Done(response.with_error_message(message.map(wire::text)))
     })
@@ -83,16 +77,18 @@ fn serve_member(broker: &Arc<Broker>, call: Call<'_>, request: &ShareAcknowledge
     });
     let acks = acknowledgements(batches, request.is_renew_ack());
     let is_strict = request.unknown_tagged_fields.contains_key(&tags::STRICT_ACKNOWLEDGEMENT);
-    let lock_ms = queues::settings_of(broker, member.0).lock_duration.as_millis().try_into().unwrap_or(i32::MAX);
-    let (broker, closes, Call { rights, memory, .. }) =
-        (broker.clone(), request.share_session_epoch == FINAL_EPOCH, call);
+    let lock_ms =
+        queues::settings_of(&broker.queues, member.0).lock_duration.as_millis().try_into().unwrap_or(i32::MAX);
+    let host = broker.queues.clone();
+    let closes = request.share_session_epoch == FINAL_EPOCH;
+    let Call { rights, memory, .. } = call;
     Ok(Outcome::begun(async move {
-        let mut acknowledged = queues::acknowledge(&broker, &rights, &session, acks, is_strict).await;
+        let mut acknowledged = queues::acknowledge(&host, &rights, &session, acks, is_strict).await;
         drop(memory);
         if closes {
-            acknowledged.close(&broker, &session);
+            acknowledged.close(&host, &session);
         }
-        let results = acknowledged.confirmed(timer::now() + queues::wait_max(&broker)).await;
+        let results = acknowledged.confirmed(timer::now() + queues::wait_max(&host)).await;
         let partitions = results.into_iter().map(|(id, result)| {
             let Failure { code, message, .. } = result.err().unwrap_or(ErrorCode::None.into());
             let partition = PartitionData::default().with_partition_index(id.1.0).with_error_code(code.code());
@@ -104,26 +100,4 @@ fn serve_member(broker: &Arc<Broker>, call: Call<'_>, request: &ShareAcknowledge
             .with_acquisition_lock_timeout_ms(lock_ms)
             .with_responses(by_topic(partitions).into_iter().map(topic).collect())
     }))
-}
-
-fn serve_commands(broker: &Arc<Broker>, call: Call<'_>, request: &ShareAcknowledgeRequest) -> Served {
-    let commands = queue::commands_of(request).ok_or(ErrorCode::InvalidRequest)?;
-    let claims_to_be_broker = request.unknown_tagged_fields.contains_key(&tags::QUEUE_PROOF);
-    if claims_to_be_broker {
-        queues::check_broker(broker, &call.rights, call.connection, &request.unknown_tagged_fields)?;
-    }
-    let rights = Some(call.rights).filter(|_| !claims_to_be_broker);
-    Ok(Outcome::LaterAlone(Box::pin(queues::serve_commands(broker.clone(), rights, commands))))
-}
-
-fn serve_state_calls(broker: &Arc<Broker>, call: &Call<'_>, request: &ShareAcknowledgeRequest) -> Served {
-    let fields = &request.unknown_tagged_fields;
-    queues::check_broker(broker, &call.rights, call.connection, fields)?;
-    Ok(Outcome::begun(queues::serve_state_calls(broker.clone(), &fields[&tags::QUEUE_CALLS])))
-}
-
-fn serve_stream_call(broker: &Arc<Broker>, call: &Call<'_>, request: &ShareAcknowledgeRequest) -> Served {
-    let fields = &request.unknown_tagged_fields;
-    queues::check_broker(broker, &call.rights, call.connection, fields)?;
-    Ok(Outcome::later(streams::serve_call(broker.clone(), &fields[&tags::STREAM_CALL])))
 }

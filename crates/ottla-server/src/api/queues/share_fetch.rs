@@ -84,23 +84,24 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> O
         )
     });
     let acks = acknowledgements(batches, request.is_renew_ack());
-    let (broker, closes, Call { rights, memory, .. }) =
-        (broker.clone(), request.share_session_epoch == FINAL_EPOCH, call);
+    let host = broker.queues.clone();
+    let closes = request.share_session_epoch == FINAL_EPOCH;
+    let Call { rights, memory, .. } = call;
     let opens = request.share_session_epoch == INITIAL_EPOCH;
     let delivery_limit = request
         .unknown_tagged_fields
         .contains_key(&tags::DELIVERY_LIMIT)
         .then(|| (tags::DELIVERY_LIMIT, Bytes::copy_from_slice(&terms.settings.delivery_count_limit.to_be_bytes())));
     Outcome::begun(async move {
-        let mut acknowledged = queues::acknowledge(&broker, &rights, &session, acks, false).await;
+        let mut acknowledged = queues::acknowledge(&host, &rights, &session, acks, false).await;
         drop(memory);
         let mut fetched = Fetched::default();
         if closes {
-            acknowledged.close(&broker, &session);
+            acknowledged.close(&host, &session);
         } else if terms.records_max > 0 || !terms.added.is_empty() {
-            fetched = queues::fetch(&broker, &rights, &session, &terms, &acknowledged).await;
+            fetched = queues::fetch(&host, &rights, &session, &terms, &acknowledged).await;
         }
-        let deadline = timer::now() + queues::wait_max(&broker);
+        let deadline = timer::now() + queues::wait_max(&host);
         let acknowledged = acknowledged.confirmed(deadline).await;
         fetched.confirm(deadline).await;
 
@@ -115,7 +116,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> O
             (partition.acknowledge_error_code, partition.acknowledge_error_message) =
                 (code.code(), message.map(wire::text));
         }
-        for (id, result) in fetched.deliver(&broker, &rights, &session) {
+        for (id, result) in fetched.deliver(&host, &rights, &session) {
             let partition = entry(&mut partitions, id);
             match result {
                 Ok((records, acquired)) => {
@@ -168,7 +169,7 @@ fn open(
     let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes);
     let records_max = if bytes_max == 0 { 0 } else { u64::try_from(request.max_records).unwrap_or(0) };
     let mut terms = FetchTerms {
-        settings: queues::settings_of(broker, member.0),
+        settings: queues::settings_of(&broker.queues, member.0),
         records_max,
         rounds_up: request.acquire_mode() != RECORD_LIMIT,
         bytes_max: bytes_max.min(call.fetch_bytes_max(&broker.quotas)).max(1),

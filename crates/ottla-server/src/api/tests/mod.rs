@@ -5,5 +5,5 @@ pub(crate) mod docs;
 mod fetch_session;
 mod pipelining;
 mod replica_fetch;
-mod reports;
+pub(super) mod reports;
 mod requests;

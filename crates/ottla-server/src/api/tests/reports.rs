@@ -7,10 +7,10 @@ use ottla_protocol::{BrokerProof, ErrorCode, ForwardedClient, Response};
 
 use crate::testing::{TestBroker, connection_to, run};
 
-const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+pub(crate) const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 /// A broker of a cluster, and a proof that is made with the cluster's secret.
-async fn clustered(overrides: &[&str]) -> (TestBroker, BrokerProof) {
+pub(crate) async fn clustered(overrides: &[&str]) -> (TestBroker, BrokerProof) {
     let broker = TestBroker::start(overrides).await;
     broker.upgrade().await;
     broker.apply_metadata();
@@ -18,7 +18,7 @@ async fn clustered(overrides: &[&str]) -> (TestBroker, BrokerProof) {
     (broker, proof)
 }
 
-fn proof_of_another_cluster() -> BrokerProof {
+pub(crate) fn proof_of_another_cluster() -> BrokerProof {
     BrokerProof::new(&[0; 32], 1, 1)
 }
 

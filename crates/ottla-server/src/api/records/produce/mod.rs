@@ -36,6 +36,7 @@ use self::transaction::Transaction;
 use crate::api::access::Access;
 use crate::api::common::current_leaders::{CurrentLeaders, is_due};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+use crate::api::internal_calls::{check_broker, is_proven};
 
 pub(crate) struct Produce;
 
@@ -51,7 +52,7 @@ impl Handler for Produce {
     }
 
     fn is_from_broker(broker: &Broker, request: &ProduceRequest) -> bool {
-        queues::is_proven(&broker.cluster, &request.unknown_tagged_fields)
+        is_proven(&broker.cluster, &request.unknown_tagged_fields)
     }
 
     fn name_leaders(response: &mut ProduceResponse, version: i16, mut leaders: CurrentLeaders) {
@@ -131,7 +132,8 @@ struct ResponseOffsets {
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outcome<ProduceResponse> {
     if request.unknown_tagged_fields.contains_key(&tags::QUEUE_PROOF) {
-        return Outcome::later(queues::serve_letters(broker, &call.rights, call.connection, call.memory, request));
+        let authorized = check_broker(&broker.cluster, &call, &request.unknown_tagged_fields);
+        return Outcome::later(queues::serve_dead_letters(broker.queues.clone(), authorized, request, call.memory));
     }
     let ProduceRequest { acks, timeout_ms, topic_data, transactional_id, .. } = request;
     let topics: Vec<_> = topic_data.into_iter().map(|data| TopicOutcome::new(broker, &call, data)).collect();
@@ -178,7 +180,7 @@ impl ProduceProgress {
                 if let Some(partition) = &self.loading {
                     let wait = deadline.saturating_duration_since(timer::now());
                     // If the time is up, the append fails and the producer retries.
-                    let _ = timer::timeout(wait, streams::await_load(&broker, partition)).await;
+                    let _ = timer::timeout(wait, streams::await_load(&broker.streams, partition)).await;
                 }
                 let of_job = broker.clone();
                 let append_rest = move || (self.append(&of_job, || false), self);

@@ -1,4 +1,4 @@
-//! [`LedStream`]: the inbox of a stream that this broker leads, through which clients reach its task.
+//! [`LeaderStream`]: the inbox of a stream that this broker leads, through which clients reach its task.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,8 +13,8 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot};
 
 use super::watchers::Watcher;
-use super::{driver, errors, rights};
-use crate::{Broker, queues};
+use super::{Streams, driver, errors, rights};
+use crate::queues;
 
 /// Commands of one client for one stream.
 #[derive(Clone)]
@@ -53,12 +53,12 @@ pub(super) struct Submitted {
 }
 
 /// A stream in one leader epoch.
-pub(super) struct LedStream {
+pub(super) struct LeaderStream {
     pub(super) partition: Arc<Partition>,
     pub(super) leader_epoch: LeaderEpoch,
     /// `None` once the task has ended.
     inbox: Mutex<Option<Inbox>>,
-    pub(super) has_mail: Notify,
+    pub(super) inbox_notify: Notify,
 }
 
 /// Every item has a client that waits for it, which bounds the lists.
@@ -84,25 +84,26 @@ impl Done {
     }
 }
 
-impl LedStream {
+impl LeaderStream {
     /// The stream of a partition that this broker leads. The first call in a leader epoch begins to load it.
-    pub(super) fn open(broker: &Arc<Broker>, id: PartitionId) -> Result<Arc<LedStream>, Fault> {
-        let partition = broker.partitions.get_by_id(id.0, id.1).map_err(|_| Fault::Unavailable)?;
-        let mut all = broker.streams.led.lock();
+    pub(super) fn open(streams: &Arc<Streams>, id: PartitionId) -> Result<Arc<LeaderStream>, Fault> {
+        let partition = streams.partitions.get_by_id(id.0, id.1).map_err(|_| Fault::Unavailable)?;
+        let mut all = streams.leaders.lock();
         let leader_epoch = partition.leader_epoch().map_err(|_| Fault::Unavailable)?;
-        let is_current =
-            |led: &&Arc<LedStream>| led.leader_epoch == leader_epoch && Arc::ptr_eq(&led.partition, &partition);
-        if let Some(led) = all.get(&id).filter(is_current) {
-            return Ok(led.clone());
+        let is_current = |leader: &&Arc<LeaderStream>| {
+            leader.leader_epoch == leader_epoch && Arc::ptr_eq(&leader.partition, &partition)
+        };
+        if let Some(leader) = all.get(&id).filter(is_current) {
+            return Ok(leader.clone());
         }
-        check_enabled(broker).map_err(Fault::Rejected)?;
+        check_enabled(streams).map_err(Fault::Rejected)?;
         let inbox = Mutex::new(Some(Inbox::default()));
-        let led = Arc::new(LedStream { partition, leader_epoch, inbox, has_mail: Notify::new() });
-        all.insert(id, led.clone());
+        let leader = Arc::new(LeaderStream { partition, leader_epoch, inbox, inbox_notify: Notify::new() });
+        all.insert(id, leader.clone());
         drop(all);
         // On the thread of its clients, the task takes the commands of all that are ready in one turn.
-        broker.inter_broker.scope.spawn_on(&Handle::current(), driver::run(broker.clone(), led.clone()));
-        Ok(led)
+        streams.inter_broker.scope.spawn_on(&Handle::current(), driver::run(streams.clone(), leader.clone()));
+        Ok(leader)
     }
 
     /// Runs `work`. The stream's task sets the deadline.
@@ -133,7 +134,7 @@ impl LedStream {
         (self.partition.topic_id(), self.partition.topic_partition().partition)
     }
 
-    pub(super) fn is_leader(&self) -> bool {
+    pub(super) fn is_current(&self) -> bool {
         self.partition.leader_epoch().is_ok_and(|leader_epoch| leader_epoch == self.leader_epoch)
     }
 
@@ -168,8 +169,8 @@ impl LedStream {
     }
 
     /// Ends the stream, so that the next command loads it again. Work that has not run gets `fault`.
-    pub(super) fn close(self: &Arc<Self>, broker: &Broker, fault: &Fault) {
-        let mut all = broker.streams.led.lock();
+    pub(super) fn close(self: &Arc<Self>, streams: &Streams, fault: &Fault) {
+        let mut all = streams.leaders.lock();
         if all.get(&self.id()).is_some_and(|current| Arc::ptr_eq(current, self)) {
             all.remove(&self.id());
         }
@@ -180,7 +181,7 @@ impl LedStream {
 
     fn post(&self, add: impl FnOnce(&mut Inbox)) -> Result<(), Fault> {
         self.inbox.lock().as_mut().map(add).ok_or(Fault::Unavailable)?;
-        self.has_mail.notify_one();
+        self.inbox_notify.notify_one();
         Ok(())
     }
 }
@@ -193,16 +194,16 @@ impl Submitted {
 }
 
 /// If appends to `partition` need the last ID of its stream, waits until that is loaded, or has failed to load.
-pub async fn await_load(broker: &Arc<Broker>, partition: &Partition) {
+pub async fn await_load(streams: &Arc<Streams>, partition: &Partition) {
     if partition.config().is_stream
-        && let Ok(led) = LedStream::open(broker, (partition.topic_id(), partition.topic_partition().partition))
+        && let Ok(leader) = LeaderStream::open(streams, (partition.topic_id(), partition.topic_partition().partition))
     {
         // The caller's next append finds out which.
-        let _ = led.run(Work::none()).await;
+        let _ = leader.run(Work::none()).await;
     }
 }
 
 /// Checks that all nodes of the cluster know `__queue_state`, and so streams.
-pub(super) fn check_enabled(broker: &Broker) -> Result<(), Error> {
-    queues::check_enabled(&broker.image()).map_err(|_| errors::not_upgraded())
+pub(super) fn check_enabled(streams: &Streams) -> Result<(), Error> {
+    queues::check_enabled(&streams.cluster.image()).map_err(|_| errors::not_upgraded())
 }

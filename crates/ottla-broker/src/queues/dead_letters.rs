@@ -1,7 +1,8 @@
-//! Dead letters (KIP-1191). A record is first *dying* durably, then its letter is appended with `acks=all`, and only then is it finished.
-//! So a crash may write a letter twice, and never loses one.
+//! Dead letters (KIP-1191). A record is first *DLQ-pending* durably, then its letter is appended with `acks=all`, and
+//! only then is it finished. So a crash may write a letter twice, and never loses one.
 //!
-//! Letters for another broker travel in a Produce with the sender's proof, because they need no ACL and may be of any size.
+//! Letters for another broker travel in a Produce with the sender's proof, because they need no ACL and may be of any
+//! size.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,23 +12,21 @@ use futures_util::future::join_all;
 use ottla_base::{Lane, Offset, PartitionIndex, Timestamp, queue_headers};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::Image;
-use ottla_net::{offload, timer};
+use ottla_net::{Backoff, MemoryPermit, timer};
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use ottla_protocol::messages::{ProduceRequest, ProduceResponse};
 use ottla_protocol::{ErrorCode, queue};
-use ottla_queue::{Cause, Dying};
+use ottla_queue::{Cause, DlqPending};
 use ottla_records::{Batch, BatchBuilder, Compression, Record, batches};
 use ottla_replica::Isolation;
 
-use super::driver::Retries;
-use super::led::LedQueues;
-use super::status::follow_log_start;
-use super::{check_broker, settings_of, wait_max};
+use super::leader::LeaderQueues;
+use super::measure::follow_log_start;
+use super::{Queues, settings_of, wait_max};
 use crate::cluster::links::BatchedRequest;
 use crate::error::Failure;
-use crate::partitions::acknowledged;
-use crate::{Broker, ClusterView, wire};
+use crate::{ClusterView, wire};
 
 /// The most letters in a batch, and the size at which it is closed.
 const LETTERS_MAX: usize = 1000;
@@ -44,37 +43,37 @@ const DROPPED_HEADERS: [&str; 4] =
 const HEADER_PREFIX: &str = "__dlq.errors.";
 
 /// A batch of letters for one partition.
-pub(super) struct Letters {
+pub(super) struct DeadLetters {
     to: PartitionId,
     batch: Bytes,
 }
 
-/// The letters of some dying records.
+/// The letters of some DLQ-pending records.
 struct Composed {
     batch: Option<Batch>,
     /// The records, each with true if it has a letter, and false if it is a marker or compaction has removed it.
     handled: Vec<(Offset, bool)>,
 }
 
-/// Writes the letters of all dying records. Never returns.
-pub(super) async fn write_letters(broker: &Arc<Broker>, led: &Arc<LedQueues>) {
+/// Writes the letters of all DLQ-pending records. Never returns.
+pub(super) async fn write_dead_letters(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) {
     loop {
-        led.letters_are_due.notified().await;
-        let mut retries = Retries::new();
+        leader.dlq_notify.notified().await;
+        let mut backoff = Backoff::default();
         loop {
-            let groups = led.with_queues(|queues, _| {
-                let with_dying = queues.iter_mut().filter(|(_, queue)| queue.counts().dying > 0);
-                with_dying.map(|(group_id, _)| group_id.clone()).collect::<Vec<_>>()
+            let groups = leader.with_queues(|queues, _| {
+                let with_dlq_pending = queues.iter_mut().filter(|(_, queue)| queue.counts().dlq_pending > 0);
+                with_dlq_pending.map(|(group_id, _)| group_id.clone()).collect::<Vec<_>>()
             });
             let Some(groups) = groups.filter(|groups| !groups.is_empty()) else { break };
-            let results = join_all(groups.iter().map(|group_id| bury(broker, led, group_id))).await;
+            let results = join_all(groups.iter().map(|group_id| write_batch(host, leader, group_id))).await;
             let failed = groups.iter().zip(&results).find_map(|(group, result)| Some((group, result.as_ref().err()?)));
             match failed {
-                None => retries = Retries::new(),
-                Some((group, failure)) if retries.should_warn() => tracing::warn!(
+                None => backoff = Backoff::default(),
+                Some((group, failure)) if backoff.should_warn() => tracing::warn!(
                     code = "dead-letters-failed",
                     %group,
-                    partition = %led.partition.topic_partition(),
+                    partition = %leader.partition.topic_partition(),
                     error = ?failure.code,
                     cause = failure.message,
                     "failed to write dead letters; keeping the records and retrying"
@@ -82,69 +81,64 @@ pub(super) async fn write_letters(broker: &Arc<Broker>, led: &Arc<LedQueues>) {
                 Some(_) => (),
             }
             if results.iter().all(Result::is_err) {
-                retries.pause().await;
+                backoff.wait().await;
             }
         }
     }
 }
 
-/// Serves a Produce that has the proof of a broker.
-pub fn serve_letters(
-    broker: &Arc<Broker>,
-    rights: &ottla_security::acl::Rights,
-    connection: &ottla_net::ConnectionInfo,
-    memory: ottla_net::MemoryPermit,
+/// Serves a Produce that claims to come from a broker. `authorized` is the result of checking that.
+pub async fn serve_dead_letters(
+    host: Arc<Queues>,
+    authorized: Result<(), ErrorCode>,
     request: ProduceRequest,
-) -> impl Future<Output = ProduceResponse> + use<> {
-    let is_broker = check_broker(broker, rights, connection, &request.unknown_tagged_fields);
-    let broker = broker.clone();
-    async move {
-        let serve = async |topic: TopicProduceData| {
-            let mut responses = Vec::new();
-            for PartitionProduceData { index, records, .. } in topic.partition_data {
-                let appended = async {
-                    is_broker?;
-                    let topic_id = wire::named_topic_id(topic.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
-                    append(
-                        &broker,
-                        Letters { to: (topic_id, PartitionIndex(index)), batch: records.unwrap_or_default() },
-                    )
-                    .await
-                };
-                let Failure { code, message, .. } = appended.await.err().unwrap_or(ErrorCode::None.into());
-                let response = PartitionProduceResponse::default().with_index(index).with_error_code(code.code());
-                responses.push(response.with_error_message(message.map(wire::text)));
-            }
-            TopicProduceResponse::default().with_topic_id(topic.topic_id).with_partition_responses(responses)
-        };
-        let responses = join_all(request.topic_data.into_iter().map(serve)).await;
-        drop(memory);
-        ProduceResponse::default().with_responses(responses)
-    }
+    memory: MemoryPermit,
+) -> ProduceResponse {
+    let serve = async |topic: TopicProduceData| {
+        let mut responses = Vec::new();
+        for PartitionProduceData { index, records, .. } in topic.partition_data {
+            let appended = async {
+                authorized?;
+                let topic_id = wire::named_topic_id(topic.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+                let to = (topic_id, PartitionIndex(index));
+                append(&host, DeadLetters { to, batch: records.unwrap_or_default() }).await
+            };
+            let Failure { code, message, .. } = appended.await.err().unwrap_or(ErrorCode::None.into());
+            let response = PartitionProduceResponse::default().with_index(index).with_error_code(code.code());
+            responses.push(response.with_error_message(message.map(wire::text)));
+        }
+        TopicProduceResponse::default().with_topic_id(topic.topic_id).with_partition_responses(responses)
+    };
+    let responses = join_all(request.topic_data.into_iter().map(serve)).await;
+    drop(memory);
+    ProduceResponse::default().with_responses(responses)
 }
 
-/// Writes the letters of a group's first dying records, and finishes those.
-async fn bury(broker: &Arc<Broker>, led: &Arc<LedQueues>, group_id: &Arc<str>) -> Result<(), Failure> {
-    let (rewinds, settings) = (led.rewinds(), settings_of(broker, group_id));
+/// Writes the letters of a group's first DLQ-pending records, and finishes those.
+async fn write_batch(host: &Arc<Queues>, leader: &Arc<LeaderQueues>, group_id: &Arc<str>) -> Result<(), Failure> {
+    let rewinds = leader.rewinds();
+    let settings = settings_of(host, group_id);
     let Some(topic) = settings.dead_letter_topic else {
-        led.with_queue(group_id, |queue, _| queue.archive_dying());
-        led.write().request();
+        leader.with_queue(group_id, |queue, _| queue.archive_dlq_pending());
+        leader.write().request();
         return Ok(());
     };
-    let to = target(&broker.image(), &topic, led.id())?;
-    let dying = led.with_queue(group_id, |queue, _| queue.dying().take(LETTERS_MAX).collect::<Vec<_>>());
+    let to = target(&host.cluster.image(), &topic, leader.id())?;
+    let pending = leader.with_queue(group_id, |queue, _| queue.dlq_pending().take(LETTERS_MAX).collect::<Vec<_>>());
     // Until this is durable, a failover may bring the records back, and a member may still accept them.
-    led.write().confirmed(timer::now() + wait_max(broker)).await?;
-    let (of_led, of_group) = (led.clone(), group_id.clone());
-    let write = move || compose(&of_led, &of_group, &dying.unwrap_or_default(), settings.copies_dead_letters);
-    let Composed { batch, handled } = offload(&**broker.workers(), Lane::ColdRead, write).await?;
-    if let Some(batch) = batch {
-        send(broker, Letters { to, batch: batch.bytes() }).await?;
-    }
-    led.with_dying(group_id, rewinds, |queue| {
-        handled.into_iter().for_each(|(offset, has_letter)| queue.bury(offset, has_letter));
+    leader.write().confirmed(timer::now() + wait_max(host)).await?;
+    let group = group_id.clone();
+    let composed = host.offload(Lane::ColdRead, leader, move |_, leader| {
+        compose(leader, &group, &pending.unwrap_or_default(), settings.copies_dead_letters)
     });
-    led.write().request();
+    let Composed { batch, handled } = composed.await?;
+    if let Some(batch) = batch {
+        send(host, DeadLetters { to, batch: batch.bytes() }).await?;
+    }
+    leader.with_dlq_pending(group_id, rewinds, |queue| {
+        handled.into_iter().for_each(|(offset, has_letter)| queue.archive(offset, has_letter));
+    });
+    leader.write().request();
     Ok(())
 }
 
@@ -159,14 +153,21 @@ fn target(image: &Image, topic: &str, source: PartitionId) -> Result<PartitionId
     Ok((topic.topic_id, PartitionIndex(source.1.0 % count)))
 }
 
-/// Writes the letters of as many of `dying` as fit in a batch. Blocks.
-fn compose(led: &LedQueues, group_id: &str, dying: &[Dying], copies_records: bool) -> Result<Composed, Failure> {
-    let (partition, now) = (&led.partition, led.now().wall);
+/// Writes the letters of as many of `pending` as fit in a batch. Blocks.
+fn compose(
+    leader: &LeaderQueues,
+    group_id: &str,
+    pending: &[DlqPending],
+    copies_records: bool,
+) -> Result<Composed, Failure> {
+    let partition = &leader.partition;
+    let now = leader.now().wall;
     // If the log start has passed one of the records, the read fails, and the next attempt is without it.
-    follow_log_start(led, group_id);
+    follow_log_start(leader, group_id);
     // A record that was small enough for its topic only when compressed must not grow beyond a segment.
-    let (mut letters, mut handled) = (BatchBuilder::new(Compression::Lz4), Vec::new());
-    let mut rest = dying;
+    let mut letters = BatchBuilder::new(Compression::Lz4);
+    let mut handled = Vec::new();
+    let mut rest = pending;
     while let Some(first) = rest.first().filter(|_| letters.size_in_bytes() < BATCH_BYTES) {
         let (bytes, _) = partition.read_batches(first.offset..first.offset + 1, 0, Isolation::ReadUncommitted)?;
         let batch =
@@ -183,7 +184,7 @@ fn compose(led: &LedQueues, group_id: &str, dying: &[Dying], copies_records: boo
             if let Some(record) = &record {
                 append_letter(
                     &mut letters,
-                    &source_headers(led, group_id, wanted),
+                    &source_headers(leader, group_id, wanted),
                     copies_records.then_some(record),
                     now,
                 );
@@ -196,20 +197,20 @@ fn compose(led: &LedQueues, group_id: &str, dying: &[Dying], copies_records: boo
 }
 
 /// Kafka's headers of a letter, and the id of its source topic. The messages are Kafka's too.
-fn source_headers(led: &LedQueues, group_id: &str, dying: &Dying) -> Vec<(String, String)> {
-    let source = led.partition.topic_partition();
-    let message = match dying.cause {
+fn source_headers(leader: &LeaderQueues, group_id: &str, pending: &DlqPending) -> Vec<(String, String)> {
+    let source = leader.partition.topic_partition();
+    let message = match pending.cause {
         Cause::Rejected => "Offset rejected by client.",
         Cause::Exhausted => "Offset delivery count exceeded the threshold.",
     };
     let headers = [
         ("topic", source.topic.to_string()),
         ("partition", source.partition.0.to_string()),
-        ("offset", dying.offset.to_string()),
+        ("offset", pending.offset.to_string()),
         ("group", group_id.to_owned()),
-        ("delivery.count", dying.delivery_count.to_string()),
+        ("delivery.count", pending.delivery_count.to_string()),
         ("message", message.to_owned()),
-        ("topic.id", led.partition.topic_id().0.to_string()),
+        ("topic.id", leader.partition.topic_id().0.to_string()),
     ];
     headers.into_iter().map(|(name, value)| (format!("{HEADER_PREFIX}{name}"), value)).collect()
 }
@@ -225,40 +226,32 @@ fn append_letter(letters: &mut BatchBuilder, source: &[(String, String)], record
     letters.append_with_any_headers(now, key, value, &headers);
 }
 
-async fn send(broker: &Arc<Broker>, letters: Letters) -> Result<(), Failure> {
-    let (topic_id, index) = letters.to;
-    let leader = move |image: &Image| image.partition(topic_id, index)?.leader;
-    let to = leader(&broker.image()).ok_or(ErrorCode::LeaderNotAvailable)?;
-    if to == broker.broker_id() {
-        return append(broker, letters).await;
+async fn send(host: &Arc<Queues>, letters: DeadLetters) -> Result<(), Failure> {
+    let id = letters.to;
+    let to = host.cluster.leader_of(id).ok_or(ErrorCode::LeaderNotAvailable)?;
+    if to == host.cluster.broker_id() {
+        return append(host, letters).await;
     }
     tokio::select! {
         biased;
-        result = broker.queues.letter_links.send(to, letters) => result.ok_or(ErrorCode::NetworkException)?,
-        () = broker.cluster.published().satisfies(move |image| leader(image) != Some(to)) => {
-            Err(ErrorCode::NotLeaderOrFollower.into())
-        }
+        result = host.dlq_links.send(to, letters) => result.ok_or(ErrorCode::NetworkException)?,
+        () = host.cluster.leader_changes(id, to) => Err(ErrorCode::NotLeaderOrFollower.into()),
     }
 }
 
 /// Appends `letters` to a partition that this broker leads, and waits for its in-sync replicas.
-async fn append(broker: &Arc<Broker>, Letters { to, batch }: Letters) -> Result<(), Failure> {
-    let partition = broker.partitions.get_by_id(to.0, to.1)?;
+async fn append(host: &Arc<Queues>, DeadLetters { to, batch }: DeadLetters) -> Result<(), Failure> {
+    let partition = host.partitions.get_by_id(to.0, to.1)?;
     if !partition.config().queue.takes_dead_letters {
         return Err(Failure::new(
             ErrorCode::PolicyViolation,
             "the topic lacks errors.deadletterqueue.group.enable=true",
         ));
     }
-    crate::streams::await_load(broker, &partition).await;
-    let (of_job, now) = (partition.clone(), broker.clock().wall());
-    let appended = offload(&**broker.workers(), Lane::Append, move || of_job.append_dead_letters(batch, now)).await?;
-    timer::timeout(APPEND_MAX, acknowledged(&partition, &appended))
-        .await
-        .unwrap_or(Err(ErrorCode::RequestTimedOut.into()))
+    host.appender.append(partition, APPEND_MAX, move |partition, now| partition.append_dead_letters(batch, now)).await
 }
 
-impl BatchedRequest for Letters {
+impl BatchedRequest for DeadLetters {
     type Request = ProduceRequest;
     type Reply = Result<(), Failure>;
 
@@ -270,8 +263,8 @@ impl BatchedRequest for Letters {
         self.batch.len()
     }
 
-    fn request(items: &[Letters], cluster: &ClusterView, _: u64) -> Option<ProduceRequest> {
-        let topic = |Letters { to, batch }: &Letters| {
+    fn request(items: &[DeadLetters], cluster: &ClusterView, _: u64) -> Option<ProduceRequest> {
+        let topic = |DeadLetters { to, batch }: &DeadLetters| {
             let partition = PartitionProduceData::default().with_index(to.1.0).with_records(Some(batch.clone()));
             TopicProduceData::default().with_topic_id(wire::topic_id(to.0)).with_partition_data(vec![partition])
         };
@@ -280,7 +273,7 @@ impl BatchedRequest for Letters {
         Some(request)
     }
 
-    fn replies(_: &[Letters], response: &ProduceResponse) -> Vec<Result<(), Failure>> {
+    fn replies(_: &[DeadLetters], response: &ProduceResponse) -> Vec<Result<(), Failure>> {
         let result = |partition: &PartitionProduceResponse| match ErrorCode::from_code(partition.error_code) {
             Some(ErrorCode::None) => Ok(()),
             code => {

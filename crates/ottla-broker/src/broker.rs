@@ -21,6 +21,7 @@ use crate::cluster::lost_leaders::LostLeaders;
 use crate::configs::ConfigManager;
 use crate::coordinators::{Query, ReplicaWriter};
 use crate::fetch::FetchState;
+use crate::groups::ShareGroups;
 use crate::internal_append::InternalAppender;
 use crate::metrics::request_errors::RequestErrors;
 use crate::metrics::request_times::RequestTimes;
@@ -62,6 +63,8 @@ pub struct Broker {
     pub coordinators: Arc<Coordinators>,
     /// Producer ids, verification and markers.
     pub transactions: Arc<Transactions>,
+    /// Creates and deletes the queues of the share groups that this broker coordinates.
+    pub share_groups: ShareGroups,
     /// The progress of share groups in the partitions that this broker leads.
     pub queues: Arc<Queues>,
     /// The Redis streams that this broker leads.
@@ -73,9 +76,9 @@ pub struct Broker {
     /// The metrics that clients have pushed.
     pub telemetry: Telemetry,
     /// The durations and errors of requests.
-    pub request_metrics: RequestMetrics,
+    pub request_metrics: Arc<RequestMetrics>,
     /// The lag of groups, and the history of the traffic.
-    pub reports: Reports,
+    pub reports: Arc<Reports>,
     appender: InternalAppender,
     clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
@@ -122,23 +125,30 @@ impl Broker {
             Arc::new(Streams::new(&parts, &inter_broker, state_store.clone(), topic_creator.clone(), quotas.clone()));
         let appender =
             InternalAppender { streams: streams.clone(), clock: parts.clock.clone(), workers: parts.workers.clone() };
+        let queues = Arc::new(Queues::new(&parts, &inter_broker, state_store.clone(), appender.clone()));
+        let times = RequestTimes::new(parts.served_apis.clone());
+        let request_metrics = Arc::new(RequestMetrics { times, errors: RequestErrors::default() });
+        let reports = Reports::new(&parts, &inter_broker, queues.clone(), streams.clone(), request_metrics.clone());
         Broker {
             config_manager: ConfigManager::new(&parts),
             fetch: Arc::new(FetchState::new(&parts)),
             transactions: Arc::new(Transactions::new(&parts, &inter_broker)),
-            queues: Arc::new(Queues::new(&parts, &inter_broker, state_store.clone(), appender.clone())),
             telemetry: Telemetry::default(),
-            reports: Reports::new(&inter_broker, parts.clock.now()),
-            request_metrics: RequestMetrics {
-                times: RequestTimes::new(parts.served_apis),
-                errors: RequestErrors::default(),
+            share_groups: ShareGroups {
+                cluster: parts.cluster.clone(),
+                coordinators: parts.coordinators.clone(),
+                queues: queues.clone(),
+                workers: parts.workers.clone(),
             },
+            reports: Arc::new(reports),
             liveness: BrokerLiveness { known_brokers: KnownBrokers::default(), lost_leaders: parts.lost_leaders },
             inter_broker,
             topic_creator,
             quotas,
             state_store,
+            queues,
             streams,
+            request_metrics,
             appender,
             config: parts.config,
             cluster: parts.cluster,

@@ -69,7 +69,7 @@ pub(crate) fn start(
     }));
     context.scope.spawn(broker.quotas.follow_metadata());
     context.scope.spawn(ottla_broker::load_job_queues(broker.queues.clone()));
-    replication.scope.spawn(ottla_broker::tend_queues(broker.clone()));
+    replication.scope.spawn(ottla_broker::tend_queues(broker.share_groups.clone()));
     for thread in &*replication.threads {
         thread.spawn(ottla_broker::end_transactions(broker.transactions.clone()));
     }
@@ -91,6 +91,6 @@ pub(crate) fn start_reports(context: &NodeContext, broker: &Arc<Broker>, listene
     broker.reports.show_clients(listeners.acceptor.clients());
     // The console of another node may show it, so `auto` keeps it too.
     if context.settings.node.process_roles.broker && context.settings.console.access != "off" {
-        context.scope.spawn(ottla_broker::keep_history(broker.clone()));
+        context.scope.spawn(ottla_broker::keep_history(broker.reports.clone()));
     }
 }

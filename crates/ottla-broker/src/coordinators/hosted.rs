@@ -76,7 +76,8 @@ impl<C: Coordinator> Hosted<C> {
     /// A shard that begins to load with [`Hosted::run`].
     pub(super) fn new(leadership: Leadership, clock: Arc<dyn Clock>) -> Hosted<C> {
         let state = Mutex::new(State::Loading(Vec::new()));
-        let (deadline, is_loading) = (watch::Sender::new(None), watch::Sender::new(true));
+        let deadline = watch::Sender::new(None);
+        let is_loading = watch::Sender::new(true);
         Hosted { leadership, clock, state, deadline, is_loading }
     }
 
@@ -90,7 +91,8 @@ impl<C: Coordinator> Hosted<C> {
         let mut deadline = self.deadline.subscribe();
         let backoff = Backoff::new(RELOAD_PAUSE_MIN, RELOAD_PAUSE_MAX);
         for failures in 0.. {
-            let (hosted, shared) = (self.clone(), shared.clone());
+            let hosted = self.clone();
+            let shared = shared.clone();
             let has_failed = offload(&*workers, Lane::Background, move || hosted.load(&shared)).await;
             // Only its end changes the deadline of a shard that is not loaded.
             if !has_failed || timer::timeout(backoff.delay_after(failures), deadline.changed()).await.is_ok() {
@@ -104,7 +106,8 @@ impl<C: Coordinator> Hosted<C> {
             tokio::select! {
                 biased;
                 changed = deadline.changed() => changed.expect("this task holds the sender"),
-                // The work at a deadline may append records. A worker does it, so that a disk that hangs does not block this thread.
+                // The work at a deadline may append records. A worker does it, so that a disk that hangs does not block
+                // this thread.
                 () = timer::sleep(wait) => {
                     let hosted = self.clone();
                     offload(&*workers, Lane::Groups, move || hosted.on_time()).await;

@@ -17,5 +17,4 @@ mod queue_work;
 pub use cluster::compile_expression;
 pub(crate) use hosted::{GroupCoordinator, GroupSettings};
 pub use markers::write_marker;
-pub use queue_work::tend_queues;
-pub use queue_work::{CHANGE_WAIT_MAX, command_leaders, queues_deleted};
+pub use queue_work::{CHANGE_WAIT_MAX, ShareGroups, command_leaders, queues_deleted, tend_queues};

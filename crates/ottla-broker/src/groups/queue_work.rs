@@ -1,4 +1,5 @@
-//! [`tend_queues`]: has the partitions' leaders create and delete the queues of the share groups that this node coordinates.
+//! [`tend_queues`]: has the partitions' leaders create and delete the queues of the share groups that this node
+//! coordinates.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +7,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use ottla_base::{Lane, Offset, PartitionIndex, TopicId};
+use ottla_base::{Lane, Offset, PartitionIndex, TopicId, Workers};
 use ottla_coordinator::{QueueChange, QueueWork};
 use ottla_metadata::Image;
 use ottla_net::{Backoff, offload, timer};
@@ -16,10 +17,10 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::hosted::HostedShard;
-use crate::Broker;
 use crate::coordinators::{Leadership, Query};
 use crate::error::Failure;
 use crate::queues::run_commands;
+use crate::{ClusterView, Coordinators, Queues};
 
 /// The pause after commands that have failed. It doubles with each further attempt, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -28,10 +29,21 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The least time between two searches for added partitions, each of which visits all topics.
 const SEARCH_PAUSE: Duration = Duration::from_millis(100);
 
-/// The longest time that a request waits for changes to queues. The requests have no timeout of their own, and clients give up after 30 s.
+/// The longest time that a request waits for changes to queues. The requests have no timeout of their own, and clients
+/// time out after 30 s.
 pub const CHANGE_WAIT_MAX: Duration = Duration::from_secs(20);
 
-/// The groups that have work for leaders, and that [`tend_queues`] has not taken yet. A shard asks for one task for a group at a time.
+/// The service that keeps the queues in step with the share groups that this node coordinates.
+#[derive(Clone)]
+pub struct ShareGroups {
+    pub(crate) cluster: ClusterView,
+    pub(crate) coordinators: Arc<Coordinators>,
+    pub(crate) queues: Arc<Queues>,
+    pub(crate) workers: Arc<dyn Workers>,
+}
+
+/// The groups that have work for leaders, and that [`tend_queues`] has not taken yet. A shard asks for one task for a
+/// group at a time.
 #[derive(Debug, Default)]
 pub(super) struct QueueTasks {
     untaken: Mutex<Vec<(Arc<str>, Leadership)>>,
@@ -54,35 +66,35 @@ impl QueueTasks {
     }
 }
 
-/// Does the work that the share groups of `broker` have for leaders, each group at its own pace. Never returns.
-pub async fn tend_queues(broker: Arc<Broker>) {
-    tokio::join!(run_tasks(&broker), follow_added_partitions(&broker));
+/// Does the work that the share groups of this node have for leaders, each group at its own pace. Never returns.
+pub async fn tend_queues(service: ShareGroups) {
+    tokio::join!(run_tasks(&service), follow_added_partitions(&service));
 }
 
 /// Has the shards look for work whenever a topic has got more partitions. Returns when the node stops.
-async fn follow_added_partitions(broker: &Arc<Broker>) {
-    let mut images = broker.cluster.published().clone();
+async fn follow_added_partitions(service: &ShareGroups) {
+    let mut images = service.cluster.published().clone();
     let mut known = images.get();
     while images.changed().await {
         let before = std::mem::replace(&mut known, images.get());
         // A topic may have been created and extended between two images.
         let count_before = |topic_id| before.topics.by_id(topic_id).map_or(1, |topic| topic.partitions.len());
         if known.topics.iter().any(|topic| topic.partitions.len() > count_before(topic.topic_id)) {
-            let shards = broker.coordinators.groups.all();
+            let shards = service.coordinators.groups.all();
             // A shard that is loading may have searched an older image.
             join_all(shards.iter().map(|shard| shard.loaded())).await;
             let find = move || shards.iter().for_each(|shard| _ = shard.execute(|shard, _| shard.find_queue_work()));
-            offload(&**broker.workers(), Lane::Groups, find).await;
+            offload(&*service.workers, Lane::Groups, find).await;
         }
         timer::sleep(SEARCH_PAUSE).await;
     }
 }
 
-async fn run_tasks(broker: &Arc<Broker>) {
-    let tasks = &broker.coordinators.groups.shared().queue_tasks;
+async fn run_tasks(service: &ShareGroups) {
+    let tasks = &service.coordinators.groups.shared().queue_tasks;
     let mut under_way = FuturesUnordered::new();
     loop {
-        under_way.extend(tasks.take().into_iter().map(|(group_id, leadership)| tend(broker, group_id, leadership)));
+        under_way.extend(tasks.take().into_iter().map(|(group_id, leadership)| tend(service, group_id, leadership)));
         tokio::select! {
             biased;
             () = tasks.added.notified() => {}
@@ -91,19 +103,21 @@ async fn run_tasks(broker: &Arc<Broker>) {
     }
 }
 
-/// Repeats a group's work until none is left, or until the shard ends. The next coordinator then finds the work in the log.
-async fn tend(broker: &Arc<Broker>, group_id: Arc<str>, leadership: Leadership) {
-    // A shard begins before the node publishes the image that made it the leader. An older image may lack a topic of the group, which
-    // would count as deleted.
-    let (topic_id, index) = (leadership.partition.topic_id(), leadership.partition.topic_partition().partition);
+/// Repeats a group's work until none is left, or until the shard ends. The next coordinator then finds the work in the
+/// log.
+async fn tend(service: &ShareGroups, group_id: Arc<str>, leadership: Leadership) {
+    // A shard begins before the node publishes the image that made it the leader. An older image may lack a topic of
+    // the group, which would count as deleted.
+    let topic_id = leadership.partition.topic_id();
+    let index = leadership.partition.topic_partition().partition;
     let leader_epoch = leadership.leader_epoch;
     let has_leadership =
         move |image: &Image| image.partition(topic_id, index).is_some_and(|it| it.leader_epoch >= leader_epoch);
-    broker.cluster.published().satisfies(has_leadership).await;
-    let groups = &broker.coordinators.groups;
+    service.cluster.published().satisfies(has_leadership).await;
+    let groups = &service.coordinators.groups;
     let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     while let Some(shard) = groups.of_partition(index).ok().filter(|it| it.leadership().leader_epoch == leader_epoch) {
-        let attempt = attempt(broker, &shard, &group_id).await;
+        let attempt = attempt(service, &shard, &group_id).await;
         groups.shared().queue_tasks.attempted.send_replace(());
         match attempt {
             Ok(Attempt::NoWork) => return,
@@ -123,7 +137,7 @@ enum Attempt {
     Done,
 }
 
-async fn attempt(broker: &Arc<Broker>, shard: &HostedShard, group_id: &str) -> Result<Attempt, ErrorCode> {
+async fn attempt(service: &ShareGroups, shard: &HostedShard, group_id: &str) -> Result<Attempt, ErrorCode> {
     let (work, wait_for) = shard
         .execute(|shard, _| {
             let outcome = shard.queue_work(group_id);
@@ -136,14 +150,14 @@ async fn attempt(broker: &Arc<Broker>, shard: &HostedShard, group_id: &str) -> R
     }
     // Until then a failover can erase the decision, and the group would go on without its queues.
     shard.leadership().reaches(wait_for).await?;
-    let results = join_all(work.iter().map(|work| carry_out(broker, group_id, work))).await;
+    let results = join_all(work.iter().map(|work| carry_out(&service.queues, group_id, work))).await;
     let done = Vec::from_iter(work.into_iter().zip(&results).filter(|(_, it)| it.is_ok()).map(|(work, _)| work));
     let recorded = shard.execute(|shard, now| shard.on_queue_work_done(group_id, &done, now))?.into_inner();
     recorded.map_err(|error| Failure::from(error).code)?;
     results.into_iter().collect::<Result<(), _>>().map(|()| Attempt::Done)
 }
 
-async fn carry_out(broker: &Arc<Broker>, group_id: &str, work: &QueueWork) -> Result<(), ErrorCode> {
+async fn carry_out(queues: &Arc<Queues>, group_id: &str, work: &QueueWork) -> Result<(), ErrorCode> {
     let command = |index| QueueCommand {
         group_id: group_id.to_owned(),
         topic_id: work.topic_id,
@@ -153,13 +167,13 @@ async fn carry_out(broker: &Arc<Broker>, group_id: &str, work: &QueueWork) -> Re
             QueueChange::Delete => QueueAction::Delete,
         },
     };
-    let results = run_in_parts(broker, work.partitions.clone().map(command).collect()).await;
+    let results = run_in_parts(queues, work.partitions.clone().map(command).collect()).await;
     results.into_iter().find_map(Result::err).map_or(Ok(()), |code| Err(error_code(code)))
 }
 
 /// Runs `commands`, and repeats those with a retriable error for `wait_max`, while `is_wanted` returns true.
 pub async fn command_leaders(
-    broker: &Arc<Broker>,
+    queues: &Arc<Queues>,
     commands: Vec<QueueCommand>,
     wait_max: Duration,
     is_wanted: impl Fn() -> bool,
@@ -170,7 +184,7 @@ pub async fn command_leaders(
     let is_open = |result: &QueueResult| result.as_ref().is_err_and(|code| error_code(*code).is_retriable());
     loop {
         let open = Vec::from_iter((0..commands.len()).filter(|at| is_open(&results[*at])));
-        let again = run_in_parts(broker, open.iter().map(|at| commands[*at].clone()).collect()).await;
+        let again = run_in_parts(queues, open.iter().map(|at| commands[*at].clone()).collect()).await;
         open.into_iter().zip(again).for_each(|(at, result)| results[at] = result);
         if !results.iter().any(is_open) || timer::now() + backoff.delay() >= deadline {
             return results;
@@ -182,10 +196,10 @@ pub async fn command_leaders(
     }
 }
 
-async fn run_in_parts(broker: &Arc<Broker>, commands: Vec<QueueCommand>) -> Vec<QueueResult> {
+async fn run_in_parts(queues: &Arc<Queues>, commands: Vec<QueueCommand>) -> Vec<QueueResult> {
     let mut results = Vec::with_capacity(commands.len());
     for part in commands.chunks(COMMANDS_MAX) {
-        results.extend(run_commands(&broker.queues, part.to_vec()).await);
+        results.extend(run_commands(queues, part.to_vec()).await);
     }
     results
 }
@@ -195,16 +209,16 @@ fn error_code(code: i16) -> ErrorCode {
     ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError)
 }
 
-/// Waits until the queues of a group in `topic_ids` are deleted. Errors: those of its coordinator, and COORDINATOR_NOT_AVAILABLE after
-/// [`CHANGE_WAIT_MAX`]; the deletion goes on all the same.
-pub async fn queues_deleted(broker: &Broker, group_id: &str, topic_ids: &[TopicId]) -> Result<(), ErrorCode> {
+/// Waits until the queues of a group in `topic_ids` are deleted. Errors: those of its coordinator, and
+/// COORDINATOR_NOT_AVAILABLE after [`CHANGE_WAIT_MAX`]; the deletion goes on all the same.
+pub async fn queues_deleted(service: &ShareGroups, group_id: &str, topic_ids: &[TopicId]) -> Result<(), ErrorCode> {
     if topic_ids.is_empty() {
         return Ok(());
     }
-    let mut attempted = broker.coordinators.groups.shared().queue_tasks.attempted.subscribe();
+    let mut attempted = service.coordinators.groups.shared().queue_tasks.attempted.subscribe();
     let deleted = async {
         loop {
-            let query = Query::on_group(&broker.coordinators, &broker.cluster, group_id, |shard, _| {
+            let query = Query::on_group(&service.coordinators, &service.cluster, group_id, |shard, _| {
                 shard.deleting_queue_topics(group_id)
             });
             if !query.acknowledged().await?.iter().any(|topic_id| topic_ids.contains(topic_id)) {

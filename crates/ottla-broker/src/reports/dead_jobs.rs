@@ -1,4 +1,5 @@
-//! Counts the dead jobs of share groups. A group is counted by the node that coordinates its [`Place`]s, so by one node only.
+//! Counts the dead jobs of share groups. A group is counted by the node that coordinates its [`Place`]s, so by one node
+//! only.
 
 use std::sync::Arc;
 
@@ -8,17 +9,18 @@ use ottla_net::offload;
 use ottla_protocol::redrive::{Place, place_group};
 use ottla_protocol::report::Probe;
 
-use super::positions;
-use crate::Broker;
+use super::{Reports, positions};
 use crate::queues::settings_of;
 
-/// The number of dead jobs of each group, sorted by id. A group is left out while a position in its dead-letter topic is unknown.
-pub(super) async fn count(broker: &Arc<Broker>) -> Vec<(String, u64)> {
-    let (image, reading) = (broker.image(), broker.clone());
+/// The number of dead jobs of each group, sorted by id. A group is left out while a position in its dead-letter topic
+/// is unknown.
+pub(super) async fn count(reports: &Arc<Reports>) -> Vec<(String, u64)> {
+    let image = reports.cluster.image();
+    let reading = reports.clone();
     if image.group_configs.is_empty() {
         return Vec::new();
     }
-    let groups: Vec<_> = offload(&**broker.workers(), Lane::Reports, move || {
+    let groups: Vec<_> = offload(&*reports.workers, Lane::Reports, move || {
         image.group_configs.keys().filter_map(|id| Some((id.clone(), places(&reading, &image, id)?))).collect()
     })
     .await;
@@ -29,7 +31,7 @@ pub(super) async fn count(broker: &Arc<Broker>) -> Vec<(String, u64)> {
         processed: None,
     });
     let probes = Vec::from_iter(probes);
-    let mut positions = positions::in_cluster(broker, probes).await.into_iter();
+    let mut positions = positions::in_cluster(reports, probes).await.into_iter();
     let mut counts = Vec::new();
     for (group_id, places) in groups {
         let logs = Vec::from_iter(positions.by_ref().take(places.len()));
@@ -39,12 +41,13 @@ pub(super) async fn count(broker: &Arc<Broker>) -> Vec<(String, u64)> {
     counts
 }
 
-/// The place of a group in each partition of its dead-letter topic; `None` if it has no such topic, or another node has the places.
-fn places(broker: &Broker, image: &Image, group_id: &str) -> Option<Vec<(TopicPartition, Place)>> {
-    let topic = image.topics.by_name(&settings_of(&broker.queues, group_id).dead_letter_topic?)?;
+/// The place of a group in each partition of its dead-letter topic; `None` if it has no such topic, or another node has
+/// the places.
+fn places(reports: &Reports, image: &Image, group_id: &str) -> Option<Vec<(TopicPartition, Place)>> {
+    let topic = image.topics.by_name(&settings_of(&reports.queues, group_id).dead_letter_topic?)?;
     let names =
         (0..).take(topic.partitions.len()).map(|index| TopicPartition::new(topic.name.clone(), PartitionIndex(index)));
-    let offsets = broker.coordinators.committed_offsets(&place_group(group_id), &Vec::from_iter(names), image)?;
+    let offsets = reports.coordinators.committed_offsets(&place_group(group_id), &Vec::from_iter(names), image)?;
     let places = offsets.into_iter().map(|fetched| {
         let committed = fetched.committed.filter(|it| it.topic_id.is_none_or(|id| id == topic.topic_id));
         (fetched.topic_partition, committed.map(|it| Place::read(it.offset.0, &it.metadata)).unwrap_or_default())

@@ -10,16 +10,17 @@ use ottla_protocol::ApiKey;
 use ottla_protocol::report::{GroupReport, Rates, Sample};
 use ottla_replica::Traffic;
 
-use super::{lag, topics};
-use crate::Broker;
+use super::{Reports, lag, topics};
 
-/// The time between two samples. They are taken at its multiples on the wall clock, so that those of all brokers add up.
+/// The time between two samples. They are taken at its multiples on the wall clock, so that those of all brokers add
+/// up.
 const INTERVAL_MS: i64 = 10_000;
 
 /// The number of samples that are kept: three hours.
 const SAMPLES_MAX: usize = 1080;
 
-/// The most points in the curves of all groups together, at 24 bytes each, unless that leaves a group fewer than [`POINTS_MIN`].
+/// The most points in the curves of all groups together, at 24 bytes each, unless that leaves a group fewer than
+/// [`POINTS_MIN`].
 const POINTS_MAX: usize = 40_000;
 const POINTS_MIN: usize = 4;
 
@@ -48,21 +49,21 @@ pub(super) struct Counters {
 }
 
 /// Takes samples until the node stops.
-pub async fn keep_history(broker: Arc<Broker>) {
+pub async fn keep_history(reports: Arc<Reports>) {
     let mut intervals_to_skip = 0;
     loop {
-        let pause_ms = INTERVAL_MS - broker.clock().wall().0.rem_euclid(INTERVAL_MS);
+        let pause_ms = INTERVAL_MS - reports.clock.wall().0.rem_euclid(INTERVAL_MS);
         timer::sleep(Duration::from_millis(pause_ms.unsigned_abs())).await;
-        let at = Timestamp((broker.clock().wall().0 + INTERVAL_MS / 2) / INTERVAL_MS * INTERVAL_MS);
-        let counters = Counters::read(&broker);
-        broker.reports.history.lock().add_sample(at, counters);
+        let at = Timestamp((reports.clock.wall().0 + INTERVAL_MS / 2) / INTERVAL_MS * INTERVAL_MS);
+        let counters = Counters::read(&reports);
+        reports.history.lock().add_sample(at, counters);
         if intervals_to_skip > 0 {
             intervals_to_skip -= 1;
             continue;
         }
-        let lags = lag::of_all(&broker).await;
+        let lags = lag::of_all(&reports).await;
         intervals_to_skip = lags.offset_count / OFFSETS_PER_INTERVAL;
-        broker.reports.history.lock().add_lags(at, &lags.groups, lags.is_complete);
+        reports.history.lock().add_lags(at, &lags.groups, lags.is_complete);
     }
 }
 
@@ -109,7 +110,8 @@ impl History {
         let points_max = (POINTS_MAX / groups.len().max(1)).clamp(POINTS_MIN, SAMPLES_MAX);
         for group in groups {
             let Some(lag) = group.lag().filter(|lag| !lag.is_partial) else { continue };
-            let (records, age_ms) = (lag.records, lag.age_ms.unwrap_or(0));
+            let records = lag.records;
+            let age_ms = lag.age_ms.unwrap_or(0);
             let points = self.groups.entry(group.group.clone()).or_default();
             if points.back().is_none_or(|last| (last.1, last.2) != (records, age_ms)) {
                 push_bounded(points, (at.0, records, age_ms), points_max);
@@ -119,15 +121,15 @@ impl History {
 }
 
 impl Counters {
-    fn read(broker: &Broker) -> Counters {
-        let replicas = broker.partitions.replicas();
+    fn read(reports: &Reports) -> Counters {
+        let replicas = reports.partitions.replicas();
         let all = replicas.all();
         let by_topic = topics::by_topic(&all).map(|it| (it[0].topic_partition().topic.clone(), topics::traffic(it)));
         Counters {
-            at: broker.clock().now(),
+            at: reports.clock.now(),
             total: replicas.traffic(),
             by_topic: by_topic.filter(|(_, traffic)| *traffic != Traffic::default()).collect(),
-            produce: broker.request_metrics.times.of(ApiKey::Produce),
+            produce: reports.request_metrics.times.of(ApiKey::Produce),
         }
     }
 
@@ -153,7 +155,8 @@ fn rates(from: Traffic, to: Traffic, elapsed: Duration) -> Rates {
     }
 }
 
-/// Estimates a quantile from the `counts` of buckets, as Prometheus' `histogram_quantile` does; `None` if they are empty.
+/// Estimates a quantile from the `counts` of buckets, as Prometheus' `histogram_quantile` does; `None` if they are
+/// empty.
 fn quantile_ms(counts: &[u64], quantile: f32) -> Option<f32> {
     let mut rank = counts.iter().sum::<u64>() as f32 * quantile;
     let bound_ms = |bucket: usize| BUCKET_BOUNDS[bucket.min(BUCKET_BOUNDS.len() - 1)].as_secs_f32() * 1000.0;
@@ -174,8 +177,8 @@ mod tests {
     use super::*;
 
     fn counters(seconds: u64, appended_records: u64) -> Counters {
-        let (at, total) =
-            (Instant::default() + Duration::from_secs(seconds), Traffic { appended_records, ..Traffic::default() });
+        let at = Instant::default() + Duration::from_secs(seconds);
+        let total = Traffic { appended_records, ..Traffic::default() };
         Counters { at, total, by_topic: BTreeMap::new(), produce: DurationCounts::default() }
     }
 

@@ -6,7 +6,8 @@
 //!                          `── the last commit covered ─'`── lag.records; lag.age_ms is the age of the first ──'
 //! ```
 //!
-//! Everything follows from the committed offsets and the timestamps in the log, so a new coordinator or leader measures the same.
+//! Everything follows from the committed offsets and the timestamps in the log, so a new coordinator or leader measures
+//! the same.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +18,7 @@ use ottla_coordinator::{GroupProgress, PartitionProgress};
 use ottla_net::offload;
 use ottla_protocol::report::{GroupReport, Lag, Position, Probe, TopicLag};
 
-use super::{dead_jobs, positions};
-use crate::Broker;
+use super::{Reports, dead_jobs, positions};
 
 /// A partition's processing latency no longer counts for its topic if another one has had a commit this much later.
 const RECENT_MS: i64 = 60_000;
@@ -45,31 +45,31 @@ pub(super) enum Scope {
 }
 
 /// The lag of all groups. If measuring takes longer than `within`, it continues, and this returns the result before.
-pub async fn lags_within(broker: &Arc<Broker>, within: Duration) -> Arc<Lags> {
-    let measuring = broker.clone();
-    let task = broker.inter_broker.scope.spawn(async move { of_all(&measuring).await });
-    broker.reports.lag.within(within, task).await
+pub async fn lags_within(reports: &Arc<Reports>, within: Duration) -> Arc<Lags> {
+    let measuring = reports.clone();
+    let task = reports.scope.spawn(async move { of_all(&measuring).await });
+    reports.lag.within(within, task).await
 }
 
 /// The lag of all groups, without their partitions.
-pub(super) async fn of_all(broker: &Arc<Broker>) -> Arc<Lags> {
+pub(super) async fn of_all(reports: &Arc<Reports>) -> Arc<Lags> {
     let measurement = async {
-        let (lags, dead_jobs) = join(measure(broker, Scope::All), dead_jobs::count(broker)).await;
+        let (lags, dead_jobs) = join(measure(reports, Scope::All), dead_jobs::count(reports)).await;
         Lags { dead_jobs, ..lags }
     };
-    broker.reports.lag.get(measurement).await
+    reports.lag.get(measurement).await
 }
 
 /// Measures the groups of `scope` now.
-pub(super) async fn measure(broker: &Arc<Broker>, scope: Scope) -> Lags {
-    if broker.coordinators.groups.all().is_empty() {
+pub(super) async fn measure(reports: &Arc<Reports>, scope: Scope) -> Lags {
+    if reports.coordinators.groups.all().is_empty() {
         return Lags { is_complete: true, ..Lags::default() };
     }
     let with_partitions = matches!(scope, Scope::Group(_));
-    let reading = broker.clone();
-    let (groups, is_complete, probes) = offload(&**broker.workers(), Lane::Reports, move || {
+    let reading = reports.clone();
+    let (groups, is_complete, probes) = offload(&*reports.workers, Lane::Reports, move || {
         let group_id = if let Scope::Group(group_id) = &scope { Some(group_id.as_str()) } else { None };
-        let (mut groups, is_complete) = reading.coordinators.group_progress(group_id, &reading.image());
+        let (mut groups, is_complete) = reading.coordinators.group_progress(group_id, &reading.cluster.image());
         if let Scope::Topic(topic) = &scope {
             groups.retain(|group| group.offsets.iter().any(|it| it.topic_partition.topic.as_str() == topic));
         }
@@ -77,9 +77,10 @@ pub(super) async fn measure(broker: &Arc<Broker>, scope: Scope) -> Lags {
         (groups, is_complete, probes)
     })
     .await;
-    let (offset_count, now) = (probes.len(), broker.clock().wall());
-    let mut positions = positions::in_cluster(broker, probes).await.into_iter();
-    offload(&**broker.workers(), Lane::Reports, move || {
+    let offset_count = probes.len();
+    let now = reports.clock.wall();
+    let mut positions = positions::in_cluster(reports, probes).await.into_iter();
+    offload(&*reports.workers, Lane::Reports, move || {
         let mut groups = Vec::from_iter(groups.iter().map(|it| report(it, &mut positions, now, with_partitions)));
         groups.sort_by(|one, other| one.group.cmp(&other.group));
         Lags { groups, dead_jobs: Vec::new(), is_complete, offset_count }
@@ -87,7 +88,8 @@ pub(super) async fn measure(broker: &Arc<Broker>, scope: Scope) -> Lags {
     .await
 }
 
-/// Asks for the middle record of the last commit, whose latency is the median of that commit, or for the last record of a first commit.
+/// Asks for the middle record of the last commit, whose latency is the median of that commit, or for the last record of
+/// a first commit.
 fn probe(PartitionProgress { topic_partition, offset, advance, .. }: &PartitionProgress) -> Probe {
     let last = offset.0.saturating_sub(1);
     Probe {
@@ -143,7 +145,8 @@ fn lag(progress: &PartitionProgress, position: Position, now: Timestamp) -> Lag 
     let by_time = age_ms.zip(position.retention_ms).map(|(age_ms, limit)| share(age_ms.unsigned_abs(), limit));
     let unread_bytes = position.unread.map_or(0, |(_, bytes)| bytes);
     let by_size = position.retention_bytes.filter(|_| !position.is_shallow).map(|limit| share(unread_bytes, limit));
-    // A consumer that has read everything may have committed the offset of a transaction marker, so one offset is no loss.
+    // A consumer that has read everything may have committed the offset of a transaction marker, so one offset is no
+    // loss.
     let deleted = position.start.saturating_sub(committed);
     Lag {
         records: position.end.saturating_sub(committed).max(0),

@@ -1,8 +1,9 @@
-//! [`Reports`]: the state of this broker that Kafka's protocol has no request for. The console, `ottla group describe` and `/metrics` show
-//! it.
+//! [`Reports`]: the state of this broker that Kafka's protocol has no request for. The console, `ottla group describe`
+//! and `/metrics` show it.
 //!
 //! - `lag.rs`: measures the lag of the groups that this node coordinates, from the positions of their offsets.
-//! - `positions.rs`: looks those up in this node's logs, or asks the leaders. `dead_jobs.rs`: counts dead jobs in the same way.
+//! - `positions.rs`: looks those up in this node's logs, or asks the leaders. `dead_jobs.rs`: counts dead jobs in the
+//!   same way.
 //! - `readers.rs`: measures queues and Redis groups. `monitor.rs`: shares a measurement between those who ask.
 //! - `void_tails.rs`: remembers which logs end with aborted transactions.
 //! - `history.rs`: keeps samples of traffic and lag in bounded rings. `topics.rs`: the sizes and rates of topics.
@@ -21,9 +22,9 @@ mod void_tails;
 use std::sync::{Arc, OnceLock};
 
 use futures_util::future::join3;
-use ottla_base::{Instant, Lane};
+use ottla_base::{Clock, Lane, Workers};
 use ottla_metadata::AclOperation::{ClusterAction, Describe};
-use ottla_net::{Clients, Forwarded, Session, offload, timer};
+use ottla_net::{Clients, Forwarded, Session, TaskScope, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::DescribeClusterResponse;
 use ottla_protocol::report::{
@@ -41,30 +42,54 @@ use self::monitor::Monitor;
 use self::positions::Positions;
 pub use self::readers::{Readers, redis_groups_within};
 use crate::cluster::inter_broker::InterBroker;
-use crate::{Broker, ClusterView};
+use crate::streams::Streams;
+use crate::{BrokerParts, ClusterView, Coordinators, Partitions, Queues, RequestMetrics};
 
 /// The state behind the reports of a broker.
 pub struct Reports {
     lag: Monitor<Lags>,
-    queues: Monitor<Readers<QueueReport>>,
+    queue_readers: Monitor<Readers<QueueReport>>,
     redis_groups: Monitor<Readers<RedisGroupReport>>,
     redis_thread: OnceLock<Handle>,
     positions: Positions,
     history: Mutex<History>,
     clients: OnceLock<Clients>,
+    cluster: ClusterView,
+    partitions: Partitions,
+    coordinators: Arc<Coordinators>,
+    queues: Arc<Queues>,
+    streams: Arc<Streams>,
+    request_metrics: Arc<RequestMetrics>,
+    clock: Arc<dyn Clock>,
+    workers: Arc<dyn Workers>,
+    scope: TaskScope,
 }
 
 impl Reports {
-    pub(crate) fn new(brokers: &InterBroker, now: Instant) -> Reports {
-        let history = Mutex::new(History::new(now));
+    pub(crate) fn new(
+        parts: &BrokerParts,
+        brokers: &InterBroker,
+        queues: Arc<Queues>,
+        streams: Arc<Streams>,
+        request_metrics: Arc<RequestMetrics>,
+    ) -> Reports {
         Reports {
             lag: Monitor::new(),
-            queues: Monitor::new(),
+            queue_readers: Monitor::new(),
             redis_groups: Monitor::new(),
             redis_thread: OnceLock::new(),
             positions: Positions::new(brokers),
-            history,
+            history: Mutex::new(History::new(parts.clock.now())),
             clients: OnceLock::new(),
+            cluster: parts.cluster.clone(),
+            partitions: parts.partitions.clone(),
+            coordinators: parts.coordinators.clone(),
+            queues,
+            streams,
+            request_metrics,
+            clock: parts.clock.clone(),
+            workers: parts.workers.clone(),
+            scope: parts.scope.clone(),
         }
     }
 
@@ -100,7 +125,7 @@ pub fn authorize(
 /// Adds the report for an [authorized](authorize) `request` to `response`.
 pub async fn add_to(
     response: DescribeClusterResponse,
-    broker: Arc<Broker>,
+    reports: Arc<Reports>,
     rights: Rights,
     request: ReportRequest,
 ) -> DescribeClusterResponse {
@@ -110,7 +135,7 @@ pub async fn add_to(
     }
     let ReportRequest { topics, groups, queues, redis_groups, history, clients, probes } = request;
     if let Some((_, probes)) = probes {
-        report.positions = positions::as_leader(&broker, probes).await;
+        report.positions = positions::as_leader(&reports, probes).await;
         // The coordinator does not wait long, and a disk that hangs may hold the worker.
         return report.add_to(response);
     }
@@ -118,22 +143,22 @@ pub async fn add_to(
         let scope = match (groups.as_ref()?, &queues) {
             // Decisions rest on the readers of one topic, and a reused measurement may lack a new group.
             (Selection::All, Some(Selection::One(topic))) => Scope::Topic(topic.clone()),
-            (Selection::All, _) => return Some(lag::of_all(&broker).await),
+            (Selection::All, _) => return Some(lag::of_all(&reports).await),
             (Selection::One(group), _) if rights.allows(Describe, Resource::group(group)) => {
                 Scope::Group(group.clone())
             }
             (Selection::One(_), _) => return None,
         };
-        Some(Arc::new(lag::measure(&broker, scope).await))
+        Some(Arc::new(lag::measure(&reports, scope).await))
     };
-    let queues = readers::queues(&broker, queues.as_ref());
-    let redis_groups = readers::redis_groups(&broker, redis_groups.as_ref());
+    let queues = readers::queues(&reports, queues.as_ref());
+    let redis_groups = readers::redis_groups(&reports, redis_groups.as_ref());
     let (lags, queues, redis_groups) = join3(lags, queues, redis_groups).await;
-    let workers = broker.workers().clone();
+    let workers = reports.workers.clone();
     let finish = move || {
         if let Some(lags) = lags {
             let with_history = matches!(groups, Some(Selection::One(_)));
-            report.groups = lags.groups.iter().filter_map(|it| visible(&broker, &rights, it, with_history)).collect();
+            report.groups = lags.groups.iter().filter_map(|it| visible(&reports, &rights, it, with_history)).collect();
             report.lacks_groups = !lags.is_complete;
         }
         let is_visible = |group: &str, topic: &str| {
@@ -143,29 +168,30 @@ pub async fn add_to(
         report.redis_groups =
             redis_groups.items.iter().filter(|it| is_visible(&it.group, &it.topic)).cloned().collect();
         report.lacks_groups |= queues.is_partial || redis_groups.is_partial;
-        report.topics = topics.map(|selection| topics::report(&broker, &rights, &selection)).unwrap_or_default();
-        report.history = if history { broker.reports.history.lock().samples() } else { Vec::new() };
-        report.clients = if clients { connected_clients(&broker) } else { Vec::new() };
+        report.topics = topics.map(|selection| topics::report(&reports, &rights, &selection)).unwrap_or_default();
+        report.history = if history { reports.history.lock().samples() } else { Vec::new() };
+        report.clients = if clients { connected_clients(&reports) } else { Vec::new() };
         report.add_to(response)
     };
     offload(&*workers, Lane::Reports, finish).await
 }
 
 /// The part of `group` that a client with `rights` may see.
-fn visible(broker: &Broker, rights: &Rights, group: &GroupReport, with_history: bool) -> Option<GroupReport> {
+fn visible(reports: &Reports, rights: &Rights, group: &GroupReport, with_history: bool) -> Option<GroupReport> {
     // As in ListGroups, the right on the cluster shows the group, though not its offsets.
     let may_describe = rights.allows(Describe, Resource::group(&group.group));
     let mut shown = (may_describe || rights.allows(Describe, Resource::CLUSTER)).then(|| group.clone())?;
     shown.topics.retain(|lag| may_describe && rights.allows(Describe, Resource::topic(&lag.topic)));
     // The history is a sum over all topics.
     if with_history && shown.topics.len() == group.topics.len() {
-        shown.history = broker.reports.history.lock().of_group(&group.group);
+        shown.history = reports.history.lock().of_group(&group.group);
     }
     Some(shown)
 }
 
-fn connected_clients(broker: &Broker) -> Vec<ClientReport> {
-    let (mut connections, now) = (broker.reports.clients.get().map(Clients::all).unwrap_or_default(), timer::now());
+fn connected_clients(reports: &Reports) -> Vec<ClientReport> {
+    let mut connections = reports.clients.get().map(Clients::all).unwrap_or_default();
+    let now = timer::now();
     connections
         .retain(|(connection, _)| !connection.session.is_broker() && connection.session.get::<Forwarded>().is_none());
     let reports = connections.into_iter().map(|(connection, accepted_at)| ClientReport {

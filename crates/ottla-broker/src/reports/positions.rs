@@ -13,10 +13,11 @@ use ottla_protocol::report::{Position, Probe, Report, ReportRequest};
 use ottla_replica::Partition;
 use tokio::sync::Semaphore;
 
+use super::Reports;
 use super::void_tails::VoidTails;
+use crate::ClusterView;
 use crate::cluster::inter_broker::InterBroker;
 use crate::cluster::links::{BatchedRequest, Links};
-use crate::{Broker, ClusterView};
 
 /// The most probes in one request, which stays below the limit on frames with the longest topic names.
 const PROBES_MAX: usize = 5000;
@@ -41,31 +42,33 @@ impl Positions {
     }
 }
 
-/// The position for each of `probes`. If a leader does not respond, a replica on this node stands in; without one, it is `None`.
-pub(super) async fn in_cluster(broker: &Arc<Broker>, probes: Vec<Probe>) -> Vec<Option<Position>> {
-    let (image, mut positions) = (broker.image(), vec![None; probes.len()]);
+/// The position for each of `probes`. If a leader does not respond, a replica on this node stands in; without one, it
+/// is `None`.
+pub(super) async fn in_cluster(reports: &Arc<Reports>, probes: Vec<Probe>) -> Vec<Option<Position>> {
+    let (image, mut positions) = (reports.cluster.image(), vec![None; probes.len()]);
     let mut by_leader = BTreeMap::<Option<BrokerId>, (Vec<usize>, Vec<Probe>)>::new();
     for (index, probe) in probes.into_iter().enumerate() {
         let partition = image.topics.by_name(&probe.topic).and_then(|it| it.partition(PartitionIndex(probe.partition)));
-        let leader = partition.and_then(|partition| partition.leader).filter(|leader| *leader != broker.broker_id());
+        let leader =
+            partition.and_then(|partition| partition.leader).filter(|leader| *leader != reports.cluster.broker_id());
         let (indexes, probes) = by_leader.entry(leader).or_default();
         indexes.push(index);
         probes.push(probe);
     }
     let lookups = by_leader.into_iter().map(|(leader, (indexes, probes))| async move {
-        indexes.into_iter().zip(of_leader(broker, leader, &probes).await)
+        indexes.into_iter().zip(of_leader(reports, leader, &probes).await)
     });
     join_all(lookups).await.into_iter().flatten().for_each(|(index, position)| positions[index] = position);
     positions
 }
 
 /// The position for each of `probes` whose partition this broker leads.
-pub(super) async fn as_leader(broker: &Broker, probes: Vec<Probe>) -> Vec<Option<Position>> {
-    in_own_logs(broker, &probes, |partition| partition.leader_epoch().is_ok()).await
+pub(super) async fn as_leader(reports: &Reports, probes: Vec<Probe>) -> Vec<Option<Position>> {
+    in_own_logs(reports, &probes, |partition| partition.leader_epoch().is_ok()).await
 }
 
-async fn of_leader(broker: &Broker, mut leader: Option<BrokerId>, probes: &[Probe]) -> Vec<Option<Position>> {
-    let links = &broker.reports.positions.links;
+async fn of_leader(reports: &Reports, mut leader: Option<BrokerId>, probes: &[Probe]) -> Vec<Option<Position>> {
+    let links = &reports.positions.links;
     let mut positions = Vec::with_capacity(probes.len());
     for probes in probes.chunks(PROBES_MAX) {
         let reported = match leader {
@@ -78,26 +81,27 @@ async fn of_leader(broker: &Broker, mut leader: Option<BrokerId>, probes: &[Prob
             Some(reported) => positions.extend(reported),
             None => {
                 leader = None;
-                positions.extend(in_own_logs(broker, probes, |_| true).await);
+                positions.extend(in_own_logs(reports, probes, |_| true).await);
             }
         }
     }
     positions
 }
 
-async fn in_own_logs(broker: &Broker, probes: &[Probe], is_usable: fn(&Partition) -> bool) -> Vec<Option<Position>> {
+async fn in_own_logs(reports: &Reports, probes: &[Probe], is_usable: fn(&Partition) -> bool) -> Vec<Option<Position>> {
     let find = |probe: &Probe| {
-        let partition = broker.partitions.replicas().get(&probe.topic, PartitionIndex(probe.partition))?;
+        let partition = reports.partitions.replicas().get(&probe.topic, PartitionIndex(probe.partition))?;
         is_usable(&partition).then_some((partition, Offset(probe.committed), probe.processed.map(Offset)))
     };
     let found: Arc<[_]> = probes.iter().map(find).collect();
-    let tails = &broker.reports.positions.void_tails;
+    let tails = &reports.positions.void_tails;
     // A replica that has left this broker, or whose log was truncated, may get other records at the same offsets.
-    tails.retain(|id, end| broker.partitions.get_by_id(id.0, id.1).is_ok_and(|it| it.log().log_end_offset() >= end));
+    tails.retain(|id, end| reports.partitions.get_by_id(id.0, id.1).is_ok_and(|it| it.log().log_end_offset() >= end));
     let reading = async {
         let tails = tails.clone();
-        let (turn, found) = (broker.reports.positions.disk.clone().acquire_owned().await, found.clone());
-        offload(&**broker.workers(), Lane::Reports, move || {
+        let turn = reports.positions.disk.clone().acquire_owned().await;
+        let found = found.clone();
+        offload(&*reports.workers, Lane::Reports, move || {
             let _turn = turn;
             found
                 .iter()

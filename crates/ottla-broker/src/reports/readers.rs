@@ -18,7 +18,7 @@ use ottla_protocol::report::{Lag, QueueReport, RedisGroupReport, Selection};
 use ottla_stream::GROUP_KEY_PREFIX;
 use tokio::runtime::Handle;
 
-use crate::Broker;
+use super::Reports;
 use crate::queues::run_commands;
 use crate::streams::groups;
 
@@ -40,41 +40,41 @@ pub struct Readers<T> {
 }
 
 /// All Redis groups. If measuring takes longer than `within`, it continues, and this returns the result before.
-pub async fn redis_groups_within(broker: &Arc<Broker>, within: Duration) -> Arc<Readers<RedisGroupReport>> {
-    let measuring = broker.clone();
-    let task = broker.inter_broker.scope.spawn(async move { redis_groups(&measuring, Some(&Selection::All)).await });
-    broker.reports.redis_groups.within(within, task).await
+pub async fn redis_groups_within(reports: &Arc<Reports>, within: Duration) -> Arc<Readers<RedisGroupReport>> {
+    let measuring = reports.clone();
+    let task = reports.scope.spawn(async move { redis_groups(&measuring, Some(&Selection::All)).await });
+    reports.redis_groups.within(within, task).await
 }
 
-pub(super) async fn queues(broker: &Arc<Broker>, topics: Option<&Selection>) -> Arc<Readers<QueueReport>> {
+pub(super) async fn queues(reports: &Arc<Reports>, topics: Option<&Selection>) -> Arc<Readers<QueueReport>> {
     match topics {
-        Some(all @ Selection::All) => broker.reports.queues.get(measure_queues(broker, all)).await,
-        Some(one) => Arc::new(measure_queues(broker, one).await),
+        Some(all @ Selection::All) => reports.queue_readers.get(measure_queues(reports, all)).await,
+        Some(one) => Arc::new(measure_queues(reports, one).await),
         None => Arc::default(),
     }
 }
 
-pub(super) async fn redis_groups(broker: &Arc<Broker>, topics: Option<&Selection>) -> Arc<Readers<RedisGroupReport>> {
-    let Some(topics) = topics.filter(|_| !broker.coordinators.queue_states.all().is_empty()) else {
+pub(super) async fn redis_groups(reports: &Arc<Reports>, topics: Option<&Selection>) -> Arc<Readers<RedisGroupReport>> {
+    let Some(topics) = topics.filter(|_| !reports.coordinators.queue_states.all().is_empty()) else {
         return Arc::default();
     };
     let measurement = async {
         // A stream stays on the thread that loads it, which should be that of its clients.
-        let thread = broker.reports.redis_thread.get().cloned().unwrap_or_else(Handle::current);
-        let task = broker.inter_broker.scope.spawn_on(&thread, measure_redis_groups(broker.clone(), topics.clone()));
+        let thread = reports.redis_thread.get().cloned().unwrap_or_else(Handle::current);
+        let task = reports.scope.spawn_on(&thread, measure_redis_groups(reports.clone(), topics.clone()));
         task.await.unwrap_or(Readers { items: Vec::new(), is_partial: true })
     };
     match topics {
-        Selection::All => broker.reports.redis_groups.get(measurement).await,
+        Selection::All => reports.redis_groups.get(measurement).await,
         Selection::One(_) => Arc::new(measurement.await),
     }
 }
 
-async fn measure_queues(broker: &Arc<Broker>, topics: &Selection) -> Readers<QueueReport> {
-    let reading = broker.clone();
-    let shards = offload(&**broker.workers(), Lane::Reports, move || reading.coordinators.share_group_topics()).await;
+async fn measure_queues(reports: &Arc<Reports>, topics: &Selection) -> Readers<QueueReport> {
+    let reading = reports.clone();
+    let shards = offload(&*reports.workers, Lane::Reports, move || reading.coordinators.share_group_topics()).await;
     let is_partial = shards.iter().any(Option::is_none);
-    let image = broker.image();
+    let image = reports.cluster.image();
     let mut items = Vec::new();
     let mut item_of_call = Vec::new();
     let mut calls = Vec::new();
@@ -89,8 +89,8 @@ async fn measure_queues(broker: &Arc<Broker>, topics: &Selection) -> Readers<Que
         items.push(QueueReport { group, topic: topic.name.to_string(), members, ..QueueReport::default() });
     }
     let replies =
-        ask_leaders(&image, calls, QUEUE_CALLS_MAX, |command| run_commands(&broker.queues, vec![command])).await;
-    let now = broker.clock().wall();
+        ask_leaders(&image, calls, QUEUE_CALLS_MAX, |command| run_commands(&reports.queues, vec![command])).await;
+    let now = reports.clock.wall();
     for (index, reply) in item_of_call.into_iter().zip(replies) {
         let queue = &mut items[index];
         match reply.as_deref() {
@@ -116,19 +116,20 @@ fn lag_of(status: &QueueStatus, now: Timestamp) -> Lag {
     }
 }
 
-async fn measure_redis_groups(broker: Arc<Broker>, topics: Selection) -> Readers<RedisGroupReport> {
-    let reading = broker.clone();
+async fn measure_redis_groups(reports: Arc<Reports>, topics: Selection) -> Readers<RedisGroupReport> {
+    let reading = reports.clone();
     let shards =
-        offload(&**broker.workers(), Lane::Reports, move || reading.coordinators.state_keys(GROUP_KEY_PREFIX)).await;
+        offload(&*reports.workers, Lane::Reports, move || reading.coordinators.state_keys(GROUP_KEY_PREFIX)).await;
     let is_partial = shards.iter().any(Option::is_none);
-    let image = broker.image();
+    let image = reports.cluster.image();
     let streams = Vec::from_iter(shards.into_iter().flatten().flatten().filter_map(|(state_id, keys)| {
         let id = groups::stream_of(state_id).filter(|_| !keys.is_empty())?;
         let topic = image.topics.by_id(id.0).filter(|it| topics.contains(it.name.as_str()))?;
         Some((id, topic.name.to_string(), keys))
     }));
     let calls = Vec::from_iter(streams.iter().map(|(id, ..)| (*id, *id)));
-    let replies = ask_leaders(&image, calls, STREAM_CALLS_MAX, |id| groups::describe(broker.streams.clone(), id)).await;
+    let replies =
+        ask_leaders(&image, calls, STREAM_CALLS_MAX, |id| groups::describe(reports.streams.clone(), id)).await;
     let mut items = Vec::new();
     for (((_, partition), topic, keys), reply) in streams.into_iter().zip(replies) {
         let infos = reply.flatten().unwrap_or_default();

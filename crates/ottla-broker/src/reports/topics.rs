@@ -7,12 +7,13 @@ use ottla_protocol::report::{Selection, TopicReport};
 use ottla_replica::{Partition, Traffic};
 use ottla_security::acl::{Resource, Rights};
 
-use crate::Broker;
+use super::Reports;
 
 /// The selected topics that a client with `rights` may describe, sorted by name.
-pub(super) fn report(broker: &Broker, rights: &Rights, selection: &Selection) -> Vec<TopicReport> {
-    let (replicas, now) = (broker.partitions.replicas().all(), broker.clock().now());
-    let baseline = broker.reports.history.lock().baseline();
+pub(super) fn report(reports: &Reports, rights: &Rights, selection: &Selection) -> Vec<TopicReport> {
+    let replicas = reports.partitions.replicas().all();
+    let now = reports.clock.now();
+    let baseline = reports.history.lock().baseline();
     let report = |replicas: &[Arc<Partition>]| {
         let topic = &replicas[0].topic_partition().topic;
         if !selection.contains(topic.as_str())

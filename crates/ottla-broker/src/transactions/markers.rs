@@ -1,4 +1,5 @@
-//! The markers of an ended transaction: [`deliver`] brings them to its partitions, on this broker and on others, and [`write`] appends one.
+//! The markers of an ended transaction: [`deliver`] brings them to its partitions, on this broker and on others, and
+//! [`write`] appends one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,7 +33,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The number of failed attempts in a row, ten seconds of them or more, after which the operator should know.
 const FAILURES_TO_REPORT: u32 = 45;
 
-/// The reason that a partition refuses a marker for good.
+/// The reason that a partition rejects a marker for good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fenced {
     /// A newer coordinator has written a marker for the producer. The delivery has ended at once.
@@ -41,11 +42,11 @@ pub enum Fenced {
     Producer,
 }
 
-/// Writes `marker` to each of `partitions`, and returns when all in-sync replicas have it. Tries again for as long as it takes, across
-/// changes of leaders; the caller drops the future when it ceases to be the coordinator.
+/// Writes `marker` to each of `partitions`, and returns when all in-sync replicas have it. Tries again for as long as
+/// it takes, across changes of leaders; the caller drops the future when it ceases to be the coordinator.
 ///
-/// A partition that does not exist counts as done, and so does one whose topic is deleted meanwhile: no batch of the transaction can get
-/// into a new topic of that name.
+/// A partition that does not exist counts as done, and so does one whose topic is deleted meanwhile: no batch of the
+/// transaction can get into a new topic of that name.
 pub async fn deliver(service: &Transactions, marker: Marker, partitions: Vec<TopicPartition>) -> Result<(), Fenced> {
     let image = service.cluster.image();
     let target = |name: TopicPartition| {
@@ -81,7 +82,8 @@ pub async fn write(
     marker: Marker,
     terms: MarkerTerms,
 ) -> Result<AppendResult, ErrorCode> {
-    let (now, code) = (service.clock.wall(), |error: ottla_replica::Error| Failure::from(error).code);
+    let now = service.clock.wall();
+    let code = |error: ottla_replica::Error| Failure::from(error).code;
     let TopicPartition { topic, partition: index } = partition.topic_partition();
     if topic.as_str() == CONSUMER_OFFSETS {
         let mut appended = None;
@@ -104,7 +106,8 @@ pub async fn write(
     appended.map_err(code)
 }
 
-/// Groups the partitions that still exist by their leaders, in groups that fit into a request, and notes their leader epochs.
+/// Groups the partitions that still exist by their leaders, in groups that fit into a request, and notes their leader
+/// epochs.
 fn by_leader(image: &Image, targets: Vec<Target>) -> Vec<(Option<BrokerId>, Vec<Target>)> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for target in targets {
@@ -155,7 +158,8 @@ impl Attempt {
                 ErrorCode::InvalidProducerEpoch => attempted.fenced = Some(Fenced::Producer),
                 _ => {
                     if attempted.left.is_empty() && attempted.failures == FAILURES_TO_REPORT {
-                        let (partition, producer_id) = (&target.name, item.marker.producer_id.0);
+                        let partition = &target.name;
+                        let producer_id = item.marker.producer_id.0;
                         tracing::warn!(
                             code = "transaction-marker-failed",
                             %partition,
@@ -183,8 +187,8 @@ async fn write_here(service: &Transactions, marker: Marker, target: &Target) -> 
     acknowledged(&partition, &appended).await.map_err(|failure| failure.code)
 }
 
-/// Sends `item`, and waits for the response while `leader` still leads one of the partitions. If the request arrives after that, its
-/// leader epochs are refused.
+/// Sends `item`, and waits for the response while `leader` still leads one of the partitions. If the request arrives
+/// after that, its leader epochs are rejected.
 async fn send(service: &Transactions, leader: BrokerId, item: &WriteMarker) -> Vec<ErrorCode> {
     let targets = item.targets.clone();
     let all_moved = service.cluster.published().satisfies(move |image| {

@@ -144,7 +144,7 @@ impl TestBroker {
         scope.spawn(broker.quotas.follow_metadata());
         let broker = Arc::new(broker);
         scope.spawn(ottla_broker::end_transactions(broker.transactions.clone()));
-        scope.spawn(ottla_broker::tend_queues(broker.clone()));
+        scope.spawn(ottla_broker::tend_queues(broker.share_groups.clone()));
         TestBroker {
             dispatcher: Dispatcher::new(broker.clone()),
             broker,

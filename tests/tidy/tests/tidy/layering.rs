@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cargo_metadata::{DependencyKind, Package};
-use tidy::{assert_none, metadata};
+use tidy::{assert_none, metadata, sources};
 
 /// The crates from ground to roof. A crate uses only crates on earlier lines; crates on the same line do not use each other.
 const LAYERS: &[&[&str]] = &[
@@ -72,6 +72,25 @@ fn crates_use_only_crates_below_them() {
         }
     }
     assert_none(&found, "crates use only crates on lower lines (ARCHITECTURE.md)");
+}
+
+#[test]
+fn no_service_takes_the_whole_broker() {
+    let mut found = Vec::new();
+    for source in sources() {
+        let file = source.path.strip_prefix("crates/ottla-broker/src/");
+        if matches!(file, None | Some("lib.rs" | "broker.rs")) {
+            continue;
+        }
+        for (number, line) in source.lines() {
+            let code = line.split("//").next().unwrap_or_default();
+            let mut paths = code.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c));
+            if paths.any(|path| ["Broker", "crate::Broker", "crate::broker::Broker"].contains(&path)) {
+                found.push(format!("{}:{number}", source.path));
+            }
+        }
+    }
+    assert_none(&found, "a service holds the parts that it uses");
 }
 
 #[test]

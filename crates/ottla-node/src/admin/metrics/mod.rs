@@ -38,8 +38,8 @@ const LAG_TIME_MAX: Duration = Duration::from_secs(1);
 /// The text of `/metrics`.
 pub(super) async fn render(node: &NodeView) -> String {
     let (lags, redis_groups) = tokio::join!(
-        ottla_broker::lags_within(&node.server, LAG_TIME_MAX),
-        ottla_broker::redis_groups_within(&node.server, LAG_TIME_MAX)
+        ottla_broker::lags_within(&node.server.reports, LAG_TIME_MAX),
+        ottla_broker::redis_groups_within(&node.server.reports, LAG_TIME_MAX)
     );
     let mut text = Exposition::default();
     let (node_id, version) = (node.context.node_id.to_string(), env!("CARGO_PKG_VERSION"));

@@ -72,7 +72,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
     let response = problems.add_to(BrokerClock(broker.clock().wall()).add_to(response));
     let Some(wanted) = ReportRequest::of(&request) else { return Outcome::Done(response) };
     match reports::authorize(&broker.cluster, &call.rights, &call.connection.session, &wanted) {
-        Ok(()) => Outcome::LaterAlone(Box::pin(reports::add_to(response, broker.clone(), call.rights, wanted))),
+        Ok(()) => Outcome::LaterAlone(Box::pin(reports::add_to(response, broker.reports.clone(), call.rights, wanted))),
         Err(code) => Outcome::Done(response.with_error_code(code.code())),
     }
 }

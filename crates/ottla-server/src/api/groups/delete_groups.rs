@@ -51,7 +51,9 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteGroupsRequest) ->
 /// `query` has deleted the group, and returns the topics in which it still has queues.
 async fn result(broker: &Broker, group_id: String, query: Query<Result<Vec<TopicId>, Error>>) -> DeletableGroupResult {
     let code = match query.acknowledged().await {
-        Ok(Ok(topic_ids)) => queues_deleted(broker, &group_id, &topic_ids).await.err().unwrap_or(ErrorCode::None),
+        Ok(Ok(topic_ids)) => {
+            queues_deleted(&broker.share_groups, &group_id, &topic_ids).await.err().unwrap_or(ErrorCode::None)
+        }
         Ok(Err(error)) => Failure::from(error).code,
         Err(code) => code,
     };

@@ -112,7 +112,7 @@ impl Plan {
             Some(GroupState::Dead) | None => false,
             Some(_) => self.only_missing,
         };
-        let results = command_leaders(broker, self.commands, CHANGE_WAIT_MAX, is_wanted).await;
+        let results = command_leaders(&broker.queues, self.commands, CHANGE_WAIT_MAX, is_wanted).await;
         let commanded = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|it| it.error_code == 0);
         for (partition, result) in commanded.zip(results) {
             partition.error_code = result.err().unwrap_or_default();

@@ -58,7 +58,7 @@ fn handle(
         let _memory = memory;
         let deleted = async {
             let topic_ids = result_of(&group_id, query.acknowledged().await)?;
-            queues_deleted(&broker, &group_id, &topic_ids).await?;
+            queues_deleted(&broker.share_groups, &group_id, &topic_ids).await?;
             Ok(topic_ids)
         };
         deleted.await.map_or_else(refusal, |topic_ids| response(named, &topic_ids))

@@ -121,7 +121,8 @@ async fn ask_leaders(broker: &Arc<Broker>, group_id: &str, topics: &mut [Topic])
             }
         }
     }
-    for (described, result) in asked.into_iter().zip(command_leaders(broker, commands, WAIT_MAX, || true).await) {
+    for (described, result) in asked.into_iter().zip(command_leaders(&broker.queues, commands, WAIT_MAX, || true).await)
+    {
         match result {
             Ok(QueueReply::Status(status)) => {
                 let lag = status.waiting + status.active + status.retrying + status.dying;

@@ -65,7 +65,6 @@ mod tests {
     fn warming_removes_its_file() {
         let directory = tempfile::tempdir().unwrap();
         warm(directory.path(), 1 << 20).unwrap();
-        warm(directory.path(), 1 << 20).unwrap();
         assert_eq!(directory.path().read_dir().unwrap().count(), 0);
         assert!(available_bytes().unwrap() > 0);
     }

@@ -1,5 +1,5 @@
-//! Random worlds. `cargo test` runs one seed of each, `cargo xtask test` all its fixed seeds, and a proof (`PROVE_CASES`) as many as it
-//! asks for.
+//! Random worlds. `cargo test` runs one seed of a few, `cargo xtask test` the fixed seeds of all, and a proof
+//! (`PROVE_CASES`) as many as it asks for.
 //!
 //! A seed that has found a bug is added to the fixed ones. A change to the nodes can make another world of it, so the bug also gets a
 //! test of its own.
@@ -10,16 +10,9 @@ use testkit::proof;
 
 const THREADS: usize = 2;
 
-/// Makes three tests of each row. The fixed seeds are those that have found a bug, and the `first` ones.
+/// Makes two tests of each row. The fixed seeds are those that have found a bug, and the `first` ones.
 macro_rules! worlds {
     ($($name:ident: $kind:ident on $nodes:literal, found_bugs $found_bugs:expr, first $first:literal;)+) => {
-        mod one_seed {
-            $(#[test]
-            fn $name() {
-                super::assert_no_violations(sim::Workload { kind: sim::Kind::$kind, nodes: $nodes }, vec![1]);
-            })+
-        }
-
         mod fixed_seeds {
             $(#[test]
             #[ignore = "takes up to minutes: cargo xtask test"]
@@ -55,6 +48,18 @@ worlds! {
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33], first 8;
     storage_moves: StorageMoves on 4, found_bugs [6, 103], first 4;
     storage_transactions: StorageTransactions on 3, found_bugs [138], first 4;
+}
+
+#[test]
+fn one_seed_of_each_workload() {
+    for kind in [Kind::Records, Kind::Groups, Kind::Queues, Kind::Streams] {
+        assert_no_violations(Workload { kind, nodes: 1 }, vec![1]);
+    }
+}
+
+#[test]
+fn one_seed_of_a_cluster_with_storage_faults() {
+    assert_no_violations(Workload { kind: Kind::StorageTransactions, nodes: 3 }, vec![1]);
 }
 
 fn seeds(found_bugs: &[u64], first: u64) -> Vec<u64> {

@@ -3,6 +3,8 @@
 
 mod queues;
 
+use std::path::Path;
+
 use anyhow::{Result, ensure};
 use e2e::{TOPIC, under_load};
 use testkit::{Cluster, ClusterPlan, build, proof, wait};
@@ -17,45 +19,61 @@ use crate::redis::faults::under_stream_load;
 fn a_rolling_upgrade_fails_no_delivery() -> Result<()> {
     let released = build::released_binary()?;
     for case in proof::cases(1) {
-        let mut cluster = ClusterPlan::combined(3).with_redis().binary(&released).start()?;
-        let mut queues = Queues::start(&released, cluster.bootstrap())?;
-        leave_entry_pending(&mut cluster)?;
-        under_load(&mut cluster, "upgrade", |cluster, load| {
-            transactions::run(cluster, case, |cluster, transactions| {
-                under_stream_load(cluster, |cluster, streams| {
-                    // The first node varies, so that each version has the active controller in a mixed quorum.
-                    for id in (0..3).map(|turn| ((case + turn) % 3) as u8 + 1) {
-                        load.wait_for_work(200, 5);
-                        transactions.wait_for_commits();
-                        streams.wait_for_progress(20)?;
-                        load.recorder().fault(&format!("upgrade of node {id}"));
-                        transactions.recorder.fault(&format!("upgrade of node {id}"));
-                        upgrade_node(cluster, id, &mut queues)?;
-                        [TOPIC, &transactions.topic].into_iter().for_each(|topic| cluster.wait_until_in_sync(topic));
-                        streams.list_pending(id.into())?;
-                    }
-                    ottla(&cluster.bootstrap(), "cluster upgrade --yes", "")?;
-                    transactions.wait_for_commits();
-                    streams.wait_for_progress(20)
-                });
-            });
-            queues.finish().expect("no job is lost");
-            load.wait_for_work(200, 5);
-            assert_eq!(load.failed(), 0, "records whose delivery failed");
-        });
+        // The first node varies, so that each version has the active controller in a mixed quorum.
+        let order = [0, 1, 2].map(|turn| ((case + turn) % 3) as u8 + 1);
+        // One cluster with all these clients would overload two cores.
+        under_queues_and_streams(&released, order)?;
+        under_groups_and_transactions(&released, order, case)?;
     }
     Ok(())
 }
 
-fn upgrade_node(cluster: &mut Cluster, id: u8, queues: &mut Queues) -> Result<()> {
-    queues.add_jobs()?;
-    cluster.node(id).stop()?;
-    queues.add_jobs()?;
+fn under_queues_and_streams(released: &Path, order: [u8; 3]) -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).with_redis().binary(released).start()?;
+    let mut queues = Queues::start(released, cluster.bootstrap())?;
+    leave_entry_pending(&mut cluster)?;
+    under_stream_load(&mut cluster, |cluster, streams| {
+        for id in order {
+            streams.wait_for_progress(20)?;
+            queues.add_jobs()?;
+            upgrade_node(cluster, id);
+            queues.add_jobs()?;
+            queues.check_idle_queue()?;
+            check_pending_entry(cluster)?;
+            streams.list_pending(id.into())?;
+        }
+        ottla(&cluster.bootstrap(), "cluster upgrade --yes", "")?;
+        streams.wait_for_progress(20)
+    });
+    queues.finish()
+}
+
+fn under_groups_and_transactions(released: &Path, order: [u8; 3], case: u64) -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).binary(released).start()?;
+    under_load(&mut cluster, "upgrade", |cluster, load| {
+        transactions::run(cluster, case, |cluster, transactions| {
+            for id in order {
+                load.wait_for_work(200, 5);
+                transactions.wait_for_commits();
+                load.recorder().fault(&format!("upgrade of node {id}"));
+                transactions.recorder.fault(&format!("upgrade of node {id}"));
+                upgrade_node(cluster, id);
+                [TOPIC, &transactions.topic].into_iter().for_each(|topic| cluster.wait_until_in_sync(topic));
+            }
+            transactions.wait_for_commits();
+        });
+        ottla(&cluster.bootstrap(), "cluster upgrade --yes", "").expect("all nodes have the new version");
+        load.wait_for_work(200, 5);
+        assert_eq!(load.failed(), 0, "records whose delivery failed");
+    });
+    Ok(())
+}
+
+fn upgrade_node(cluster: &mut Cluster, id: u8) {
+    cluster.node(id).stop().expect("it stops as it should");
     cluster.node(id).upgrade();
-    cluster.node(id).start()?;
+    cluster.node(id).start().expect("it starts with the new version");
     wait::until("the cluster is healthy", || ottla(&cluster.bootstrap(), "cluster describe", "").ok());
-    queues.check_idle_queue()?;
-    check_pending_entry(cluster)
 }
 
 /// Creates a stream that stays unused, with an acknowledged, a pending and an undelivered entry.

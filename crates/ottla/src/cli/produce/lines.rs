@@ -142,6 +142,23 @@ impl Lines {
         }
     }
 
+    /// Waits for `delay`, and then until [`Lines::next`] has a whole line at once. Never returns if none comes.
+    pub(super) async fn await_line(&mut self, delay: Duration) {
+        timer::sleep(delay).await;
+        let ends_line = |chunk: &Chunk| chunk.as_ref().is_ok_and(|bytes| bytes.contains(&b'\n'));
+        let mut has_line = self.held.iter().any(ends_line);
+        while !has_line
+            && self.held_bytes < HELD_MAX
+            && let Some(chunk) = self.chunks.recv().await
+        {
+            has_line = ends_line(&chunk);
+            self.hold(chunk);
+        }
+        if !has_line {
+            pending::<()>().await;
+        }
+    }
+
     /// Returns true if all further lines wait to be returned: the source has ended, or has had more than is read ahead.
     pub(super) fn are_waiting(&self) -> bool {
         self.held_bytes >= HELD_MAX || self.chunks.is_closed() && self.chunks.is_empty()
@@ -334,6 +351,15 @@ mod tests {
         let mut idle = Lines::read(idle, Mode::Raw, &ThreadWorkers::new(1));
         read_ahead(&mut idle).await;
         assert!(!idle.are_waiting());
+    }
+
+    #[tokio::test]
+    async fn a_line_that_was_awaited_is_whole_and_ready() {
+        let source = Trickle(b"one\ntwo".to_vec(), 1, None);
+        let mut lines = Lines::read(source, Mode::Raw, &ThreadWorkers::new(1));
+        lines.await_line(Duration::ZERO).await;
+        let ready = timer::timeout(Duration::ZERO, lines.next()).await.expect("no wait");
+        assert_eq!(ready.expect("no error"), Some(vec![Line { number: 1, text: "one".into() }]));
     }
 
     #[tokio::test]

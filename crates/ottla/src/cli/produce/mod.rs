@@ -27,6 +27,10 @@ use super::args::name_value;
 use super::connect::{Connect, Session};
 use super::terminal::output::{Output, note};
 
+/// The wait for slow records before later lines are sent too, and the most bytes that are sent ahead in this way.
+const OVERTAKE_AFTER: Duration = Duration::from_millis(500);
+const OVERTAKING_BYTES_MAX: usize = 32 << 20;
+
 /// Time to count the remaining lines after a timeout.
 const COUNTING_MAX: Duration = Duration::from_secs(1);
 
@@ -170,16 +174,31 @@ async fn send_input(
     let workers = ThreadWorkers::new(1);
     let mut lines = Lines::read(std::io::stdin(), produce.mode(), &workers);
     let clock = SystemClock::new();
+    let has_other_partitions = produce.partition.is_none() && producer.partition_count() > 1;
+    let mut queued_bytes = 0;
+    let mut timeout_reason = None;
     while let Some(mut available) = lines.next().await? {
         tally.skipped += available.extract_if(.., |line| produce.skips(line)).count() as u64;
+        queued_bytes += available.iter().map(|line| size_of::<ProducerRecord>() + line.text.len()).sum::<usize>();
         let mut records = Vec::with_capacity(available.len());
         let parsed = produce.parse(available, clock.wall(), &mut records);
-        let mut timeout_reason = None;
+        let may_overtake =
+            has_other_partitions && parsed.is_ok() && timeout_reason.is_none() && queued_bytes < OVERTAKING_BYTES_MAX;
         let sending = producer.send_reporting(records, |report| {
             timeout_reason = account(session, report, tally).or(timeout_reason.take())
         });
-        lines.read_during(session.timeout() / 2, sending).await;
-        if let Some(reason) = timeout_reason
+        if may_overtake {
+            tokio::select! {
+                biased;
+                () = sending => (),
+                // The records stay queued, so one partition does not hold up the lines for the others.
+                () = lines.await_line(OVERTAKE_AFTER) => continue,
+            }
+        } else {
+            lines.read_during(session.timeout() / 2, sending).await;
+        }
+        queued_bytes = 0;
+        if let Some(reason) = timeout_reason.take()
             && lines.are_waiting()
         {
             let is_counted = lines.skip(COUNTING_MAX).await;

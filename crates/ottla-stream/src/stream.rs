@@ -10,7 +10,7 @@ use crate::entries::{Addition, Entries, Position, check_group_id, last_usable_id
 use crate::group::{Group, Name, Progress};
 use crate::limits::{GROUPS_MAX, REPLY_BYTES_MAX, RUN_BYTES_MAX, check_state};
 use crate::stored::{self, Loaded, Writes};
-use crate::{Change, Command, Error, LoadError, Log, Outcome, Protocol, Writer, info};
+use crate::{Change, Command, EntryId, Error, LoadError, Log, Outcome, Protocol, Writer, info};
 
 /// Commands of one client.
 #[derive(Clone, Copy, Debug)]
@@ -27,8 +27,12 @@ pub struct Job<'a> {
 }
 
 impl Job<'_> {
-    fn awaits_new_entries(&self) -> bool {
-        !self.is_atomic && matches!(self.commands, [read] if read.awaits_new_entries())
+    /// The start of the job's XREAD, if that is all it has. `Some(None)` is `$`.
+    fn lone_read(&self) -> Option<Option<EntryId>> {
+        match self.commands {
+            [Command { op: Op::Read { after, .. }, .. }] if !self.is_atomic => Some(*after),
+            _ => None,
+        }
     }
 }
 
@@ -74,7 +78,7 @@ impl Stream {
     /// Runs `jobs` in order, and returns the outcomes of each. Consecutive XADDs become one batch, even those of different jobs.
     ///
     /// Once the replies exceed some MiB, no more commands run, except the rest of an atomic job. Lists of outcomes are then short or empty,
-    /// and the caller submits the rest again. It does the same with a blocking read of `$` that came before an XADD.
+    /// and the caller submits the rest again. It does the same with an XREAD that found nothing just before an XADD.
     pub fn run(&mut self, log: &mut dyn Log, jobs: &[Job<'_>], now: Timestamp) -> Vec<Vec<Outcome>> {
         self.entries.observe(log);
         let outcomes = jobs.iter().map(|job| Vec::with_capacity(job.commands.len())).collect();
@@ -102,9 +106,10 @@ impl Stream {
         }
         self.add(log, &mut run, now);
         for (job, outcomes) in jobs.iter().zip(&mut run.outcomes) {
-            // Its time may be up by the end of the sync, and its next `$` would skip what later jobs have added.
+            // A reader's time may be up by the end of the sync, and its next `$` would skip what later jobs have added.
             if matches!(outcomes[..], [Outcome::Empty(_)])
-                && matches!(first_unconfirmed(job, &mut self.entries, log), Ok(Some(_)))
+                && let Some(after) = job.lone_read()
+                && matches!(first_to_read(after, job, &mut self.entries, log), Ok(Some(_)))
             {
                 outcomes.clear();
             }
@@ -191,11 +196,7 @@ impl Stream {
             Op::Len => out.integer(entries.summary(log)?.length),
             Op::Range(range) => entries.write_range(log, range, &mut out)?,
             Op::Read { after, count } => {
-                let first = match after {
-                    Some(id) => entries.first_after(log, *id)?,
-                    None => first_unconfirmed(job, entries, log)?,
-                };
-                if let Some(first) = first {
+                if let Some(first) = first_to_read(*after, job, entries, log)? {
                     entries.write_from(log, first, *count, &mut out, |_| ())?;
                 }
             }
@@ -266,9 +267,17 @@ impl Run<'_> {
     }
 }
 
-/// The first entry for `job`, if that is a blocking read of `$`.
-fn first_unconfirmed(job: &Job<'_>, entries: &mut Entries, log: &mut dyn Log) -> Result<Option<Position>, Error> {
-    if !job.awaits_new_entries() || entries.last(log)?.is_none_or(|last| last.offset < job.confirmed_end) {
+/// The first entry for an XREAD of `job`. `after` is `None` for `$`.
+fn first_to_read(
+    after: Option<EntryId>,
+    job: &Job<'_>,
+    entries: &mut Entries,
+    log: &mut dyn Log,
+) -> Result<Option<Position>, Error> {
+    if let Some(id) = after {
+        return entries.first_after(log, id);
+    }
+    if job.lone_read().is_none() || entries.last(log)?.is_none_or(|last| last.offset < job.confirmed_end) {
         return Ok(None);
     }
     entries.first_from(log, job.confirmed_end)

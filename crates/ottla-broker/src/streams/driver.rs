@@ -49,6 +49,8 @@ struct Driver {
     lease: StateLease,
     watchers: Watchers,
     next_trim_at: Instant,
+    /// True once a client has blocked on `$`.
+    has_dollar_readers: bool,
 }
 
 /// The commands of a round, when they have run.
@@ -74,6 +76,7 @@ pub(super) async fn run(streams: Arc<Streams>, leader: Arc<LeaderStream>) {
             lease,
             watchers: Watchers::default(),
             next_trim_at: timer::now(),
+            has_dollar_readers: false,
         };
         driver.serve(stream).await
     };
@@ -189,6 +192,8 @@ impl Driver {
         let streams = self.streams.clone();
         let leader = self.leader.clone();
         let is_light = !trims && self.is_light(&work);
+        self.has_dollar_readers |=
+            work.iter().any(|it| it.work.commands.first().is_some_and(Command::awaits_new_entries));
         let job = move || {
             let mut stream = stream;
             if trims {
@@ -210,6 +215,10 @@ impl Driver {
             None => (),
         }
         self.lease.write(changes).await.ok()?;
+        if self.has_dollar_readers && round.last_append.is_some() {
+            // A `$` that waits in a socket was sent before these entries are confirmed.
+            tokio::task::yield_now().await;
+        }
         self.leader.set_unconfirmed_from(None);
         self.leader.put_back(round.reply());
         Some(stream)

@@ -167,11 +167,13 @@ fn dollar_is_the_last_entry_that_was_confirmed_when_the_read_arrived() {
             assert_eq!(replies, [Ok(format!("*1 *2 {id} *2 $1 a $1 b")), Ok("empty".to_owned())]);
             assert_eq!(story.call(read).await, "empty");
         }
-        let mut one_round = pin!(join_all([read, "XADD s * c d", read].map(|it| story.send(it))));
+        let last_id = story.call("XADD s * a b").await;
+        let by_id = format!("XREAD STREAMS s {}", last_id.split_once(' ').unwrap().1);
+        let mut one_round = pin!(join_all([read, &by_id, "XADD s * c d", read].map(|it| story.send(it))));
         assert_eq!(after_syncs(&[], &mut one_round).await, None);
         let replies = story.syncing(one_round).await;
         assert!(replies[0].as_ref().unwrap().ends_with("c $1 d"), "{replies:?}");
-        assert_eq!(replies[0], replies[2]);
+        assert_eq!([&replies[1], &replies[3]], [&replies[0]; 2]);
 
         let mut timed_out = pin!(story.send("XREAD BLOCK 15 STREAMS s $"));
         assert_eq!(after_syncs(&[], &mut timed_out).await, None);

@@ -36,6 +36,7 @@ impl Partitions {
 
     /// The replica of a partition of the topic with this id. Errors: as [`Partitions::get`], and UNKNOWN_TOPIC_ID, also
     /// if the topic's name belongs to another topic by now.
+    #[inline]
     pub fn get_by_id(&self, topic_id: TopicId, partition: PartitionIndex) -> Result<Arc<Partition>, Failure> {
         let image = self.cluster.image();
         let topic = image.topics.by_id(topic_id).ok_or(ErrorCode::UnknownTopicId)?;

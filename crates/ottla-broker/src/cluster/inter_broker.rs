@@ -69,6 +69,9 @@ impl InterBroker {
         let client_id = wire::text(format_args!("broker-{}-{purpose}", self.cluster.broker_id()));
         let options = ClientOptions { client_id, ..ClientOptions::default() };
         let connected = Client::connect(&*self.transport, &endpoint, options, timeout, &self.scope).await;
+        if connected.is_err() {
+            self.idle.lock().remove(&key);
+        }
         Ok(PooledConnection { pool: self, key, client: connected.map_err(|error| error.to_string())? })
     }
 

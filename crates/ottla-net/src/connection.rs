@@ -24,6 +24,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use ottla_base::wakeups;
 use tokio::io::AsyncReadExt;
 use tokio::time::Sleep;
 
@@ -189,7 +190,8 @@ impl Connection {
             if self.replies.needs_poll(self.reply_bytes_left()) {
                 self.replies.poll(&mut self.reply_signal.context(), self.reply_bytes_left());
             }
-            let progress = self.handle_frames(&mut turn_bytes);
+            // Requests that have arrived together share one sync and one round of replication.
+            let progress = wakeups::batch(|| self.handle_frames(&mut turn_bytes));
             if self.client_side != ClientSide::Open && matches!(progress, FrameProgress::All) {
                 self.ending.get_or_insert(End::ByClient);
             }

@@ -1,12 +1,11 @@
 //! [`Replies`]: the replies that one connection still has to send, in the order of their requests.
 
 use std::collections::VecDeque;
-use std::future::Future;
-use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use ottla_protocol::{ApiKey, Encoded};
 
+use crate::transport::BoxFuture;
 use crate::{Reply, ServiceOutcome};
 
 /// The replies of one connection, finished and pending. Later requests may finish first; their replies wait here for the earlier ones.
@@ -15,8 +14,6 @@ pub(crate) struct Replies {
     queue: VecDeque<Slot>,
     /// The size of the finished replies.
     bytes: usize,
-    /// True while the last reply is pending and comes from a [`ServiceOutcome::LaterAlone`].
-    waits_alone: bool,
     /// True if a pending reply may be finished, and none has been polled since.
     is_woken: bool,
     /// The place in `queue` from which on replies were not polled, because the finished ones took too much.
@@ -26,27 +23,22 @@ pub(crate) struct Replies {
 enum Slot {
     Ready(Reply),
     /// With the APIs whose requests may be handled meanwhile; `None` for all.
-    Pending(Pin<Box<dyn Future<Output = Reply> + Send>>, Option<&'static [ApiKey]>),
+    Pending(BoxFuture<Reply>, Option<&'static [ApiKey]>),
+    /// See [`ServiceOutcome::LaterAlone`].
+    Alone(BoxFuture<Reply>),
+    /// See [`ServiceOutcome::Unfinished`].
+    Unfinished(BoxFuture<ServiceOutcome>),
 }
 
 impl Replies {
     /// Adds the outcome of the next request. A reply that comes later is polled for the first time, with `context`.
     pub(crate) fn push(&mut self, outcome: ServiceOutcome, context: &mut Context<'_>) {
-        let is_alone = matches!(outcome, ServiceOutcome::LaterAlone(_));
-        let mut poll =
-            |mut future: Pin<Box<dyn Future<Output = Reply> + Send>>, pipelined| match future.as_mut().poll(context) {
-                Poll::Ready(reply) => Slot::Ready(reply),
-                Poll::Pending => Slot::Pending(future, pipelined),
-            };
-        let slot = match outcome {
-            ServiceOutcome::Done(reply) => Slot::Ready(Reply::Send(reply)),
-            ServiceOutcome::NoReply => return,
-            ServiceOutcome::Close => Slot::Ready(Reply::Close),
-            ServiceOutcome::Later(future) | ServiceOutcome::LaterAlone(future) => poll(future, None),
-            ServiceOutcome::LaterInOrder(future, pipelined) => poll(future, Some(pipelined)),
-        };
+        if matches!(outcome, ServiceOutcome::NoReply) {
+            return;
+        }
+        let mut slot = Slot::of(outcome);
+        slot.poll(context);
         self.bytes += slot.bytes();
-        self.waits_alone = is_alone && matches!(slot, Slot::Pending(..));
         self.queue.push_back(slot);
     }
 
@@ -71,14 +63,11 @@ impl Replies {
                 self.unpolled_from = Some(index);
                 break;
             }
-            if let Slot::Pending(future, _) = slot
-                && let Poll::Ready(reply) = future.as_mut().poll(context)
-            {
-                *slot = Slot::Ready(reply);
+            if !matches!(slot, Slot::Ready(_)) {
+                slot.poll(context);
                 self.bytes += slot.bytes();
             }
         }
-        self.waits_alone &= matches!(self.queue.back(), Some(Slot::Pending(..)));
     }
 
     /// Takes the first reply if it is finished.
@@ -88,7 +77,7 @@ impl Replies {
         self.unpolled_from = self.unpolled_from.map(|place| place.saturating_sub(1));
         match slot {
             Slot::Ready(reply) => Some(reply),
-            Slot::Pending(..) => None,
+            Slot::Pending(..) | Slot::Alone(_) | Slot::Unfinished(_) => None,
         }
     }
 
@@ -97,16 +86,16 @@ impl Replies {
         self.queue.len()
     }
 
-    /// Returns true while no further request may be handled: see [`ServiceOutcome::LaterAlone`].
+    /// Returns true while no further request may be handled.
     pub(crate) fn waits_alone(&self) -> bool {
-        self.waits_alone
+        matches!(self.queue.back(), Some(Slot::Alone(_) | Slot::Unfinished(_)))
     }
 
     /// Returns true if a request with this key must wait for a pending reply: see [`ServiceOutcome::LaterInOrder`].
     pub(crate) fn holds_back(&self, api_key: i16) -> bool {
         self.queue.iter().any(|slot| match slot {
             Slot::Pending(_, Some(pipelined)) => pipelined.iter().all(|api| api.code() != api_key),
-            Slot::Pending(_, None) | Slot::Ready(_) => false,
+            Slot::Pending(_, None) | Slot::Ready(_) | Slot::Alone(_) | Slot::Unfinished(_) => false,
         })
     }
 
@@ -122,17 +111,42 @@ impl Replies {
 }
 
 impl Slot {
+    fn of(outcome: ServiceOutcome) -> Slot {
+        match outcome {
+            ServiceOutcome::Done(reply) => Slot::Ready(Reply::Send(reply)),
+            ServiceOutcome::NoReply => Slot::Ready(Reply::Nothing),
+            ServiceOutcome::Close => Slot::Ready(Reply::Close),
+            ServiceOutcome::Later(reply) => Slot::Pending(reply, None),
+            ServiceOutcome::LaterInOrder(reply, pipelined) => Slot::Pending(reply, Some(pipelined)),
+            ServiceOutcome::LaterAlone(reply) => Slot::Alone(reply),
+            ServiceOutcome::Unfinished(rest) => Slot::Unfinished(rest),
+        }
+    }
+
+    fn poll(&mut self, context: &mut Context<'_>) {
+        while let Slot::Unfinished(rest) = self
+            && let Poll::Ready(outcome) = rest.as_mut().poll(context)
+        {
+            *self = Slot::of(outcome);
+        }
+        if let Slot::Pending(reply, _) | Slot::Alone(reply) = self
+            && let Poll::Ready(reply) = reply.as_mut().poll(context)
+        {
+            *self = Slot::Ready(reply);
+        }
+    }
+
     fn held_bytes(&self) -> usize {
         match self {
             Slot::Ready(Reply::Send(reply) | Reply::Last(reply)) => Encoded::held_bytes(reply),
-            Slot::Ready(Reply::Nothing | Reply::Close) | Slot::Pending(..) => 0,
+            Slot::Ready(Reply::Nothing | Reply::Close) | Slot::Pending(..) | Slot::Alone(_) | Slot::Unfinished(_) => 0,
         }
     }
 
     fn bytes(&self) -> usize {
         match self {
             Slot::Ready(Reply::Send(reply) | Reply::Last(reply)) => Encoded::size_in_bytes(reply),
-            Slot::Ready(Reply::Nothing | Reply::Close) | Slot::Pending(..) => 0,
+            Slot::Ready(Reply::Nothing | Reply::Close) | Slot::Pending(..) | Slot::Alone(_) | Slot::Unfinished(_) => 0,
         }
     }
 }

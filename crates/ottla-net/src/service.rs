@@ -60,9 +60,11 @@ pub enum ServiceOutcome {
     /// all behind it.
     LaterInOrder(Pin<Box<dyn Future<Output = Reply> + Send>>, &'static [ApiKey]),
     /// The reply comes later, and the connection's next request is not handled before the reply is there and mostly sent. For a reply that
-    /// may take much memory: a client that requests many and reads none makes the node hold one. Also for an ordered part that goes on
-    /// elsewhere.
+    /// may take much memory: a client that requests many and reads none makes the node hold one.
     LaterAlone(Pin<Box<dyn Future<Output = Reply> + Send>>),
+    /// The ordered part goes on elsewhere, and the connection's next request waits for its outcome. Only for APIs with
+    /// short replies: this one does not wait for reply memory.
+    Unfinished(Pin<Box<dyn Future<Output = ServiceOutcome> + Send>>),
     /// The connection ends, because the request is invalid or has no response. Replies to earlier requests are sent first.
     Close,
 }
@@ -261,6 +263,7 @@ impl fmt::Debug for ServiceOutcome {
             ServiceOutcome::Later(_) => f.write_str("Later"),
             ServiceOutcome::LaterInOrder(_, pipelined) => f.debug_tuple("LaterInOrder").field(pipelined).finish(),
             ServiceOutcome::LaterAlone(_) => f.write_str("LaterAlone"),
+            ServiceOutcome::Unfinished(_) => f.write_str("Unfinished"),
             ServiceOutcome::Close => f.write_str("Close"),
         }
     }

@@ -261,3 +261,21 @@ async fn pipelined_requests_are_answered_in_order_over_tcp() {
     assert_eq!(scope.stop(Duration::from_secs(5)).await, 0);
     assert_eq!(reader.read(&mut [0]).await.expect("an orderly end"), 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_next_request_waits_for_an_unfinished_ordered_part_but_not_for_its_reply() {
+    let world = World::new(Limits::default(), |frame| {
+        ServiceOutcome::Unfinished(Box::pin(async move {
+            timer::sleep(Duration::from_secs(1)).await;
+            echo_after_delay(frame)
+        }))
+    });
+    let mut stream = world.connect().await;
+    let requests = [numbered(1, 10_000), numbered(2, 0), numbered(3, 10_000)];
+    let sent_at = timer::now();
+    send(&mut stream, &requests.concat()).await;
+    for (request, seconds) in requests.iter().zip([11, 11, 13]) {
+        assert_eq!(receive(&mut stream).await, request[4..]);
+        assert_eq!((timer::now() - sent_at).as_secs(), seconds);
+    }
+}

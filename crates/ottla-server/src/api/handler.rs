@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
+use ottla_base::Instant;
 use ottla_broker::Broker;
 use ottla_broker::quotas::{Account, Quotas, admit_connection};
 use ottla_metadata::QuotaKind;
 use ottla_net::{ConnectionId, ConnectionInfo, MemoryPermit, Reply, ServiceOutcome, Session, timer};
 use ottla_protocol::messages::StrBytes;
-use ottla_protocol::{ErrorCode, Request, Response};
+use ottla_protocol::{ApiKey, ErrorCode, Request, Response};
 use ottla_security::acl::Rights;
 
 use super::access::Access;
@@ -57,7 +58,7 @@ pub(crate) enum Outcome<R> {
     /// The response comes later and may take much memory. The connection's next request waits for it, whatever its API.
     LaterAlone(Pin<Box<dyn Future<Output = R> + Send>>),
     /// The ordered part goes on elsewhere, as on a worker, and the future returns its outcome. The connection's next request waits until
-    /// the response is there.
+    /// the response is there, or behind a Produce only for that outcome.
     Unfinished(Pin<Box<dyn Future<Output = Outcome<R>> + Send>>),
     /// The client asked for no response.
     NoResponse,
@@ -115,15 +116,13 @@ struct Exchange {
     version: i16,
     correlation_id: i32,
     meter: Meter,
+    arrived_at: Instant,
 }
 
 /// Serves the request whose body is `body` with the handler `H`.
 pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Bytes) -> ServiceOutcome {
     let (version, correlation_id) = (call.version, call.correlation_id);
     let (connection, arrived_at) = (call.connection, broker.clock().now());
-    let record_time = move |broker: &Broker, connection: ConnectionId| {
-        broker.request_metrics.times.record(H::Request::KEY, connection, broker.clock().now() - arrived_at);
-    };
     let request_bytes = body.len();
     if H::ACCESS.refuses_unread(&call.rights, request_bytes) {
         return ServiceOutcome::Close;
@@ -148,7 +147,20 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
         }
     };
     meter.on_request(&connection.session, request_bytes, || broker.clock().now() - arrived_at);
-    let exchange = Exchange { version, correlation_id, meter };
+    respond::<H>(broker, connection, outcome, Exchange { version, correlation_id, meter, arrived_at })
+}
+
+/// Encodes the response of `outcome`, now or later, and tells the connection what it may handle meanwhile.
+fn respond<H: Handler>(
+    broker: &Arc<Broker>,
+    connection: &ConnectionInfo,
+    outcome: Outcome<<H::Request as Request>::Response>,
+    exchange: Exchange,
+) -> ServiceOutcome {
+    let arrived_at = exchange.arrived_at;
+    let record_time = move |broker: &Broker, connection: ConnectionId| {
+        broker.request_metrics.times.record(H::Request::KEY, connection, broker.clock().now() - arrived_at);
+    };
     let finish = |outcome, exchange: Exchange| {
         let (broker, connection) = (broker.clone(), connection.clone());
         async move {
@@ -171,6 +183,15 @@ pub(super) fn serve<H: Handler>(broker: &Arc<Broker>, call: Call<'_>, body: Byte
         outcome @ Outcome::Later(_) => {
             let pipelined = pipelined_behind(H::Request::KEY, &connection.session);
             ServiceOutcome::LaterInOrder(Box::pin(finish(outcome, exchange)), pipelined)
+        }
+        Outcome::Unfinished(mut rest) if matches!(H::Request::KEY, ApiKey::Produce) => {
+            let broker = broker.clone();
+            let connection = connection.clone();
+            ServiceOutcome::Unfinished(Box::pin(async move {
+                let rest = poll_fn(|context| exchange.meter.timed(broker.clock(), || rest.as_mut().poll(context)));
+                let outcome = rest.await;
+                respond::<H>(&broker, &connection, outcome, exchange)
+            }))
         }
         outcome @ (Outcome::LaterAlone(_) | Outcome::Unfinished(_)) => {
             ServiceOutcome::LaterAlone(Box::pin(finish(outcome, exchange)))
@@ -236,7 +257,7 @@ fn encode<H: Handler>(
     exchange: &Exchange,
 ) -> Reply {
     let api = H::Request::KEY;
-    let Exchange { version, correlation_id, ref meter } = *exchange;
+    let Exchange { version, correlation_id, ref meter, .. } = *exchange;
     let mut asked_wrong_broker = false;
     for code in H::error_codes(&mut response).filter(|code| **code != ErrorCode::None.code()) {
         *code = expected_code(api, version, *code);

@@ -291,13 +291,20 @@ impl TestBroker {
         let header = RequestHeader { api_key: R::KEY, api_version: version, correlation_id: 7, client_id: None };
         let bytes = request.encode(&header).expect("the version has it").into_bytes();
         let frame = Frame { bytes, memory: MemoryPermit::none() };
-        match self.dispatcher.call(connection, frame) {
-            ServiceOutcome::Done(reply) => Reply::Send(reply),
-            ServiceOutcome::NoReply => Reply::Nothing,
-            ServiceOutcome::Close => Reply::Close,
-            ServiceOutcome::Later(reply)
-            | ServiceOutcome::LaterInOrder(reply, _)
-            | ServiceOutcome::LaterAlone(reply) => reply.await,
+        let mut outcome = self.dispatcher.call(connection, frame);
+        loop {
+            return match outcome {
+                ServiceOutcome::Done(reply) => Reply::Send(reply),
+                ServiceOutcome::NoReply => Reply::Nothing,
+                ServiceOutcome::Close => Reply::Close,
+                ServiceOutcome::Later(reply)
+                | ServiceOutcome::LaterInOrder(reply, _)
+                | ServiceOutcome::LaterAlone(reply) => reply.await,
+                ServiceOutcome::Unfinished(rest) => {
+                    outcome = rest.await;
+                    continue;
+                }
+            };
         }
     }
 }

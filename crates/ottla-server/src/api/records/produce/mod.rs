@@ -104,6 +104,17 @@ struct ProduceProgress {
     loading: Option<Arc<Partition>>,
 }
 
+/// The reason for which appending has stopped.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AppendStatus {
+    /// No batch remains.
+    Done,
+    /// [`TURN_MAX`] has passed.
+    TurnOver,
+    /// The next batch takes long, or waits for its Redis stream.
+    Blocked,
+}
+
 /// The progress of one topic's batches.
 struct TopicOutcome {
     name: messages::TopicName,
@@ -168,34 +179,50 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outc
 impl ProduceProgress {
     /// Appends the batches, on a worker those that take long, and responds.
     fn finish(mut self, broker: &Arc<Broker>, connection: &ConnectionInfo) -> Outcome<ProduceResponse> {
-        let turn_ends_at = broker.clock().now() + TURN_MAX;
-        if wakeups::batch(|| self.append(broker, || broker.clock().now() >= turn_ends_at)) {
+        let mut status = self.append_for_one_turn(broker);
+        if status == AppendStatus::Done {
             return self.respond(connection);
         }
         let (broker, connection) = (broker.clone(), connection.clone());
         Outcome::Unfinished(Box::pin(async move {
-            self.terms = self.terms.map(|terms| ProduceOptions { may_block: true, ..terms });
-            let (deadline, mut is_done) = (timer::now() + wire::millis(self.timeout_ms), false);
-            while !is_done {
+            let deadline = timer::now() + wire::millis(self.timeout_ms);
+            while status != AppendStatus::Done {
                 if let Some(partition) = &self.loading {
                     let wait = deadline.saturating_duration_since(timer::now());
                     // If the time is up, the append fails and the producer retries.
                     let _ = timer::timeout(wait, streams::await_load(&broker.streams, partition)).await;
                 }
                 let of_job = broker.clone();
-                let append_rest = move || (self.append(&of_job, || false), self);
-                (is_done, self) = offload(&**broker.workers(), Lane::Append, append_rest).await;
+                let append_rest = move || (self.append_on_worker(&of_job, status), self);
+                (status, self) = offload(&**broker.workers(), Lane::Append, append_rest).await;
             }
             self.respond(&connection)
         }))
     }
 
-    /// Appends the remaining batches in the request's order, until one has to wait or `is_turn_over`. Returns true if none remain.
-    fn append(&mut self, broker: &Broker, is_turn_over: impl Fn() -> bool) -> bool {
+    /// Appends batches for up to [`TURN_MAX`]. They share one sync and one round of replication.
+    fn append_for_one_turn(&mut self, broker: &Broker) -> AppendStatus {
+        let turn_ends_at = broker.clock().now() + TURN_MAX;
+        wakeups::batch(|| self.append(broker, || broker.clock().now() >= turn_ends_at))
+    }
+
+    /// Continues after `status`. Appends that may block are not batched, so that they delay no other partition.
+    fn append_on_worker(&mut self, broker: &Broker, status: AppendStatus) -> AppendStatus {
+        if status == AppendStatus::TurnOver {
+            return self.append_for_one_turn(broker);
+        }
+        if let Ok(terms) = &mut self.terms {
+            terms.may_block = true;
+        }
+        self.append(broker, || false)
+    }
+
+    /// Appends the remaining batches in the request's order, until one has to wait or `is_turn_over`.
+    fn append(&mut self, broker: &Broker, is_turn_over: impl Fn() -> bool) -> AppendStatus {
         for topic in &mut self.topics {
             while let Some(batch) = topic.remaining.as_slice().first() {
                 if is_turn_over() {
-                    return false;
+                    return AppendStatus::TurnOver;
                 }
                 let (index, mut offsets) = (batch.index, ResponseOffsets::UNKNOWN);
                 let admitted = self.terms.as_ref().map_err(Failure::clone).and_then(|terms| {
@@ -207,12 +234,12 @@ impl ProduceProgress {
                     Ok((partition, terms, guard)) => {
                         let records = batch.records.clone().unwrap_or_default();
                         let appended = match partition.append_guarded(records, terms, guard.as_ref()) {
-                            Err(ottla_replica::Error::WouldBlock) => return false,
+                            Err(ottla_replica::Error::WouldBlock) => return AppendStatus::Blocked,
                             Err(ottla_replica::Error::StreamNotLoaded)
                                 if self.loading.as_ref().is_none_or(|last| !Arc::ptr_eq(last, &partition)) =>
                             {
                                 self.loading = Some(partition);
-                                return false;
+                                return AppendStatus::Blocked;
                             }
                             // The request has no transactional id.
                             Err(ottla_replica::Error::NoTransaction { .. }) if guard.is_none() => {
@@ -229,7 +256,7 @@ impl ProduceProgress {
                 topic.remaining.next();
             }
         }
-        true
+        AppendStatus::Done
     }
 
     fn respond(self, connection: &ConnectionInfo) -> Outcome<ProduceResponse> {

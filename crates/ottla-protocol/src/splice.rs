@@ -14,7 +14,7 @@ use kafka_protocol::protocol::buf::ByteBufMut;
 use crate::Encoded;
 
 /// Record data below this many bytes is copied: that is cheaper than one more slice in a vectored write.
-pub(crate) const SPLICE_MIN: usize = 512;
+pub(crate) const SPLICE_MIN: usize = 1024;
 
 /// The initial size of the buffer, in bytes: enough for most messages without record data.
 const HEAD_CAPACITY: usize = 256;
@@ -73,6 +73,7 @@ unsafe impl BufMut for Splicer {
         self.head.chunk_mut()
     }
 
+    #[inline]
     fn put_slice(&mut self, slice: &[u8]) {
         match self.expected.pop_front_if(|next| next.as_ptr() == slice.as_ptr() && next.len() == slice.len()) {
             Some(records) => self.spliced.push((self.head.len(), records)),

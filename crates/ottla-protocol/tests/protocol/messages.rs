@@ -37,7 +37,7 @@ fn every_request_round_trips_in_every_version() {
 
 #[test]
 fn a_fetch_response_sends_record_data_without_copying() {
-    let large: Vec<_> = [700, 100_000, 65_536].map(records).into();
+    let large: Vec<_> = [1500, 100_000, 65_536].map(records).into();
     let slices = [Some(large[0].clone()), Some(records(10)), None, Some(large[1].clone()), Some(large[2].clone())];
     for version in ApiKey::Fetch.codec_versions() {
         let encoded = fetch_response(&slices).encode(version, 9).expect("exists in this version");

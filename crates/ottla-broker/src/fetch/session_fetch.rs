@@ -70,7 +70,7 @@ impl SessionFetch {
         let mut indexes: BTreeMap<u64, usize> = self.keys.iter().copied().zip(0..).collect();
         self.hand_over_waits(fetch, 0..self.keys.len());
         while !fetch.is_done() {
-            let ended = timer::timeout(deadline.duration_since(timer::now()), self.ended()).await;
+            let ended = timer::rare_timeout(deadline.duration_since(timer::now()), self.ended()).await;
             // The time is up, or the client has sent its next request.
             let Ok(Some(ended)) = ended else { return };
             let known = self.keys.len();

@@ -1,9 +1,10 @@
 //! The long poll: a Fetch waits for its partitions, and reads again those whose high watermark has moved.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use ottla_net::timer;
 
 use super::{PartitionResult, PendingFetch};
@@ -15,7 +16,7 @@ impl PendingFetch {
         let mut waits: FuturesUnordered<_> =
             (0..self.partitions.len()).filter_map(|index| self.wait_for(index)).collect();
         while !self.is_done() {
-            let moved = timer::timeout(deadline.duration_since(timer::now()), async {
+            let moved = timer::rare_timeout(deadline.duration_since(timer::now()), async {
                 match waits.next().await {
                     Some(index) => index,
                     // No partition can get more records, so the response waits until its time is up.
@@ -24,8 +25,11 @@ impl PendingFetch {
             });
             // The time is up, which is how most long polls end.
             let Ok(index) = moved.await else { return };
-            self.read_again(|other| other == index).await;
-            waits.extend(self.wait_for(index));
+            // One sync moves many partitions, and the client would come back at once for those left out.
+            let others = std::iter::from_fn(|| waits.next().now_or_never().flatten());
+            let moved: BTreeSet<usize> = others.chain([index]).collect();
+            self.read_again(|index| moved.contains(&index)).await;
+            waits.extend(moved.into_iter().filter_map(|index| self.wait_for(index)));
         }
     }
 

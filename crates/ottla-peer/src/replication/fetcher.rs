@@ -19,6 +19,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::schedule::{Applied, Key, Next, Replica, Round, Schedule, Work, pause};
+use super::sync_wait::SyncWait;
 use super::wire::{PartitionResponse, VERSION, answers, request};
 use super::{Follower, LeaderAddress};
 
@@ -33,15 +34,11 @@ const TURN_MAX: Duration = Duration::from_millis(5);
 /// The most bytes of one partition that the thread appends itself, which takes about as long.
 const INLINE_BYTES_MAX: usize = 4 << 20;
 
-/// The longest time that the next request waits for the sync of a response. It then tells the leader what is durable, which saves half of
-/// the messages: a progress report and its answer.
-const SYNC_WAIT_MAX: Duration = Duration::from_millis(3);
-
-/// The time for which no request waits after a sync that took longer.
-const SLOW_SYNC_PAUSE: Duration = Duration::from_millis(100);
-
 /// The largest response for whose sync the next request waits. Bulk data is fetched while the disk writes.
 const SYNC_WAIT_BYTES_MAX: usize = 256 << 10;
+
+/// The additional bytes for each partition of that response. Many small batches are bound by the CPU, not by the disk.
+const SYNC_WAIT_PARTITION_BYTES: usize = 4 << 10;
 
 /// The bytes that take as much CPU as the work for one partition in a response.
 const WORK_BYTES: usize = 16 << 10;
@@ -143,7 +140,8 @@ impl Fetcher {
 
     /// Sends requests and hands out the work that follows, until a request fails, and returns why. A response sets `failures` to zero.
     async fn converse(self: &Arc<Fetcher>, client: &Client, failures: &mut u32) -> String {
-        let (mut calls, mut defers_from) = (FuturesOrdered::new(), timer::now());
+        let mut calls = FuturesOrdered::new();
+        let mut sync_wait = SyncWait::default();
         loop {
             let allowance = self.follower.throttles.follower.allowance(self.follower.clock.now());
             let next = self.schedule.lock().next(allowance, timer::now());
@@ -164,11 +162,9 @@ impl Fetcher {
                     Ok((number, response)) => {
                         *failures = 0;
                         self.follower.lost_leaders.send_if_modified(|lost| lost.remove(&self.leader.broker_id).is_some());
-                        let may_defer = calls.is_empty() && timer::now() >= defers_from;
+                        let may_defer = calls.is_empty() && sync_wait.is_enabled();
                         let deferred = wakeups::batch(|| self.on_response(number, response, may_defer));
-                        if !self.wait_for_sync(deferred).await {
-                            defers_from = timer::now() + SLOW_SYNC_PAUSE;
-                        }
+                        self.wait_for_sync(&mut sync_wait, deferred).await;
                     }
                     Err(error) => return error.to_string(),
                 },
@@ -192,13 +188,12 @@ impl Fetcher {
         async move { Ok((number, client.call(VERSION, &request, RESPONSE_MAX).await?)) }
     }
 
-    /// Waits a moment for the records of `deferred` to become durable. Returns false if that was not enough.
-    async fn wait_for_sync(&self, deferred: Vec<(Key, DeferredReport)>) -> bool {
+    /// Waits a moment for the records of `deferred` to become durable.
+    async fn wait_for_sync(&self, sync_wait: &mut SyncWait, deferred: Vec<(Key, DeferredReport)>) {
         // They are on one disk, so the last ones are synced last.
-        let Some(synced) = deferred.iter().rev().find_map(|(_, report)| report.wait_for_sync()) else { return true };
-        let is_synced = timer::timeout(SYNC_WAIT_MAX, synced).await.is_ok();
+        let Some(synced) = deferred.iter().rev().find_map(|(_, report)| report.wait_for_sync()) else { return };
+        sync_wait.wait(deferred.len(), synced).await;
         deferred.into_iter().filter(|(key, _)| self.contains(*key)).for_each(|(_, report)| report.leave_to_fetch());
-        is_synced
     }
 
     /// Returns the reports that are left to the next request.
@@ -224,7 +219,8 @@ impl Fetcher {
         self.load.fetch_add(response_bytes + consequences.work.len() * WORK_BYTES, Ordering::Relaxed);
         let mut reached = timer::now();
         let (now, turn_ends_at) = (self.follower.clock.wall(), reached + TURN_MAX);
-        let mut defers_reports = may_defer && response_bytes <= SYNC_WAIT_BYTES_MAX && !self.follower.serves_consumers;
+        let is_bulk = response_bytes > SYNC_WAIT_BYTES_MAX + consequences.work.len() * SYNC_WAIT_PARTITION_BYTES;
+        let mut defers_reports = may_defer && !is_bulk && !self.follower.serves_consumers;
         let (mut deferred, mut overdue) = (Vec::new(), Vec::new());
         for work in consequences.work {
             let Work { partition, position, answer, .. } = &work;
@@ -270,7 +266,7 @@ impl Fetcher {
                 }
             }
         }
-        let job = move || Vec::from_iter(works.into_iter().map(|work| carry_out(work, now)));
+        let job = move || wakeups::batch(|| Vec::from_iter(works.into_iter().map(|work| carry_out(work, now))));
         for applied in offload(&*self.follower.workers, Lane::Replication, job).await {
             self.schedule.lock().on_applied(applied, timer::now());
         }

@@ -21,6 +21,7 @@ mod pool;
 pub(crate) mod progress;
 pub(crate) mod repair;
 mod schedule;
+mod sync_wait;
 #[cfg(test)]
 mod tests;
 mod wire;

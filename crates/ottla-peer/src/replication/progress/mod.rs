@@ -2,7 +2,7 @@
 //!
 //! Each Fetch says the same, but the one that follows the records is parked at the leader until there are more. Without a report, a
 //! producer that waits for `acks=all` would wait as long. So a report only saves time, and a lost one does no harm. If the sync is
-//! quick, the fetcher holds that Fetch back instead, and there is no report (`fetcher.rs`).
+//! quick, the fetcher holds that Fetch back instead, and there is no report (`sync_wait.rs`).
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -4,7 +4,8 @@ use std::sync::{Arc, Weak};
 use std::task::Waker;
 
 use ottla_storage::{
-    DirectoryFailure, DirectoryHealth, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, Journal, SpaceGuard,
+    DirectoryFailure, DirectoryHealth, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, Journal, ReadPacer,
+    SpaceGuard,
 };
 
 use crate::Partition;
@@ -44,6 +45,13 @@ impl LogDirBinding {
 
     fn is_current(&self, partition: &Partition) -> bool {
         std::ptr::eq(self, &**partition.binding.load())
+    }
+}
+
+impl Partition {
+    /// The pacer of reads from the disk of the partition's log directory.
+    pub fn read_pacer(&self) -> Arc<ReadPacer> {
+        self.binding.load().durability.flusher.read_pacer()
     }
 }
 

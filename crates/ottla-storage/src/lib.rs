@@ -56,6 +56,6 @@ pub use journal::{Erasure, Journal, Replayed, Tail};
 pub use log::token::FileToken;
 pub use log::{AppendInfo, Comparison, Condition, FutureLog, Log, LogOpenOptions, LogOutline, RecoveryPoint, Repair};
 pub use producers::ActiveProducer;
-pub use reader::{Access, LogReader, Read, ReadRequest, RecordLocation, TimestampOffset};
+pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};
 pub use set_aside::{Replacement, SetAside, SetAsideReason, Verification};

@@ -8,6 +8,7 @@
 //! sessions of all clients, `session.rs` the partitions of one, and `session_fetch.rs` one of its requests. Followers
 //! have sessions of their own (`follower_session.rs`).
 
+mod cold_read;
 mod ended_waits;
 mod follower_session;
 mod record_loader;
@@ -18,9 +19,8 @@ mod wait;
 
 use std::sync::Arc;
 
-use ottla_base::{BrokerId, Lane, LeaderEpoch, Offset, PartitionIndex, Wait, Workers};
+use ottla_base::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Wait, Workers};
 use ottla_metadata::AclOperation;
-use ottla_net::offload;
 use ottla_protocol::messages::fetch_request::FetchPartition;
 use ottla_protocol::{ErrorCode, FetchWindow};
 use ottla_replica::{Isolation, Partition, ReadRequest, ReadResult};
@@ -263,23 +263,6 @@ impl PendingFetch {
     #[inline]
     pub fn has_cold_partitions(&self) -> bool {
         self.partitions.iter().any(|partition| matches!(partition.result, PartitionResult::Cold))
-    }
-
-    /// Reads the partitions whose data is not in memory, on workers.
-    pub async fn read_cold_partitions(&mut self) {
-        let mut bytes_before = 0;
-        for index in 0..self.partitions.len() {
-            let progress = &self.partitions[index];
-            if let (Some(query), PartitionResult::Cold) = (&progress.query, &progress.result) {
-                let request = self.read_request(query, 0, bytes_before, true);
-                let partition = query.partition.clone();
-                let terms = self.terms;
-                let read = move || terms.read(&partition, &request);
-                let read = offload(&*self.state.workers, Lane::ColdRead, read).await;
-                self.set_result(index, PartitionResult::of(read));
-            }
-            bytes_before += self.partitions[index].result.bytes();
-        }
     }
 
     /// Reads the partitions again whose indexes fulfil `is_due`.

@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ottla_base::testing::{HandClock, HandWorkers};
 use ottla_base::{
-    BrokerEpoch, BrokerId, Instant, Lane, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, SeededEntropy,
+    BrokerEpoch, BrokerId, Clock, Instant, Lane, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, SeededEntropy,
     Timestamp, TopicId, TopicName, TopicPartition, Uuid,
 };
 use ottla_records::Rules;
@@ -23,6 +24,33 @@ pub(crate) struct LedPartition {
     pub(crate) disk: Arc<SimDisk>,
     /// The workers that sync the log, when the test runs them.
     pub(crate) syncs: Arc<HandWorkers>,
+    /// The clock that times its syncs and cold reads.
+    pub(crate) disk_clock: Arc<TickingClock>,
+}
+
+/// A clock that advances each time that it is read, so that whatever it times seems slow.
+#[derive(Debug, Default)]
+pub(crate) struct TickingClock {
+    clock: HandClock,
+    tick_ms: AtomicU64,
+}
+
+impl TickingClock {
+    /// Sets the length of a tick, which is zero at first.
+    pub(crate) fn set_tick_ms(&self, tick_ms: u64) {
+        self.tick_ms.store(tick_ms, Ordering::Relaxed);
+    }
+}
+
+impl Clock for TickingClock {
+    fn now(&self) -> Instant {
+        self.clock.advance(Duration::from_millis(self.tick_ms.load(Ordering::Relaxed)));
+        self.clock.now()
+    }
+
+    fn wall(&self) -> Timestamp {
+        self.clock.wall()
+    }
 }
 
 impl LedPartition {
@@ -41,11 +69,12 @@ impl LedPartition {
         let folder = PathBuf::from("/data/partition");
         ensure_dir(&*disk, &folder).expect("an empty disk");
         let health = DirectoryHealth::default();
+        let disk_clock = Arc::new(TickingClock::default());
         let seams = FlusherSeams {
             disk: disk.clone(),
             file_system: disk.file_system(Path::new("/data")).expect("the folder is there"),
             workers: syncs.clone(),
-            clock: Arc::new(HandClock::default()),
+            clock: disk_clock.clone(),
         };
         let flusher = Flusher::new(Lane::Flush, Duration::from_secs(30), health.clone(), seams);
         let opening = LogOpenOptions {
@@ -68,7 +97,7 @@ impl LedPartition {
         };
         let name = TopicPartition::new(TopicName::new(topic).expect("a valid name"), index);
         let partition = Partition::new(name, topic_id, log, config, Offset::ZERO, Durability::new(flusher, health));
-        let led = LedPartition { partition, disk, syncs };
+        let led = LedPartition { partition, disk, syncs, disk_clock };
         led.lead(leader_epoch);
         led
     }

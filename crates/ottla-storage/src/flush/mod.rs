@@ -24,6 +24,7 @@ use self::syncer::Syncer;
 use crate::directory::health::{DirectoryFailure, DirectoryHealth};
 use crate::disk::{self, Disk, File, FileSystem};
 use crate::journal::{Journal, Tail};
+use crate::reader::ReadPacer;
 
 /// The data of a log that one sync makes durable: the records below `up_to`, as of `generation` of the log.
 ///
@@ -96,6 +97,7 @@ struct Shared {
     workers: Arc<dyn Workers>,
     clock: Arc<dyn Clock>,
     sync_times: DurationHistogram,
+    read_pacer: Arc<ReadPacer>,
     state: Mutex<State>,
 }
 
@@ -137,7 +139,9 @@ impl Flusher {
         let FlusherSeams { disk, file_system, workers, clock } = seams;
         let (journal, history, sync_times, state) = Default::default();
         let syncer = Syncer { disk, file_system, clock: clock.clone(), journal, history };
-        let shared = Arc::new(Shared { lane, sync_age_max, syncer, health, workers, clock, sync_times, state });
+        let read_pacer = ReadPacer::new(clock.clone());
+        let shared =
+            Arc::new(Shared { lane, sync_age_max, syncer, health, workers, clock, sync_times, read_pacer, state });
         let weak = Arc::downgrade(&shared);
         shared.health.on_failure(Box::new(move |_| {
             if let Some(shared) = weak.upgrade() {
@@ -186,6 +190,11 @@ impl Flusher {
     /// The durations of all syncs so far, including failed ones. One sync covers all files that were dirty when it started.
     pub fn sync_times(&self) -> DurationCounts {
         self.shared.sync_times.counts()
+    }
+
+    /// The pacer of the reads that compete with these syncs for the disk.
+    pub fn read_pacer(&self) -> Arc<ReadPacer> {
+        self.shared.read_pacer.clone()
     }
 
     /// Returns true if no request waits and no sync is under way.
@@ -239,6 +248,9 @@ impl Shared {
         }
         let began_at = self.clock.now();
         let synced = self.syncer.sync(&mut plans).map(|()| plans.iter().map(|plan| plan.ticket).collect());
+        if !plans.is_empty() {
+            self.read_pacer.on_sync(began_at);
+        }
         self.sync_times.record(self.clock.now().since(began_at));
         if synced.as_ref().is_err_and(|error| !error.is_out_of_descriptors()) {
             // At once, because an erasure of the journal would sync the same segment without seeing the error.

@@ -30,6 +30,7 @@ use crate::segment::{BatchEnd, Published, Segment, segments_from};
 mod aborted;
 mod checked;
 mod locate;
+mod pacer;
 mod timestamps;
 pub(crate) mod verified;
 mod window;
@@ -38,6 +39,7 @@ use window::Window;
 
 pub(crate) use checked::Checks;
 pub use locate::RecordLocation;
+pub use pacer::ReadPacer;
 pub use timestamps::TimestampOffset;
 
 /// The state that a log shares with its readers.

@@ -262,3 +262,36 @@ fn a_failed_batch_that_has_no_response_is_logged_whoever_appends_it() {
         assert_eq!(story.partitions[0].partition.log().log_end_offset().0, 2, "the others are appended");
     });
 }
+
+#[test]
+fn a_fetch_from_disk_pauses_after_a_stalled_sync_unless_its_backlog_grows() {
+    run(async {
+        let story = Story::begin().await;
+        let led = &story.partitions[0];
+        let append = async || {
+            story.write(0).await;
+            story.sync(0);
+        };
+        let time_to_fetch = async |offset| {
+            let began_at = timer::now();
+            assert!(story.fetch([offset, 0]).await[0].records.as_ref().is_some_and(|records| !records.is_empty()));
+            timer::now() - began_at
+        };
+        // On a simulated disk, the aged records of closed segments are cold.
+        append().await;
+        led.partition.with_log(|log| log.roll(Timestamp(5))).unwrap();
+        append().await;
+        (0..2).for_each(|_| led.partition.log().age_records());
+        led.disk_clock.set_tick_ms(15);
+        assert_eq!(time_to_fetch(0).await, Duration::ZERO);
+
+        append().await;
+        assert!(time_to_fetch(0).await >= Duration::from_millis(10));
+        assert_eq!(time_to_fetch(1).await, Duration::ZERO, "these records are in memory");
+
+        let mut paused = Box::pin(story.fetch([0, 0]));
+        assert!(timer::timeout(Duration::from_millis(2), &mut paused).await.is_err());
+        append().await;
+        timer::timeout(Duration::ZERO, paused).await.expect("the log grows as fast as it is read");
+    });
+}

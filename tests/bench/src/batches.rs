@@ -1,5 +1,4 @@
 //! Record batches like those of a producer: uncompressed, with a single timestamp and values of a given size.
-#![expect(clippy::disallowed_methods, reason = "records carry the real time, or a broker's retention would drop them")]
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -1,70 +1,6 @@
-//! The cases of the hot-path benchmark with their limits. Sizes and windows are those with which Apache Kafka was measured, so that the
-//! figures can be compared.
+//! [`Case`]: the description of one measurement.
 
-use serde::Serialize;
-
-/// One row of the table.
-#[derive(Debug)]
-pub(crate) struct Case {
-    /// The name on the command line and in JSON. Topics are named after it.
-    pub(crate) name: &'static str,
-    /// The title in the table.
-    pub(crate) title: &'static str,
-    pub(crate) load: Load,
-    pub(crate) connections: usize,
-    /// The number of requests in flight on each connection.
-    pub(crate) in_flight: usize,
-    /// The number of requests in the measured window. A quarter as many warm up before it.
-    pub(crate) requests: u64,
-    pub(crate) limit: Limit,
-}
-
-/// The requests of a case.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Load {
-    /// A Produce with one batch.
-    Produce { batch: BatchShape, partitions: i32, acks: Acks },
-    /// A Fetch of `batches` whole cached batches from one partition. The requests cycle through `working_set` bytes.
-    Fetch { batch: BatchShape, batches: usize, working_set: usize },
-}
-
-/// The number and size of the records in a batch.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct BatchShape {
-    pub(crate) records: usize,
-    pub(crate) value_bytes: usize,
-}
-
-/// The condition for a successful Produce.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Acks {
-    /// acks=1: the batch is in the leader's page cache.
-    Cached,
-    /// acks=all: the batch is on disk. This is Ottla's default, and Apache Kafka's behaviour with `flush.messages=1`.
-    Durable,
-}
-
-/// A broker's limit. CPU time is that of the whole process, and a GB is 10^9 bytes of batches.
-#[derive(Debug, Clone, Copy, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Limit {
-    /// CPU time, as a multiple of the floor's in the same run and with the same load.
-    TimesFloor(f64),
-    CpuMicrosecondsPerRequest(f64),
-    CpuSecondsPerGb(f64),
-    /// Median latency, as a multiple of the median time for an append of 4 KiB with fdatasync in the same run.
-    LatencyTimesFdatasync(f64),
-}
-
-impl Acks {
-    /// The value of `acks` in a Produce.
-    pub(crate) fn wire(self) -> i16 {
-        match self {
-            Acks::Cached => 1,
-            Acks::Durable => -1,
-        }
-    }
-}
+use crate::subject::Subject;
 
 /// A single small record.
 pub(crate) const ONE_RECORD: BatchShape = BatchShape { records: 1, value_bytes: 100 };
@@ -75,91 +11,214 @@ pub(crate) const LARGE_OF_SMALL: BatchShape = BatchShape { records: 9_000, value
 /// 1 MB of 1 KiB records.
 pub(crate) const LARGE: BatchShape = BatchShape { records: 960, value_bytes: 1024 };
 
-/// All cases, in the order of the table. Volumes are chosen so that a window takes about a second, and so that its dirty pages stay below
-/// the threshold at which the kernel starts to write back.
-pub(crate) const CASES: &[Case] = &[
-    Case {
-        name: "small-1",
-        title: "produce, one 100 B record a request, 1 connection, 5 in flight",
-        load: Load::Produce { batch: ONE_RECORD, partitions: 1, acks: Acks::Cached },
-        connections: 1,
-        in_flight: 5,
-        requests: 100_000,
-        limit: Limit::CpuMicrosecondsPerRequest(15.0),
-    },
-    Case {
-        name: "small-50",
-        title: "produce, one 100 B record a request, 50 connections, 1 in flight each, 10 partitions",
-        load: Load::Produce { batch: ONE_RECORD, partitions: 10, acks: Acks::Cached },
-        connections: 50,
-        in_flight: 1,
-        requests: 100_000,
-        limit: Limit::CpuMicrosecondsPerRequest(18.0),
-    },
-    Case {
-        name: "batch-16k",
-        title: "produce, 16 KB batches of 100 B records, 5 in flight",
-        load: Load::Produce { batch: MEDIUM, partitions: 1, acks: Acks::Cached },
-        connections: 1,
-        in_flight: 5,
-        requests: 30_000,
-        limit: Limit::TimesFloor(1.4),
-    },
-    Case {
-        name: "batch-1m-100",
-        title: "produce, 1 MB batches of 100 B records, 5 in flight",
-        load: Load::Produce { batch: LARGE_OF_SMALL, partitions: 1, acks: Acks::Cached },
-        connections: 1,
-        in_flight: 5,
-        requests: 800,
-        limit: Limit::TimesFloor(1.2),
-    },
-    Case {
-        name: "batch-1m-1k",
-        title: "produce, 1 MB batches of 1 KiB records, 5 in flight",
-        load: Load::Produce { batch: LARGE, partitions: 1, acks: Acks::Cached },
-        connections: 1,
-        in_flight: 5,
-        requests: 800,
-        limit: Limit::TimesFloor(1.2),
-    },
-    Case {
-        name: "fetch-4m",
-        title: "fetch, 4 MB a request, cached, 1 in flight",
-        load: Load::Fetch { batch: LARGE, batches: 4, working_set: 256 * 1024 * 1024 },
-        connections: 1,
-        in_flight: 1,
-        requests: 1_000,
-        limit: Limit::CpuSecondsPerGb(0.20),
-    },
-    Case {
-        name: "fetch-16k",
-        title: "fetch, 16 KB a request, cached, 1 in flight",
-        load: Load::Fetch { batch: MEDIUM, batches: 1, working_set: 64 * 1024 * 1024 },
-        connections: 1,
-        in_flight: 1,
-        requests: 50_000,
-        limit: Limit::CpuMicrosecondsPerRequest(18.0),
-    },
-    Case {
-        name: "durable",
-        title: "produce, a lone 100 B record, acks=all on disk, 1 in flight",
-        load: Load::Produce { batch: ONE_RECORD, partitions: 1, acks: Acks::Durable },
-        connections: 1,
-        in_flight: 1,
-        requests: 2_000,
-        limit: Limit::LatencyTimesFdatasync(3.0),
-    },
-];
+/// The records per second of the standard workload.
+pub(crate) const RATE: u32 = 5_000;
+/// The standard workload.
+pub(crate) const STANDARD: Keyed =
+    Keyed { rate: Some(RATE), producers: 1, consumers: Consumers::One, has_neighbour: false };
+pub(crate) const FOUR_MB: Fetch = Fetch { batch: LARGE, batches_per_fetch: 4, source: Source::Cache, is_tls: false };
+
+/// One measurement that the subjects take turns at.
+#[derive(Debug, Clone)]
+pub(crate) struct Case {
+    /// The name on the command line and in the results.
+    pub(crate) name: String,
+    /// The case in its table.
+    pub(crate) title: String,
+    pub(crate) table: Table,
+    pub(crate) site: Site,
+    /// The partitions of its topic. Each has a replica on every node.
+    pub(crate) partitions: usize,
+    pub(crate) acks: Acks,
+    pub(crate) load: Load,
+    /// The default length of a window.
+    pub(crate) seconds: f64,
+}
+
+/// The table or plot of the page that shows a case.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Table {
+    Keyed,
+    Sustained,
+    Offered,
+    Flood,
+    Java,
+    Conditions,
+    Replay,
+    Fetch,
+    Transactions,
+    Compaction,
+    HotPath,
+    Queues,
+    Streams,
+}
+
+/// The nodes of a case.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Site {
+    OneNode,
+    ThreeNodes,
+    /// Two nodes, of which the second reaches the first through a delaying relay.
+    Distant,
+}
+
+/// The meaning of an acknowledgement.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Acks {
+    /// Each broker's default: on disk for Ottla, in the page cache for Kafka.
+    Defaults,
+    /// In the page cache for both.
+    Cached,
+    /// On disk for both.
+    Synced,
+}
+
+/// What the clients do.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Load {
+    Keyed(Keyed),
+    /// One Produce request with acks=all, repeated over a blocking socket.
+    Replay(Replay),
+    /// A blocking consumer that reads new data once.
+    Fetch(Fetch),
+    /// The standard workload, beside a consumer that reads a backlog again and again.
+    CatchUp(Source),
+    /// A new follower that copies one partition.
+    Distance,
+    /// Kafka's Java producer at the standard rate, before and after a burst.
+    Java,
+    /// So many producers that commit transactions.
+    Transactions(usize),
+    Compaction,
+    HotPath(HotPath),
+    Queue(Queue),
+    Stream(Stream),
+    /// So many HTTP connections, each of which posts a record and waits for the response.
+    Http(usize),
+}
+
+/// Keyed records from producers that behave like Kafka's Java producer.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Keyed {
+    /// The records per second of all producers together; `None` is as many as the brokers take.
+    pub(crate) rate: Option<u32>,
+    pub(crate) producers: usize,
+    pub(crate) consumers: Consumers,
+    /// True if another program writes to the file system meanwhile.
+    pub(crate) has_neighbour: bool,
+}
+
+/// The consumers at the tail. Each reads every partition.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Consumers {
+    None,
+    One,
+    /// So many, each of which commits its offsets in a group of its own. Only for a single node.
+    Groups(usize),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Replay {
+    pub(crate) batch: BatchShape,
+    pub(crate) in_flight: usize,
+    pub(crate) is_tls: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Fetch {
+    pub(crate) batch: BatchShape,
+    pub(crate) batches_per_fetch: usize,
+    pub(crate) source: Source,
+    pub(crate) is_tls: bool,
+}
+
+/// The place of the data that a consumer reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    Cache,
+    Disk,
+}
+
+/// Prebuilt requests from a client that never sleeps.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct HotPath {
+    pub(crate) batch: BatchShape,
+    /// Each request fetches one batch, or else produces it.
+    pub(crate) is_fetch: bool,
+    pub(crate) connections: usize,
+    /// On each connection.
+    pub(crate) in_flight: usize,
+    /// For each second of the window's nominal length. The dirty pages of a window must not start the write-back.
+    pub(crate) requests_per_second: u32,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Queue {
+    /// So many connections add jobs, and then as many finish them, each so many at a time.
+    Throughput { workers: usize, at_a_time: usize },
+    /// Single jobs for an idle worker.
+    Latency,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Stream {
+    /// Each client sends so many XADDs, and waits for their replies.
+    Add { pipelined: u64 },
+    /// Each client takes so many entries with XREADGROUP, and then sends one XACK for them.
+    Work { count: u64 },
+}
+
+/// The number and size of the records in a batch.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct BatchShape {
+    pub(crate) records: usize,
+    pub(crate) value_bytes: usize,
+}
 
 impl Case {
-    /// The number of requests before the window. They warm up buffers, caches and just-in-time compilers.
-    pub(crate) fn warm_up_requests(&self) -> u64 {
-        self.requests / 4
+    pub(crate) fn subjects(&self) -> Vec<Subject> {
+        use Subject::*;
+        let others: &[Subject] = match self.load {
+            Load::Distance | Load::Http(_) => &[],
+            Load::Stream(_) => &[Redis],
+            Load::Queue(_) => &[Kafka, Redis],
+            Load::HotPath(_) | Load::Java => &[Kafka, Floor],
+            Load::Keyed(_) if matches!(self.table, Table::Sustained | Table::Flood) => &[Kafka, Floor],
+            Load::Replay(_) if self.acks == Acks::Defaults && !self.is_tls() => &[Kafka, Floor],
+            Load::Keyed(_) | Load::Replay(_) | Load::Fetch(_) | Load::CatchUp(_) => &[Kafka],
+            Load::Transactions(_) | Load::Compaction => &[Kafka],
+        };
+        [&[Ottla, Baseline], others].concat()
     }
 
-    /// True if the case is compared with the floor. A durable Produce is compared with the machine's fdatasync instead.
-    pub(crate) fn has_floor(&self) -> bool {
-        !matches!(self.load, Load::Produce { acks: Acks::Durable, .. })
+    /// The records per second that a subject has to keep up with, if the load has a fixed rate.
+    pub(crate) fn offered_rate(&self) -> Option<u32> {
+        match self.load {
+            Load::Keyed(keyed) => keyed.rate,
+            Load::CatchUp(_) | Load::Java => Some(RATE),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn is_tls(&self) -> bool {
+        matches!(self.load, Load::Replay(Replay { is_tls: true, .. }) | Load::Fetch(Fetch { is_tls: true, .. }))
+    }
+}
+
+impl Site {
+    pub(crate) fn nodes(self) -> usize {
+        match self {
+            Site::OneNode => 1,
+            Site::Distant => 2,
+            Site::ThreeNodes => 3,
+        }
+    }
+
+    pub(crate) fn title(self) -> &'static str {
+        match self {
+            Site::OneNode => "1 node",
+            Site::Distant => "2 nodes",
+            Site::ThreeNodes => "3 nodes",
+        }
     }
 }

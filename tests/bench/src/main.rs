@@ -1,72 +1,80 @@
 //! Benchmarks of the broker. `docs/benchmarks.md` describes the method and has the results.
 //!
-//! The `suite` compares whole clusters with Apache Kafka under many loads, and writes that page.
-//!
-//! `hot_path` is for work on the cost of a single request. For each `case` it prepares the `workload` and `topics`, starts a `broker` or
-//! the `floor`, and drives it with `replay` for a `window`. It reads CPU time and the state of the `machine`, and passes the measurements
-//! to `report`. `micro` measures single functions in this process.
-//!
-//! `queues` compares the cost of a job with that on Kafka's share groups and on BullMQ. `streams` compares Redis' protocol with Redis.
+//! [`cases`] lists what is measured, and the [`runner`] lets each [`subject`] take turns at them. For a turn it starts
+//! a [`cluster`], creates a [`topic`] and applies a [`load`], while the [`meter`] reads CPU time, memory and the disk's
+//! counters. The [`report`] stores the medians, judges them and renders the documents.
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "a benchmark measures real processes, sockets and files against the real clock"
+)]
 
 mod batches;
-mod broker;
 mod case;
-mod disk;
+mod cases;
+mod cluster;
+mod data;
 mod floor;
-mod hot_path;
+mod load;
 mod machine;
-mod measurement;
+mod meter;
+mod metric;
 mod micro;
-mod prebuilt;
+mod options;
 mod process;
-mod profile;
-mod queues;
-mod replay;
 mod report;
-mod streams;
-mod suite;
-mod table;
-mod topics;
-mod window;
-mod workload;
+mod runner;
+mod subject;
+mod topic;
 
+use std::path::Path;
+
+use anyhow::{Result, ensure};
 use clap::{Parser, Subcommand};
 
-/// Measures Ottla beside Apache Kafka, and writes docs/benchmarks.md.
+use crate::options::Options;
+use crate::runner::Runner;
+
+/// Measures Ottla beside Apache Kafka and Redis, and writes docs/benchmarks.md.
 #[derive(Debug, Parser)]
 #[command(version, args_conflicts_with_subcommands = true)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    suite: suite::Options,
+    options: Options,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Write the documents and print the verdicts from stored results, without measuring
-    Render(suite::RenderOptions),
-    /// Measure produce and fetch on the floor, on Ottla and on an Apache Kafka
-    HotPath(hot_path::Options),
+    /// List the cases with their subjects
+    List,
+    /// Write the documents and print the verdicts from the stored results, without measuring
+    Render,
     /// Measure what single steps of the hot path cost inside a process
     Micro(micro::Options),
-    /// Measure queues on Ottla, on Apache Kafka and on BullMQ with Redis
-    Queues(queues::Options),
-    /// Measure Redis' stream commands on Ottla and on Redis
-    Streams(streams::Options),
-    /// Be the floor: receive, CRC, write, answer
+    #[command(hide = true)]
     Floor(floor::Options),
 }
 
-fn main() -> anyhow::Result<()> {
+fn main() -> Result<()> {
     let arguments = Arguments::parse();
     match arguments.command {
-        None => suite::run(&arguments.suite),
-        Some(Command::Render(options)) => suite::render(&options),
-        Some(Command::HotPath(options)) => hot_path::run(&options),
+        None => measure(&arguments.options),
+        Some(Command::List) => {
+            cases::all().iter().for_each(|case| println!("{:20}{} {:?}", case.name, case.title, case.subjects()));
+            Ok(())
+        }
+        Some(Command::Render) => report::publish(Path::new(report::RESULTS)),
         Some(Command::Micro(options)) => micro::run(&options),
-        Some(Command::Queues(options)) => queues::run(&options),
-        Some(Command::Streams(options)) => streams::run(&options),
         Some(Command::Floor(options)) => floor::run(&options),
     }
+}
+
+/// Errors: a measurement failed. A missed limit is no error.
+fn measure(options: &Options) -> Result<()> {
+    let failures = Runner::new(options)?.run()?;
+    report::publish(&options.results)?;
+    ensure!(failures.is_empty(), "these measurements failed:\n{}", failures.join("\n"));
+    Ok(())
 }

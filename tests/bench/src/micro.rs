@@ -1,5 +1,5 @@
-//! The cost of single steps of the hot path inside a process: the CPU time of a request that is not spent in the kernel.
-#![expect(clippy::disallowed_methods, reason = "a benchmark reads the real clock")]
+//! The cost of single steps of the hot path inside a process: the CPU time of a request that is not spent in the
+//! kernel.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -99,7 +99,8 @@ struct Bench<'a> {
 }
 
 impl Bench<'_> {
-    /// Measures `step` and prints its row. `bytes` is the number of bytes that it handles, or 0 if a rate makes no sense.
+    /// Measures `step` and prints its row. `bytes` is the number of bytes that it handles, or 0 if a rate makes no
+    /// sense.
     fn step<T>(&self, name: &str, bytes: usize, mut step: impl FnMut() -> T) {
         if !name.contains(self.filter) {
             return;
@@ -108,7 +109,8 @@ impl Bench<'_> {
         let mut nanoseconds: Vec<f64> =
             (0..self.samples).map(|_| time(repetitions, &mut step).as_nanos() as f64 / repetitions as f64).collect();
         nanoseconds.sort_by(f64::total_cmp);
-        let (fastest, median) = (nanoseconds[0], nanoseconds[nanoseconds.len() / 2]);
+        let fastest = nanoseconds[0];
+        let median = nanoseconds[nanoseconds.len() / 2];
         let rate = if bytes > 0 { format!("{:.1}", bytes as f64 / fastest) } else { String::new() };
         println!("| {name} | {fastest:.0} | {median:.0} | {rate} |");
     }

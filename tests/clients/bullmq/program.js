@@ -1,4 +1,4 @@
-// The load of tests/bench/src/queues on BullMQ.
+// The load of tests/bench/src/load/queues on BullMQ.
 //
 //   throughput PORT QUEUE WORKERS AT_A_TIME SECONDS   prints 0 when it is connected. After a line of input it adds jobs and prints their
 //                                                     number; after another it finishes all of them and prints that number again.

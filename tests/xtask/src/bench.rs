@@ -1,10 +1,11 @@
-//! `cargo xtask bench`: builds the release binary and runs the bench program, which defines the benchmarks and their options.
+//! `cargo xtask bench`: builds the release binary and runs the bench program, which defines the benchmarks and their
+//! options.
 
 use crate::command::{cargo, execute};
 use crate::workspace;
 
 /// Arguments with which the bench program does not run the workspace's binary.
-const WITHOUT_BINARY: [&str; 5] = ["--ottla", "--broker", "--help", "render", "micro"];
+const WITHOUT_BINARY: [&str; 5] = ["--ottla", "--help", "list", "render", "micro"];
 
 /// The benchmark and its options.
 #[derive(Debug, clap::Args)]
@@ -19,7 +20,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let mut bench = cargo(&["run", "--quiet", "--release", "--package", "bench", "--"]);
     let mut names = options.arguments.iter().filter_map(|argument| argument.split('=').next());
     if std::env::var_os("OTTLA_BIN").is_none() && !names.any(|name| WITHOUT_BINARY.contains(&name)) {
-        // Alone, so that it gets no features that only the benchmark needs, and is the binary that `cargo install` makes.
+        // Alone, so that it gets no features that only the benchmark needs, and is the binary that `cargo install`
+        // makes.
         execute(&mut cargo(&["build", "--release", "--package", "ottla"]))?;
         bench.env("OTTLA_BIN", workspace::target_dir().join("release/ottla"));
     }

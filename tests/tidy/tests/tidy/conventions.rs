@@ -7,7 +7,7 @@ const UNSAFE: &[&str] = &[
     "crates/ottla-storage/src/disk/os",
     "crates/ottla-protocol/src/splice.rs",
     "crates/ottla-protocol/tests/protocol/counting.rs",
-    "tests/bench/src/floor.rs",
+    "tests/bench/src/floor/cached.rs",
 ];
 
 /// Files that may contain a `static`: the allocator, the task-local data of a node, the turns of batches that take much memory of the

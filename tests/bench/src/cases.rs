@@ -1,0 +1,212 @@
+//! The cases, in the order in which they run.
+
+use anyhow::{Context, Result};
+
+use crate::case::Acks::{Cached, Defaults, Synced};
+use crate::case::Site::{Distant, OneNode, ThreeNodes};
+use crate::case::*;
+use crate::metric::number;
+
+/// The partition counts of the standard workload.
+pub(crate) const PARTITIONS: [usize; 4] = [10, 100, 1_000, 10_000];
+/// The offered loads of the latency curve, in records per second.
+pub(crate) const OFFERED: [u32; 5] = [1_000, RATE, 20_000, 50_000, 100_000];
+
+/// The window for peak throughput: long enough for the kernel to write back what Kafka leaves in the page cache.
+const PEAK_SECONDS: f64 = 20.0;
+/// Three cycles of the journal, each of 128 MiB or 40 s at the standard rate.
+const SUSTAINED_SECONDS: f64 = 120.0;
+
+const LONE: Replay = Replay { batch: ONE_RECORD, in_flight: 1, is_tls: false };
+const BULK: Replay = Replay { batch: LARGE, in_flight: 5, is_tls: false };
+
+/// All cases. Those of a site are together, so that one Kafka cluster serves them.
+pub(crate) fn all() -> Vec<Case> {
+    let distance = case("distance", "a new follower, 20 ms away", Table::Fetch, Load::Distance);
+    let one_node = [common(OneNode), conditions(), features(), hot_path(), queues_and_streams()].concat();
+    [one_node, common(ThreeNodes), small_replicated(), vec![Case { site: Distant, ..distance }]].concat()
+}
+
+pub(crate) fn named(name: &str) -> Result<Case> {
+    all().into_iter().find(|case| case.name == name).with_context(|| format!("there is no case {name}"))
+}
+
+/// The load that warms up a new Kafka: many small requests, since a JVM compiles by counting calls, and some large
+/// ones, so that it keeps its compiled code when those come later. Of `chosen`, it has the cases that use code of their
+/// own.
+pub(crate) fn warm_up(site: Site, chosen: &[&Case]) -> Vec<Case> {
+    let consumers = if site == OneNode { Consumers::Groups(2) } else { Consumers::One };
+    let mut cases = vec![
+        keyed("many", Table::Keyed, site, 30, Keyed { producers: 10, consumers, ..STANDARD }),
+        replay("lone", "", site, Cached, LONE),
+        fetch("cache", "", site, FOUR_MB),
+    ];
+    let has_own_code = |case: &Case| match case.table {
+        Table::Transactions | Table::Queues => true,
+        Table::Flood => case.partitions <= 10,
+        _ => case.is_tls() || case.acks == Synced,
+    };
+    cases.extend(chosen.iter().copied().filter(|case| has_own_code(case)).cloned());
+    cases
+}
+
+/// The name of a case on a topic with many partitions, such as `keyed-3x1000`.
+pub(crate) fn name(prefix: &str, site: Site, partitions: usize) -> String {
+    format!("{prefix}-{}x{partitions}", site.nodes())
+}
+
+/// The name of the case that offers `rate` records per second to one node with 100 partitions.
+pub(crate) fn offered_name(rate: u32) -> String {
+    if rate == RATE { name("keyed", OneNode, 100) } else { format!("offered-{rate}") }
+}
+
+/// The cases that run on one node and on three.
+fn common(site: Site) -> Vec<Case> {
+    let standard = |prefix, table, partitions| keyed(prefix, table, site, partitions, STANDARD);
+    let sustained = |count| Case { seconds: SUSTAINED_SECONDS, ..standard("sustained", Table::Sustained, count) };
+    let unlimited = Keyed { rate: None, consumers: Consumers::None, ..STANDARD };
+    let flood =
+        |partitions| Case { seconds: PEAK_SECONDS, ..keyed("flood", Table::Flood, site, partitions, unlimited) };
+    let bulk = |acks| replay("bulk", "1 MB batches", site, acks, BULK);
+    let mut cases = vec![
+        Case { seconds: PEAK_SECONDS, ..bulk(Defaults) },
+        bulk(Cached),
+        bulk(Synced),
+        fetch("cache", "4 MB fetches", site, FOUR_MB),
+        fetch("disk", "4 MB fetches from disk", site, Fetch { source: Source::Disk, ..FOUR_MB }),
+    ];
+    cases.extend([10, 1_000].map(flood));
+    cases.extend(PARTITIONS.map(|partitions| standard("keyed", Table::Keyed, partitions)));
+    cases.extend(PARTITIONS.map(sustained));
+    cases
+}
+
+fn small_replicated() -> Vec<Case> {
+    vec![
+        replay("batch", "16 KB batches", ThreeNodes, Defaults, Replay { batch: MEDIUM, ..BULK }),
+        replay("lone", "a lone record", ThreeNodes, Defaults, LONE),
+    ]
+}
+
+/// Variations of the standard workload on one node.
+fn conditions() -> Vec<Case> {
+    let with = |name, title, partitions, load| Case { partitions, ..case(name, title, Table::Conditions, load) };
+    let neighbour = Load::Keyed(Keyed { has_neighbour: true, ..STANDARD });
+    let groups = Load::Keyed(Keyed { consumers: Consumers::Groups(10), ..STANDARD });
+    let mut cases = vec![
+        Case { partitions: 10, seconds: 30.0, ..case("java-1x10", "1 node, 10 partitions", Table::Java, Load::Java) },
+        Case { acks: Cached, ..with("cached-1x100", "both cached", 100, Load::Keyed(STANDARD)) },
+        Case { acks: Synced, ..with("synced-1x100", "both synced", 100, Load::Keyed(STANDARD)) },
+        with("catch-up-cache", "a consumer catches up from memory", 100, Load::CatchUp(Source::Cache)),
+        with("catch-up-disk", "a consumer catches up from disk", 100, Load::CatchUp(Source::Disk)),
+        with("neighbour-1x1000", "another program writes 100 MB/s, 1,000 partitions", 1_000, neighbour),
+        with("connections-500", "500 producers, 10 partitions", 10, Load::Keyed(Keyed { producers: 500, ..STANDARD })),
+        with("groups-10", "10 groups, 10 partitions", 10, groups),
+    ];
+    for rate in OFFERED.into_iter().filter(|rate| *rate != RATE) {
+        let title = format!("{} records/s", number(rate.into()));
+        let load = Load::Keyed(Keyed { rate: Some(rate), ..STANDARD });
+        cases.push(Case { partitions: 100, ..case(&offered_name(rate), &title, Table::Offered, load) });
+    }
+    cases
+}
+
+fn features() -> Vec<Case> {
+    let transactions = |name, title, producers| Case {
+        partitions: producers,
+        ..case(name, title, Table::Transactions, Load::Transactions(producers))
+    };
+    vec![
+        replay("tls", "1 MB batches over TLS", OneNode, Cached, Replay { is_tls: true, ..BULK }),
+        fetch("tls", "4 MB fetches over TLS", OneNode, Fetch { is_tls: true, ..FOUR_MB }),
+        transactions("transactions-1", "1 transactional producer", 1),
+        transactions("transactions-32", "32 transactional producers", 32),
+        case("compaction", "compacting 1 KiB records, five for each key", Table::Compaction, Load::Compaction),
+    ]
+}
+
+fn hot_path() -> Vec<Case> {
+    let cached = |name, title, load| Case { acks: Cached, ..case(name, title, Table::HotPath, load) };
+    let hot = |name, title, load| cached(name, title, Load::HotPath(load));
+    let produce = |batch, requests_per_second| HotPath {
+        batch,
+        is_fetch: false,
+        connections: 1,
+        in_flight: 5,
+        requests_per_second,
+    };
+    let small = produce(ONE_RECORD, 12_500);
+    let many = HotPath { connections: 50, in_flight: 1, ..small };
+    let lone = HotPath { in_flight: 1, ..produce(ONE_RECORD, 1_000) };
+    let fetch = HotPath { is_fetch: true, in_flight: 1, ..produce(MEDIUM, 6_250) };
+    vec![
+        hot("hot-small-1", "produce a record, 5 in flight", small),
+        Case { partitions: 10, ..hot("hot-small-50", "produce a record, 50 connections", many) },
+        Case { partitions: 10, ..cached("http-50", "POST a record over HTTP, 50 connections", Load::Http(50)) },
+        Case { acks: Synced, ..hot("hot-durable", "produce a lone record, both synced", lone) },
+        hot("hot-batch-16k", "produce 16 KB, 5 in flight", produce(MEDIUM, 3_750)),
+        hot("hot-batch-1m-100", "produce 1 MB, 5 in flight", produce(LARGE_OF_SMALL, 100)),
+        hot("hot-fetch-16k", "fetch 16 KB", fetch),
+    ]
+}
+
+fn queues_and_streams() -> Vec<Case> {
+    let queue = |name, title, load| case(name, title, Table::Queues, Load::Queue(load));
+    let jobs = |workers, at_a_time| Queue::Throughput { workers, at_a_time };
+    let stream = |name, title, load| case(name, title, Table::Streams, Load::Stream(load));
+    vec![
+        queue("queue-1x1", "1 worker, 1 job at a time", jobs(1, 1)),
+        queue("queue-100x1", "100 workers, 1 job at a time", jobs(100, 1)),
+        queue("queue-10x10", "10 workers, 10 jobs at a time", jobs(10, 10)),
+        queue("queue-100x100", "100 workers, 100 jobs at a time", jobs(100, 100)),
+        queue("queue-latency", "from adding a job to an idle worker", Queue::Latency),
+        stream("stream-add-1", "XADD", Stream::Add { pipelined: 1 }),
+        stream("stream-add-16", "XADD, 16 in a pipeline", Stream::Add { pipelined: 16 }),
+        stream("stream-work-1", "XREADGROUP of 1, then XACK", Stream::Work { count: 1 }),
+        stream("stream-work-10", "XREADGROUP of 10, then XACK", Stream::Work { count: 10 }),
+    ]
+}
+
+fn keyed(prefix: &str, table: Table, site: Site, partitions: usize, keyed: Keyed) -> Case {
+    let title = format!("{}, {} partitions", site.title(), number(partitions as f64));
+    Case { site, partitions, ..case(&name(prefix, site, partitions), &title, table, Load::Keyed(keyed)) }
+}
+
+fn replay(prefix: &str, what: &str, site: Site, acks: Acks, replay: Replay) -> Case {
+    let suffix = format!("{acks:?}").to_lowercase();
+    let remark = if acks == Defaults { String::new() } else { format!(", both {suffix}") };
+    let name = format!("{prefix}-{}-{suffix}", site.nodes());
+    let title = format!("{}, {what}{remark}", site.title());
+    Case { site, acks, ..case(&name, &title, Table::Replay, Load::Replay(replay)) }
+}
+
+fn fetch(suffix: &str, what: &str, site: Site, fetch: Fetch) -> Case {
+    let name = format!("fetch-{}-{suffix}", site.nodes());
+    Case { site, ..case(&name, &format!("{}, {what}", site.title()), Table::Fetch, Load::Fetch(fetch)) }
+}
+
+/// A short case on one partition of one node, with default settings.
+fn case(name: &str, title: &str, table: Table, load: Load) -> Case {
+    Case {
+        name: name.into(),
+        title: title.into(),
+        table,
+        site: OneNode,
+        partitions: 1,
+        acks: Defaults,
+        load,
+        seconds: 5.0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn no_two_cases_have_the_same_name() {
+        assert_eq!(all().into_iter().map(|case| case.name).collect::<BTreeSet<_>>().len(), all().len());
+    }
+}

@@ -1,0 +1,72 @@
+//! Jobs of 100 bytes in a queue with one partition. Ottla and Kafka get the same requests from [`share_groups`], and
+//! Redis those of [`bullmq`].
+
+mod bullmq;
+mod share_groups;
+
+use std::time::Duration;
+
+use anyhow::Result;
+
+use super::{ACK_LATENCY, Driver};
+use crate::case::Queue;
+use crate::cluster::{Cluster, Server};
+use crate::meter::Meter;
+use crate::metric::{Metric, Round, latency_histogram, nanoseconds};
+
+/// The jobs whose latency is measured, for each second of a window.
+const SAMPLES_PER_SECOND: f64 = 100.0;
+
+/// The members of a group send no heartbeats, so both windows of a turn must end within their session.
+const SECONDS_MAX: f64 = 15.0;
+
+/// The producers and workers of a new queue.
+trait Clients {
+    /// Adds jobs for a window, and returns their number.
+    fn add(&mut self) -> Result<u64>;
+
+    /// Finishes up to `added` jobs in about a window, and returns their number. No job is left half done.
+    fn finish(&mut self, added: u64) -> Result<u64>;
+}
+
+pub(super) struct Jobs<'c> {
+    pub(super) cluster: &'c Cluster,
+    pub(super) load: Queue,
+}
+
+impl Driver for Jobs<'_> {
+    fn turn(&mut self, meter: &Meter, seconds: f64) -> Result<Round> {
+        let seconds = seconds.min(SECONDS_MAX);
+        let span = Duration::from_secs_f64(seconds);
+        match self.load {
+            Queue::Throughput { workers, at_a_time } if self.cluster.server == Server::Redis => {
+                self.throughput(meter, bullmq::BullMq::open(self.cluster, workers, at_a_time, span)?)
+            }
+            Queue::Throughput { workers, at_a_time } => {
+                self.throughput(meter, share_groups::ShareGroup::open(self.cluster, workers, at_a_time, span)?)
+            }
+            Queue::Latency => self.latency(meter, (seconds * SAMPLES_PER_SECOND).ceil() as usize),
+        }
+    }
+}
+
+impl Jobs<'_> {
+    /// The rate is that of finishing jobs. The CPU time of a job includes adding it.
+    fn throughput(&self, meter: &Meter, mut clients: impl Clients) -> Result<Round> {
+        let (added, adding) = meter.measure(&self.cluster.pids(), || clients.add())?;
+        let (finished, mut usage) = meter.measure(&self.cluster.pids(), || clients.finish(added))?;
+        let cpu_seconds = adding.cpu_seconds / added as f64 + usage.cpu_seconds / finished as f64;
+        usage.add(Metric::RecordsPerS, finished as f64 / usage.seconds);
+        usage.add(Metric::CpuUsPerRecord, cpu_seconds * 1e6);
+        Ok(usage.round)
+    }
+
+    fn latency(&self, meter: &Meter, samples: usize) -> Result<Round> {
+        let sample = if self.cluster.server == Server::Redis { bullmq::latencies } else { share_groups::latencies };
+        let (latencies, mut usage) = meter.measure(&self.cluster.pids(), || sample(self.cluster, samples))?;
+        let mut histogram = latency_histogram();
+        latencies.into_iter().for_each(|latency| histogram.saturating_record(nanoseconds(latency)));
+        usage.add_latency(ACK_LATENCY, &histogram);
+        Ok(usage.round)
+    }
+}

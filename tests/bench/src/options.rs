@@ -1,0 +1,142 @@
+//! [`Options`]: the command line of a run, and the [`Turn`]s that it selects.
+
+use std::path::PathBuf;
+
+use anyhow::{Error, Result, ensure};
+use clap::ValueEnum;
+
+use crate::case::Case;
+use crate::subject::Subject;
+use crate::{cases, report};
+
+#[derive(Debug, clap::Parser)]
+#[group(skip)]
+pub(crate) struct Options {
+    /// Measure only these cases, such as 'flood-*' or sustained-3x10:kafka,floor:1x60 (repeatable; the last match
+    /// counts)
+    #[arg(long = "case", value_name = "NAME[:SUBJECTS][:ROUNDSxSECONDS]", default_value = "*", value_parser = selection)]
+    selections: Vec<Selection>,
+    /// Measure only these subjects
+    #[arg(long, value_name = "SUBJECTS", value_delimiter = ',')]
+    only: Vec<Subject>,
+    /// The turns of each subject at each case
+    #[arg(long, default_value_t = 3)]
+    rounds: usize,
+    /// The length of a window; a case with a fixed volume moves 128 MB for each second [default: 5 to 120, by case]
+    #[arg(long, value_parser = seconds)]
+    seconds: Option<f64>,
+    /// Seconds of load for each node of a new Kafka cluster
+    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
+    pub(crate) warm_up: u64,
+    /// The binary to measure; by default what `OTTLA_BIN` names
+    #[arg(long, value_name = "PATH", value_parser = binary)]
+    pub(crate) ottla: Option<PathBuf>,
+    /// Another binary of Ottla that takes turns with it
+    #[arg(long, value_name = "PATH", value_parser = binary)]
+    pub(crate) baseline: Option<PathBuf>,
+    /// The directory for the data, on a block device
+    #[arg(long, default_value = "target/bench")]
+    pub(crate) dir: PathBuf,
+    /// The file whose rows are replaced; any but the default leaves the documents alone
+    #[arg(long, value_name = "FILE", default_value = report::RESULTS)]
+    pub(crate) results: PathBuf,
+}
+
+/// One window of one subject.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Turn<'a> {
+    pub(crate) case: &'a Case,
+    pub(crate) subject: Subject,
+    pub(crate) seconds: f64,
+}
+
+/// The value of a `--case`.
+#[derive(Debug, Clone, Default)]
+struct Selection {
+    /// A name, or a prefix and `*`.
+    pattern: String,
+    /// Empty for all.
+    subjects: Vec<Subject>,
+    rounds: Option<usize>,
+    seconds: Option<f64>,
+}
+
+impl Options {
+    /// The turns at `case`, in order. Another subject begins each round.
+    pub(crate) fn turns<'a>(&self, case: &'a Case) -> Vec<Turn<'a>> {
+        let mut entrants = Vec::from_iter(case.subjects().into_iter().filter_map(|it| self.entrant(case, it)));
+        let mut turns = Vec::new();
+        for round in 0..entrants.iter().map(|(_, rounds)| *rounds).max().unwrap_or(0) {
+            turns.extend(entrants.iter().filter(|(_, rounds)| round < *rounds).map(|(turn, _)| *turn));
+            entrants.rotate_left(1);
+        }
+        turns
+    }
+
+    /// The turn of `subject` and its number of rounds, if it takes part.
+    fn entrant<'a>(&self, case: &'a Case, subject: Subject) -> Option<(Turn<'a>, usize)> {
+        let is_among = |subjects: &[Subject]| subjects.is_empty() || subjects.contains(&subject);
+        if !is_among(&self.only) || (subject == Subject::Baseline && self.baseline.is_none()) {
+            return None;
+        }
+        let selection = self.selections.iter().rfind(|it| it.matches(case) && is_among(&it.subjects))?;
+        let seconds = selection.seconds.or(self.seconds).unwrap_or(case.seconds);
+        Some((Turn { case, subject, seconds }, selection.rounds.unwrap_or(self.rounds)))
+    }
+}
+
+impl Selection {
+    fn matches(&self, case: &Case) -> bool {
+        self.pattern.strip_suffix('*').map_or(case.name == self.pattern, |prefix| case.name.starts_with(prefix))
+    }
+}
+
+fn selection(text: &str) -> Result<Selection> {
+    let mut parts = text.split(':');
+    let mut selection = Selection { pattern: parts.next().unwrap_or_default().to_owned(), ..Selection::default() };
+    ensure!(cases::all().iter().any(|case| selection.matches(case)), "no such case; `list` prints them");
+    for part in parts {
+        if let Some((rounds, length)) = part.split_once('x') {
+            selection.rounds = Some(rounds.parse()?);
+            selection.seconds = Some(seconds(length)?);
+        } else {
+            let subjects = part.split(',').map(|name| Subject::from_str(name, true).map_err(Error::msg));
+            selection.subjects = subjects.collect::<Result<_>>()?;
+        }
+    }
+    Ok(selection)
+}
+
+fn seconds(text: &str) -> Result<f64> {
+    let seconds = text.parse()?;
+    ensure!((0.1..=3600.0).contains(&seconds), "a window lasts from 0.1 to 3600 seconds");
+    Ok(seconds)
+}
+
+/// A node runs in a directory of its own, so a relative path would not work.
+fn binary(path: &str) -> std::io::Result<PathBuf> {
+    std::fs::canonicalize(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[test]
+    fn last_selection_counts_and_another_subject_begins_each_round() {
+        let options = Options::parse_from("bench --rounds 2 --case flood-* --case flood-1x10:kafka:1x7".split(' '));
+        let case = cases::named("flood-1x10").unwrap();
+        let turns = Vec::from_iter(options.turns(&case).iter().map(|it| format!("{} {}", it.subject, it.seconds)));
+        assert_eq!(turns, ["Ottla 20", "Kafka 7", "floor 20", "floor 20", "Ottla 20"]);
+        assert!(options.turns(&cases::named("distance").unwrap()).is_empty());
+    }
+
+    #[test]
+    fn malformed_selection_is_rejected() {
+        for text in ["flood", "distance:nobody", "distance:3x", "distance:1x0"] {
+            assert!(selection(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The limits that Ottla is held to, and their verdicts.
+
+use self::Bound::{Absolute, Times};
+use super::results::{Results, Row};
+use super::tables;
+use crate::cases;
+use crate::metric::Metric::{self, *};
+use crate::metric::number;
+use crate::subject::Subject::{self, Baseline, Floor, Kafka, Ottla};
+
+const PEAK: &[Bound] = &[Times(1.0, Kafka), Times(0.85, Floor)];
+const SUSTAINED: &[Bound] = &[Absolute(25.0), Times(1.5, Floor)];
+const NEW_NODE: &[Bound] = &[Times(1.5, Kafka), Times(1.5, Floor)];
+
+/// A case, a metric, and the bounds of which Ottla must meet one.
+const LIMITS: &[(&str, Metric, &[Bound])] = &[
+    ("flood-1x10", RecordsPerS, PEAK),
+    ("flood-1x1000", RecordsPerS, PEAK),
+    ("bulk-1-defaults", MbPerS, PEAK),
+    ("bulk-3-defaults", MbPerS, PEAK),
+    ("sustained-3x10", P99Ms, SUSTAINED),
+    ("sustained-3x100", P99Ms, SUSTAINED),
+    ("sustained-3x1000", P99Ms, SUSTAINED),
+    ("sustained-3x1000", Cores, &[Times(0.6, Baseline)]),
+    ("flood-3x1000", RecordsPerS, &[Times(2.0, Baseline)]),
+    ("java-1x10", NewP99Ms, NEW_NODE),
+    ("java-1x10", AfterBurstP99Ms, NEW_NODE),
+    ("catch-up-disk", P99Ms, &[Times(1.0, Kafka)]),
+    ("fetch-3-disk", CpuSPerGb, &[Times(1.0, Kafka)]),
+];
+
+/// The share by which any figure of the page may be worse than the baseline's.
+const REGRESSION_MAX: f64 = 0.05;
+
+/// The least throughput, or the most of anything else.
+#[derive(Debug, Clone, Copy)]
+enum Bound {
+    Absolute(f64),
+    Times(f64, Subject),
+}
+
+/// A line for each limit that can be judged: first those against the baseline, then the [`LIMITS`].
+pub(super) fn verdicts(results: &Results) -> Vec<String> {
+    let mut lines = Vec::new();
+    for case in cases::all() {
+        for &metric in tables::layout(case.table).metrics {
+            let factor = if metric.is_throughput() { 1.0 - REGRESSION_MAX } else { 1.0 + REGRESSION_MAX };
+            lines.extend(verdict(results, &case.name, metric, &[Times(factor, Baseline)]));
+        }
+    }
+    lines.extend(LIMITS.iter().filter_map(|(case, metric, bounds)| verdict(results, case, *metric, bounds)));
+    lines
+}
+
+fn verdict(results: &Results, case: &str, metric: Metric, bounds: &[Bound]) -> Option<String> {
+    let ottla = results.row(case, Ottla)?;
+    let resolve = |bound: &Bound| match *bound {
+        Absolute(limit) => Some((limit, number(limit))),
+        Times(factor, subject) => {
+            let other = results.row(case, subject)?;
+            let remark = if other.run == ottla.run { "" } else { " (another run)" };
+            Some((factor * other.median(metric)?, format!("{factor} × {subject} {}{remark}", evidence(other, metric))))
+        }
+    };
+    let (limits, texts): (Vec<f64>, Vec<String>) = bounds.iter().filter_map(resolve).unzip();
+    if limits.is_empty() {
+        return None;
+    }
+    let is_met = ottla.median(metric).is_some_and(|own| limits.iter().any(|limit| metric.deficit(own, *limit) <= 0.0));
+    let word = if is_met { "met" } else { "MISSED" };
+    Some(format!("{word:6} {case:17} {:21} {}; limit {}", metric.title(), evidence(ottla, metric), texts.join(" or ")))
+}
+
+fn evidence(row: &Row, metric: Metric) -> String {
+    let figure = tables::figure(Some(row), metric);
+    if row.rounds < 3 { format!("{figure} ({} of 3 rounds)", row.rounds) } else { figure }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::results::tests::measured;
+
+    fn is_met(case: &str, metric: Metric, values: &[(Subject, f64)]) -> Option<bool> {
+        verdicts(&measured(case, metric, values)).first().map(|line| line.starts_with("met"))
+    }
+
+    #[test]
+    fn every_limit_names_a_case_and_its_subjects() {
+        for (name, _, bounds) in LIMITS {
+            let subjects = cases::named(name).unwrap().subjects();
+            assert!(!bounds.iter().any(|bound| matches!(bound, Times(_, it) if !subjects.contains(it))), "{name}");
+        }
+    }
+
+    #[test]
+    fn one_measured_bound_must_be_met() {
+        assert_eq!(is_met("flood-1x10", RecordsPerS, &[(Ottla, 90.0)]), None);
+        assert_eq!(is_met("flood-1x10", RecordsPerS, &[(Ottla, 90.0), (Kafka, 100.0)]), Some(false));
+        assert_eq!(is_met("flood-1x10", RecordsPerS, &[(Ottla, 90.0), (Kafka, 100.0), (Floor, 100.0)]), Some(true));
+    }
+
+    #[test]
+    fn less_throughput_more_cost_and_overload_are_regressions() {
+        assert_eq!(is_met("distance", MbPerS, &[(Ottla, 94.0), (Baseline, 100.0)]), Some(false));
+        assert_eq!(is_met("distance", CpuSPerGb, &[(Ottla, 104.0), (Baseline, 100.0)]), Some(true));
+        assert_eq!(is_met("distance", CpuSPerGb, &[(Ottla, 106.0), (Baseline, 100.0)]), Some(false));
+        assert_eq!(is_met("keyed-1x10", P50Ms, &[(Ottla, 900.0), (Baseline, 5.0)]), Some(false));
+    }
+}

@@ -1,0 +1,157 @@
+//! The results as Markdown tables.
+
+use super::results::{Results, Row};
+use crate::case::{Case, Table};
+use crate::cases;
+use crate::metric::Metric::{self, *};
+use crate::metric::{number, significant};
+use crate::subject::Subject::{self, Floor, Kafka, Ottla, Redis};
+
+const ABSENT: &str = "–";
+
+/// Smaller differences are within the spread of the rounds.
+const TIE: f64 = 0.1;
+
+/// The rows of the README: what is measured, its case and its metric.
+const HIGHLIGHTS: [(&str, &str, Metric); 9] = [
+    ("peak records/s", "flood-1x10", RecordsPerS),
+    ("peak records/s", "flood-1x1000", RecordsPerS),
+    ("peak MB/s", "bulk-1-defaults", MbPerS),
+    ("peak MB/s", "bulk-3-defaults", MbPerS),
+    ("p99 at 5,000 records/s, ms", "sustained-1x100", P99Ms),
+    ("p99 at 5,000 records/s, ms", "sustained-3x10", P99Ms),
+    ("p99 at 5,000 records/s, ms", "sustained-3x1000", P99Ms),
+    ("CPU at that rate, cores", "sustained-1x100", Cores),
+    ("memory at that rate, MB", "sustained-1x100", ResidentMb),
+];
+
+/// The form in which the page shows a group of cases.
+pub(super) struct Layout {
+    /// The name of its markers, and of its cases in other tables.
+    pub(super) name: &'static str,
+    pub(super) metrics: &'static [Metric],
+    /// True if its figures depend on the length of the window, which it then states.
+    has_windows: bool,
+}
+
+pub(super) fn layout(table: Table) -> Layout {
+    let short = |name, metrics| Layout { name, metrics, has_windows: false };
+    let long = |name, metrics| Layout { name, metrics, has_windows: true };
+    match table {
+        Table::Keyed => short("short windows", &[P50Ms, P99Ms, Cores]),
+        Table::Offered => short("offered load", &[EndToEndP50Ms, EndToEndP99Ms, Cores]),
+        Table::Sustained => long("sustained", &[P99Ms, P999Ms, Cores, DiskWritesPerS]),
+        Table::Flood => long("no rate limit", &[RecordsPerS, CpuUsPerRecord]),
+        Table::Java => long("Java producer", &[NewP99Ms, AfterBurstP99Ms]),
+        Table::Conditions => short("standard workload", &[P99Ms, Cores]),
+        Table::Replay => long("produce", &[MbPerS, P99Ms, CpuUsPerRequest]),
+        Table::Fetch => short("fetch", &[MbPerS, CpuSPerGb]),
+        Table::Transactions => short("transactions", &[RecordsPerS, CpuUsPerRecord]),
+        Table::Compaction => short("compaction", &[CpuSPerGb]),
+        Table::HotPath => short("hot path", &[RequestsPerS, CpuUsPerRequest]),
+        Table::Queues => short("queues", &[RecordsPerS, CpuUsPerRecord, P50Ms]),
+        Table::Streams => short("streams", &[RecordsPerS, CpuUsPerRecord]),
+    }
+}
+
+/// A row for each measured case of `table`, with the figures of all subjects side by side.
+pub(super) fn table(results: &Results, table: Table) -> String {
+    let Layout { metrics, has_windows, .. } = layout(table);
+    let mut cases = cases::all();
+    cases.retain(|case| case.table == table && results.row(&case.name, Ottla).is_some());
+    let mut subjects = vec![Ottla, Kafka, Redis, Floor];
+    subjects.retain(|subject| cases.iter().any(|case| results.row(&case.name, *subject).is_some()));
+    let legend = side_by_side(subjects.iter().map(Subject::to_string));
+    let mut head = vec![legend.as_str()];
+    head.extend(metrics.iter().map(|metric| metric.title()).chain(has_windows.then_some("rounds")));
+    let line = |case: &Case| {
+        let rows = Vec::from_iter(subjects.iter().map(|subject| results.row(&case.name, *subject)));
+        let mut cells = vec![case.title.clone()];
+        cells.extend(metrics.iter().map(|metric| side_by_side(rows.iter().map(|row| figure(*row, *metric)))));
+        cells.extend(has_windows.then(|| windows(&rows)));
+        cells
+    };
+    markdown(&head, cases.iter().map(line))
+}
+
+/// Every figure of the page's tables and plots in which Kafka is ahead.
+pub(super) fn losses(results: &Results) -> String {
+    let mut lines = Vec::new();
+    for case in cases::all() {
+        let Layout { name, metrics, .. } = layout(case.table);
+        let Some(ottla) = results.row(&case.name, Ottla) else { continue };
+        let mut title = format!("{name}: {}", case.title);
+        for &metric in metrics {
+            let Some(kafka) = results.median(&case.name, Kafka, metric) else { continue };
+            if ottla.median(metric).is_none_or(|own| metric.deficit(own, kafka) > TIE) {
+                let title = std::mem::take(&mut title);
+                lines.push(vec![title, metric.title().to_owned(), figure(Some(ottla), metric), number(kafka)]);
+            }
+        }
+    }
+    markdown(&["", "", "Ottla", "Kafka"], lines)
+}
+
+/// The table of the README. Its rows are fixed, whoever wins them.
+pub(super) fn highlights(results: &Results) -> String {
+    let lines = HIGHLIGHTS.map(|(what, name, metric)| {
+        let case = cases::named(name).expect("a highlight names a case");
+        let rows = [Ottla, Kafka].map(|subject| results.row(name, subject));
+        vec![format!("{}: {what}", case.title), figure(rows[0], metric), figure(rows[1], metric), windows(&rows)]
+    });
+    markdown(&["", "Ottla", "Kafka", "rounds"], lines)
+}
+
+pub(super) fn figure(row: Option<&Row>, metric: Metric) -> String {
+    if row.is_some_and(Row::is_overloaded) {
+        return "overloaded".to_owned();
+    }
+    row.and_then(|row| row.median(metric)).map_or(ABSENT.to_owned(), number)
+}
+
+/// The number and length of the rounds; for each subject if they differ.
+fn windows(rows: &[Option<&Row>]) -> String {
+    let describe = |row: &Row| {
+        // A window overruns while its last records are acknowledged.
+        let seconds = row.median(Seconds).map(|it| if it < 3.0 { significant(it, 1) } else { it.floor() })?;
+        Some(format!("{} × {seconds} s", row.rounds))
+    };
+    let mut windows = Vec::from_iter(rows.iter().map(|row| row.and_then(describe)));
+    if windows.iter().all(|window| window.is_none() || *window == windows[0]) {
+        windows.truncate(1);
+    }
+    side_by_side(windows.into_iter().map(|window| window.unwrap_or(ABSENT.to_owned())))
+}
+
+fn side_by_side(figures: impl Iterator<Item = String>) -> String {
+    Vec::from_iter(figures).join(" / ").trim_end_matches(&format!(" / {ABSENT}")).to_owned()
+}
+
+fn markdown(head: &[&str], lines: impl IntoIterator<Item = Vec<String>>) -> String {
+    let body = lines.into_iter().fold(String::new(), |body, cells| format!("{body}| {} |\n", cells.join(" | ")));
+    format!("| {} |\n|---|{}\n{body}", head.join(" | "), "--:|".repeat(head.len() - 1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::results::tests::measured;
+
+    #[test]
+    fn subject_that_does_not_keep_up_has_no_figure() {
+        for (metric, slow) in [(RecordsPerS, 4_000.0), (P50Ms, 1_500.0)] {
+            let results = measured("sustained-3x1000", metric, &[(Kafka, slow)]);
+            assert!(highlights(&results).contains("| – | overloaded |"), "{metric:?}");
+        }
+    }
+
+    #[test]
+    fn losses_have_neither_ties_nor_wins() {
+        let loss = |own| {
+            let table = losses(&measured("flood-1x10", RecordsPerS, &[(Ottla, own), (Kafka, 100.0)]));
+            table.lines().nth(2).map(str::to_owned)
+        };
+        assert_eq!(loss(80.0).unwrap(), "| no rate limit: 1 node, 10 partitions | records/s | 80 | 100 |");
+        assert_eq!([loss(95.0), loss(200.0)], [None, None]);
+    }
+}

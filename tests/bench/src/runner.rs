@@ -1,0 +1,204 @@
+//! [`Runner`]: takes the selected turns, and saves the results after each.
+//!
+//! A turn has a new topic, whose data is deleted before the next turn. It also has new processes, except for Kafka,
+//! which runs for all turns of a site so that it stays warm. A subject that fails drops out of its case.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow, ensure};
+
+use crate::case::{Case, Load};
+use crate::cluster::Cluster;
+use crate::data::DataDirectory;
+use crate::load::{self, JavaProducer, Overloaded};
+use crate::meter::Meter;
+use crate::metric::{Round, number};
+use crate::options::{Options, Turn};
+use crate::report::{Results, Row};
+use crate::subject::Subject;
+use crate::topic::{self, Topic};
+use crate::{batches, cases, machine};
+
+/// The length of a turn in Kafka's warm-up.
+const WARM_UP_TURN_SECONDS: f64 = 0.25;
+
+pub(crate) struct Runner<'a> {
+    options: &'a Options,
+    results: Results,
+    /// The Unix time at which the run began, in seconds.
+    run: i64,
+    began_at: Instant,
+    meter: Meter,
+    /// An error if it did not start or stopped working, which then fails its remaining turns at once.
+    kafka: Option<Result<Cluster>>,
+    java: Option<JavaProducer>,
+    directory: DataDirectory,
+}
+
+impl<'a> Runner<'a> {
+    pub(crate) fn new(options: &'a Options) -> Result<Runner<'a>> {
+        let directory = DataDirectory::new(&options.dir)?;
+        let mut results = if options.results.exists() { Results::read(&options.results)? } else { Results::default() };
+        results.machine = machine::describe(directory.path())?;
+        let run = batches::now()?.0 / 1000;
+        let meter = Meter::of(directory.path())?;
+        Ok(Runner { options, results, run, began_at: Instant::now(), meter, kafka: None, java: None, directory })
+    }
+
+    /// Returns a description of each measurement that failed.
+    pub(crate) fn run(mut self) -> Result<Vec<String>> {
+        let cases = cases::all();
+        let mut turns: Vec<Turn<'_>> = cases.iter().flat_map(|case| self.options.turns(case)).collect();
+        ensure!(!turns.is_empty(), "none of these subjects takes part in these cases");
+        let seconds: f64 = turns.iter().map(|turn| turn.seconds).sum();
+        self.progress(&format!("{} turns, whose windows take {seconds:.0} s", turns.len()));
+        let mut measured = BTreeMap::<_, Vec<Round>>::new();
+        let mut failures = Vec::new();
+        while !turns.is_empty() {
+            self.start_or_stop_kafka(&turns);
+            let turn = turns.remove(0);
+            let Turn { case, subject, .. } = turn;
+            match self.take(turn) {
+                Ok(round) => {
+                    let values = round.iter().map(|(metric, value)| format!("{} {}", metric.title(), number(*value)));
+                    self.progress(&format!("{}, {subject}: {}", case.name, Vec::from_iter(values).join(" | ")));
+                    let rounds = measured.entry((&case.name, subject)).or_default();
+                    rounds.push(round);
+                    self.results.put(Row::new(case, subject, self.run, rounds));
+                }
+                Err(error) => {
+                    let failure = format!("{}, {subject}: {error:#}", case.name);
+                    turns.retain(|later| later.case.name != case.name || later.subject != subject);
+                    if error.is::<Overloaded>() {
+                        self.progress(&failure);
+                        self.results.put(Row::overloaded(case, subject, self.run));
+                    } else {
+                        self.progress(&format!("FAILED {failure}"));
+                        failures.push(failure);
+                        // Its other rounds would look better than the subject is.
+                        self.results.remove(&case.name, subject);
+                    }
+                }
+            }
+            self.results.write(&self.options.results)?;
+        }
+        Ok(failures)
+    }
+
+    /// Kafka runs from its first turn at a site to its last. `turns` are those that remain.
+    fn start_or_stop_kafka(&mut self, turns: &[Turn<'_>]) {
+        let site = turns[0].case.site;
+        let of_kafka = turns.iter().filter(|turn| turn.case.site == site && turn.subject == Subject::Kafka);
+        let mut cases = Vec::from_iter(of_kafka.map(|turn| turn.case));
+        cases.dedup_by(|case, previous| case.name == previous.name);
+        if cases.is_empty() || matches!(&self.kafka, Some(Ok(kafka)) if kafka.nodes.len() != site.nodes()) {
+            self.kafka = None;
+        }
+        if self.kafka.is_none() && turns[0].subject == Subject::Kafka {
+            self.kafka = Some(self.start_kafka(&cases).context("start Kafka"));
+        }
+    }
+
+    fn start_kafka(&self, cases: &[&Case]) -> Result<Cluster> {
+        let site = cases[0].site;
+        let cluster = Cluster::kafka(site, cases.iter().any(|case| case.is_tls()), &self.directory)?;
+        // The nodes' compilers share the cores.
+        let span = Duration::from_secs(self.options.warm_up * site.nodes() as u64);
+        self.progress(&format!("warming Kafka up for {span:?}"));
+        warm_up(&cluster, &cases::warm_up(site, cases), span).context("warm up")?;
+        topic::delete_all(&cluster)?;
+        Ok(cluster)
+    }
+
+    fn take(&mut self, turn: Turn<'_>) -> Result<Round> {
+        // The client warms up before the node starts, so that the node is new when the window begins.
+        self.java = match turn.case.load {
+            Load::Java => Some(self.java.take().map_or_else(|| JavaProducer::start(turn.case, &self.directory), Ok)?),
+            _ => None,
+        };
+        let ottla = || self.options.ottla.clone().unwrap_or_else(testkit::binary);
+        let cluster = match turn.subject {
+            Subject::Kafka => return self.take_on_kafka(turn),
+            Subject::Ottla => Cluster::ottla(&ottla(), turn.case, &self.directory)?,
+            Subject::Baseline => {
+                let binary = self.options.baseline.as_ref().context("--baseline is missing")?;
+                Cluster::ottla(binary, turn.case, &self.directory)?
+            }
+            Subject::Redis => Cluster::redis(&self.directory)?,
+            Subject::Floor => Cluster::floor(turn.case, &self.directory)?,
+        };
+        measure(turn, &cluster, &self.meter, self.java.as_mut())
+    }
+
+    fn take_on_kafka(&mut self, turn: Turn<'_>) -> Result<Round> {
+        let kafka = self.kafka.as_ref().context("Kafka is not running")?;
+        let kafka = kafka.as_ref().map_err(|error| anyhow!("{error:#}"))?;
+        let outcome = measure(turn, kafka, &self.meter, self.java.as_mut());
+        if let Err(error) = topic::delete_all(kafka) {
+            self.kafka = Some(Err(error));
+        }
+        outcome
+    }
+
+    fn progress(&self, text: &str) {
+        eprintln!("{:4} s  {text}", self.began_at.elapsed().as_secs());
+    }
+}
+
+fn measure(turn: Turn<'_>, cluster: &Cluster, meter: &Meter, java: Option<&mut JavaProducer>) -> Result<Round> {
+    let mut driver = load::prepare(turn.case, &Topic::for_case(cluster, turn.case)?, turn.seconds, java)?;
+    driver.warm_up(turn.seconds)?;
+    driver.turn(meter, turn.seconds)
+}
+
+/// Runs `cases` in short turns for `span`.
+fn warm_up(cluster: &Cluster, cases: &[Case], span: Duration) -> Result<()> {
+    let began_at = Instant::now();
+    let prepare = |case| load::prepare(case, &Topic::for_case(cluster, case)?, WARM_UP_TURN_SECONDS, None);
+    let mut drivers = cases.iter().map(prepare).collect::<Result<Vec<_>>>()?;
+    while began_at.elapsed() < span {
+        drivers.iter_mut().try_for_each(|driver| driver.turn(&Meter::default(), WARM_UP_TURN_SECONDS).map(drop))?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::metric::Metric;
+
+    /// Takes a tiny turn on the binary under test.
+    fn check(name: &str, metric: Metric) {
+        let case = &cases::named(name).unwrap();
+        let directory = DataDirectory::new(&std::env::temp_dir()).unwrap();
+        let cluster = Cluster::ottla(&testkit::binary(), case, &directory).unwrap();
+        let turn = Turn { case, subject: Subject::Ottla, seconds: 0.02 };
+        let round = measure(turn, &cluster, &Meter::default(), None).unwrap();
+        assert!(round[&metric] > 0.0, "{name}: {round:?}");
+    }
+
+    // A turn fails unless each consumer reads every record once and in order.
+    #[test]
+    fn keyed_records_reach_every_group() {
+        check("groups-10", Metric::EndToEndP50Ms);
+    }
+
+    // A turn fails unless the topic has a record for each request.
+    #[test]
+    fn every_http_request_stores_a_record() {
+        check("http-50", Metric::CpuUsPerRequest);
+    }
+
+    #[test]
+    fn bulk_data_is_read_back_over_tls() {
+        check("fetch-1-tls", Metric::MbPerS);
+    }
+
+    #[test]
+    fn workers_finish_jobs_and_stream_entries() {
+        check("queue-10x10", Metric::RecordsPerS);
+        check("queue-latency", Metric::P50Ms);
+        check("stream-work-10", Metric::RecordsPerS);
+    }
+}

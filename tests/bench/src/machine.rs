@@ -58,7 +58,8 @@ impl MachineTime {
     }
 }
 
-fn memory_bytes(name: &str) -> Result<u64> {
+/// A field of `/proc/meminfo`.
+pub(crate) fn memory_bytes(name: &str) -> Result<u64> {
     let meminfo = read("/proc/meminfo")?;
     let kib =
         field(&meminfo, name).and_then(|value| value.strip_suffix(" kB")).and_then(|value| value.parse::<u64>().ok());

@@ -1,7 +1,8 @@
 //! [`Meter`]: the CPU time, memory and disk traffic of a window.
 
+use std::cell::Cell;
 use std::fs::File;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -9,7 +10,7 @@ use anyhow::{Context, Result};
 use hdrhistogram::Histogram;
 use testkit::{CpuTime, ProcessUsage, page_cache};
 
-use crate::machine::MachineTime;
+use crate::machine::{MachineTime, memory_bytes};
 use crate::metric::{Metric, Round};
 
 const SECTOR_BYTES: u64 = 512;
@@ -17,10 +18,20 @@ const SECTOR_BYTES: u64 = 512;
 /// The bytes of a window from which on its cost depends on the state of the machine's memory: see [`page_cache`].
 const BULK_BYTES: u64 = 100_000_000;
 
+/// A virtual machine hands freed memory back to its host every 2 s, and its disk stalls meanwhile. After a turn that
+/// has filled the page cache, that goes on for half a minute, and would count against the next subject that syncs.
+const FREED_BYTES_MAX: u64 = 200_000_000;
+/// The disk has settled once no sync has stalled for this long.
+const SETTLED_AFTER: Duration = Duration::from_millis(2_300);
+const STALL: Duration = Duration::from_millis(30);
+const SETTLING_MAX: Duration = Duration::from_secs(40);
+
 /// The default meter neither syncs nor counts the disk's traffic, which suits a warm-up.
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
     disk: Option<Disk>,
+    /// The least free memory at the end of a window since the disk last settled.
+    free_bytes_min: Cell<u64>,
 }
 
 /// A file system and the block device below it.
@@ -58,7 +69,7 @@ impl Meter {
         let device = [rustix::fs::major(device), rustix::fs::minor(device)].map(u64::from);
         let disk = Disk { directory: directory.to_owned(), device };
         disk.traffic().with_context(|| format!("{} is not on a block device: set --dir", directory.display()))?;
-        Ok(Meter { disk: Some(disk) })
+        Ok(Meter { disk: Some(disk), ..Meter::default() })
     }
 
     /// Brings memory into the same state before each window that brings so many `bytes` into the page cache. It takes a
@@ -67,6 +78,29 @@ impl Meter {
         let Some(disk) = self.disk.as_ref().filter(|_| bytes >= BULK_BYTES) else { return Ok(()) };
         page_cache::reset();
         page_cache::warm(&disk.directory, bytes)
+    }
+
+    /// Calls [`Meter::settle`] if earlier turns have freed much memory.
+    pub(crate) fn settle_if_necessary(&self) -> Result<()> {
+        if memory_bytes("MemFree")? > self.free_bytes_min.get() + FREED_BYTES_MAX { self.settle() } else { Ok(()) }
+    }
+
+    /// Waits until the disk has stopped stalling.
+    pub(crate) fn settle(&self) -> Result<()> {
+        let Some(disk) = &self.disk else { return Ok(()) };
+        let probe = tempfile::tempfile_in(&disk.directory).context("create a file")?;
+        let began_at = Instant::now();
+        let mut stalled_at = began_at;
+        while stalled_at.elapsed() < SETTLED_AFTER && began_at.elapsed() < SETTLING_MAX {
+            std::thread::sleep(STALL / 10);
+            let written_at = Instant::now();
+            probe.write_all_at(b"probe", 0).and_then(|()| probe.sync_data()).context("probe the disk")?;
+            if written_at.elapsed() > STALL {
+                stalled_at = Instant::now();
+            }
+        }
+        self.free_bytes_min.set(memory_bytes("MemFree")?);
+        Ok(())
     }
 
     /// Runs `work`, and measures the processes `pids` meanwhile. The window begins with no dirty pages.
@@ -88,6 +122,7 @@ impl Meter {
         let machine = MachineTime::now()?.since(machine_before);
         let client = client_time()? - client_before;
         let peaks = pids.iter().map(|pid| Ok(ProcessUsage::of(*pid)?.peak_bytes)).collect::<Result<Vec<_>>>()?;
+        self.free_bytes_min.set(self.free_bytes_min.get().min(memory_bytes("MemFree")?));
         let round = Round::from([
             (Metric::Seconds, seconds),
             (Metric::Cores, cpu.as_secs_f64() / seconds),

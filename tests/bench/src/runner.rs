@@ -117,6 +117,9 @@ impl<'a> Runner<'a> {
             Load::Java => Some(self.java.take().map_or_else(|| JavaProducer::start(turn.case, &self.directory), Ok)?),
             _ => None,
         };
+        if turn.case.offered_rate().is_some() {
+            self.meter.settle_if_necessary()?;
+        }
         let ottla = || self.options.ottla.clone().unwrap_or_else(testkit::binary);
         let cluster = match turn.subject {
             Subject::Kafka => return self.take_on_kafka(turn),

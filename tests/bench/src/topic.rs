@@ -1,6 +1,7 @@
 //! [`Topic`]: a topic of a [`Cluster`], and its files.
 
 use std::fs::File;
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
@@ -40,6 +41,9 @@ pub(crate) struct Position {
     pub(crate) leader: usize,
     pub(crate) end_offset: i64,
 }
+
+/// The synced files of a partition, in order.
+pub(crate) struct Segments(Vec<File>);
 
 impl<'c> Topic<'c> {
     pub(crate) fn for_case(cluster: &'c Cluster, case: &Case) -> Result<Topic<'c>> {
@@ -145,13 +149,24 @@ impl<'c> Topic<'c> {
         files.filter(|path| path.extension().is_some_and(|extension| extension == "log")).collect()
     }
 
-    /// Removes the records of partition 0 from the first node's page cache, except for pages that the node has mapped
-    /// and touched.
-    pub(crate) fn evict(&self) -> Result<()> {
-        for path in self.segments(0) {
-            let file = File::open(&path).with_context(|| format!("open {}", path.display()))?;
-            file.sync_data().context("sync a segment")?;
-            fadvise(&file, 0, None, Advice::DontNeed).context("evict a segment")?;
+    /// Removes partition 0 from the first node's page cache, and returns its segments to do so again.
+    pub(crate) fn evict(&self) -> Result<Segments> {
+        let mut paths = self.segments(0);
+        paths.sort();
+        let segments = Segments(paths.iter().map(File::open).collect::<Result<_, _>>().context("open a segment")?);
+        segments.0.iter().try_for_each(File::sync_data).context("sync a segment")?;
+        segments.evict(u64::MAX)?;
+        Ok(segments)
+    }
+}
+
+impl Segments {
+    /// Removes the first `bytes` from the page cache, except for pages that the node has mapped and touched.
+    pub(crate) fn evict(&self, mut bytes: u64) -> Result<()> {
+        for file in &self.0 {
+            let Some(length) = NonZeroU64::new(bytes.min(file.metadata()?.len())) else { break };
+            fadvise(file, 0, Some(length), Advice::DontNeed).context("evict a segment")?;
+            bytes -= length.get();
         }
         Ok(())
     }

@@ -16,7 +16,7 @@ use crate::case::{Acks, Consumers, FOUR_MB, Keyed, STANDARD, Source};
 use crate::cluster::{Cluster, PATIENCE, Server};
 use crate::meter::{Meter, Usage};
 use crate::metric::{Metric, Round};
-use crate::topic::Topic;
+use crate::topic::{Segments, Topic};
 
 /// The time after the end of a window by which its records must have arrived.
 const BACKLOG_MAX: Duration = Duration::from_secs(30);
@@ -118,7 +118,8 @@ impl Driver for Workload<'_> {
 pub(super) struct CatchUp<'c> {
     workload: Workload<'c>,
     backlog: Log<'c>,
-    source: Source,
+    /// The backlog's files, if it is read from disk. They are evicted behind the reader, as by a full page cache.
+    cold: Option<Segments>,
 }
 
 impl<'c> CatchUp<'c> {
@@ -126,24 +127,26 @@ impl<'c> CatchUp<'c> {
         let backlog = Topic::create(topic.cluster, 1, 1, Acks::Defaults)?;
         let mut backlog = Log::connect(&backlog, FOUR_MB.batch, false)?;
         backlog.fill(batches_in_volume(seconds, backlog.batch_bytes()))?;
-        Ok(CatchUp { workload: Workload::new(topic, STANDARD)?, backlog, source })
+        let cold = (source == Source::Disk).then(|| backlog.topic.evict()).transpose()?;
+        Ok(CatchUp { workload: Workload::new(topic, STANDARD)?, backlog, cold })
     }
 }
 
 impl Driver for CatchUp<'_> {
     fn turn(&mut self, meter: &Meter, seconds: f64) -> Result<Round> {
-        let CatchUp { workload, backlog, source } = self;
+        let CatchUp { workload, backlog, cold } = self;
+        meter.settle()?;
         let ((bytes, (produced, consumed)), mut usage) = meter.measure(&workload.cluster.pids(), || {
             thread::scope(|scope| {
                 let writers = scope.spawn(|| workload.drive(seconds));
                 let mut bytes = 0;
                 let mut next = 0;
                 while !writers.is_finished() {
-                    if next == 0 && *source == Source::Disk {
-                        backlog.topic.evict()?;
-                    }
                     let read = backlog.fetch(next, FOUR_MB.batches_per_fetch)?;
                     bytes += read * backlog.batch_bytes() as u64;
+                    if let Some(segments) = cold {
+                        segments.evict((next + read) * backlog.batch_bytes() as u64)?;
+                    }
                     next = (next + read) % backlog.batches();
                 }
                 Ok((bytes, join(writers)?))

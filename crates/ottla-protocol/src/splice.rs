@@ -19,6 +19,9 @@ pub(crate) const SPLICE_MIN: usize = 1024;
 /// The initial size of the buffer, in bytes: enough for most messages without record data.
 const HEAD_CAPACITY: usize = 256;
 
+/// The additional bytes for the fields of each partition with record data.
+const PARTITION_CAPACITY: usize = 48;
+
 pub(crate) struct Splicer {
     /// The encoded message without the record data.
     head: BytesMut,
@@ -31,8 +34,17 @@ pub(crate) struct Splicer {
 impl Splicer {
     /// A buffer for a message whose record data, in encoding order, is `records`.
     pub(crate) fn new<'a>(records: impl Iterator<Item = &'a Bytes>) -> Splicer {
-        let expected = records.filter(|slice| slice.len() >= SPLICE_MIN).cloned().collect();
-        Splicer { head: BytesMut::with_capacity(HEAD_CAPACITY), spliced: Vec::new(), expected }
+        let mut expected = VecDeque::new();
+        let mut capacity = HEAD_CAPACITY;
+        for slice in records {
+            capacity += PARTITION_CAPACITY;
+            if slice.len() >= SPLICE_MIN {
+                expected.push_back(slice.clone());
+            } else {
+                capacity += slice.len();
+            }
+        }
+        Splicer { head: BytesMut::with_capacity(capacity), spliced: Vec::with_capacity(expected.len()), expected }
     }
 
     /// The encoded message. Panics if an expected slice was not written.
@@ -75,6 +87,10 @@ unsafe impl BufMut for Splicer {
 
     #[inline]
     fn put_slice(&mut self, slice: &[u8]) {
+        // The length of an integer is a constant, so that writing one compiles to a store.
+        if slice.len() < SPLICE_MIN {
+            return self.head.extend_from_slice(slice);
+        }
         match self.expected.pop_front_if(|next| next.as_ptr() == slice.as_ptr() && next.len() == slice.len()) {
             Some(records) => self.spliced.push((self.head.len(), records)),
             None => self.head.extend_from_slice(slice),

@@ -42,12 +42,11 @@ pub(super) struct Session {
     /// True if requests name topics by id.
     has_topic_ids: bool,
     isolation_level: i8,
-    /// The partitions in the order in which they are read. Those that have just returned records come last, as in
-    /// Kafka, so that responses without space for all do not always leave out the same ones.
     partitions: BTreeMap<u64, SessionPartition>,
     /// The key of each partition in `partitions`.
     keys: BTreeMap<RequestedTopic, BTreeMap<i32, u64>>,
-    next_key: u64,
+    /// The next rank. The first rank of a partition is also its key.
+    next_rank: u64,
     /// The partitions without a wait.
     due: BTreeSet<u64>,
     /// The time at which all partitions become due.
@@ -64,6 +63,9 @@ pub(super) struct Session {
 /// One partition of a session.
 #[derive(Debug)]
 struct SessionPartition {
+    /// The place in the order of reading. Partitions that have just returned records come last, as in Kafka, so that
+    /// responses without space for all do not always leave out the same ones.
+    rank: u64,
     topic: RequestedTopic,
     index: i32,
     terms: PartitionTerms,
@@ -83,7 +85,7 @@ impl Session {
             isolation_level: 0,
             partitions: BTreeMap::new(),
             keys: BTreeMap::new(),
-            next_key: 0,
+            next_rank: 0,
             due: BTreeSet::new(),
             all_due_at: now + LOOK_AGAIN_INTERVAL,
             bytes_max: 0,
@@ -126,7 +128,9 @@ impl Session {
             self.end_waits(self.partitions.keys().copied().collect());
         }
         self.ended.take_task().into_iter().for_each(Waker::wake);
-        Ok(self.due.iter().copied().collect())
+        let mut due = Vec::from_iter(self.due.iter().copied());
+        due.sort_by_cached_key(|key| self.partitions[key].rank);
+        Ok(due)
     }
 
     /// Called before each request. If the ACLs have changed, that looks at all partitions, so that the client hears of
@@ -177,14 +181,11 @@ impl Session {
         let (topic, _) = self.keys.get_key_value(topic).expect("the topic is there by now");
         self.bytes_max += terms.bytes_max;
         self.memory += PARTITION_BYTES;
-        self.insert(SessionPartition { topic: topic.clone(), index, terms, found_in: None, told: None, wait: None });
-    }
-
-    /// Puts a partition after all others. It is due.
-    fn insert(&mut self, partition: SessionPartition) {
-        let key = self.next_key;
-        self.next_key += 1;
-        self.keys.get_mut(&partition.topic).expect("the caller has added the topic").insert(partition.index, key);
+        let key = self.next_rank;
+        self.next_rank += 1;
+        let partition =
+            SessionPartition { rank: key, topic: topic.clone(), index, terms, found_in: None, told: None, wait: None };
+        self.keys.get_mut(&partition.topic).expect("the topic is there by now").insert(partition.index, key);
         self.partitions.insert(key, partition);
         self.due.insert(key);
     }
@@ -273,9 +274,9 @@ impl Session {
         partition.told = offsets;
         let name = has_news.then(|| (partition.topic.clone(), partition.index));
         if has_records {
-            self.due.remove(&key);
-            let partition = self.partitions.remove(&key).expect("it was found above");
-            self.insert(partition);
+            partition.rank = self.next_rank;
+            self.next_rank += 1;
+            self.due.insert(key);
         }
         name
     }

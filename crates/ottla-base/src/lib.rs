@@ -11,6 +11,7 @@ mod entropy;
 mod histogram;
 mod ids;
 mod offset;
+mod partition_map;
 mod principal;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -26,6 +27,7 @@ pub use entropy::{Entropy, OsEntropy, SeededEntropy};
 pub use histogram::{BUCKET_BOUNDS, DurationCounts, DurationHistogram};
 pub use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerEpoch, ProducerId};
 pub use offset::Offset;
+pub use partition_map::PartitionMap;
 pub use principal::{InvalidPrincipal, Principal};
 pub use topic::{InvalidTopicName, PartitionIndex, TopicName, TopicPartition};
 pub use uuid::{DirectoryId, Generation, Incarnation, InvalidUuid, TopicId, Uuid};

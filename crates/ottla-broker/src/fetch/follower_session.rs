@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use ottla_base::{PartitionIndex, TopicId, Wait};
+use ottla_base::{PartitionIndex, PartitionMap, TopicId, Wait};
 use ottla_protocol::ErrorCode;
 use ottla_replica::{FollowerFetch, Partition};
 
@@ -43,7 +43,7 @@ pub struct FollowerSession {
     /// The epoch of the last request; `None` if it wanted no session.
     epoch: Option<i32>,
     /// The place in `standing` of each partition that has stood in this session.
-    slots: BTreeMap<(TopicId, PartitionIndex), usize>,
+    slots: PartitionMap<usize>,
     /// Each with its wait for the next record, unless that has ended at once.
     standing: Vec<Option<(FollowerQuery, Option<Wait>)>>,
     ended: Arc<EndedWaits>,
@@ -76,8 +76,9 @@ impl FollowerSession {
 
     /// Has the partition of `query` stand until `wait` ends.
     pub fn insert(&mut self, query: FollowerQuery, wait: Wait) {
-        let slot = *self.slots.entry(query.key()).or_insert(self.standing.len());
+        let slot = self.slots.get(&query.key()).copied().unwrap_or(self.standing.len());
         if slot == self.standing.len() {
+            self.slots.insert(query.key(), slot);
             self.standing.push(None);
         }
         self.standing[slot] = Some((query, self.ended.begin(slot as u64, wait)));
@@ -105,6 +106,9 @@ impl FollowerSession {
     }
 
     fn take(&mut self, slots: Vec<u64>) -> Vec<FollowerQuery> {
-        slots.into_iter().filter_map(|slot| self.standing[slot as usize].take()).map(|(query, _)| query).collect()
+        let mut queries = Vec::with_capacity(slots.len());
+        queries
+            .extend(slots.into_iter().filter_map(|slot| self.standing[slot as usize].take()).map(|(query, _)| query));
+        queries
     }
 }

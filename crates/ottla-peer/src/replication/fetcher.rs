@@ -221,7 +221,8 @@ impl Fetcher {
         let (now, turn_ends_at) = (self.follower.clock.wall(), reached + TURN_MAX);
         let is_bulk = response_bytes > SYNC_WAIT_BYTES_MAX + consequences.work.len() * SYNC_WAIT_PARTITION_BYTES;
         let mut defers_reports = may_defer && !is_bulk && !self.follower.serves_consumers;
-        let (mut deferred, mut overdue) = (Vec::new(), Vec::new());
+        let mut deferred = Vec::with_capacity(consequences.work.len());
+        let mut overdue = Vec::new();
         for work in consequences.work {
             let Work { partition, position, answer, .. } = &work;
             let is_quick = !self.follower.has_several_disks

@@ -60,17 +60,18 @@ pub(super) fn request(
     round: Round,
 ) -> FetchRequest {
     let int = |number: usize| i32::try_from(number).unwrap_or(i32::MAX);
-    let mut topics: Vec<FetchTopic> = Vec::new();
-    for ((topic_id, index), position, bytes_max) in round.partitions {
-        // Asking for no bytes tells the leader that the follower is not to join the ISR.
-        let bytes_max = if position.waits_for_disk_space { 0 } else { int(bytes_max) };
-        let topic_id = messages::Uuid::from_bytes(topic_id.0.0);
-        // The order of the partitions is that in which the leader reads them, so a topic can occur again.
-        if topics.last().is_none_or(|last| last.topic_id != topic_id) {
-            topics.push(FetchTopic::default().with_topic_id(topic_id));
-        }
-        topics.last_mut().expect("just pushed").partitions.push(fetch_partition(index, &position, bytes_max));
-    }
+    // The order of the partitions is that in which the leader reads them, so a topic can occur again.
+    let runs = round.partitions.chunk_by(|((one, _), ..), ((next, _), ..)| one == next);
+    let topics = runs.map(|run| {
+        let partitions = run.iter().map(|((_, index), position, bytes_max)| {
+            // Asking for no bytes tells the leader that the follower is not to join the ISR.
+            fetch_partition(*index, position, if position.waits_for_disk_space { 0 } else { int(*bytes_max) })
+        });
+        let ((topic_id, _), ..) = run[0];
+        FetchTopic::default()
+            .with_topic_id(messages::Uuid::from_bytes(topic_id.0.0))
+            .with_partitions(partitions.collect())
+    });
     let replica = ReplicaState::default().with_replica_id(broker_id.0.into()).with_replica_epoch(broker_epoch.0);
     let replica = match secret {
         Some(secret) => prove_follower(&secret.0, replica),
@@ -83,7 +84,7 @@ pub(super) fn request(
         .with_max_bytes(int(round.bytes_max))
         .with_session_id(round.session.id)
         .with_session_epoch(round.session.epoch)
-        .with_topics(topics)
+        .with_topics(topics.collect())
 }
 
 fn fetch_partition(index: PartitionIndex, position: &FetchPosition, bytes_max: i32) -> FetchPartition {

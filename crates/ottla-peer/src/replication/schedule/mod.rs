@@ -16,7 +16,7 @@ mod sizes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ottla_base::{Offset, PartitionIndex, TopicId};
+use ottla_base::{Offset, PartitionIndex, PartitionMap, TopicId};
 use ottla_net::timer::Instant;
 use ottla_protocol::ErrorCode;
 use ottla_replica::{Allowance, FetchPosition, Fetched};
@@ -63,7 +63,7 @@ pub(super) trait Replica: Clone {
 /// The partitions that one fetcher gets from a leader.
 #[derive(Debug)]
 pub(super) struct Schedule<P> {
-    turns: BTreeMap<Key, Turn<P>>,
+    turns: PartitionMap<Box<Turn<P>>>,
     /// The partitions that are ready or paused.
     unrequested: BTreeSet<Key>,
     /// The session of the next request. Its id is zero until the leader has named one.
@@ -190,7 +190,7 @@ impl<P: Replica> Schedule<P> {
     /// A schedule without partitions, whose responses may take `memory_bytes` together.
     pub(super) fn new(settings: FetchSettings, memory_bytes: usize) -> Schedule<P> {
         Schedule {
-            turns: BTreeMap::new(),
+            turns: PartitionMap::default(),
             unrequested: BTreeSet::new(),
             session: Session::default(),
             renewal: Renewal::new(settings.lag_time_max),
@@ -215,9 +215,16 @@ impl<P: Replica> Schedule<P> {
         if self.turns.get(&key).is_some_and(|turn| turn.position.leader_epoch == position.leader_epoch) {
             return;
         }
-        let (step, failures, served_by, taken_over) = (Step::Ready, 0, 0, None);
-        self.turns
-            .insert(key, Turn { partition, position, step, failures, served_by, taken_over, lag: Lag::default() });
+        let turn = Turn {
+            partition,
+            position,
+            step: Step::Ready,
+            failures: 0,
+            served_by: 0,
+            taken_over: None,
+            lag: Lag::default(),
+        };
+        self.turns.insert(key, Box::new(turn));
         self.unrequested.insert(key);
     }
 
@@ -228,15 +235,15 @@ impl<P: Replica> Schedule<P> {
     }
 
     pub(super) fn contains(&self, key: Key) -> bool {
-        self.turns.contains_key(&key)
+        self.turns.get(&key).is_some()
     }
 
     pub(super) fn keys(&self) -> Vec<Key> {
-        self.turns.keys().copied().collect()
+        self.turns.iter().map(|(key, _)| key).collect()
     }
 
     pub(super) fn partition_count(&self) -> usize {
-        self.turns.len()
+        self.turns.count()
     }
 
     /// True while some [`Work`] has no result.
@@ -264,8 +271,9 @@ impl<P: Replica> Schedule<P> {
             self.renew(now);
         }
         let is_free = |turn: &Turn<P>| !turn.is_limited(allowance) || turn.lag.has_caught_up(now);
-        let ready = self.unrequested.iter().copied().filter(|key| self.turns[key].is_ready(now));
-        let (mut ready, held): (Vec<_>, Vec<_>) = ready.partition(|key| is_free(&self.turns[key]));
+        let mut ready = Vec::from_iter(self.unrequested.iter().copied());
+        ready.retain(|key| self.turns[key].is_ready(now));
+        let held: Vec<_> = ready.extract_if(.., |key| !is_free(&self.turns[key])).collect();
         if let Some(throttled_fetch) = self.throttled_fetch(&held, allowance) {
             ready.push(throttled_fetch.key);
             // If the partition has no records, the next one should not have to wait.
@@ -284,7 +292,7 @@ impl<P: Replica> Schedule<P> {
     }
 
     fn renew(&mut self, now: Instant) {
-        match self.renewal.take(self.session.id != 0, self.turns.len(), now) {
+        match self.renewal.take(self.session.id != 0, self.turns.count(), now) {
             Renew::None => {}
             Renew::Unsettled => self.name_again(|turn| !turn.partition.is_settled(&turn.position)),
             Renew::All => self.end_session(),
@@ -317,7 +325,7 @@ impl<P: Replica> Schedule<P> {
         let is_catching_up = |turn: &Turn<P>| turn.lag.is_behind() && !turn.is_limited(allowance);
         // Only a request with such a partition pays for a count of them all.
         let has_any = ready.last().is_some_and(|key| self.turns[key].lag.is_behind());
-        let behind = if has_any { self.turns.values().filter(|turn| is_catching_up(turn)).count() } else { 0 };
+        let behind = if has_any { self.turns.iter().filter(|(_, turn)| is_catching_up(turn)).count() } else { 0 };
         self.requests += 1;
         self.requested_at = Some(now);
         self.flight = (self.flight.0 + 1, self.flight.1 + 1);
@@ -354,11 +362,13 @@ impl<P: Replica> Schedule<P> {
             self.flight = (0, 0);
         }
         let throttled_bytes = self.rationed.and_then(|key| answers.get(&key)).map_or(0, PartitionResponse::bytes);
-        let (mut work, mut high_watermarks, mut refused) = (Vec::new(), Vec::new(), Vec::new());
+        let mut work = Vec::with_capacity(answers.len());
+        let mut high_watermarks = Vec::with_capacity(answers.len());
+        let mut refused = Vec::new();
         // If a later request has named a partition, the answer may be for another position.
         let is_awaited = |turn: &&mut Turn<P>| matches!(turn.step, Step::Requested(named_by) if named_by <= number);
         for (key, answer) in answers {
-            let Some(turn) = self.turns.get_mut(&key).filter(is_awaited) else {
+            let Some(turn) = self.turns.get_mut(&key).map(Box::as_mut).filter(is_awaited) else {
                 continue;
             };
             match answer {
@@ -408,7 +418,7 @@ impl<P: Replica> Schedule<P> {
         self.jobs -= 1;
         self.held_bytes -= applied.bytes;
         let is_same = |turn: &&mut Turn<P>| turn.step == Step::Applying(applied.number);
-        let Some(turn) = self.turns.get_mut(&applied.key).filter(is_same) else { return };
+        let Some(turn) = self.turns.get_mut(&applied.key).map(Box::as_mut).filter(is_same) else { return };
         match applied.position {
             Some(position) if position.leader_epoch == turn.position.leader_epoch => {
                 turn.position = position;
@@ -441,7 +451,7 @@ impl<P: Replica> Schedule<P> {
         let is_due = |turn: &Turn<P>| matches!(turn.step, Step::Requested(_)) && is_due(turn);
         for (key, turn) in self.turns.iter_mut().filter(|(_, turn)| is_due(turn)) {
             turn.step = Step::Ready;
-            self.unrequested.insert(*key);
+            self.unrequested.insert(key);
         }
     }
 }

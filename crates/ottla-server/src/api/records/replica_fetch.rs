@@ -16,7 +16,7 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, BrokerId, Lane, Offset, PartitionIndex, wakeups};
+use ottla_base::{BrokerEpoch, BrokerId, Lane, LeaderEpoch, Offset, PartitionIndex, TopicId, wakeups};
 use ottla_broker::error::Failure;
 use ottla_broker::fetch::{FollowerQuery, FollowerSession};
 use ottla_broker::{Broker, wire};
@@ -26,7 +26,7 @@ use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, Replic
 use ottla_protocol::messages::fetch_response::{EpochEndOffset, FetchableTopicResponse, PartitionData};
 use ottla_protocol::messages::{FetchRequest, FetchResponse, Uuid};
 use ottla_protocol::{ErrorCode, FollowerLog, is_proven_follower};
-use ottla_replica::{Allowance, Error, FetchPosition, FollowerFetch, ReplicaRead};
+use ottla_replica::{Allowance, Error, FetchPosition, FollowerFetch, Partition, ReplicaRead};
 use ottla_security::acl::Resource;
 use parking_lot::Mutex;
 
@@ -48,8 +48,8 @@ struct ReplicaFetch {
     wait_max: Duration,
     /// The partitions with records, a divergence or an error, each with its topic. The follower is to get them at once.
     news: Vec<(Uuid, PartitionData)>,
-    /// The other partitions that were read, by topic and number.
-    quiet: BTreeMap<(Uuid, i32), FollowerQuery>,
+    /// The other partitions that were read, each with the leader epoch of the read.
+    quiet: BTreeMap<(TopicId, i32), (Arc<Partition>, LeaderEpoch)>,
 }
 
 pub(crate) fn handle(broker: &Arc<Broker>, call: &Call<'_>, request: FetchRequest) -> Outcome<FetchResponse> {
@@ -119,7 +119,7 @@ impl ReplicaFetch {
     /// of `request`. Notes the errors of partitions that cannot be read.
     fn queries(&mut self, request: &FetchRequest) -> Vec<FollowerQuery> {
         let mut session = self.session.lock();
-        let mut named = Vec::new();
+        let mut named = Vec::with_capacity(request.topics.first().map_or(0, |topic| topic.partitions.len()));
         for topic in &request.topics {
             for partition in &topic.partitions {
                 if let Some(topic_id) = wire::named_topic_id(topic.topic_id) {
@@ -170,10 +170,12 @@ impl ReplicaFetch {
     fn read(&mut self, queries: Vec<FollowerQuery>) {
         let now = self.broker.clock().now();
         let mut bytes = 0;
+        self.news.reserve(queries.len());
         for mut query in queries {
             let ration = query.ration.take();
             let FollowerQuery { partition, fetch, .. } = &query;
-            let (topic_id, index) = (wire::topic_id(partition.topic_id()), partition.topic_partition().partition.0);
+            let topic_id = partition.topic_id();
+            let index = partition.topic_partition().partition.0;
             let bytes_max = fetch.bytes_max.min(self.bytes_max.saturating_sub(bytes)).min(ration.unwrap_or(usize::MAX));
             // A throttled partition comes last, and its ration is often smaller than a batch.
             let at_least_one_batch = bytes == 0 || (ration.is_some() && bytes_max > 0);
@@ -182,8 +184,8 @@ impl ReplicaFetch {
             let wait = partition.wait_for_log_end(fetch.position.offset + 1);
             match (partition.read_as_replica(&fetch, now), wait) {
                 (Ok(ReplicaRead::Fetched(fetched)), Ok(wait)) if fetched.records.is_empty() => {
-                    self.session.lock().insert(query.clone(), wait);
-                    self.quiet.insert((topic_id, index), query);
+                    self.quiet.insert((topic_id, index), (partition.clone(), fetch.position.leader_epoch));
+                    self.session.lock().insert(query, wait);
                 }
                 (read, wait) => {
                     let data = partition_data(index, read.and_then(|read| wait.map(|_| read)));
@@ -193,25 +195,26 @@ impl ReplicaFetch {
                     }
                     bytes += read_bytes;
                     self.quiet.remove(&(topic_id, index));
-                    self.news.push((topic_id, data));
+                    self.news.push((wire::topic_id(topic_id), data));
                 }
             }
         }
     }
 
     fn response(self) -> FetchResponse {
-        let quiet = self.quiet.into_iter().map(|((topic_id, index), FollowerQuery { partition, fetch, .. })| {
-            let offsets = partition.offsets_for_follower(fetch.position.leader_epoch);
-            (topic_id, partition_data(index, offsets.map(ReplicaRead::Fetched)))
+        let quiet = self.quiet.into_iter().map(|((topic_id, index), (partition, leader_epoch))| {
+            let offsets = partition.offsets_for_follower(leader_epoch);
+            (wire::topic_id(topic_id), partition_data(index, offsets.map(ReplicaRead::Fetched)))
         });
         let mut topics: Vec<FetchableTopicResponse> = Vec::new();
+        // Often one topic has all partitions.
+        let mut capacity = self.news.len() + quiet.len();
         for (topic_id, data) in self.news.into_iter().chain(quiet) {
-            match topics.last_mut().filter(|last| last.topic_id == topic_id) {
-                Some(last) => last.partitions.push(data),
-                None => {
-                    topics.push(FetchableTopicResponse::default().with_topic_id(topic_id).with_partitions(vec![data]))
-                }
+            if topics.last().is_none_or(|last| last.topic_id != topic_id) {
+                let partitions = Vec::with_capacity(std::mem::replace(&mut capacity, 1));
+                topics.push(FetchableTopicResponse::default().with_topic_id(topic_id).with_partitions(partitions));
             }
+            topics.last_mut().expect("just pushed").partitions.push(data);
         }
         FetchResponse::default().with_session_id(self.session_id).with_responses(topics)
     }

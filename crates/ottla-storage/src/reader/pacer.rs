@@ -2,8 +2,8 @@
 //!
 //! A consumer with a backlog reads as fast as the disk allows. That fills the disk's queue, or uses up the quota of a
 //! virtual disk, and acknowledgements wait behind it. The disk's limit is unknown, so the pacer searches for it as TCP
-//! does: each stalled sync halves the *share* of the time in which the consumers together may read, and the share grows
-//! back slowly. A directory that syncs at its usual speed, however slow that is, or not at all, delays no read.
+//! does: while syncs keep stalling, each halves the *share* of the time in which the consumers together may read, and
+//! the share grows back slowly. A directory that syncs at its usual speed, however slow, or not at all, delays no read.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -16,10 +16,15 @@ use parking_lot::Mutex;
 const STALL_FACTOR: u32 = 3;
 const STALL_MIN: Duration = Duration::from_millis(10);
 
+/// The stalls that are ignored at the start of a series, which ends after [`SERIES_GAP`] without one. A saturated disk
+/// stalls again and again, while any disk does now and then.
+const STALLS_IGNORED: usize = 3;
+const SERIES_GAP: Duration = Duration::from_secs(1);
+
 /// The share that readers keep whatever the syncs take: they may not be the cause.
 const SHARE_MIN: f64 = 0.25;
 
-/// The growth of the share per second. Each probe of the limit costs a stall, which must be too rare to show in a p99.
+/// The growth of the share per second. Each probe of the limit costs stalls, so it must be rare.
 const SHARE_GROWTH: f64 = 0.02;
 
 /// The longest pause, well below the timeouts of clients.
@@ -62,8 +67,10 @@ impl ReadPacer {
 struct Pace {
     /// An estimate of the median duration of a sync that readers do not disturb.
     usual_sync: Option<Duration>,
-    /// The end of the last stall, and the share that it left.
-    last_stall: Option<(Instant, f64)>,
+    stalls_in_series: usize,
+    last_stall_end: Instant,
+    /// The time of the last halving, and the share that it left.
+    last_cut: Option<(Instant, f64)>,
     has_writers_until: Instant,
     has_readers_until: Instant,
     last_read_end: Instant,
@@ -77,13 +84,24 @@ impl Pace {
         let usual = self.usual_sync.unwrap_or(took);
         let has_readers = sync.start < self.has_readers_until;
         if has_readers && took > usual * STALL_FACTOR + STALL_MIN {
-            self.last_stall = Some((sync.end, (self.share(sync.end) / 2.0).max(SHARE_MIN)));
+            self.on_stall(&sync);
         }
         // Syncs that stay slow at the least share are slow for another reason, and become the usual ones.
         let may_rise = !has_readers || self.share(sync.end) <= SHARE_MIN;
         let step = usual / 16 + Duration::from_micros(1);
         self.usual_sync = Some(took.clamp(usual.saturating_sub(step), if may_rise { usual + step } else { usual }));
         self.has_writers_until = sync.end + took + IDLE;
+    }
+
+    fn on_stall(&mut self, sync: &Range<Instant>) {
+        if sync.start - self.last_stall_end > SERIES_GAP {
+            self.stalls_in_series = 0;
+        }
+        self.stalls_in_series += 1;
+        self.last_stall_end = sync.end;
+        if self.stalls_in_series > STALLS_IGNORED {
+            self.last_cut = Some((sync.end, (self.share(sync.end) / 2.0).max(SHARE_MIN)));
+        }
     }
 
     fn on_read(&mut self, read: Range<Instant>) -> Duration {
@@ -101,7 +119,7 @@ impl Pace {
     }
 
     fn share(&self, now: Instant) -> f64 {
-        self.last_stall.map_or(1.0, |(at, share)| (share + SHARE_GROWTH * (now - at).as_secs_f64()).min(1.0))
+        self.last_cut.map_or(1.0, |(at, share)| (share + SHARE_GROWTH * (now - at).as_secs_f64()).min(1.0))
     }
 
     fn share_in_force(&self, now: Instant) -> f64 {
@@ -121,12 +139,12 @@ mod tests {
     }
 
     impl Directory {
-        /// A directory with syncs of 1 ms, of which a reader has just stalled `stalls`.
+        /// A directory with syncs of 1 ms, of which a reader has just stalled `stalls` more than are ignored.
         fn stalled(stalls: usize) -> Directory {
             let mut directory = Directory::default();
             directory.sync(1);
             directory.read(10);
-            directory.rounds(stalls, 100);
+            directory.rounds(STALLS_IGNORED + stalls, 100);
             directory
         }
 
@@ -178,6 +196,15 @@ mod tests {
     }
 
     #[test]
+    fn occasional_stalls_delay_no_read() {
+        let mut directory = Directory::default();
+        for _ in 0..10 {
+            assert_eq!(directory.rounds(150, 1), [0; 150]);
+            assert_eq!(directory.rounds(2, 100), [0; 2]);
+        }
+    }
+
+    #[test]
     fn pacing_ends_if_it_does_not_help() {
         assert_eq!(Directory::stalled(0).rounds(200, 500).last(), Some(&0));
     }
@@ -185,7 +212,7 @@ mod tests {
     #[test]
     fn a_stall_without_readers_delays_no_later_read() {
         let mut directory = Directory::stalled(0);
-        directory.pass(1000);
+        directory.pass(500);
         assert_eq!(directory.rounds(1, 100), [0]);
     }
 

@@ -264,7 +264,7 @@ fn a_failed_batch_that_has_no_response_is_logged_whoever_appends_it() {
 }
 
 #[test]
-fn a_fetch_from_disk_pauses_after_a_stalled_sync_unless_its_backlog_grows() {
+fn a_fetch_from_disk_pauses_after_stalled_syncs_unless_its_backlog_grows() {
     run(async {
         let story = Story::begin().await;
         let led = &story.partitions[0];
@@ -283,9 +283,10 @@ fn a_fetch_from_disk_pauses_after_a_stalled_sync_unless_its_backlog_grows() {
         append().await;
         (0..2).for_each(|_| led.partition.log().age_records());
         led.disk_clock.set_tick_ms(15);
-        assert_eq!(time_to_fetch(0).await, Duration::ZERO);
-
-        append().await;
+        for _ in 0..4 {
+            assert_eq!(time_to_fetch(0).await, Duration::ZERO);
+            append().await;
+        }
         assert!(time_to_fetch(0).await >= Duration::from_millis(10));
         assert_eq!(time_to_fetch(1).await, Duration::ZERO, "these records are in memory");
 

@@ -50,7 +50,7 @@ fn a_fetch_response_sends_record_data_without_copying() {
 
 #[test]
 fn a_slice_that_occurs_twice_is_sent_twice() {
-    let twice = records(1000);
+    let twice = records(2000);
     let encoded = fetch_response(&[Some(twice.clone()), Some(twice.clone())]).encode(11, 1).expect("exists");
     assert_eq!(encoded.chunks().filter(|chunk| chunk.as_ptr() == twice.as_ptr()).count(), 2);
 }

@@ -2,17 +2,14 @@
 //!
 //! This file checks the leaders after the cut. Records and replicas are judged as in every run.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::{Entropy, SeededEntropy};
-use ottla_metadata::{ElectLeaders, ElectionReason};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::BrokerId;
 use ottla_protocol::messages::metadata_response::MetadataResponsePartition;
-use ottla_storage::disk::read_file;
 
 use crate::client::cluster::ClusterClient;
 use crate::client::messages;
@@ -85,29 +82,7 @@ async fn start_without(world: &mut World, nemesis: &mut Nemesis, missing: Option
         if begin.elapsed() > SETTLED_WITHIN {
             return world.journal.violation(format_args!("{SETTLED_WITHIN:?} after the start, {what}"));
         }
-        if missing.is_some() && begin.elapsed() > SETTLED_WITHIN / 2 {
-            elect_among_torn_logs(world).await;
-        }
         timer::sleep(INTERVAL).await;
-    }
-}
-
-/// Acts as the operator of partitions that wait for the missing node because the cut has torn the logs of the in-sync
-/// survivors in the middle. No acknowledged record may be lost by that.
-async fn elect_among_torn_logs(world: &World) {
-    let Some(node) = world.nodes.iter().find_map(|node| node.running()) else { return };
-    let image = node.image();
-    let Some(topic) = image.topics.by_name("durable") else { return };
-    for (index, partition) in topic.indexed_partitions() {
-        let path = PathBuf::from(format!("/data/durable-{index}/partition.metadata"));
-        let mut marks = world.nodes.iter().filter_map(|node| read_file(&**node.disk(), &path, 4096).ok()?);
-        if partition.candidates.len() == world.nodes.len() - 1 && marks.any(|mark| mark.ends_with(b"suspect: true")) {
-            world.journal.trace(format_args!("the operator elects a leader of durable-{index}"));
-            let request =
-                ElectLeaders { reason: ElectionReason::Unclean, partitions: Some(vec![(topic.topic_id, index)]) };
-            // After a failure, the caller comes here again.
-            _ = timer::timeout(SETTLED_WITHIN, node.submissions().submit(request)).await;
-        }
     }
 }
 

@@ -7,13 +7,14 @@ mod cluster;
 mod fault;
 #[cfg(test)]
 mod tests;
+mod torn_logs;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_all};
-use ottla_base::{Entropy, Lane, SeededEntropy};
+use ottla_base::{BrokerId, Entropy, Lane, SeededEntropy};
 use ottla_net::timer;
 use ottla_net::transport::{LinkFault, SimNetwork};
 use ottla_storage::disk::sim::SyncFault;
@@ -459,6 +460,9 @@ impl Nemesis {
                 Err(_) => NodeEvent::NotStarted(anyhow::anyhow!("it takes longer than {START_MAX:?}")),
             };
             self.on_node_event(world, index, event).await;
+        }
+        if let Some(index) = self.lost_machine {
+            Box::pin(torn_logs::elect_leaders(world, BrokerId(index as i32 + 1))).await;
         }
     }
 }

@@ -1,3 +1,4 @@
 //! Tests, one file for each subject.
 
 mod cluster;
+mod torn_logs;

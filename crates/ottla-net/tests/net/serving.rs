@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Wake, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{Entropy, SeededEntropy};
+use ottla_base::{Entropy, SeededEntropy, wakeups};
 use ottla_net::transport::{Endpoint, SimOptions, TcpTransport, Transport};
 use ottla_net::{Acceptor, Limits, Reply, RequestMemory, ServiceOutcome, TaskScope, timer};
 use ottla_protocol::ApiKey;
@@ -278,4 +279,29 @@ async fn the_next_request_waits_for_an_unfinished_ordered_part_but_not_for_its_r
         assert_eq!(receive(&mut stream).await, request[4..]);
         assert_eq!((timer::now() - sent_at).as_secs(), seconds);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn wake_ups_wait_for_the_requests_that_have_arrived_but_not_for_an_incomplete_one() {
+    #[derive(Default)]
+    struct Events(Mutex<Vec<&'static str>>);
+
+    impl Wake for Events {
+        fn wake(self: Arc<Self>) {
+            self.0.lock().push("woken");
+        }
+    }
+
+    let events = Arc::new(Events::default());
+    let of_service = events.clone();
+    let world = World::new(Limits::default(), move |frame| {
+        of_service.0.lock().push("handled");
+        wakeups::wake(Waker::from(of_service.clone()));
+        echo_after_delay(frame)
+    });
+    let mut stream = world.connect().await;
+    let requests = [numbered(1, 0), numbered(2, 10_000), numbered(3, 0)].concat();
+    send(&mut stream, &requests[..requests.len() - 1]).await;
+    receive(&mut stream).await;
+    assert_eq!(*events.0.lock(), ["handled", "handled", "woken", "woken"]);
 }

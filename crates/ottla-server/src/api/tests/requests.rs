@@ -264,6 +264,22 @@ fn a_failed_batch_that_has_no_response_is_logged_whoever_appends_it() {
 }
 
 #[test]
+fn a_waiting_fetch_without_a_session_returns_all_partitions_that_have_moved_together() {
+    run(async {
+        let story = Story::begin().await;
+        story.write(0).await;
+        story.write(1).await;
+        let mut waiting = Box::pin(story.fetch([0, 0]));
+        assert!(timer::timeout(Duration::from_millis(10), &mut waiting).await.is_err());
+        story.sync(1);
+        story.sync(0);
+        let fetched = timer::timeout(Duration::ZERO, waiting).await.expect("there are records");
+        let lens = Vec::from_iter(fetched.iter().map(|partition| partition.records.as_ref().map(Bytes::len)));
+        assert_eq!(lens, [Some(record(5).len()); 2]);
+    });
+}
+
+#[test]
 fn a_fetch_from_disk_pauses_after_stalled_syncs_unless_its_backlog_grows() {
     run(async {
         let story = Story::begin().await;

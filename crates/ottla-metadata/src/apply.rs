@@ -8,7 +8,7 @@ use ottla_base::{LeaderEpoch, Offset, PartitionEpoch};
 use crate::record::level_of;
 use crate::{
     Broker, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, ConfigResource, Configs, Image, Partition,
-    PartitionChangeRecord, PartitionRecord, Record, RegisterBrokerRecord, Topic,
+    PartitionChangeRecord, PartitionRecord, Record, Topic,
 };
 
 impl Image {
@@ -33,7 +33,7 @@ impl Image {
                     level => features.insert(r.name.clone(), level),
                 };
             }
-            Record::RegisterBroker(r) => self.brokers.put(Broker::from(r)),
+            Record::RegisterBroker(r) => self.brokers.put(r.clone()),
             Record::BrokerRegistrationChange(r) => self.change_broker(r),
             Record::Topic(r) => self.topics.put(Topic {
                 name: r.name.clone(),
@@ -109,7 +109,7 @@ impl Image {
 
     fn put_partition(&mut self, record: &PartitionRecord) {
         let topic = self.topics.get_mut(record.topic_id).expect("a partition's topic comes before it");
-        let partition = Arc::new(Partition::from(record));
+        let partition = Arc::new(record.state.clone());
         if let Some(slot) = topic.partitions.get_mut(record.partition.0 as usize) {
             assert!(partition.partition_epoch > slot.partition_epoch, "a later record is newer");
             *slot = partition;
@@ -198,43 +198,5 @@ impl Partition {
         }
         partition.partition_epoch = PartitionEpoch(self.partition_epoch.0 + 1);
         partition
-    }
-}
-
-impl From<&PartitionRecord> for Partition {
-    fn from(record: &PartitionRecord) -> Partition {
-        Partition {
-            replicas: record.replicas.clone(),
-            directories: record.directories.clone(),
-            isr: record.isr.clone(),
-            elr: record.elr.clone(),
-            last_known_elr: record.last_known_elr.clone(),
-            leader: record.leader,
-            leader_epoch: record.leader_epoch,
-            partition_epoch: record.partition_epoch,
-            recovery_state: record.recovery_state,
-            durable_acks: record.durable_acks,
-            adding: record.adding.clone(),
-            removing: record.removing.clone(),
-            candidates: record.candidates.clone(),
-        }
-    }
-}
-
-impl From<&RegisterBrokerRecord> for Broker {
-    fn from(record: &RegisterBrokerRecord) -> Broker {
-        Broker {
-            broker_id: record.broker_id,
-            broker_epoch: record.broker_epoch,
-            incarnation: record.incarnation,
-            start_counter: record.start_counter,
-            directories: record.directories.clone(),
-            listeners: record.listeners.clone(),
-            rack: record.rack.clone(),
-            fenced: record.fenced,
-            features: record.features.clone(),
-            is_dialable: record.is_dialable,
-            shutting_down: record.shutting_down,
-        }
     }
 }

@@ -53,9 +53,8 @@ pub use quota::{ClientQuotas, EntityName, QuotaEntity, QuotaKind, QuotaValue};
 pub use record::{
     BrokerRegistrationChangeRecord, Candidate, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord,
     ConfigResource, DecodeError, FeatureLevelRecord, GenerationRecord, InitialUserRecord, LeaderRecoveryState,
-    Listener, LogPosition, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord,
-    RegisterControllerRecord, RemoveDelegationTokenRecord, RemoveTopicRecord, SecurityProtocol, TopicRecord,
-    UnregisterBrokerRecord, UnregisterControllerRecord, UserScramCredentialRecord, WantedReplicasRecord,
-    decode_records, encode_records,
+    Listener, LogPosition, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record, RegisterControllerRecord,
+    RemoveDelegationTokenRecord, RemoveTopicRecord, SecurityProtocol, TopicRecord, UnregisterBrokerRecord,
+    UnregisterControllerRecord, UserScramCredentialRecord, WantedReplicasRecord, decode_records, encode_records,
 };
 pub use request::{MalformedMessage, Request, RequestType, Response};

@@ -161,11 +161,11 @@ mod tests {
                 let report = |candidate: crate::Candidate| ReplicaReport {
                     topic_id: r.topic_id,
                     partition: r.partition,
-                    leader_epoch: r.leader_epoch,
+                    leader_epoch: r.state.leader_epoch,
                     position: candidate.position,
                     condition: ReplicaCondition::Suspect,
                 };
-                let replicas = r.candidates.into_iter().map(report).collect();
+                let replicas = r.state.candidates.into_iter().map(report).collect();
                 ReportReplicas { broker_id: BrokerId(1), broker_epoch: ottla_base::BrokerEpoch(i64::MIN), replicas }
                     .into()
             }

@@ -1,11 +1,11 @@
 //! Conversion of an image to the records that build it, which are the content of a snapshot, and back.
 
-use ottla_base::{Offset, PartitionIndex, TopicId};
+use ottla_base::Offset;
 
 use crate::{
     Broker, ClientQuotaRecord, ClusterIdRecord, ConfigRecord, ConfigResource, FeatureLevelRecord, GenerationRecord,
-    Image, Partition, PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord, RegisterControllerRecord,
-    Topic, TopicRecord, WantedReplicasRecord,
+    Image, Partition, PartitionRecord, ProducerIdsRecord, Record, RegisterControllerRecord, Topic, TopicRecord,
+    WantedReplicasRecord,
 };
 
 impl Image {
@@ -21,7 +21,7 @@ impl Image {
             .extend(self.generation.iter().map(|generation| Record::Generation(GenerationRecord::clone(generation))));
         let controllers = self.controllers.values().map(|controller| RegisterControllerRecord::clone(controller));
         records.extend(controllers.map(Record::RegisterController));
-        records.extend(self.brokers.iter().map(|broker| Record::RegisterBroker(broker_record(broker))));
+        records.extend(self.brokers.iter().map(|broker| Record::RegisterBroker(Broker::clone(broker))));
         for (entity, quotas) in self.client_quotas.iter() {
             records.extend(quotas.iter().map(|(kind, value)| {
                 Record::ClientQuota(ClientQuotaRecord { entity: entity.clone(), kind: *kind, value: Some(*value) })
@@ -48,22 +48,6 @@ impl Image {
     }
 }
 
-fn broker_record(broker: &Broker) -> RegisterBrokerRecord {
-    RegisterBrokerRecord {
-        broker_id: broker.broker_id,
-        broker_epoch: broker.broker_epoch,
-        incarnation: broker.incarnation,
-        start_counter: broker.start_counter,
-        directories: broker.directories.clone(),
-        listeners: broker.listeners.clone(),
-        rack: broker.rack.clone(),
-        fenced: broker.fenced,
-        features: broker.features.clone(),
-        is_dialable: broker.is_dialable,
-        shutting_down: broker.shutting_down,
-    }
-}
-
 fn topic_records(topic: &Topic, records: &mut Vec<Record>) {
     let topic_id = topic.topic_id;
     records.push(Record::Topic(TopicRecord { name: topic.name.clone(), topic_id }));
@@ -72,30 +56,11 @@ fn topic_records(topic: &Topic, records: &mut Vec<Record>) {
     }
     let resource = ConfigResource::Topic(topic.name.clone());
     records.extend(topic.configs.iter().map(|setting| config_record(&resource, setting)));
-    let partitions = topic.indexed_partitions();
-    records.extend(partitions.map(|(index, p)| Record::Partition(partition_record(topic_id, index, p))));
+    for (partition, state) in topic.indexed_partitions() {
+        records.push(Record::Partition(PartitionRecord { topic_id, partition, state: Partition::clone(state) }));
+    }
 }
 
 fn config_record(resource: &ConfigResource, (name, value): (&String, &String)) -> Record {
     Record::Config(ConfigRecord { resource: resource.clone(), name: name.clone(), value: Some(value.clone()) })
-}
-
-pub(crate) fn partition_record(topic_id: TopicId, index: PartitionIndex, partition: &Partition) -> PartitionRecord {
-    PartitionRecord {
-        topic_id,
-        partition: index,
-        replicas: partition.replicas.clone(),
-        directories: partition.directories.clone(),
-        isr: partition.isr.clone(),
-        elr: partition.elr.clone(),
-        last_known_elr: partition.last_known_elr.clone(),
-        leader: partition.leader,
-        leader_epoch: partition.leader_epoch,
-        partition_epoch: partition.partition_epoch,
-        recovery_state: partition.recovery_state,
-        durable_acks: partition.durable_acks,
-        adding: partition.adding.clone(),
-        removing: partition.removing.clone(),
-        candidates: partition.candidates.clone(),
-    }
 }

@@ -9,8 +9,8 @@ use super::election::change_partitions_of;
 use super::placement::Placer;
 use super::{Context, Decide, Decision, cordons, require_level_2, require_support};
 use crate::{
-    Broker, BrokerRegistrationChangeRecord, Error, LevelRanges, Listener, Partition, Record, RegisterBrokerRecord,
-    RegisterControllerRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
+    Broker, BrokerRegistrationChangeRecord, Error, LevelRanges, Listener, Partition, Record, RegisterControllerRecord,
+    UnregisterBrokerRecord, UnregisterControllerRecord,
 };
 
 /// A process registers as broker `broker_id`. It starts fenced.
@@ -103,7 +103,7 @@ impl Decide for RegisterBroker {
         if !has_level_2 {
             listeners.iter_mut().for_each(|listener| listener.security_protocol = None);
         }
-        let mut records = vec![Record::RegisterBroker(RegisterBrokerRecord {
+        let mut records = vec![Record::RegisterBroker(Broker {
             broker_id: self.broker_id,
             broker_epoch,
             incarnation: self.incarnation,

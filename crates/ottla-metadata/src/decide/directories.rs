@@ -8,8 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::brokers::current;
 use super::election::Change;
 use super::{Context, Decide, Decision};
-use crate::snapshot::partition_record;
-use crate::{Error, Record};
+use crate::{Error, Partition, PartitionRecord, Record};
 
 /// A registered broker reports the directories of its replicas. It does so before it is unfenced, so that it may lead replicas whose former
 /// directory is gone. Source: Kafka `ReplicationControlManager.handleAssignReplicasToDirs`.
@@ -49,10 +48,10 @@ impl Decide for AssignDirectories {
                 return change.build(context.image).map(Record::PartitionChange);
             }
             // Level 1 has no change of directories, and elects when the broker is unfenced.
-            let mut record = partition_record(*topic_id, *index, partition);
-            record.directories[at] = *directory;
-            record.partition_epoch = PartitionEpoch(partition.partition_epoch.0 + 1);
-            Some(Record::Partition(record))
+            let mut state = Partition::clone(partition);
+            state.directories[at] = *directory;
+            state.partition_epoch = PartitionEpoch(partition.partition_epoch.0 + 1);
+            Some(Record::Partition(PartitionRecord { topic_id: *topic_id, partition: *index, state }))
         };
         Decision { records: self.replicas.iter().filter_map(record).collect(), response: Ok(()) }
     }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIndex, TopicId};
+use ottla_base::{BrokerId, DirectoryId, PartitionIndex, TopicId};
 
 use super::{Context, cordons};
-use crate::{Error, Image, InvalidAssignment, LeaderRecoveryState, PartitionRecord};
+use crate::{Error, Image, InvalidAssignment, Partition, PartitionRecord};
 
 /// Places the replicas of new partitions one partition after the other, and picks the log directory of each replica. It leaves out
 /// the brokers that are cordoned.
@@ -94,27 +94,11 @@ impl<'a> Placer<'a> {
         let directories: Vec<_> = replicas.iter().map(|broker_id| self.pick_directory(*broker_id)).collect();
         let pairs = replicas.iter().zip(&directories);
         let isr: Vec<_> = pairs.filter(|(id, dir)| self.image.may_join(**id, **dir)).map(|(id, _)| *id).collect();
-        let leader = isr.first().copied();
-        if leader.is_none() {
+        if isr.is_empty() {
             return Err(InvalidAssignment::AllFenced { partition });
         }
-        Ok(PartitionRecord {
-            topic_id,
-            partition,
-            replicas,
-            directories,
-            isr,
-            elr: Vec::new(),
-            last_known_elr: Vec::new(),
-            leader,
-            leader_epoch: LeaderEpoch(0),
-            partition_epoch: PartitionEpoch(0),
-            recovery_state: LeaderRecoveryState::Recovered,
-            durable_acks,
-            adding: Vec::new(),
-            removing: Vec::new(),
-            candidates: Vec::new(),
-        })
+        let state = Partition { durable_acks, ..Partition::new(replicas, directories, isr) };
+        Ok(PartitionRecord { topic_id, partition, state })
     }
 
     /// The broker's online directory with the fewest replicas, or the zero [`DirectoryId`] if all its directories are offline.

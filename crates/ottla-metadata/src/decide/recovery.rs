@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 use super::levels::new_generation;
 use super::{Context, Decide, Decision, require_level_2};
-use crate::snapshot::partition_record;
 use crate::{
     BrokerRegistrationChangeRecord, Error, Partition, PartitionRecord, ProducerIdsRecord, Record,
     UnregisterControllerRecord,
@@ -58,7 +57,7 @@ impl Decide for RecoverQuorum {
 
 fn without_leader(topic_id: TopicId, index: PartitionIndex, partition: &Partition) -> PartitionRecord {
     let nobody = Vec::<BrokerId>::new;
-    PartitionRecord {
+    let state = Partition {
         isr: nobody(),
         elr: nobody(),
         last_known_elr: nobody(),
@@ -66,8 +65,9 @@ fn without_leader(topic_id: TopicId, index: PartitionIndex, partition: &Partitio
         leader: None,
         leader_epoch: LeaderEpoch(partition.leader_epoch.0 + EPOCHS_SKIPPED),
         partition_epoch: PartitionEpoch(partition.partition_epoch.0 + EPOCHS_SKIPPED),
-        ..partition_record(topic_id, index, partition)
-    }
+        ..partition.clone()
+    };
+    PartitionRecord { topic_id, partition: index, state }
 }
 
 #[cfg(test)]

@@ -11,7 +11,8 @@ use crate::{LevelRanges, Listener};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Brokers(Arc<BTreeMap<BrokerId, Arc<Broker>>>);
 
-/// One registered broker: its newest incarnation.
+/// One registered broker: its newest incarnation. [`Record::RegisterBroker`](crate::Record::RegisterBroker) stores all
+/// its fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
     /// The broker's id.
@@ -27,15 +28,17 @@ pub struct Broker {
     pub directories: Vec<DirectoryId>,
     /// The broker's listeners.
     pub listeners: Vec<Listener>,
-    /// The broker's rack.
+    /// The broker's rack (`broker.rack`).
     pub rack: Option<String>,
     /// True if the broker is fenced: it leads no partition and joins no ISR.
     pub fenced: bool,
-    /// The levels of each feature that the broker's version supports. Empty at metadata level 1.
+    /// The levels of each feature that the broker's version supports. Level 2.
     pub features: LevelRanges,
-    /// True if a refused connection means that the broker's process is gone.
+    /// True if the active controller could connect to the broker, so that a refused connection means that its process
+    /// is gone. Level 2.
     pub is_dialable: bool,
-    /// True if the broker is about to stop: it keeps only the leaderships that no other broker can take, and joins no ISR.
+    /// True if the broker is about to stop: it keeps only the leaderships that no other broker can take, and joins no
+    /// ISR. Level 2.
     pub shutting_down: bool,
 }
 

@@ -30,7 +30,7 @@ pub struct Topic {
     pub wanted_replicas: Option<i16>,
 }
 
-/// One partition.
+/// One partition. [`Record::Partition`](crate::Record::Partition) stores all its fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Partition {
     /// The assignment, the preferred leader first.
@@ -54,11 +54,12 @@ pub struct Partition {
     pub recovery_state: LeaderRecoveryState,
     /// True if the high watermark and the ISR depend on a replica's data on disk; false if on its data in memory.
     pub durable_acks: bool,
-    /// The `replicas` that are being added, and are not in sync yet.
+    /// The `replicas` that are being added, and are not in sync yet. Level 2.
     pub adding: Vec<BrokerId>,
-    /// The `replicas` that leave once those in `adding` are in sync.
+    /// The `replicas` that leave once those in `adding` are in sync. Level 2.
     pub removing: Vec<BrokerId>,
-    /// While the partition has no leader: the replicas that are back, of which one is elected if no sound in-sync replica returns.
+    /// While the partition has no leader: the replicas that are back, of which one is elected if no sound in-sync
+    /// replica returns. Level 2.
     pub candidates: Vec<Candidate>,
 }
 
@@ -161,6 +162,25 @@ impl Topic {
 }
 
 impl Partition {
+    /// A partition in its first epoch, with durable acks. The first of `isr` leads it.
+    pub fn new(replicas: Vec<BrokerId>, directories: Vec<DirectoryId>, isr: Vec<BrokerId>) -> Partition {
+        Partition {
+            leader: isr.first().copied(),
+            replicas,
+            directories,
+            isr,
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            leader_epoch: LeaderEpoch(0),
+            partition_epoch: PartitionEpoch(0),
+            recovery_state: LeaderRecoveryState::Recovered,
+            durable_acks: true,
+            adding: Vec::new(),
+            removing: Vec::new(),
+            candidates: Vec::new(),
+        }
+    }
+
     /// The number of replicas. During a reassignment it is the smaller one of before and after, because replicas that come or go need not
     /// be in sync.
     pub fn replication_factor(&self) -> usize {

@@ -16,12 +16,12 @@ use super::credentials::{self, InitialUserRecord, RemoveDelegationTokenRecord};
 use super::{
     BrokerRegistrationChangeRecord, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource,
     FeatureLevelRecord, GenerationRecord, LeaderRecoveryState, PartitionChangeRecord, PartitionRecord,
-    ProducerIdsRecord, Record, RegisterBrokerRecord, RegisterControllerRecord, RemoveTopicRecord, TopicRecord,
-    UnregisterBrokerRecord, UnregisterControllerRecord, WantedReplicasRecord,
+    ProducerIdsRecord, Record, RegisterControllerRecord, RemoveTopicRecord, TopicRecord, UnregisterBrokerRecord,
+    UnregisterControllerRecord, WantedReplicasRecord,
 };
 use crate::{
-    Acl, AclOperation, AclPermission, AclResourceType, EntityName, LevelRanges, METADATA_FEATURE, METADATA_LEVELS,
-    PatternType, QuotaEntity, QuotaKind, QuotaValue,
+    Acl, AclOperation, AclPermission, AclResourceType, Broker, EntityName, LevelRanges, METADATA_FEATURE,
+    METADATA_LEVELS, Partition, PatternType, QuotaEntity, QuotaKind, QuotaValue,
 };
 
 /// Appends the encoding of `records` to `out`.
@@ -89,7 +89,9 @@ fn version(record: &Record) -> u64 {
             !r.features.is_empty() || r.is_dialable || r.shutting_down || has_protocol
         }
         Record::BrokerRegistrationChange(r) => r.shutting_down.is_some() || r.start_counter.is_some(),
-        Record::Partition(r) => !(r.adding.is_empty() && r.removing.is_empty() && r.candidates.is_empty()),
+        Record::Partition(r) => {
+            !(r.state.adding.is_empty() && r.state.removing.is_empty() && r.state.candidates.is_empty())
+        }
         Record::PartitionChange(r) => {
             r.replicas.is_some()
                 || r.directories.is_some()
@@ -251,7 +253,7 @@ fn decode_feature_level(r: &mut Reader<'_>) -> Result<FeatureLevelRecord, Decode
     Ok(record)
 }
 
-fn encode_register_broker(record: &RegisterBrokerRecord, has_more: bool, w: &mut Writer<'_>) {
+fn encode_register_broker(record: &Broker, has_more: bool, w: &mut Writer<'_>) {
     w.broker(&record.broker_id);
     w.signed(record.broker_epoch.0);
     w.uuid(record.incarnation.0);
@@ -268,8 +270,8 @@ fn encode_register_broker(record: &RegisterBrokerRecord, has_more: bool, w: &mut
     }
 }
 
-fn decode_register_broker(r: &mut Reader<'_>, has_more: bool) -> Result<RegisterBrokerRecord, DecodeError> {
-    let mut record = RegisterBrokerRecord {
+fn decode_register_broker(r: &mut Reader<'_>, has_more: bool) -> Result<Broker, DecodeError> {
+    let mut record = Broker {
         broker_id: r.broker()?,
         broker_epoch: BrokerEpoch(r.signed()?),
         incarnation: Incarnation(r.uuid()?),
@@ -306,27 +308,28 @@ fn decode_register_controller(r: &mut Reader<'_>) -> Result<RegisterControllerRe
 fn encode_partition(record: &PartitionRecord, has_more: bool, w: &mut Writer<'_>) {
     w.uuid(record.topic_id.0);
     w.signed(record.partition.0.into());
-    w.brokers(&record.replicas);
-    w.directories(&record.directories);
-    w.brokers(&record.isr);
-    w.brokers(&record.elr);
-    w.brokers(&record.last_known_elr);
-    w.option(record.leader.as_ref(), Writer::broker);
-    w.signed(record.leader_epoch.0.into());
-    w.signed(record.partition_epoch.0.into());
-    encode_recovery_state(record.recovery_state, w);
-    w.bool(record.durable_acks);
+    let state = &record.state;
+    w.brokers(&state.replicas);
+    w.directories(&state.directories);
+    w.brokers(&state.isr);
+    w.brokers(&state.elr);
+    w.brokers(&state.last_known_elr);
+    w.option(state.leader.as_ref(), Writer::broker);
+    w.signed(state.leader_epoch.0.into());
+    w.signed(state.partition_epoch.0.into());
+    encode_recovery_state(state.recovery_state, w);
+    w.bool(state.durable_acks);
     if has_more {
-        w.brokers(&record.adding);
-        w.brokers(&record.removing);
-        w.candidates(&record.candidates);
+        w.brokers(&state.adding);
+        w.brokers(&state.removing);
+        w.candidates(&state.candidates);
     }
 }
 
 fn decode_partition(r: &mut Reader<'_>, has_more: bool) -> Result<PartitionRecord, DecodeError> {
-    Ok(PartitionRecord {
-        topic_id: TopicId(r.uuid()?),
-        partition: PartitionIndex(r.signed()?),
+    let topic_id = TopicId(r.uuid()?);
+    let partition = PartitionIndex(r.signed()?);
+    let state = Partition {
         replicas: r.brokers()?,
         directories: r.directories()?,
         isr: r.brokers()?,
@@ -340,7 +343,8 @@ fn decode_partition(r: &mut Reader<'_>, has_more: bool) -> Result<PartitionRecor
         adding: if has_more { r.brokers()? } else { Vec::new() },
         removing: if has_more { r.brokers()? } else { Vec::new() },
         candidates: if has_more { r.candidates()? } else { Vec::new() },
-    })
+    };
+    Ok(PartitionRecord { topic_id, partition, state })
 }
 
 fn encode_partition_change(record: &PartitionChangeRecord, has_more: bool, w: &mut Writer<'_>) {

@@ -25,12 +25,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use ottla_base::{
-    BrokerEpoch, BrokerId, DirectoryId, Generation, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex,
-    ProducerId, TopicId, TopicName, Uuid,
+    BrokerEpoch, BrokerId, DirectoryId, Generation, Incarnation, LeaderEpoch, Offset, PartitionIndex, ProducerId,
+    TopicId, TopicName, Uuid,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Acl, DelegationToken, LevelRanges, QuotaEntity, QuotaKind, QuotaValue};
+use crate::{Acl, Broker, DelegationToken, LevelRanges, Partition, QuotaEntity, QuotaKind, QuotaValue};
 
 /// One fact of the cluster's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,8 +39,8 @@ pub enum Record {
     ClusterId(ClusterIdRecord),
     /// A feature's level.
     FeatureLevel(FeatureLevelRecord),
-    /// A broker's incarnation is registered.
-    RegisterBroker(RegisterBrokerRecord),
+    /// A broker's incarnation is registered. It starts fenced; a snapshot may hold one that no longer is.
+    RegisterBroker(Broker),
     /// Something about a registered incarnation changed.
     BrokerRegistrationChange(BrokerRegistrationChangeRecord),
     /// A topic exists; its partitions and settings follow in the same entry.
@@ -97,33 +97,6 @@ pub struct FeatureLevelRecord {
     pub level: i16,
 }
 
-/// See [`Record::RegisterBroker`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RegisterBrokerRecord {
-    /// The broker.
-    pub broker_id: BrokerId,
-    /// The epoch of this registration (see [`Broker::broker_epoch`](crate::Broker::broker_epoch)).
-    pub broker_epoch: BrokerEpoch,
-    /// The run of the process that registered.
-    pub incarnation: Incarnation,
-    /// The number of the broker's starts on these directories.
-    pub start_counter: u64,
-    /// The broker's log directories that are online.
-    pub directories: Vec<DirectoryId>,
-    /// The broker's listeners.
-    pub listeners: Vec<Listener>,
-    /// The broker's rack (`broker.rack`).
-    pub rack: Option<String>,
-    /// True if the broker may not lead or be in an ISR yet. A registration starts fenced; a snapshot may hold one that no longer is.
-    pub fenced: bool,
-    /// The levels of each feature that the broker's version supports. Level 2.
-    pub features: LevelRanges,
-    /// True if the active controller could connect to the broker, so that a refused connection means that its process is gone. Level 2.
-    pub is_dialable: bool,
-    /// True if the broker is about to stop, and hands over its leaderships. Level 2.
-    pub shutting_down: bool,
-}
-
 /// An address of a broker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listener {
@@ -161,7 +134,7 @@ pub struct BrokerRegistrationChangeRecord {
     pub fenced: Option<bool>,
     /// The log directories that are still online.
     pub directories: Option<Vec<DirectoryId>>,
-    /// The new value of [`RegisterBrokerRecord::shutting_down`]. Level 2.
+    /// The new value of [`Broker::shutting_down`]. Level 2.
     pub shutting_down: Option<bool>,
     /// The new start counter, which also rises while a broker runs. Level 2.
     pub start_counter: Option<u64>,
@@ -240,32 +213,8 @@ pub struct PartitionRecord {
     pub topic_id: TopicId,
     /// The partition in it; partitions of a topic are recorded in ascending order, without gaps.
     pub partition: PartitionIndex,
-    /// The assignment, the preferred leader first.
-    pub replicas: Vec<BrokerId>,
-    /// The log directory of each of `replicas`, in the same order.
-    pub directories: Vec<DirectoryId>,
-    /// The in-sync replicas.
-    pub isr: Vec<BrokerId>,
-    /// The eligible leader replicas (KIP-966).
-    pub elr: Vec<BrokerId>,
-    /// The last leader, if `isr` and `elr` are empty.
-    pub last_known_elr: Vec<BrokerId>,
-    /// The leader, if there is one.
-    pub leader: Option<BrokerId>,
-    /// The epoch of the current leader, or of the last one.
-    pub leader_epoch: LeaderEpoch,
-    /// The number of changes of the partition so far.
-    pub partition_epoch: PartitionEpoch,
-    /// The state of the leader's recovery from an unclean election.
-    pub recovery_state: LeaderRecoveryState,
-    /// True if a replica counts by its data on disk, false if by the data in its page cache.
-    pub durable_acks: bool,
-    /// The `replicas` that are being added, and are not in sync yet. Level 2.
-    pub adding: Vec<BrokerId>,
-    /// The `replicas` that leave once those in `adding` are in sync. Level 2.
-    pub removing: Vec<BrokerId>,
-    /// The replicas of which one may be elected, if no sound in-sync replica returns. Level 2.
-    pub candidates: Vec<Candidate>,
+    /// The partition's replicas, leader and epochs.
+    pub state: Partition,
 }
 
 /// See [`Record::PartitionChange`]. `None` leaves a field unchanged. Every change adds one to the partition epoch.
@@ -286,17 +235,17 @@ pub struct PartitionChangeRecord {
     pub leader: Option<Option<BrokerId>>,
     /// The new state of the leader's recovery from an unclean election.
     pub recovery_state: Option<LeaderRecoveryState>,
-    /// The new value of [`PartitionRecord::durable_acks`].
+    /// The new value of [`Partition::durable_acks`].
     pub durable_acks: Option<bool>,
     /// The new assignment. Level 2.
     pub replicas: Option<Vec<BrokerId>>,
     /// The log directory of each replica. Level 2.
     pub directories: Option<Vec<DirectoryId>>,
-    /// The new value of [`PartitionRecord::adding`]. Level 2.
+    /// The new value of [`Partition::adding`]. Level 2.
     pub adding: Option<Vec<BrokerId>>,
-    /// The new value of [`PartitionRecord::removing`]. Level 2.
+    /// The new value of [`Partition::removing`]. Level 2.
     pub removing: Option<Vec<BrokerId>>,
-    /// The new value of [`PartitionRecord::candidates`]. Level 2.
+    /// The new value of [`Partition::candidates`]. Level 2.
     pub candidates: Option<Vec<Candidate>>,
 }
 

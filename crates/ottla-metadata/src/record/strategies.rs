@@ -159,7 +159,7 @@ fn register_broker() -> impl Strategy<Value = Record> {
     (identity, directories(), listeners(), option::of(".*"), features(), state).prop_map(
         |((broker_id, epoch, incarnation, start_counter), directories, listeners, rack, features, state)| {
             let (fenced, is_dialable, shutting_down) = state;
-            Record::RegisterBroker(RegisterBrokerRecord {
+            Record::RegisterBroker(Broker {
                 broker_id,
                 broker_epoch: BrokerEpoch(epoch),
                 incarnation: Incarnation(incarnation),
@@ -201,9 +201,7 @@ fn partition() -> impl Strategy<Value = Record> {
         let (topic_id, partition) = identity;
         let (replicas, directories, isr, elr, last_known_elr) = sets;
         let (leader, leader_epoch, partition_epoch, recovery_state, durable_acks) = leadership;
-        Record::Partition(PartitionRecord {
-            topic_id,
-            partition: PartitionIndex(partition),
+        let state = Partition {
             replicas,
             directories,
             isr,
@@ -217,7 +215,8 @@ fn partition() -> impl Strategy<Value = Record> {
             adding,
             removing,
             candidates,
-        })
+        };
+        Record::Partition(PartitionRecord { topic_id, partition: PartitionIndex(partition), state })
     })
 }
 

@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use ottla_base::PartitionEpoch;
+
 use crate::record::*;
 
 fn id(byte: u8) -> Uuid {
@@ -12,10 +14,12 @@ fn broker_ids(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().copied().map(BrokerId).collect()
 }
 
-fn partition() -> PartitionRecord {
-    PartitionRecord {
-        topic_id: TopicId(id(1)),
-        partition: PartitionIndex(300),
+fn partition_record(state: Partition) -> Record {
+    Record::Partition(PartitionRecord { topic_id: TopicId(id(1)), partition: PartitionIndex(300), state })
+}
+
+fn partition() -> Partition {
+    Partition {
         replicas: broker_ids(&[1, 2, 3]),
         directories: vec![DirectoryId(id(4)), DirectoryId(id(5)), DirectoryId(id(6))],
         isr: broker_ids(&[1]),
@@ -44,8 +48,8 @@ fn partition_change() -> PartitionChangeRecord {
     }
 }
 
-fn registration() -> RegisterBrokerRecord {
-    RegisterBrokerRecord {
+fn registration() -> Broker {
+    Broker {
         broker_id: BrokerId(1),
         broker_epoch: BrokerEpoch(1_000_000),
         incarnation: Incarnation(id(2)),
@@ -90,7 +94,7 @@ fn recorded() -> Vec<(Record, &'static str)> {
             "01 3e 03 00 02 80 89 7a 02*16 c8 01 01 03*16 01 09 50 4c 41 49 4e 54 45 58 54 03 3a 3a 31 84 47 01 01 61 01",
         ),
         (
-            Record::RegisterBroker(RegisterBrokerRecord { rack: None, fenced: false, ..registration() }),
+            Record::RegisterBroker(Broker { rack: None, fenced: false, ..registration() }),
             "01 3c 03 00 02 80 89 7a 02*16 c8 01 01 03*16 01 09 50 4c 41 49 4e 54 45 58 54 03 3a 3a 31 84 47 00 00",
         ),
         (broker_change(Some(false), Some(vec![DirectoryId(id(3))])), "01 18 04 00 02 0a 01 00 01 01 03*16"),
@@ -98,11 +102,11 @@ fn recorded() -> Vec<(Record, &'static str)> {
         (Record::Topic(TopicRecord { name: topic(), topic_id: TopicId(id(1)) }), "01 16 05 00 03 74 2e 31 01*16"),
         (Record::RemoveTopic(RemoveTopicRecord { topic_id: TopicId(id(1)) }), "01 12 06 00 01*16"),
         (
-            Record::Partition(partition()),
+            partition_record(partition()),
             "01 55 07 00 01*16 d8 04 03 02 04 06 03 04*16 05*16 06*16 01 02 01 04 01 06 01 02 0e 10 01 01",
         ),
         (
-            Record::Partition(PartitionRecord { leader: None, durable_acks: false, ..partition() }),
+            partition_record(Partition { leader: None, durable_acks: false, ..partition() }),
             "01 54 07 00 01*16 d8 04 03 02 04 06 03 04*16 05*16 06*16 01 02 01 04 01 06 00 0e 10 01 00",
         ),
         (

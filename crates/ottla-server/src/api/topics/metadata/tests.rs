@@ -3,14 +3,10 @@
 use std::collections::BTreeMap;
 
 use ottla_base::{
-    BrokerEpoch, BrokerId, DirectoryId, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex,
-    TopicPartition, Uuid,
+    BrokerEpoch, BrokerId, DirectoryId, Incarnation, LeaderEpoch, Offset, PartitionIndex, TopicPartition, Uuid,
 };
 use ottla_broker::cluster::endpoints::EndpointResolver;
-use ottla_metadata::{
-    ClusterIdRecord, LeaderRecoveryState, LevelRanges, Listener, PartitionRecord, Record, RegisterBrokerRecord,
-    TopicRecord,
-};
+use ottla_metadata::{ClusterIdRecord, LevelRanges, Listener, Partition, PartitionRecord, Record, TopicRecord};
 use ottla_net::Reply;
 use ottla_protocol::{ApiKey, Response};
 
@@ -26,7 +22,7 @@ fn directory(broker_id: BrokerId) -> DirectoryId {
 }
 
 fn broker(broker_id: BrokerId, listener: &str, fenced: bool) -> Record {
-    Record::RegisterBroker(RegisterBrokerRecord {
+    Record::RegisterBroker(ottla_metadata::Broker {
         broker_id,
         broker_epoch: BrokerEpoch(1),
         incarnation: Incarnation(Uuid([9; 16])),
@@ -52,23 +48,9 @@ fn id_of(topic: &str) -> TopicId {
 
 fn topic(name: &str, leader: Option<BrokerId>) -> [Record; 2] {
     let topic_id = id_of(name);
-    let partition = PartitionRecord {
-        topic_id,
-        partition: PartitionIndex(0),
-        replicas: vec![NEAR, FAR],
-        directories: vec![directory(NEAR), directory(FAR)],
-        isr: vec![NEAR, FAR],
-        elr: Vec::new(),
-        last_known_elr: Vec::new(),
-        leader,
-        leader_epoch: LeaderEpoch(4),
-        partition_epoch: PartitionEpoch(0),
-        recovery_state: LeaderRecoveryState::Recovered,
-        durable_acks: true,
-        adding: Vec::new(),
-        removing: Vec::new(),
-        candidates: Vec::new(),
-    };
+    let in_sync = Partition::new(vec![NEAR, FAR], vec![directory(NEAR), directory(FAR)], vec![NEAR, FAR]);
+    let state = Partition { leader, leader_epoch: LeaderEpoch(4), ..in_sync };
+    let partition = PartitionRecord { topic_id, partition: PartitionIndex(0), state };
     [Record::Topic(TopicRecord { name: TopicName::new(name).unwrap(), topic_id }), Record::Partition(partition)]
 }
 

@@ -7,9 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{LeaderEpoch, Offset};
+use ottla_metadata::Image;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_replica::Partition;
+
+use crate::PublishedImage;
 
 /// A reply that no client may see before the high watermark has reached `wait_for`.
 #[derive(Debug)]
@@ -50,6 +53,16 @@ impl Leadership {
     /// Returns true if clients may see `reply` now.
     pub(crate) fn is_acknowledged<R>(&self, reply: &Unacknowledged<R>) -> bool {
         self.partition.high_watermark() >= reply.wait_for && self.lasts()
+    }
+
+    /// Waits until the node has published the image that made it the leader, or a later one.
+    pub(crate) async fn appears_in(&self, published: &PublishedImage) {
+        let topic_id = self.partition.topic_id();
+        let index = self.partition.topic_partition().partition;
+        let leader_epoch = self.leader_epoch;
+        let has_leadership =
+            move |image: &Image| image.partition(topic_id, index).is_some_and(|it| it.leader_epoch >= leader_epoch);
+        published.satisfies(has_leadership).await;
     }
 
     /// Waits until clients may see `reply`, and returns it. Errors: NOT_COORDINATOR if the node has ceased to lead; as

@@ -6,12 +6,14 @@
 //! - `hosted.rs`: [`Hosted`], one shard with its lock and its timer, and [`Coordinator`], which each kind implements.
 //! - `writer.rs`: [`ReplicaWriter`], by which a shard reads and writes its partition.
 //! - `leadership.rs`: the wait for the high watermark. `query.rs`: [`Query`], the responses that wait for it.
+//! - `task_queue.rs`: [`TaskQueue`], the work of shards that waits for other partitions.
 //! - `topic.rs`: creates the topic on its first use.
 
 mod hosted;
 mod leadership;
 mod query;
 mod shards;
+mod task_queue;
 mod topic;
 mod writer;
 
@@ -30,6 +32,7 @@ pub(crate) use leadership::Leadership;
 pub use leadership::Unacknowledged;
 pub use query::Query;
 pub use shards::{Shards, partition_of};
+pub(crate) use task_queue::TaskQueue;
 pub use topic::create_topic;
 pub(crate) use writer::ReplicaWriter;
 

@@ -4,20 +4,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt;
 use futures_util::future::join_all;
-use futures_util::stream::FuturesUnordered;
 use ottla_base::{Lane, Offset, PartitionIndex, TopicId, Workers};
 use ottla_coordinator::{QueueChange, QueueWork};
-use ottla_metadata::Image;
 use ottla_net::{Backoff, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{COMMANDS_MAX, QueueAction, QueueCommand, QueueResult};
-use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 
 use super::hosted::HostedShard;
-use crate::coordinators::{Leadership, Query};
+use crate::coordinators::{Leadership, Query, TaskQueue};
 use crate::error::Failure;
 use crate::queues::run_commands;
 use crate::{ClusterView, Coordinators, Queues};
@@ -46,8 +42,7 @@ pub struct ShareGroups {
 /// group at a time.
 #[derive(Debug, Default)]
 pub(super) struct QueueTasks {
-    untaken: Mutex<Vec<(Arc<str>, Leadership)>>,
-    added: Notify,
+    untaken: TaskQueue<(Arc<str>, Leadership)>,
     /// Changes whenever a task has made an attempt.
     attempted: watch::Sender<()>,
 }
@@ -56,19 +51,16 @@ impl QueueTasks {
     /// Asks for a task for each of `group_ids`, which are in the shard of `leadership`.
     pub(super) fn add(&self, group_ids: Vec<Arc<str>>, leadership: &Leadership) {
         if !group_ids.is_empty() {
-            self.untaken.lock().extend(group_ids.into_iter().map(|group_id| (group_id, leadership.clone())));
-            self.added.notify_one();
+            self.untaken.add(group_ids.into_iter().map(|group_id| (group_id, leadership.clone())));
         }
-    }
-
-    fn take(&self) -> Vec<(Arc<str>, Leadership)> {
-        std::mem::take(&mut *self.untaken.lock())
     }
 }
 
 /// Does the work that the share groups of this node have for leaders, each group at its own pace. Never returns.
 pub async fn tend_queues(service: ShareGroups) {
-    tokio::join!(run_tasks(&service), follow_added_partitions(&service));
+    let tasks = &service.coordinators.groups.shared().queue_tasks.untaken;
+    let run_tasks = tasks.run(|(group_id, leadership)| tend(&service, group_id, leadership));
+    tokio::join!(run_tasks, follow_added_partitions(&service));
 }
 
 /// Has the shards look for work whenever a topic has got more partitions. Returns when the node stops.
@@ -90,30 +82,14 @@ async fn follow_added_partitions(service: &ShareGroups) {
     }
 }
 
-async fn run_tasks(service: &ShareGroups) {
-    let tasks = &service.coordinators.groups.shared().queue_tasks;
-    let mut under_way = FuturesUnordered::new();
-    loop {
-        under_way.extend(tasks.take().into_iter().map(|(group_id, leadership)| tend(service, group_id, leadership)));
-        tokio::select! {
-            biased;
-            () = tasks.added.notified() => {}
-            Some(()) = under_way.next() => {}
-        }
-    }
-}
-
 /// Repeats a group's work until none is left, or until the shard ends. The next coordinator then finds the work in the
 /// log.
 async fn tend(service: &ShareGroups, group_id: Arc<str>, leadership: Leadership) {
     // A shard begins before the node publishes the image that made it the leader. An older image may lack a topic of
     // the group, which would count as deleted.
-    let topic_id = leadership.partition.topic_id();
+    leadership.appears_in(service.cluster.published()).await;
     let index = leadership.partition.topic_partition().partition;
     let leader_epoch = leadership.leader_epoch;
-    let has_leadership =
-        move |image: &Image| image.partition(topic_id, index).is_some_and(|it| it.leader_epoch >= leader_epoch);
-    service.cluster.published().satisfies(has_leadership).await;
     let groups = &service.coordinators.groups;
     let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     while let Some(shard) = groups.of_partition(index).ok().filter(|it| it.leadership().leader_epoch == leader_epoch) {

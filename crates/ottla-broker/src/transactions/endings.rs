@@ -4,19 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
 use ottla_coordinator::{Ending, TransactionVersion};
-use ottla_metadata::Image;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_replica::Marker;
-use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 
 use super::Transactions;
 use super::markers::{Fenced, deliver};
-use crate::coordinators::Leadership;
+use crate::coordinators::{Leadership, TaskQueue};
 
 /// The pause of a coordinator that a partition takes for replaced. If it is, its shard ends long before the pause is
 /// over.
@@ -24,11 +20,7 @@ const FENCED_PAUSE: Duration = Duration::from_secs(10);
 
 /// The decided transactions that [`end_transactions`] has not taken yet. Each shard has at most one for a transactional
 /// id.
-#[derive(Debug, Default)]
-pub(super) struct Endings {
-    queue: Mutex<Vec<Delivery>>,
-    added: Notify,
-}
+pub(super) type Endings = TaskQueue<Delivery>;
 
 /// A decided transaction, and the shard that has decided it.
 #[derive(Debug)]
@@ -39,30 +31,11 @@ pub(super) struct Delivery {
     pub(super) resigned: watch::Receiver<()>,
 }
 
-impl Endings {
-    pub(super) fn push(&self, delivery: Delivery) {
-        self.queue.lock().push(delivery);
-        self.added.notify_one();
-    }
-
-    fn take(&self) -> Vec<Delivery> {
-        std::mem::take(&mut *self.queue.lock())
-    }
-}
-
 /// Ends the transactions that this node's coordinators decide, each at its own pace. Never returns. Several tasks may
 /// run this, one on each thread: they take new transactions in turn.
 pub async fn end_transactions(service: Arc<Transactions>) {
     let endings = &service.coordinators.transactions.shared().endings;
-    let mut under_way = FuturesUnordered::new();
-    loop {
-        under_way.extend(endings.take().into_iter().map(|delivery| end_unless_resigned(&service, delivery)));
-        tokio::select! {
-            biased;
-            () = endings.added.notified() => {}
-            Some(()) = under_way.next() => {}
-        }
-    }
+    endings.run(|delivery| end_unless_resigned(&service, delivery)).await;
 }
 
 async fn end_unless_resigned(service: &Transactions, Delivery { ending, leadership, mut resigned }: Delivery) {
@@ -80,12 +53,9 @@ async fn end(service: &Transactions, ending: Ending, leadership: &Leadership) ->
     leadership.reaches(wait_for).await?;
     // A shard begins before the node publishes the image that made it the leader. An older image may lack a topic of
     // the transaction, which would count as deleted and get no marker.
-    let topic_id = leadership.partition.topic_id();
+    leadership.appears_in(service.cluster.published()).await;
     let index = leadership.partition.topic_partition().partition;
     let leader_epoch = leadership.leader_epoch;
-    let has_leadership =
-        move |image: &Image| image.partition(topic_id, index).is_some_and(|it| it.leader_epoch >= leader_epoch);
-    service.cluster.published().satisfies(has_leadership).await;
     let marker = Marker {
         producer_id: producer.id,
         producer_epoch: producer.epoch,

@@ -75,7 +75,7 @@ impl TransactionCoordinator {
         for ending in self.shard.take_endings() {
             let (sender, resigned) = watch::channel(());
             self.preparing.insert(ending.transactional_id.clone(), sender);
-            self.endings.push(Delivery { ending, leadership: self.leadership.clone(), resigned });
+            self.endings.add([Delivery { ending, leadership: self.leadership.clone(), resigned }]);
         }
     }
 }

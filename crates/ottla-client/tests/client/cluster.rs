@@ -1,14 +1,13 @@
 //! The client of a whole cluster: versions and routing.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
-use ottla_base::SeededEntropy;
 use ottla_client::{BrokerError, ClusterClient, ClusterClientOptions, ClusterError, CoordinatorError, Topics};
-use ottla_net::transport::{Endpoint, SimNetwork, SimTransport, Transport};
-use ottla_net::{Acceptor, ClientOptions, Frame, Limits, RequestMemory, ServiceOutcome, TaskScope};
+use ottla_net::transport::{Endpoint, SimNetwork, SimTransport};
+use ottla_net::{ClientOptions, Frame, ServiceOutcome, TaskScope};
 use ottla_protocol::messages::api_versions_response::ApiVersion;
 use ottla_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
@@ -18,9 +17,8 @@ use ottla_protocol::messages::{
     FindCoordinatorResponse, MetadataResponse, StrBytes, TopicName,
 };
 use ottla_protocol::{ApiKey, ErrorCode, Request, RequestHeader, Response};
-use tokio::runtime::Handle;
 
-use crate::testing::{FnService, PORT, steady};
+use crate::testing::{PORT, serve, steady_network};
 
 const SOON: Duration = Duration::from_secs(5);
 
@@ -105,9 +103,7 @@ fn answer(broker_id: i32, lookups: &AtomicI32, frame: Frame) -> ServiceOutcome {
 
 impl Cluster {
     fn start(running: &[i32]) -> Cluster {
-        let entropy = Arc::new(SeededEntropy::new(1));
-        let network = SimNetwork::new(steady(), entropy.clone());
-        let scope = TaskScope::new("cluster", Handle::current(), entropy);
+        let (network, scope) = steady_network();
         let client = network.host("client", CLIENT);
         let cluster = Cluster { network, scope, client };
         for broker_id in [1, 2] {
@@ -115,11 +111,7 @@ impl Cluster {
             let host = cluster.network.host(&name(broker_id.into()), address);
             if running.contains(&broker_id.into()) {
                 let lookups = AtomicI32::new(0);
-                let service = Arc::new(FnService(move |frame| answer(broker_id.into(), &lookups, frame)));
-                let memory = RequestMemory::new(1 << 20);
-                let acceptor = Acceptor::new(service, Limits::default(), memory, Arc::new([Handle::current()]));
-                let listener = host.bind(SocketAddr::new(address, PORT)).expect("free");
-                acceptor.serve("PLAINTEXT", listener, &cluster.scope);
+                serve(&host, address, &cluster.scope, move |frame| answer(broker_id.into(), &lookups, frame));
             }
         }
         cluster

@@ -1,28 +1,27 @@
 //! The producer and the consumers, against one broker with one partition.
 
 use std::collections::VecDeque;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{LeaderEpoch, Offset, SeededEntropy, Timestamp};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_client::offsets::Offsets;
 use ottla_client::{
     ClusterClient, ClusterClientOptions, ConsumerOptions, Error, FailedBatch, Fetcher, GroupConsumer, Producer,
     ProducerOptions, ProducerRecord, StartOffset, topic_name,
 };
-use ottla_net::transport::{Endpoint, SimNetwork, Transport};
-use ottla_net::{Acceptor, ClientOptions, Frame, Limits, RequestMemory, ServiceOutcome, TaskScope};
+use ottla_net::transport::Endpoint;
+use ottla_net::{ClientOptions, Frame, ServiceOutcome};
 use ottla_protocol::consumer::Assignment;
 use ottla_protocol::messages::*;
 use ottla_protocol::{ApiKey, ErrorCode, Request, RequestHeader, Response};
 use ottla_records::{Batch, Record};
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
 
-use crate::testing::{FnService, PORT, steady};
+use crate::testing::{PORT, serve, steady_network};
 
 pub(crate) const TOPIC: &str = "orders";
 
@@ -169,19 +168,11 @@ fn metadata() -> MetadataResponse {
 
 /// Starts a broker that responds to its first Produce requests with `produce_errors`, and returns it with a client.
 fn start(produce_errors: &[ErrorCode]) -> (Arc<Mutex<Broker>>, ClusterClient) {
-    let entropy = Arc::new(SeededEntropy::new(1));
-    let network = SimNetwork::new(steady(), entropy.clone());
-    let scope = TaskScope::new("records", Handle::current(), entropy);
+    let (network, scope) = steady_network();
     let broker = Arc::new(Mutex::new(Broker { produce_errors: produce_errors.to_vec().into(), ..Broker::default() }));
-    let (serving, address) = (broker.clone(), IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1)));
-    let service = Arc::new(FnService(move |frame| serving.lock().respond(frame)));
-    let acceptor =
-        Acceptor::new(service, Limits::default(), RequestMemory::new(1 << 20), Arc::new([Handle::current()]));
-    acceptor.serve(
-        "PLAINTEXT",
-        network.host("broker", address).bind(SocketAddr::new(address, PORT)).expect("free"),
-        &scope,
-    );
+    let serving = broker.clone();
+    let address = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
+    serve(&network.host("broker", address), address, &scope, move |frame| serving.lock().respond(frame));
     let options = ClusterClientOptions {
         bootstrap: vec![Endpoint::new("broker", PORT)],
         client: ClientOptions::default(),

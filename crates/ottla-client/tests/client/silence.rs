@@ -1,24 +1,22 @@
 //! Three brokers, of which the first is silent or slow. Broker N leads partition N.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::SeededEntropy;
 use ottla_client::{
     ClusterClient, ClusterClientOptions, ConsumerOptions, Error, Fetcher, Producer, ProducerOptions, ProducerRecord,
     Topics, topic_name,
 };
-use ottla_net::transport::{Endpoint, SimNetwork, Transport};
-use ottla_net::{Acceptor, ClientOptions, Frame, Limits, RequestMemory, ServiceOutcome, TaskScope, timer};
+use ottla_net::transport::{Endpoint, SimNetwork};
+use ottla_net::{ClientOptions, Frame, ServiceOutcome, timer};
 use ottla_protocol::messages::*;
 use ottla_protocol::{ApiKey, RequestHeader, Response};
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
 
 use crate::records::{TOPIC, api_versions, decode, producer, records};
-use crate::testing::{FnService, PORT, steady};
+use crate::testing::{PORT, serve, steady_network};
 
 const CLIENT: u8 = 9;
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -100,17 +98,12 @@ impl State {
 impl Cluster {
     /// The name `alias` also stands for broker 0.
     fn start(bootstrap: &[&str]) -> Cluster {
-        let entropy = Arc::new(SeededEntropy::new(1));
-        let network = SimNetwork::new(steady(), entropy.clone());
-        let scope = TaskScope::new("silence", Handle::current(), entropy);
+        let (network, scope) = steady_network();
         let state = Arc::<Mutex<State>>::default();
         for id in 0..3_u8 {
             let state = state.clone();
-            let service = Arc::new(FnService(move |frame| state.lock().respond(id.into(), frame)));
-            let acceptor =
-                Acceptor::new(service, Limits::default(), RequestMemory::new(1 << 20), Arc::new([Handle::current()]));
-            let listener = network.host(&format!("broker-{id}"), host(id)).bind(SocketAddr::new(host(id), PORT));
-            acceptor.serve("PLAINTEXT", listener.expect("free"), &scope);
+            let broker = network.host(&format!("broker-{id}"), host(id));
+            serve(&broker, host(id), &scope, move |frame| state.lock().respond(id.into(), frame));
         }
         network.add_to_name("alias", host(0));
         let bootstrap = bootstrap.iter().map(|name| Endpoint::new(*name, PORT)).collect();

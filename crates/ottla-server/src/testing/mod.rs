@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use ottla_base::testing::InlineWorkers;
 use ottla_base::{
-    BrokerEpoch, BrokerId, DirectoryId, Incarnation, PartitionIndex, SeededEntropy, SystemClock, TopicId, TopicName,
-    Uuid,
+    BrokerEpoch, BrokerId, DirectoryId, Incarnation, LeaderEpoch, PartitionIndex, SeededEntropy, SystemClock, TopicId,
+    TopicName, Uuid,
 };
 use ottla_broker::{
     Authorization, Broker, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, CoordinatorSeams, Coordinators,
@@ -241,6 +241,14 @@ impl TestBroker {
         let request = CreateTopics { topics: vec![topic], validate_only: false };
         let created = self.controller.submit(request).await.expect("committed").remove(0);
         created.expect("a new topic").topic_id
+    }
+
+    /// Creates a topic with one partition on `replicas`, whose leader this broker plays.
+    pub(crate) async fn lead_topic(&self, name: &str, replicas: &[BrokerId]) -> LedPartition {
+        let topic_id = self.create_topic(name, 1, replicas).await;
+        let led = LedPartition::of_topic((name, topic_id), PartitionIndex(0), LeaderEpoch(0));
+        self.replicas.insert(led.partition.clone());
+        led
     }
 
     /// Applies the controller's current metadata.

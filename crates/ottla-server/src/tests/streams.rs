@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use ottla_base::{BrokerId, LeaderEpoch, PartitionIndex, Timestamp};
+use ottla_base::{BrokerId, LeaderEpoch, Timestamp};
 use ottla_broker::topics::internal::QUEUE_STATE;
 use ottla_broker::{StreamClient, UnknownOutcome, wire};
 use ottla_metadata::{DeleteTopics, TopicReference};
@@ -29,13 +29,8 @@ impl Story {
     async fn begin() -> Story {
         let broker = TestBroker::start(&[]).await;
         broker.follow_metadata();
-        let lead = async |name: &str| {
-            let topic_id = broker.create_topic(name, 1, &[BrokerId(1)]).await;
-            let led = LedPartition::of_topic((name, topic_id), PartitionIndex(0), LeaderEpoch(0));
-            broker.replicas().insert(led.partition.clone());
-            led
-        };
-        let (state, stream) = (lead(QUEUE_STATE).await, lead("s").await);
+        let state = broker.lead_topic(QUEUE_STATE, &[BrokerId(1)]).await;
+        let stream = broker.lead_topic("s", &[BrokerId(1)]).await;
         broker.coordinators().lead(&state.partition, LeaderEpoch(0));
         let config = (*stream.partition.config()).clone();
         let rules = Rules { timestamp_type: TimestampType::LogAppendTime, ..config.rules.clone() };

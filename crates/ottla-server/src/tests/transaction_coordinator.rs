@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use ottla_base::{BrokerId, LeaderEpoch, PartitionIndex};
+use ottla_base::{BrokerId, LeaderEpoch};
 use ottla_broker::topics::internal::TRANSACTION_STATE;
 use ottla_broker::transactions::HOLD_MAX;
 use ottla_broker::wire;
@@ -34,13 +34,8 @@ impl Story {
     /// The coordinator's partition has `replicas` in the metadata. `broker` plays its leader in any case.
     async fn begin_on(broker: TestBroker, replicas: &[BrokerId]) -> Story {
         broker.follow_metadata();
-        let lead = async |name, replicas: &[BrokerId]| {
-            let topic_id = broker.create_topic(name, 1, replicas).await;
-            let led = LedPartition::of_topic((name, topic_id), PartitionIndex(0), LeaderEpoch(0));
-            broker.replicas().insert(led.partition.clone());
-            led
-        };
-        let (state, orders) = (lead(TRANSACTION_STATE, replicas).await, lead("orders", &[BrokerId(1)]).await);
+        let state = broker.lead_topic(TRANSACTION_STATE, replicas).await;
+        let orders = broker.lead_topic("orders", &[BrokerId(1)]).await;
         broker.coordinators().lead(&state.partition, LeaderEpoch(0));
         timer::sleep(MOMENT).await;
         let mut story = Story { broker, state, orders, producer_id: ProducerId(-1) };

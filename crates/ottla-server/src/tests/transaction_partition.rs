@@ -104,9 +104,8 @@ impl Story {
 }
 
 async fn create(broker: &TestBroker) -> (LedPartition, TopicId) {
-    let topic_id = broker.create_topic("t", 1, &[BrokerId(1)]).await;
-    let led = LedPartition::of_topic(("t", topic_id), PartitionIndex(0), LeaderEpoch(0));
-    broker.replicas().insert(led.partition.clone());
+    let led = broker.lead_topic("t", &[BrokerId(1)]).await;
+    let topic_id = led.partition.topic_id();
     broker.apply_metadata();
     (led, topic_id)
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Principal, ProducerEpoch, ProducerId, Timestamp};
+use ottla_base::{BrokerId, LeaderEpoch, Offset, Principal, ProducerEpoch, ProducerId, Timestamp};
 use ottla_broker::topics::internal::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use ottla_broker::wire;
 use ottla_metadata::{
@@ -125,12 +125,7 @@ impl World {
         broker.upgrade().await;
         broker.follow_metadata();
         broker.decide(CreateDelegationToken { token: Box::new(token()) }).await.unwrap();
-        let lead = async |name| {
-            let topic_id = broker.create_topic(name, 1, &[BrokerId(1)]).await;
-            let led = LedPartition::of_topic((name, topic_id), PartitionIndex(0), LeaderEpoch(0));
-            broker.replicas().insert(led.partition.clone());
-            led
-        };
+        let lead = |name| broker.lead_topic(name, &[BrokerId(1)]);
         let partitions = [lead(TOPIC.name).await, lead(CONSUMER_OFFSETS).await, lead(TRANSACTION_STATE).await];
         partitions.iter().for_each(|led| broker.coordinators().lead(&led.partition, LeaderEpoch(0)));
         let world = World { broker, topic_id: wire::topic_id(partitions[0].partition.topic_id()), partitions };

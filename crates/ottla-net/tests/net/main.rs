@@ -5,6 +5,7 @@ mod client;
 mod closing;
 mod common;
 mod fairness;
+mod fuzz_seeds;
 mod limits;
 mod loading;
 mod muting;

@@ -1,13 +1,11 @@
 //! Tests of the checker of groups: each test adds one anomaly to the clean history of a correct coordinator, and the checker must report
 //! exactly that one.
 
-mod coordinated;
-mod random;
-
-use coordinated::{GROUP, KEYS, RETENTION_NS, Run, TIMEOUT_NS};
 use history::Outcome;
 use history::groups::{Generation, GroupAction, GroupAnomaly, GroupHistory, GroupOperation, check};
 use proptest::prelude::*;
+
+use crate::coordinated::{GROUP, KEYS, RETENTION_NS, Run, TIMEOUT_NS};
 
 const SEEDS: std::ops::Range<u64> = 0..20;
 

@@ -1,18 +1,15 @@
 //! Tests of the checker: each test adds one anomaly to a clean simulated history, and the checker must report exactly that one.
 
-mod random;
-mod simulated;
-mod transactions;
-
 use history::{Action, Key, MicroOp, Offset, Outcome, Record, Report, Send, Shortfall, check};
 use proptest::prelude::*;
-use simulated::{Run, polled};
 
-const KEY: Key = Key(0);
+use crate::simulated::{Run, polled};
+
+pub(crate) const KEY: Key = Key(0);
 const SEEDS: std::ops::Range<u64> = 0..20;
 
 /// Applies `plant` to one run for each seed, continues the run, and asserts that the checker reports only `name`.
-fn only_finds(name: &str, plant: impl Fn(&mut Run)) {
+pub(crate) fn only_finds(name: &str, plant: impl Fn(&mut Run)) {
     for seed in SEEDS {
         let report = report_after(seed, &plant);
         let found: Vec<_> = report.anomalies.iter().map(|anomaly| anomaly.name()).collect();
@@ -32,7 +29,7 @@ fn only_notes(name: &str, plant: impl Fn(&mut Run)) {
     }
 }
 
-fn report_after(seed: u64, plant: impl Fn(&mut Run)) -> Report {
+pub(crate) fn report_after(seed: u64, plant: impl Fn(&mut Run)) -> Report {
     let mut run = Run::new(seed);
     plant(&mut run);
     run.go_on();

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 #[expect(unreachable_pub, reason = "the fuzz package exports it")]
-#[path = "../../../tests/fuzz/src/frame.rs"]
+#[path = "../../../../tests/fuzz/src/frame.rs"]
 mod frame;
 
 /// The broker's allocator. It can make the huge reservation that a forged array length asks for.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use ottla_settings::{BrokerSettings, Configuration, PropertiesFile, Warning, load_with_environment, parse_properties};
 
-const OUR_FILE: &str = include_str!("../../../config/server.properties");
+const OUR_FILE: &str = include_str!("../../../../config/server.properties");
 
 /// The settings that all of Kafka's files for KRaft have in common.
 const COMMON: &str = "num.network.threads=3
@@ -245,9 +245,9 @@ fn our_file_has_kafkas_settings_and_each_has_an_effect() {
 #[test]
 fn our_files_for_a_cluster_fit_together() {
     let files = [
-        include_str!("../../../config/cluster/node-1.properties"),
-        include_str!("../../../config/cluster/node-2.properties"),
-        include_str!("../../../config/cluster/node-3.properties"),
+        include_str!("../../../../config/cluster/node-1.properties"),
+        include_str!("../../../../config/cluster/node-2.properties"),
+        include_str!("../../../../config/cluster/node-3.properties"),
     ];
     let mut ports = BTreeSet::new();
     for (id, file) in (1..).zip(files) {
@@ -260,7 +260,7 @@ fn our_files_for_a_cluster_fit_together() {
     }
     assert_eq!(ports.len(), 9, "each listener has a port of its own: {ports:?}");
 
-    let machine = load(include_str!("../../../config/cluster/machine.properties"), &[]);
+    let machine = load(include_str!("../../../../config/cluster/machine.properties"), &[]);
     let advertised =
         machine.broker.inter_broker_listener().and_then(|listener| machine.broker.advertised(&listener.listener));
     assert_eq!((machine.warnings, advertised.map(|address| &*address.host)), (Vec::new(), Some("one.example.com")));

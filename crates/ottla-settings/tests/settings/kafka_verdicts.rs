@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_settings::{TopicSettings, load};
 
 /// One case a line: settings of a broker, configs of a topic, and `accepted` or Kafka's message.
-const VERDICTS: &str = include_str!("../testdata/kafka-4.3.1-verdicts.tsv");
+const VERDICTS: &str = include_str!("../../testdata/kafka-4.3.1-verdicts.tsv");
 const ACCEPTED: &str = "accepted";
 
 /// The page that lists the settings whose range differs from Kafka's, each with its reason.
-const DOCUMENTED: &str = include_str!("../../../docs/differences.md");
+const DOCUMENTED: &str = include_str!("../../../../docs/differences.md");
 
 /// The page that lists the settings without effect.
-const IGNORED: &str = include_str!("../../../config/ignored.md");
+const IGNORED: &str = include_str!("../../../../config/ignored.md");
 
 /// What Ottla accepts although Kafka refuses it: a part of Kafka's message, and the reason. Accepted are also values that contradict a
 /// setting without effect.

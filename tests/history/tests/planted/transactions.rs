@@ -7,8 +7,8 @@ use history::{
     Value,
 };
 
+use crate::records::{KEY, only_finds, report_after};
 use crate::simulated::Run;
-use crate::{KEY, only_finds, report_after};
 
 const OTHER_KEY: Key = Key(1);
 const OFFSET_KEY: OffsetKey = OffsetKey(0);

@@ -9,6 +9,7 @@
 
 mod route;
 mod syncer;
+mod trial;
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,7 +1,7 @@
 //! The choice, for each flush, between the journal and syncs of the segments.
 //!
 //! A sync of a segment costs a page of data and its inode, however few bytes are new. The journal avoids that, but writes each byte twice,
-//! so bulk data skips it.
+//! so bulk data skips it. In between, the disk decides (`trial.rs`).
 
 use std::time::Duration;
 
@@ -26,11 +26,42 @@ pub(super) fn short_tail(plan: &FlushPlan) -> Option<&Tail> {
     plan.tail.as_ref().filter(|tail| tail.len() < TAIL_LEN_MAX)
 }
 
-/// Returns the tails for the journal: all [short](short_tail) ones, or none. They were written within the time `span`.
-pub(super) fn for_journal(plans: &[FlushPlan], span: Duration) -> Vec<&Tail> {
-    let tails: Vec<_> = plans.iter().filter_map(short_tail).collect();
-    let bytes: u64 = tails.iter().map(|tail| tail.len()).sum();
-    let is_bulk = bytes >= BULK_TAIL_LEN * tails.len() as u64
-        && (plans.len() == 1 || bytes as f64 >= BULK_RATE * span.as_secs_f64());
-    if is_bulk || plans.len() - tails.len() > DIRECT_LOGS_MAX { Vec::new() } else { tails }
+/// The way in which the [short](short_tail) tails of a flush become durable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Route {
+    Journal,
+    Segments,
+    /// Full batches on several logs, for which either can be quicker.
+    Either,
+}
+
+/// Chooses the route for a flush of `logs`, of which `short` have short tails. These have `bytes` in all, which were
+/// written within the time `span`.
+pub(super) fn choose(logs: usize, short: usize, bytes: u64, span: Duration) -> Route {
+    if short == 0 || logs - short > DIRECT_LOGS_MAX {
+        Route::Segments
+    } else if bytes < BULK_TAIL_LEN * short as u64 {
+        Route::Journal
+    } else if logs == 1 {
+        Route::Segments
+    } else if bytes as f64 >= BULK_RATE * span.as_secs_f64() {
+        Route::Either
+    } else {
+        Route::Journal
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_full_batches_at_a_high_rate_may_take_either_route() {
+        let brief = Duration::from_millis(2);
+        assert_eq!(choose(1_000, 1_000, 600_000, brief), Route::Journal);
+        assert_eq!(choose(10, 10, 480_000, brief), Route::Either);
+        assert_eq!(choose(10, 10, 480_000, Duration::from_millis(500)), Route::Journal);
+        assert_eq!(choose(1, 1, 48_000, brief), Route::Segments);
+        assert_eq!(choose(10, 5, 500, brief), Route::Segments);
+    }
 }

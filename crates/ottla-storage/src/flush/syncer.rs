@@ -7,12 +7,14 @@ use std::time::Duration;
 use ottla_base::{Clock, Instant};
 use parking_lot::Mutex;
 
-use super::{FlushPlan, route};
+use super::FlushPlan;
+use super::route::{self, Route};
+use super::trial::Trials;
 use crate::disk::{self, Disk, FileSystem};
-use crate::journal::Journal;
+use crate::journal::{Journal, Tail};
 
-/// The least time from the start of a flush that has journaled several logs to the start of the next. Many writers then share each sync
-/// even on a fast disk, while a lone writer never waits.
+/// The least time from the start of a flush that has journaled small batches of several logs to the start of the next.
+/// Many writers then share each sync even on a fast disk, while a lone writer and full batches never wait.
 const GROUP_COMMIT_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The time after the journal's last use for which segments are assumed to have many unsynced pages.
@@ -34,8 +36,9 @@ pub(super) struct Syncer {
 pub(super) struct History {
     /// The start of the last flush.
     began_at: Instant,
-    /// The number of logs that it has journaled.
-    journaled_logs: usize,
+    /// The least time from then to the next one.
+    interval: Duration,
+    trials: Trials,
     /// The start and the duration of the last sync of the journal.
     journal_sync: Option<(Instant, Duration)>,
 }
@@ -43,25 +46,40 @@ pub(super) struct History {
 impl Syncer {
     /// The time for which the next flush should wait for more requests.
     pub(super) fn delay(&self) -> Duration {
-        let History { began_at, journaled_logs, .. } = *self.history.lock();
-        let interval = if journaled_logs > 1 { GROUP_COMMIT_INTERVAL } else { Duration::ZERO };
+        let History { began_at, interval, .. } = *self.history.lock();
         interval.saturating_sub(self.clock.now().since(began_at))
     }
 
     /// Makes `plans` durable, and marks the tickets of those that it has journaled.
     pub(super) fn sync(&self, plans: &mut [FlushPlan]) -> disk::Result<()> {
-        let (now, mut history) = (self.clock.now(), *self.history.lock());
-        let span = now.since(history.began_at);
-        (history.began_at, history.journaled_logs) = (now, 0);
-        if let Some(journal) = self.journal.get() {
-            let tails = route::for_journal(plans, span);
-            if !tails.is_empty() && journal.append(&tails, now)? {
-                history.journaled_logs = tails.len();
-                history.journal_sync = Some((now, self.clock.now().since(now)));
-                plans.iter_mut().for_each(|plan| plan.ticket.is_journaled = route::short_tail(plan).is_some());
+        let now = self.clock.now();
+        let mut history = *self.history.lock();
+        let tails: Vec<_> = plans.iter().filter_map(route::short_tail).collect();
+        let bytes = tails.iter().map(|tail| tail.len()).sum();
+        let route = route::choose(plans.len(), tails.len(), bytes, now.since(history.began_at));
+        history.began_at = now;
+        history.interval = Duration::ZERO;
+        if (route == Route::Journal || (route == Route::Either && history.trials.uses_journal()))
+            && let Some(journal) = self.journal.get()
+            && journal.append(&tails, now)?
+        {
+            if route == Route::Journal && tails.len() > 1 {
+                history.interval = GROUP_COMMIT_INTERVAL;
             }
+            history.journal_sync = Some((now, self.clock.now().since(now)));
+            plans.iter_mut().for_each(|plan| plan.ticket.is_journaled = route::short_tail(plan).is_some());
+        }
+        let synced = self.sync_files(plans, &history);
+        if route == Route::Either {
+            let tails = plans.iter().filter_map(|plan| plan.tail.as_ref());
+            history.trials.record(tails.map(Tail::len).sum(), self.clock.now().since(now));
         }
         *self.history.lock() = history;
+        synced
+    }
+
+    /// Syncs the files of the plans that were not journaled.
+    fn sync_files(&self, plans: &[FlushPlan], history: &History) -> disk::Result<()> {
         let direct: Vec<_> = plans.iter().filter(|plan| !plan.ticket.is_journaled).collect();
         let files: Vec<_> = direct.iter().flat_map(|plan| &plan.files).cloned().collect();
         let folders: BTreeSet<_> = direct.iter().flat_map(|plan| &plan.directories).cloned().collect();
@@ -72,7 +90,7 @@ impl Syncer {
         }
         // A sync of the file system would also write the pages of all journaled logs, while acks wait.
         let are_few = |(at, took): (Instant, Duration)| {
-            now.since(at) < JOURNAL_BUSY
+            history.began_at.since(at) < JOURNAL_BUSY
                 && direct.len() <= route::DIRECT_LOGS_MAX
                 && took * syncs as u32 <= ONE_BY_ONE_MAX
         };

@@ -23,7 +23,7 @@ pub type Job = Box<dyn FnOnce() -> Completion + Send>;
 pub enum Lane {
     /// Makes data durable. Each log directory has at most one such job under way.
     Flush,
-    /// Syncs the segments behind a journal. Each log directory has at most one such job under way.
+    /// Syncs the segments behind a journal, in up to [`Lane::WRITE_BACK_JOBS_MAX`] jobs for each log directory.
     WriteBack,
     /// Makes the metadata quorum's log durable, without waiting behind jobs of [`Lane::Flush`].
     QuorumFlush,
@@ -47,6 +47,11 @@ pub enum Lane {
     Reports,
     /// Decodes and searches records for HTTP clients. It has one thread, which bounds the CPU and the memory of all searches together.
     Search,
+}
+
+impl Lane {
+    /// The most jobs that one log directory has under way in [`Lane::WriteBack`].
+    pub const WRITE_BACK_JOBS_MAX: usize = 16;
 }
 
 /// The error of a lane whose queue is full. It hands the job back.
@@ -74,7 +79,7 @@ pub trait Workers: Send + Sync + fmt::Debug {
 ///
 /// All log directories share a lane. If one of their disks hangs, its jobs may come to hold every thread; the lane then gets one more
 /// thread each time that no job has started for [`PATIENCE`]. Once the directory is offline, its remaining jobs fail without touching the
-/// disk. The lanes for syncs never get more threads: a directory has one job in each at most, and the quorum's syncs follow one another.
+/// disk. The lanes for syncs never get more threads: each job that a directory may have has one, and the quorum's syncs follow one another.
 #[derive(Debug)]
 pub struct ThreadWorkers {
     flush: Pool,
@@ -102,7 +107,7 @@ impl ThreadWorkers {
 
     /// Creates the pools of a process with `directories` log directories. Counts below 1 are taken as 1.
     ///
-    /// Flushes, write-back and groups have one thread per directory: a disk syncs no faster when it is asked twice, and one that hangs
+    /// Flushes and groups have one thread per directory, and write-back one for each job of a directory, so that a disk that hangs
     /// holds up no other. Authentication has one thread for every two cores. The quorum's flush, roles, reports and searches have one
     /// each, and the other lanes `threads` per directory.
     pub fn for_directories(directories: usize, threads: usize) -> ThreadWorkers {
@@ -110,7 +115,7 @@ impl ThreadWorkers {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         ThreadWorkers {
             flush: Pool::of_fixed_size("flush", directories),
-            write_back: Pool::of_fixed_size("write-back", directories),
+            write_back: Pool::of_fixed_size("write-back", directories * Lane::WRITE_BACK_JOBS_MAX),
             quorum_flush: Pool::of_fixed_size("quorum-flush", 1),
             cold_read: Pool::new("cold-read", threads.saturating_mul(directories)),
             append: Pool::new("append", threads.saturating_mul(directories)),

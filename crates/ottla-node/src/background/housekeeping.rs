@@ -178,6 +178,9 @@ impl Housekeeping {
             if self.is_offline() {
                 return;
             }
+            if let Some(journal) = self.logs.flusher().journal() {
+                journal.shrink_buffer();
+            }
             if self.logs.flusher().is_idle() {
                 continue;
             }

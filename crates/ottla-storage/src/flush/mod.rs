@@ -257,8 +257,10 @@ impl Shared {
             // At once, because an erasure of the journal would sync the same segment without seeing the error.
             self.syncer.journal.get().into_iter().for_each(Journal::freeze);
         }
-        if let Some(job) = self.syncer.journal.get().filter(|_| synced.is_ok()).and_then(Journal::write_back) {
-            self.workers.submit(Lane::WriteBack, job).expect("a journal has one write-back under way at most");
+        let journaled = plans.iter().filter(|plan| plan.ticket.is_journaled).filter_map(|plan| plan.tail.as_ref());
+        let journal = self.syncer.journal.get().filter(|_| synced.is_ok());
+        for job in journal.map(|journal| journal.write_back(journaled, began_at)).unwrap_or_default() {
+            self.workers.submit(Lane::WriteBack, job).expect("a journal has few jobs under way");
         }
         Box::new(move || Shared::finish_sync(&self, synced))
     }

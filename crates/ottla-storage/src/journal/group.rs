@@ -47,7 +47,8 @@ pub(super) fn len_of(tails: &[&Tail]) -> u64 {
     (HEADER_LEN as u64 + entries).next_multiple_of(PAGE)
 }
 
-/// Writes a group of `tails` to the start of `buffer`, which has at least [`len_of`] them in zeros. Errors: a tail cannot be read.
+/// Writes a group of `tails` to the start of `buffer`, which has at least their [`len_of`], and zeros behind it.
+/// Errors: a tail cannot be read.
 pub(super) fn encode(id: JournalId, header: Header, tails: &[&Tail], buffer: &mut [u8]) -> disk::Result<()> {
     let mut end = HEADER_LEN;
     for tail in tails {
@@ -59,6 +60,7 @@ pub(super) fn encode(id: JournalId, header: Header, tails: &[&Tail], buffer: &mu
         entry.put_u32(tail.len() as u32);
         tail.read(entry)?;
     }
+    buffer[end..].fill(0);
     let mut fields = &mut buffer[..HEADER_LEN];
     fields.put_u64(id.0);
     fields.put_u32(0);

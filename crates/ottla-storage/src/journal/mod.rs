@@ -10,6 +10,7 @@
 //! ```
 //!
 //! - `group.rs`: the format. `writer.rs`: the two files. `write_back.rs`: the syncs of segments. `replay.rs`: the start after a crash.
+//! - `write_behind.rs`: keeps the segments' dirty pages few.
 //! - `scan.rs`, `targets.rs`, `runs.rs`: the groups, the partitions and the bytes of a replay.
 //! - `marker.rs`: ties entries to a log's folder, so that a replay never brings back what was truncated, compacted or deleted.
 //!
@@ -24,6 +25,7 @@ mod runs;
 mod scan;
 mod targets;
 mod write_back;
+mod write_behind;
 mod writer;
 
 use std::ops::Range;
@@ -209,11 +211,19 @@ impl Journal {
         }
     }
 
-    /// Returns a job that syncs the next few segments, if it is time for that. Called after each flush.
-    pub(crate) fn write_back(&self) -> Option<Job> {
-        match &*self.state.lock() {
-            State::Open(writer) => writer.write_back(),
-            State::Absent { .. } | State::Closed => None,
+    /// Returns jobs that sync the next few segments, or start to write one, if it is time for that. Called after
+    /// each flush, with the `tails` that it has journaled.
+    pub(crate) fn write_back<'a>(&self, tails: impl Iterator<Item = &'a Tail>, now: Instant) -> Vec<Job> {
+        match &mut *self.state.lock() {
+            State::Open(writer) => writer.write_back(tails, now),
+            State::Absent { .. } | State::Closed => Vec::new(),
+        }
+    }
+
+    /// Frees the memory that no flush has needed since the last call. Does not wait for a flush.
+    pub fn shrink_buffer(&self) {
+        if let Some(State::Open(writer)) = self.state.try_lock().as_deref_mut() {
+            writer.shrink_buffer();
         }
     }
 

@@ -1,6 +1,7 @@
 //! [`WriteBack`]: syncs the segments that have entries in the journal's previous file, so that it can be recycled.
 //!
-//! The syncs keep pace with the file that is being written, a few at a time, so that no flush waits behind a burst of them. If they fall
+//! The syncs keep pace with the file that is being written, a few at a time, so that no flush waits behind a burst of
+//! them. If one job cannot keep up, several run side by side, and share the device's flushes. If they still fall
 //! behind, one sync of the file system does the rest. They take no log's lock, and find each segment by its name.
 //! A segment that was closed meanwhile is read back (`segment/read_back.rs`).
 
@@ -8,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
-use ottla_base::{Job, Offset};
+use ottla_base::{Job, Lane, Offset};
 use parking_lot::Mutex;
 
 use super::Tail;
@@ -79,10 +80,10 @@ pub(super) struct WriteBack {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The files that are not synced yet. A running job's are the last ones.
+    /// The segments that no job has taken yet.
     unsynced: Vec<JournaledSegment>,
     total: usize,
-    is_running: bool,
+    running_jobs: usize,
 }
 
 impl WriteBack {
@@ -95,20 +96,23 @@ impl WriteBack {
     /// Takes on the `segments` of a file that is full. Those of the file before it must be [done](WriteBack::is_done).
     pub(super) fn begin(&self, segments: Segments) {
         let unsynced: Vec<_> = segments.into_values().collect();
-        *self.state.lock() = State { total: unsynced.len(), unsynced, is_running: false };
+        *self.state.lock() = State { total: unsynced.len(), unsynced, running_jobs: 0 };
     }
 
     /// True if all segments are synced. A failed sync by anybody else may have been one of theirs, and is not reported again.
     pub(super) fn is_done(&self) -> bool {
-        self.state.lock().unsynced.is_empty() && self.health.failure().is_none()
+        let state = self.state.lock();
+        let is_synced = state.unsynced.is_empty() && state.running_jobs == 0;
+        drop(state);
+        is_synced && self.health.failure().is_none()
     }
 
-    /// Returns the next job, if none is running and one is due now that the share `filled` of the current file is written.
+    /// Returns the next job, if one is due now that the share `filled` of the current file is written.
     pub(super) fn next_job(self: &Arc<Self>, filled: f64) -> Option<Job> {
         self.job(|total, left| due_count(total, left, filled))
     }
 
-    /// Syncs the next few segments on the caller's thread. Returns false if that has failed, or a job is running.
+    /// Syncs the next few segments on the caller's thread. Returns false if that has failed, or is up to other jobs.
     pub(super) fn hurry(self: &Arc<Self>) -> bool {
         let left = self.state.lock().unsynced.len();
         if let Some(job) = self.job(|total, left| (total / JOBS_MIN).clamp(1, BATCH).min(left)) {
@@ -122,19 +126,21 @@ impl WriteBack {
         let mut state = self.state.lock();
         let left = state.unsynced.len();
         let count = count(state.total, left);
-        if count == 0 || state.is_running {
+        // One job is kept for `write_behind.rs`.
+        let jobs_max = if count == BATCH { Lane::WRITE_BACK_JOBS_MAX - 1 } else { 1 };
+        if count == 0 || state.running_jobs >= jobs_max {
             return None;
         }
-        state.is_running = true;
-        let kept = left - count;
-        let (this, segments) = (self.clone(), state.unsynced[kept..].to_vec());
+        state.running_jobs += 1;
+        let segments = state.unsynced.split_off(left - count);
+        let this = self.clone();
         Some(Box::new(move || {
             let synced = this.sync(&segments);
             if let Some(error) = synced.as_ref().err().filter(|error| !error.is_out_of_descriptors()) {
                 // At once, because a flush of the same segment would not see the error.
                 this.health.mark_failed(DirectoryFailure::SyncFailed(error.clone()));
             }
-            Box::new(move || this.finish(synced.ok().map(|()| kept)))
+            Box::new(move || this.finish(if synced.is_ok() { Vec::new() } else { segments }))
         }))
     }
 
@@ -161,11 +167,11 @@ impl WriteBack {
         sync_each(&*self.disk, &[], &Vec::from_iter(folders))
     }
 
-    /// Ends a job, which has left the first `kept` files unsynced, or has failed.
-    fn finish(&self, kept: Option<usize>) {
+    /// Ends a job, and takes back the segments that it has failed to sync.
+    fn finish(&self, unsynced: Vec<JournaledSegment>) {
         let mut state = self.state.lock();
-        state.is_running = false;
-        state.unsynced.truncate(kept.unwrap_or(usize::MAX));
+        state.running_jobs -= 1;
+        state.unsynced.extend(unsynced);
         drop(state);
         self.health.notify_listeners();
     }

@@ -3,20 +3,18 @@
 use std::io::IoSlice;
 use std::sync::Arc;
 
-use ottla_base::Job;
+use ottla_base::{Instant, Job};
 
 use super::group::{self, Header, PAGE};
 use super::write_back::{JournaledSegment, Segments, WriteBack};
+use super::write_behind::WriteBehind;
 use super::{Erasure, JournalId, Tail, paths};
 use crate::LogDirectory;
-use crate::disk::{self, File, Open};
+use crate::disk::{self, DirectBuffer, File, Open};
 
 /// The most zeros that are written ahead of a group when a file grows, in bytes. A sync of overwritten blocks changes no metadata, so it
-/// takes one write less.
-const GROWTH_MAX: u64 = 1 << 20;
-
-/// The capacity that the buffer keeps between groups, in bytes.
-const BUFFER_KEPT: usize = 256 << 10;
+/// takes one write less. Acknowledgements wait for the zeros.
+const GROWTH_MAX: u64 = 128 << 10;
 
 /// The open files of a journal.
 #[derive(Debug)]
@@ -36,7 +34,8 @@ pub(super) struct Writer {
     /// The number of files that were overwritten to their end.
     filled_files: u64,
     write_back: Arc<WriteBack>,
-    buffer: Vec<u8>,
+    write_behind: WriteBehind,
+    buffer: DirectBuffer,
 }
 
 #[derive(Debug)]
@@ -75,7 +74,8 @@ impl Writer {
             is_full: false,
             filled_files: 0,
             write_back: WriteBack::new(directory)?,
-            buffer: Vec::new(),
+            write_behind: WriteBehind::default(),
+            buffer: DirectBuffer::default(),
         })
     }
 
@@ -98,10 +98,15 @@ impl Writer {
         Ok(true)
     }
 
-    /// Returns the job that syncs the next segments of the previous file, if one is due.
-    pub(super) fn write_back(&self) -> Option<Job> {
+    /// Returns the jobs that are due: syncs of the previous file's segments, and an early write of one of `tails`.
+    pub(super) fn write_back<'a>(&mut self, tails: impl Iterator<Item = &'a Tail>, now: Instant) -> Vec<Job> {
         let filled = if self.is_full { 1.0 } else { self.position as f64 / self.file_len_max as f64 };
-        self.write_back.next_job(filled)
+        let syncs = std::iter::from_fn(|| self.write_back.next_job(filled));
+        syncs.chain(self.write_behind.next_job(tails, self.segments.len(), now)).collect()
+    }
+
+    pub(super) fn shrink_buffer(&mut self) {
+        self.buffer.shrink();
     }
 
     /// The bytes written so far, in files.
@@ -167,7 +172,9 @@ impl Writer {
 
     /// Overwrites the old groups behind the last one of a full file. Returns false if the disk is full.
     fn clear_rest(&mut self) -> disk::Result<bool> {
-        let zeros = zeroed_pages(&mut self.buffer, self.current.len.saturating_sub(self.position) as usize);
+        let len = self.current.len.saturating_sub(self.position);
+        let Some(zeros) = self.buffer.get(len as usize) else { return Ok(false) };
+        zeros.fill(0);
         match self.current.file.write_all_at(&[IoSlice::new(zeros)], self.position) {
             Err(error) if error.is_no_space() => Ok(false),
             written => written.map(|()| true),
@@ -184,16 +191,16 @@ impl Writer {
     fn write(&mut self, tails: &[&Tail]) -> disk::Result<bool> {
         let oldest = if self.write_back.is_done() { &self.current } else { &self.previous };
         let header = Header { sequence: self.last.sequence + 1, first_needed: oldest.first_sequence };
-        let end = self.position + group::len_of(tails);
-        let grown = if end > self.current.len { (end + end.min(GROWTH_MAX)).min(self.file_len_max) } else { end };
-        let pages = zeroed_pages(&mut self.buffer, (grown - self.position) as usize);
+        let len = group::len_of(tails);
+        let end = self.position + len;
+        // Before large groups, the zeros would cost more than they save.
+        let needs_zeros = end > self.current.len && len < GROWTH_MAX / 2;
+        let grown = if needs_zeros { (end + end.min(GROWTH_MAX)).min(self.file_len_max) } else { end };
+        let Some(pages) = self.buffer.get((grown - self.position) as usize) else { return Ok(false) };
         if group::encode(self.id, header, tails, pages).is_err() {
             return Ok(false);
         }
-        let written = self.current.file.write_all_at(&[IoSlice::new(pages)], self.position);
-        self.buffer.clear();
-        self.buffer.shrink_to(BUFFER_KEPT);
-        match written {
+        match self.current.file.write_all_at(&[IoSlice::new(pages)], self.position) {
             Err(error) if error.is_no_space() => return Ok(false),
             written => written?,
         }
@@ -202,13 +209,4 @@ impl Writer {
         (self.position, self.last) = (end, header);
         Ok(true)
     }
-}
-
-/// Returns `len` zeros in `buffer` whose address is aligned to a page, as a write that bypasses the page cache needs.
-fn zeroed_pages(buffer: &mut Vec<u8>, len: usize) -> &mut [u8] {
-    buffer.clear();
-    buffer.reserve(len + PAGE as usize);
-    let start = buffer.as_ptr().addr().wrapping_neg() % PAGE as usize;
-    buffer.resize(start + len, 0);
-    &mut buffer[start..]
 }

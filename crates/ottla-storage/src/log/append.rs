@@ -3,7 +3,7 @@
 use std::io::IoSlice;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use ottla_base::{LeaderEpoch, Offset, ProducerId, Timestamp};
 use ottla_records::{Batch, EndTxnMarker, Header, Validated, batches};
 
@@ -13,6 +13,9 @@ use crate::segment::{Published, Segment};
 
 /// Bytes after which a new producer snapshot is taken, so that a recovery never replays the headers of more than that.
 const SNAPSHOT_INTERVAL_BYTES: u64 = 64 << 20;
+
+/// The most bytes of replicated batches that share one write. They are still in the CPU's cache after their check.
+const RUN_BYTES_MAX: usize = 256 << 10;
 
 /// The result of an append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +74,9 @@ impl Log {
         let header = Header { base_offset, leader_epoch, ..*batch.header() };
         self.prepare_append(&header, now)?;
         let patched = batch.patched_header(base_offset, leader_epoch);
-        self.write_batch(&header, marker, &[IoSlice::new(&patched), IoSlice::new(batch.payload())])?;
+        let slices = [IoSlice::new(&patched), IoSlice::new(batch.payload())];
+        self.write_batch(&header, marker, &slices)?;
+        self.publish_batch(&header, marker, &slices);
         self.check_invariants();
         Ok(AppendInfo {
             base_offset,
@@ -98,13 +103,23 @@ impl Log {
     pub fn append_replicated(&mut self, bytes: Bytes, now: Timestamp) -> Result<Option<AppendInfo>> {
         self.check_writable()?;
         let mut appended: Option<AppendInfo> = None;
+        let mut rest = bytes.clone();
+        // The bytes at the beginning of `rest` that are checked, and written together with an earlier batch.
+        let mut written = 0;
         for batch in batches(bytes) {
             let batch = match batch {
                 Ok(batch) => batch,
                 Err(ottla_records::Malformed::Truncated { .. }) => break,
                 Err(malformed) => return Err(malformed.into()),
             };
-            self.append_in_place(&batch, now)?;
+            let len = batch.size_in_bytes();
+            if written == 0 {
+                written = self.append_in_place(&batch, &rest, now)?;
+            } else {
+                self.publish_batch(batch.header(), None, &[IoSlice::new(&rest[..len])]);
+            }
+            written -= len;
+            rest.advance(len);
             let header = batch.header();
             let base_offset = appended.map_or(header.base_offset, |appended| appended.base_offset);
             let max_timestamp = appended.map_or(header.max_timestamp, |a| a.max_timestamp.max(header.max_timestamp));
@@ -115,10 +130,12 @@ impl Log {
         Ok(appended)
     }
 
-    fn append_in_place(&mut self, batch: &Batch, now: Timestamp) -> Result<()> {
+    /// Appends `batch`, with which `bytes` begin. Returns the number of bytes that it has written; the caller publishes
+    /// the further batches among them.
+    fn append_in_place(&mut self, batch: &Batch, bytes: &Bytes, now: Timestamp) -> Result<usize> {
         let header = *batch.header();
         let expected = self.log_end_offset();
-        if header.base_offset < expected || header.last_offset_delta < 0 || header.last_offset() == Offset::MAX {
+        if header.base_offset < expected || !has_valid_offsets(&header) {
             return Err(Error::UnexpectedOffset { found: header.base_offset, expected });
         }
         if !batch.crc_is_valid() {
@@ -126,23 +143,61 @@ impl Log {
         }
         let marker = if header.attributes.is_control() { EndTxnMarker::of(batch).ok() } else { None };
         self.prepare_append(&header, now)?;
-        self.write_batch(&header, marker, &[IoSlice::new(&batch.bytes())])
+        let len = if marker.is_some() { batch.size_in_bytes() } else { self.len_of_run(&header, bytes, now) };
+        self.write_batch(&header, marker, &[IoSlice::new(&bytes[..len])])?;
+        self.publish_batch(&header, marker, &[IoSlice::new(&bytes[..batch.size_in_bytes()])]);
+        Ok(len)
     }
 
-    /// Writes the batch of `header` and publishes it to readers. All steps that can fail come before the first change of the log's state.
+    /// The length of the batch `first`, with which `bytes` begin, and of those that can share its write: they are
+    /// intact, have the next offsets, and need neither a roll nor a write to another file.
+    fn len_of_run(&mut self, first: &Header, bytes: &Bytes, now: Timestamp) -> usize {
+        let mut len = first.size_in_bytes();
+        // A segment's age counts from its first batch, which must be published for that.
+        if len == bytes.len() || self.active.published().size == 0 {
+            return len;
+        }
+        let mut next_offset = first.next_offset();
+        let further_max = self.active.index_capacity(&self.config).saturating_sub(1);
+        for batch in batches(bytes.slice(len..)).map_while(|batch| batch.ok()).take(further_max) {
+            let header = batch.header();
+            let longer = len + header.size_in_bytes();
+            let can_share = longer <= RUN_BYTES_MAX
+                && self.bytes_since_snapshot + (longer as u64) < SNAPSHOT_INTERVAL_BYTES
+                && header.base_offset == next_offset
+                && has_valid_offsets(header)
+                && !header.attributes.is_control()
+                && self.must_roll_for(longer, header.last_offset(), header.max_timestamp, now).is_ok_and(|must| !must)
+                && batch.crc_is_valid();
+            if !can_share {
+                break;
+            }
+            len = longer;
+            next_offset = header.next_offset();
+        }
+        len
+    }
+
+    /// Writes `slices`, which begin with the batch of `header`, behind the published bytes. These are all the steps of
+    /// an append that can fail.
     fn write_batch(&mut self, header: &Header, marker: Option<EndTxnMarker>, slices: &[IoSlice<'_>]) -> Result<()> {
-        let environment = self.environment.clone();
+        let Log { environment, active, .. } = self;
         let disk = &*environment.disk;
-        let active = self.active.clone();
         let position = active.published().size;
-        self.dirty_files.add_append(&active, position);
+        self.dirty_files.add_append(active, position);
         active.write(disk, &environment.segment_cache, slices)?;
         if let Some(aborted) = marker.and_then(|marker| self.producers.would_abort(header, &marker)) {
             active.index_aborted(disk, aborted)?;
-            self.dirty_files.add_indexes(&active);
+            self.dirty_files.add_indexes(active);
         }
+        Ok(())
+    }
 
-        active.index_batch(disk, &self.config, position, header);
+    /// Adds the written batch of `header` and `slices` to the log's state, and shows it to readers.
+    fn publish_batch(&mut self, header: &Header, marker: Option<EndTxnMarker>, slices: &[IoSlice<'_>]) {
+        let Log { environment, active, .. } = self;
+        let position = active.published().size;
+        active.index_batch(&*environment.disk, &self.config, position, header);
         self.producers.on_appended(header, marker);
         if let Some(log_id) = self.journaling.log_id() {
             let mut recent = active.recent.lock();
@@ -163,7 +218,6 @@ impl Log {
         if self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES {
             self.try_snapshot();
         }
-        Ok(())
     }
 
     /// Takes a producer snapshot and logs a failure: without the snapshot a recovery only has to read more.
@@ -239,7 +293,7 @@ impl Log {
         let segment_bytes = u64::from(self.config.segment_bytes.min(i32::MAX as u32));
         let segment_ms = self.config.segment_ms;
         let Published { size, .. } = self.active.published();
-        let is_full = size + len as u64 > segment_bytes || self.active.is_index_full(&self.config);
+        let is_full = size + len as u64 > segment_bytes || self.active.index_capacity(&self.config) == 0;
         let is_far = last_offset - self.active.base_offset() > i64::from(i32::MAX);
         Ok(is_full
             || is_far
@@ -275,4 +329,8 @@ impl Log {
         self.check_invariants();
         Ok(())
     }
+}
+
+fn has_valid_offsets(header: &Header) -> bool {
+    header.last_offset_delta >= 0 && header.last_offset() != Offset::MAX
 }

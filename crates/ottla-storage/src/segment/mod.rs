@@ -57,6 +57,8 @@ pub(crate) struct Segment {
     is_dirty: AtomicBool,
     /// The end of the batches that are known to be on disk, in bytes.
     synced_len: AtomicU64,
+    /// The end of the bytes whose write-back was started.
+    written_back_len: AtomicU64,
     /// True if the search for the largest timestamp has met a batch that is corrupt or cannot be read.
     has_unknown_times: AtomicBool,
     indexes: Mutex<Indexes>,
@@ -150,6 +152,7 @@ impl Segment {
             recently_used: AtomicBool::new(false),
             is_dirty: AtomicBool::new(false),
             synced_len: AtomicU64::new(published.size),
+            written_back_len: AtomicU64::new(0),
             has_unknown_times: AtomicBool::new(false),
             indexes: Mutex::new(indexes),
             recent: Mutex::default(),
@@ -242,6 +245,15 @@ impl Segment {
         self.is_dirty.store(is_dirty, Ordering::SeqCst);
     }
 
+    /// The end of the bytes that are on disk or on their way there. It is a hint, and promises nothing.
+    pub(crate) fn written_back_len(&self) -> u64 {
+        self.written_back_len.load(Ordering::Relaxed).max(self.synced_len.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn on_written_back(&self, len: u64) {
+        self.written_back_len.store(len, Ordering::Relaxed);
+    }
+
     /// Closes the file and the map, and frees index buffers. Readers that hold the file or the map keep them until they are done. For a
     /// segment that is still in use, only the cache may call this: after any other call the segment is still in the cache's queue, so its
     /// next opening could make the cache close it and wait for its own lock.
@@ -271,7 +283,8 @@ impl Segment {
         self.allocation.reach(&*file, position + len as u64);
         let written = file.write_all_at(slices, position);
         if written.is_err() {
-            // The write's error is returned, not this one: readers and recovery ignore bytes behind the published size.
+            // The write's error is returned, not this one: readers ignore bytes behind the published size, and to
+            // recovery they are like any append that was never acknowledged.
             let _ = file.set_len(position);
         }
         Ok(written?)
@@ -374,10 +387,10 @@ impl Segment {
         Ok(())
     }
 
-    /// True if one of the indexes has no room for another entry.
-    pub(crate) fn is_index_full(&self, config: &LogConfig) -> bool {
+    /// The number of entries that both indexes can still take.
+    pub(crate) fn index_capacity(&self, config: &LogConfig) -> usize {
         let indexes = self.indexes.lock();
-        indexes.offsets.len() >= config.offset_index_entries_max()
-            || indexes.times.len() >= config.time_index_entries_max()
+        let offsets = config.offset_index_entries_max().saturating_sub(indexes.offsets.len());
+        offsets.min(config.time_index_entries_max().saturating_sub(indexes.times.len())) as usize
     }
 }

@@ -1,7 +1,8 @@
 //! [`OsDisk`]: the operating system's file system. This is the only module in the project that calls `std::fs`, with its
-//! submodules; only [`map`] maps memory.
+//! submodules; only [`map`] maps files.
 #![expect(clippy::disallowed_methods, reason = "this is the seam")]
 
+mod direct_buffer;
 mod map;
 mod prefetch;
 mod process;
@@ -18,6 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rustix::fs::{FallocateFlags, FlockOperation, OFlags, Timespec, Timestamps, UTIME_NOW};
 use rustix::io::Errno;
 
+pub(crate) use direct_buffer::DirectBuffer;
 pub(super) use map::Mirror;
 pub use map::{Map, file_of, is_in_memory, load};
 pub use process::{raise_open_files_limit, survive_file_length_limit};
@@ -209,6 +211,17 @@ struct OsFile {
 }
 
 impl OsFile {
+    /// Writes at least one byte of `slices`, and returns their number.
+    fn write_at(&self, slices: &[IoSlice<'_>], position: u64) -> Result<usize> {
+        let slices = &slices[..slices.len().min(SLICES_MAX)];
+        call("write", &self.path, || match rustix::io::pwritev(&self.file, slices, position) {
+            Ok(0) => Err(Errno::NOSPC),
+            // The device or the file system needs another alignment, so the write is repeated through the page cache.
+            Err(Errno::INVAL) if self.set_direct(false) => Err(Errno::INTR),
+            written => written,
+        })
+    }
+
     /// Turns `O_DIRECT` on or off. Returns true if that has changed it.
     fn set_direct(&self, is_direct: bool) -> bool {
         rustix::fs::fcntl_getfl(&self.file).is_ok_and(|flags| {
@@ -246,22 +259,22 @@ impl File for OsFile {
     }
 
     fn write_all_at(&self, slices: &[IoSlice<'_>], mut position: u64) -> Result<()> {
+        let len: usize = slices.iter().map(|slice| slice.len()).sum();
+        // A write of no bytes would look like a full disk.
+        let mut written = if len == 0 { 0 } else { self.write_at(slices, position)? };
+        if written == len {
+            return Ok(());
+        }
         let mut left = slices.to_vec();
         let mut left = left.as_mut_slice();
-        // Without this, a write of empty slices would return 0 and look like a full disk.
-        IoSlice::advance_slices(&mut left, 0);
-        while !left.is_empty() {
-            let slices = &left[..left.len().min(SLICES_MAX)];
-            let written = call("write", &self.path, || match rustix::io::pwritev(&self.file, slices, position) {
-                Ok(0) => Err(Errno::NOSPC),
-                // The device or the file system needs another alignment, so the write is repeated through the page cache.
-                Err(Errno::INVAL) if self.set_direct(false) => Err(Errno::INTR),
-                written => written,
-            })?;
+        loop {
             position += written as u64;
             IoSlice::advance_slices(&mut left, written);
+            if left.is_empty() {
+                return Ok(());
+            }
+            written = self.write_at(left, position)?;
         }
-        Ok(())
     }
 
     fn bypass_cache(&self) {

@@ -222,6 +222,49 @@ fn replicated_batches_with_a_wrong_offset_or_crc_are_refused() {
 }
 
 #[test]
+fn replicated_batches_that_share_a_write_make_the_same_files() {
+    let few_entries = LogConfig { index_interval_bytes: 1, segment_index_bytes: 96, ..LogConfig::default() };
+    let short_lived = LogConfig { segment_ms: 25, ..LogConfig::default() };
+    let mut leader = Fixture::new().create();
+    for number in 0..60 {
+        let batch = match number % 20 {
+            18 => transactional(1, number / 20, &["aborted"]),
+            19 => marker(1, TransactionResult::Abort),
+            _ => batch_at(NOW.0 + i64::from(number), "value"),
+        };
+        leader.append(&batch, LeaderEpoch(number / 25), NOW).unwrap();
+    }
+    let bytes = read(&leader.reader(), 0, i64::MAX).unwrap();
+    for config in [LogConfig::default(), small_segments(1_000), few_entries, short_lived] {
+        let replicate = |responses: Vec<_>| {
+            let fixture = Fixture::with(config.clone());
+            let mut log = fixture.create();
+            responses.into_iter().for_each(|bytes| _ = log.append_replicated(bytes, NOW).unwrap());
+            log.close().unwrap();
+            let files: Vec<_> = fixture.names().into_iter().map(|name| (fixture.read_file(&name), name)).collect();
+            (files, fixture.disk.io_count())
+        };
+        let (files, io_count) = replicate(vec![bytes.clone()]);
+        let (expected, io_count_apart) = replicate(batches(bytes.clone()).map(|it| it.unwrap().bytes()).collect());
+        assert!(files == expected, "{config:?}");
+        assert!(io_count + 20 < io_count_apart, "{io_count} against {io_count_apart} with {config:?}");
+    }
+}
+
+#[test]
+fn a_corrupt_batch_shares_no_write_with_those_before_it() {
+    let mut leader = Fixture::new().create();
+    append_numbers(&mut leader, 5);
+    let mut bytes = read(&leader.reader(), 0, i64::MAX).unwrap().to_vec();
+    *bytes.last_mut().unwrap() ^= 1;
+    let fixture = Fixture::new();
+    let mut log = fixture.create();
+    assert!(matches!(log.append_replicated(bytes.into(), NOW), Err(Error::CorruptBatch { offset: Offset(4) })));
+    assert_eq!(read_all(&log.reader()), numbers(0..4));
+    assert_eq!(fixture.read_file("00000000000000000000.log"), read(&leader.reader(), 0, 4).unwrap());
+}
+
+#[test]
 fn replicated_batches_may_skip_offsets() {
     let fixture = Fixture::new();
     let mut log = fixture.create();

@@ -123,6 +123,47 @@ fn segments_are_synced_a_few_at_a_time_while_the_other_file_fills() {
 }
 
 #[test]
+fn syncs_that_fall_behind_run_side_by_side_and_the_file_waits_for_the_last() {
+    let disk = new_disk();
+    let node = start(&disk, 33);
+    write(&node, 240);
+    assert_eq!(node.workers.write_back.jobs_waiting(), 3, "one segment, and two batches of 16");
+    for _ in 0..2 {
+        node.workers.write_back.run_job();
+        node.workers.write_back.complete();
+    }
+    write(&node, 5);
+    let node = start(&after_total_loss(&disk), 33);
+    assert!((0..33).all(|index| read_all(&node.log(index).reader()) == numbers(0..245)));
+}
+
+#[test]
+fn a_segment_is_written_early_and_that_counts_as_no_sync() {
+    let disk = new_disk();
+    let node = start(&disk, 1);
+    let mut jobs = Vec::new();
+    for _ in 0..40 {
+        append(&mut node.log(0), &[&"x".repeat(10_000)]);
+        node.request(0);
+        node.workers.flush.run_all();
+        jobs.push(node.workers.write_back.jobs_waiting());
+        node.workers.write_back.run_all();
+    }
+    assert_eq!((jobs[26], jobs.iter().sum()), (1, 1), "one job, after 256 KiB");
+    assert_eq!(start(&after_total_loss(&disk), 1).log(0).log_end_offset(), Offset(40));
+}
+
+#[test]
+fn a_group_is_padded_with_zeros_and_not_with_the_one_before() {
+    let disk = new_disk();
+    let node = start(&disk, 1);
+    append(&mut node.log(0), &[&"x".repeat(3_000)]);
+    write(&node, 2);
+    let bytes = read_file(&*disk, Path::new(JOURNAL_0), u64::MAX).unwrap().unwrap();
+    assert!(bytes[PAGE_SIZE + 200..].iter().all(|byte| *byte == 0));
+}
+
+#[test]
 fn a_full_journal_leaves_the_syncs_to_the_segments() {
     let disk = new_disk();
     let node = start(&disk, 2);

@@ -55,6 +55,8 @@ pub(crate) struct Segment {
     recently_used: AtomicBool,
     /// True if the file has bytes that are not synced.
     is_dirty: AtomicBool,
+    /// True if a failed write may have left bytes behind the published ones.
+    has_stale_tail: AtomicBool,
     /// The end of the batches that are known to be on disk, in bytes.
     synced_len: AtomicU64,
     /// The end of the bytes whose write-back was started.
@@ -151,6 +153,7 @@ impl Segment {
             allocation: Allocation::default(),
             recently_used: AtomicBool::new(false),
             is_dirty: AtomicBool::new(false),
+            has_stale_tail: AtomicBool::new(false),
             synced_len: AtomicU64::new(published.size),
             written_back_len: AtomicU64::new(0),
             has_unknown_times: AtomicBool::new(false),
@@ -266,8 +269,8 @@ impl Segment {
         self.indexes.lock().release_memory();
     }
 
-    /// Writes `slices` behind the published bytes without publishing them. After an error the file is cut back to its published size if the
-    /// disk allows it; otherwise the next append overwrites the rest.
+    /// Writes `slices` behind the published bytes without publishing them. After an error the file is cut back to its
+    /// published size, at the latest by the next write.
     pub(crate) fn write(
         self: &Arc<Segment>,
         disk: &dyn Disk,
@@ -279,13 +282,18 @@ impl Segment {
         self.prepare_time_index(disk, cache, position)?;
         let file = self.file(disk, cache)?;
         self.set_dirty(true);
+        if self.has_stale_tail.load(Ordering::Relaxed) {
+            // The tail may hold whole batches of an earlier leader, which recovery would find behind the new one's.
+            file.set_len(position)?;
+            self.has_stale_tail.store(false, Ordering::Relaxed);
+        }
         let len: usize = slices.iter().map(|slice| slice.len()).sum();
         self.allocation.reach(&*file, position + len as u64);
         let written = file.write_all_at(slices, position);
         if written.is_err() {
             // The write's error is returned, not this one: readers ignore bytes behind the published size, and to
             // recovery they are like any append that was never acknowledged.
-            let _ = file.set_len(position);
+            self.has_stale_tail.store(file.set_len(position).is_err(), Ordering::Relaxed);
         }
         Ok(written?)
     }

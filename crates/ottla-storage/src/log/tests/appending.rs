@@ -265,6 +265,28 @@ fn a_corrupt_batch_shares_no_write_with_those_before_it() {
 }
 
 #[test]
+fn batches_of_a_short_write_do_not_return_behind_those_of_the_next_leader() {
+    let mut leader = Fixture::new().create();
+    append_numbers(&mut leader, 500);
+    let fixture = Fixture::new();
+    let mut log = fixture.create();
+    log.append_replicated(read(&leader.reader(), 0, 1).unwrap(), NOW).unwrap();
+    fixture.flush(&mut log);
+    fixture.disk.set_capacity(Some(4 * 4096));
+    fixture.disk.fail_next_set_len();
+    assert!(log.append_replicated(read(&leader.reader(), 1, 500).unwrap(), NOW).unwrap_err().is_no_space());
+    assert_eq!(log.log_end_offset(), Offset(1));
+    assert!(fixture.read_file("00000000000000000000.log").len() > 4000, "the write has left whole batches");
+
+    fixture.disk.set_capacity(None);
+    log.append(&batch(&["x"]), LeaderEpoch(1), NOW).unwrap();
+    fixture.flush(&mut log);
+    let records = read_all(&log.reader());
+    let (recovered, _) = fixture.after_kill().recover(0);
+    assert_eq!(read_all(&recovered.reader()), records);
+}
+
+#[test]
 fn replicated_batches_may_skip_offsets() {
     let fixture = Fixture::new();
     let mut log = fixture.create();

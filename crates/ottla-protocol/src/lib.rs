@@ -32,6 +32,7 @@ pub mod messages;
 mod metered;
 pub mod queue;
 pub mod redrive;
+pub mod registry;
 pub mod report;
 mod resource_type;
 pub mod share;

@@ -55,6 +55,10 @@ registry! {
     DELIVERY_LIMIT = 10_000 in ShareFetchRequest, ShareFetchResponse;
     /// An empty field that asks to reject acknowledgements below the queue's start offset, which Kafka ignores.
     STRICT_ACKNOWLEDGEMENT = 10_004 in ShareAcknowledgeRequest;
+    /// A call of the schema registry, and its reply: [`registry`](crate::registry).
+    REGISTRY_CALL = 10_005 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
+    /// A call that a broker has authorized and forwards to the leader of the schema registry, and its reply.
+    REGISTRY_LEADER_CALL = 10_006 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// An empty field that asks to set only the offsets that the group lacks. The group may then have members.
     ONLY_MISSING_OFFSETS = 10_000 in AlterShareGroupOffsetsRequest;
 

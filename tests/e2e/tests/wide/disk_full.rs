@@ -36,7 +36,7 @@ fn write(client: &mut Client, topic: &str, number: usize) -> Result<i64, ErrorCo
 
 /// Reads all records of partition 0 with their offsets.
 fn read_all(client: &mut Client, topic: &str) -> Vec<(i64, Bytes)> {
-    let mut records = Vec::new();
+    let mut records: Vec<(i64, Bytes)> = Vec::new();
     loop {
         let next = records.last().map_or(0, |(offset, _)| offset + 1);
         let request = requests::fetch(topic, 0, Offset(next), 8 << 20, 0);

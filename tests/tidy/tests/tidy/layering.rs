@@ -9,7 +9,15 @@ use tidy::{assert_none, metadata, sources};
 const LAYERS: &[&[&str]] = &[
     &["ottla-base", "base2histogram"],
     &["ottla-records", "ottla-protocol", "ottla-settings"],
-    &["ottla-storage", "ottla-metadata", "ottla-coordinator", "ottla-queue", "ottla-stream", "ottla-net"],
+    &[
+        "ottla-storage",
+        "ottla-metadata",
+        "ottla-coordinator",
+        "ottla-queue",
+        "ottla-stream",
+        "ottla-schema",
+        "ottla-net",
+    ],
     &["ottla-replica", "ottla-controller", "ottla-security", "ottla-client"],
     &["ottla-broker", "ottla-peer"],
     &["ottla-server", "ottla-resp", "ottla-admin"],
@@ -24,6 +32,8 @@ const WRAPPERS: &[(&str, &[&str])] = &[
     ("openraft", &["ottla-controller"]),
     ("openraft-rt", &["ottla-controller"]),
     ("openraft-rt-tokio", &["ottla-controller"]),
+    ("protox", &["ottla-schema"]),
+    ("prost-reflect", &["ottla-schema"]),
     ("socket2", &["ottla-net"]),
     ("getrandom", &["ottla-base"]),
     ("tikv-jemallocator", &["ottla"]),
@@ -40,6 +50,7 @@ const SANS_IO: &[&str] = &[
     "ottla-coordinator",
     "ottla-queue",
     "ottla-stream",
+    "ottla-schema",
     "ottla-replica",
 ];
 

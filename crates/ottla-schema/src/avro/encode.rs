@@ -1,0 +1,286 @@
+//! Writes JSON in Avro's binary encoding. It takes the JSON of `decode.rs` and Avro's own JSON encoding, also mixed.
+//!
+//! In a union, an object whose only key names a branch, such as `{"long": 5}`, selects that branch if its value fits.
+//! Any other value goes to a branch that it fits, preferably to one from which it is decoded unchanged.
+
+use std::sync::Arc;
+
+use super::logical::{Logical, unscaled};
+use super::types::{Field, Name, Record, Type, TypeId, Types, Union};
+use super::{Fault, Schema, excerpt, some_of};
+use crate::Error;
+use crate::json_value::Json;
+use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX, STEPS_MAX};
+
+/// Defaults can contain defaults, and unions are tried branch by branch, so the work can be exponential. A step is a value
+/// or one of its bytes. [`STEPS_MAX`] are allowed, and this many for each byte of JSON.
+const STEPS_PER_BYTE_MAX: usize = 16;
+
+/// The steps that a branch counts as if the value does not fit it.
+const MISMATCH_STEPS: usize = 8;
+
+/// No decimal is decoded to a longer number.
+const DECIMAL_BYTES_MAX: usize = 200;
+
+/// Encodes `json`, whose text had `json_bytes`.
+pub(super) fn from_json(schema: &Schema, json: &Json, json_bytes: usize) -> Result<Vec<u8>, Error> {
+    let steps_left = json_bytes.saturating_mul(STEPS_PER_BYTE_MAX).saturating_add(STEPS_MAX);
+    let mut encoder = Encoder { types: &schema.types, payload: Vec::new(), steps_left };
+    encoder.value(schema.root, json, 0).map_err(|fault| fault.into_error(schema.root_name()))?;
+    Ok(encoder.payload)
+}
+
+struct Encoder<'a> {
+    types: &'a Types,
+    payload: Vec<u8>,
+    steps_left: usize,
+}
+
+impl Encoder<'_> {
+    /// Writes a value that is within `depth` records, arrays and maps.
+    fn value(&mut self, id: TypeId, json: &Json, depth: usize) -> Result<(), Fault> {
+        self.spend(match json {
+            Json::String(text) | Json::Number(text) => 1 + text.len(),
+            _ => 1,
+        })?;
+        match (&self.types[id], json) {
+            (Type::Union(union), _) => self.union(union, json, depth),
+            (_, Json::Object(_) | Json::Array(_)) if depth == DEPTH_MAX => {
+                Err(Fault::new(format!("the value is nested deeper than {DEPTH_MAX} levels")))
+            }
+            (Type::Record(record), Json::Object(members)) => self.record(record, members, depth + 1),
+            (Type::Array(item_type), Json::Array(items)) => self.block(items, |encoder, position, item| {
+                encoder.value(*item_type, item, depth + 1).map_err(|fault| fault.in_item(position))
+            }),
+            (Type::Map(value_type), Json::Object(members)) => self.block(members, |encoder, _, (key, value)| {
+                encoder.spend(key.len())?;
+                encoder.put_bytes(key.as_bytes());
+                encoder.value(*value_type, value, depth + 1).map_err(|fault| fault.in_field(key))
+            }),
+            (scalar, _) => {
+                if let Type::Fixed(fixed) = scalar {
+                    self.spend(fixed.size)?;
+                }
+                self.scalar(scalar, json).ok_or_else(|| mismatch(&expectation(scalar), json))
+            }
+        }
+    }
+
+    fn record(&mut self, record: &Record, members: &[(String, Json)], depth: usize) -> Result<(), Fault> {
+        self.spend(record.fields.len() + members.len())?;
+        let mut values = vec![None; record.fields.len()];
+        for (key, value) in members {
+            let unknown = || Fault::new(format!("{} has no such field", record.named.name)).in_field(key);
+            values[*record.positions.get(key).ok_or_else(unknown)?] = Some(value);
+        }
+        let mut fields = record.fields.iter().zip(values);
+        fields
+            .try_for_each(|(field, value)| self.field(field, value, depth).map_err(|fault| fault.in_field(&field.name)))
+    }
+
+    fn field(&mut self, field: &Field, value: Option<&Json>, depth: usize) -> Result<(), Fault> {
+        let Some(default) = field.default.as_ref().filter(|_| value.is_none()) else {
+            let value = value.ok_or_else(|| Fault::new("the field is missing, and has no default"))?;
+            return self.value(field.type_id, value, depth);
+        };
+        let written = match &self.types[field.type_id] {
+            // A default belongs to the first branch that it fits, and never names one.
+            Type::Union(union) => {
+                self.first_fit(union, (0..union.branches.len()).map(|at| (at, default)), default, depth)
+            }
+            _ => self.value(field.type_id, default, depth),
+        };
+        written.map_err(|mut fault| {
+            const CONTEXT: &str = "the field is missing, and its default cannot be used: ";
+            if !fault.problem.starts_with(CONTEXT) {
+                fault.problem.insert_str(0, CONTEXT);
+            }
+            fault
+        })
+    }
+
+    fn block<T>(&mut self, items: &[T], put: impl Fn(&mut Self, usize, &T) -> Result<(), Fault>) -> Result<(), Fault> {
+        if !items.is_empty() {
+            self.put_long(items.len() as i64);
+        }
+        items.iter().enumerate().try_for_each(|(position, item)| put(self, position, item))?;
+        self.put_long(0);
+        Ok(())
+    }
+
+    fn union(&mut self, union: &Union, json: &Json, depth: usize) -> Result<(), Fault> {
+        let named = match json.as_object() {
+            Some([(key, value)]) => {
+                self.spend(key.len())?;
+                union.positions.get(&Name::new(key, &Arc::default())).map(|position| (*position, value))
+            }
+            _ => None,
+        };
+        // The branches are ranked only if the named one does not fit.
+        let types = self.types;
+        let ranked = std::iter::once_with(|| {
+            let rank = |(position, branch): (usize, &TypeId)| Some((rank(&types[*branch], json)?, position));
+            let mut ranked: Vec<_> = union.branches.iter().enumerate().filter_map(rank).collect();
+            ranked.sort_unstable();
+            ranked.into_iter().map(|(_, position)| (position, json))
+        });
+        self.first_fit(union, named.into_iter().chain(ranked.flatten()), json, depth)
+    }
+
+    /// Writes the first of `choices`, positions of branches with their values, that fits. Otherwise the error is the one
+    /// that came furthest into `json`.
+    fn first_fit<'j>(
+        &mut self,
+        union: &Union,
+        choices: impl Iterator<Item = (usize, &'j Json)>,
+        json: &Json,
+        depth: usize,
+    ) -> Result<(), Fault> {
+        // Ranking a branch is much less work than trying it.
+        self.spend(union.branches.len() / MISMATCH_STEPS)?;
+        let start = self.payload.len();
+        let mut furthest: Option<Fault> = None;
+        for (position, value) in choices {
+            self.put_long(position as i64);
+            let Err(fault) = self.value(union.branches[position], value, depth) else { return Ok(()) };
+            self.payload.truncate(start);
+            self.spend(MISMATCH_STEPS)?;
+            if furthest.as_ref().is_none_or(|furthest| fault.steps.len() > furthest.steps.len()) {
+                furthest = Some(fault);
+            }
+        }
+        Err(furthest.unwrap_or_else(|| {
+            let branches = some_of(union.branches.iter().map(|branch| self.types[*branch].to_string()));
+            mismatch(&format!("one of [{branches}]"), json)
+        }))
+    }
+
+    /// Writes a value that contains no others. `None` if it does not fit.
+    fn scalar(&mut self, scalar: &Type, json: &Json) -> Option<()> {
+        match (scalar, json) {
+            (Type::Null, Json::Null) => {}
+            (Type::Boolean, Json::Bool(value)) => self.payload.push(u8::from(*value)),
+            (Type::Int(logical), _) => self.put_long(i32::try_from(integer(json, *logical)?).ok()?.into()),
+            (Type::Long(logical), _) => self.put_long(integer(json, *logical)?),
+            (Type::Float, _) => self.payload.extend(float::<f32>(json)?.to_le_bytes()),
+            (Type::Double, _) => self.payload.extend(float::<f64>(json)?.to_le_bytes()),
+            (Type::String, Json::String(text)) => self.put_bytes(text.as_bytes()),
+            (Type::Bytes(logical), _) => self.put_bytes(&bytes(json, *logical, None)?),
+            (Type::Fixed(fixed), _) => self.payload.extend(bytes(json, fixed.logical, Some(fixed.size))?),
+            (Type::Enum(enumeration), Json::String(symbol)) => {
+                self.put_long(*enumeration.positions.get(symbol)? as i64)
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn put_bytes(&mut self, bytes: &[u8]) {
+        self.put_long(bytes.len() as i64);
+        self.payload.extend_from_slice(bytes);
+    }
+
+    fn put_long(&mut self, value: i64) {
+        prost::encoding::encode_varint(((value << 1) ^ (value >> 63)).cast_unsigned(), &mut self.payload);
+    }
+
+    /// Once the steps are used up, every call fails, so that no other branch is tried.
+    fn spend(&mut self, steps: usize) -> Result<(), Fault> {
+        self.steps_left = if self.payload.len() > JSON_BYTES_MAX { 0 } else { self.steps_left.saturating_sub(steps) };
+        if self.steps_left == 0 { Err(Fault::new("the value is too large or too complex to encode")) } else { Ok(()) }
+    }
+}
+
+/// The order in which a branch is tried for `json`, lowest first. `None` if it takes no JSON of that kind.
+fn rank(branch: &Type, json: &Json) -> Option<u8> {
+    let logical = match branch {
+        Type::Int(logical) | Type::Long(logical) | Type::Bytes(logical) => *logical,
+        Type::Fixed(fixed) => fixed.logical,
+        _ => None,
+    };
+    match (json, branch, logical) {
+        (Json::Null, Type::Null, _) | (Json::Bool(_), Type::Boolean, _) | (Json::Array(_), Type::Array(_), _) => {
+            Some(0)
+        }
+        (Json::Object(members), Type::Record(record), _) => {
+            Some(if members.len() == record.fields.len() { 0 } else { 2 })
+        }
+        (Json::Object(_), Type::Map(_), _) => Some(1),
+        (Json::Number(number), _, _) => rank_for_number(branch, logical, number),
+        (Json::String(_), Type::Enum(_), _) => Some(0),
+        (Json::String(_), Type::String, _) => Some(1),
+        (Json::String(_), Type::Int(_) | Type::Long(_), Some(_)) | (Json::String(_), _, Some(Logical::Uuid)) => Some(2),
+        (Json::String(text), Type::Float | Type::Double, _) if is_not_finite(text) => Some(2),
+        (Json::String(_), Type::Bytes(_) | Type::Fixed(_), _) => Some(if logical.is_none() { 3 } else { 4 }),
+        _ => None,
+    }
+}
+
+fn rank_for_number(branch: &Type, logical: Option<Logical>, number: &str) -> Option<u8> {
+    let is_shown_as_integer =
+        || number.parse().is_ok_and(|value| logical.and_then(|logical| logical.show_integer(value)).is_none());
+    let has_scale = |scale: u32| {
+        let mut backwards = number.bytes().rev().take(DECIMAL_BYTES_MAX).enumerate();
+        match backwards.find(|(_, byte)| matches!(byte, b'.' | b'e' | b'E')) {
+            Some((fraction_digits, byte)) => byte == b'.' && fraction_digits == scale as usize,
+            None => scale == 0,
+        }
+    };
+    match (branch, logical) {
+        (Type::Int(_) | Type::Long(_), _) => Some(if is_shown_as_integer() { 0 } else { 4 }),
+        (_, Some(Logical::Decimal { scale, .. })) => Some(if has_scale(scale) { 1 } else { 4 }),
+        (Type::Double, _) => Some(2),
+        (Type::Float, _) => Some(3),
+        _ => None,
+    }
+}
+
+fn integer(json: &Json, logical: Option<Logical>) -> Option<i64> {
+    match json {
+        Json::Number(number) => number.parse().ok().or_else(|| unscaled(number, 0)?.try_into().ok()),
+        Json::String(text) => logical?.parse_integer(text),
+        _ => None,
+    }
+}
+
+fn float<T: std::str::FromStr + Into<f64> + Copy>(json: &Json) -> Option<T> {
+    match json {
+        Json::Number(number) => number.parse().ok().filter(|value: &T| (*value).into().is_finite()),
+        Json::String(text) if is_not_finite(text) => text.parse().ok(),
+        _ => None,
+    }
+}
+
+fn is_not_finite(text: &str) -> bool {
+    matches!(text, "NaN" | "Infinity" | "-Infinity")
+}
+
+fn bytes(json: &Json, logical: Option<Logical>, size: Option<usize>) -> Option<Vec<u8>> {
+    let plain = || json.as_str()?.chars().map(|character| u8::try_from(character).ok()).collect();
+    let bytes = logical.and_then(|logical| logical.parse_bytes(json, size)).or_else(plain)?;
+    size.is_none_or(|size| size == bytes.len()).then_some(bytes)
+}
+
+fn expectation(expected: &Type) -> String {
+    match expected {
+        Type::Int(Some(logical)) | Type::Long(Some(logical)) | Type::Bytes(Some(logical)) => logical.example(),
+        Type::Bytes(None) => "bytes, as a string of characters up to \\u00ff".to_owned(),
+        Type::Fixed(fixed) => match fixed.logical {
+            Some(logical) => logical.example(),
+            None => format!("{} bytes, as a string of characters up to \\u00ff", fixed.size),
+        },
+        Type::Enum(enumeration) => format!("one of the symbols {}", some_of(enumeration.symbols.iter())),
+        _ => expected.to_string(),
+    }
+}
+
+fn mismatch(expected: &str, json: &Json) -> Fault {
+    let found = match json {
+        Json::Null | Json::Bool(_) => json.to_string(),
+        Json::Number(number) => excerpt(number),
+        Json::String(text) => Json::String(excerpt(text)).to_string(),
+        Json::Array(_) => "an array".to_owned(),
+        Json::Object(_) => "an object".to_owned(),
+    };
+    Fault::new(format!("expected {expected}, found {found}"))
+}

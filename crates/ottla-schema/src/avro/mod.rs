@@ -1,0 +1,139 @@
+//! Apache Avro.
+//!
+//! - `parse.rs` turns a schema's JSON into the graph of `types.rs`; `spelling.rs` decides which spellings are equal.
+//! - `compatibility.rs` compares a reader with a writer.
+//! - `decode.rs` and `encode.rs` convert records, and `logical.rs` the dates, decimals and UUIDs in them.
+//!
+//! The crate apache-avro (0.23) only checks this module in tests, because a guard for it would have to parse and decode
+//! first. Its parser rejects schemas that registries hold (the type `error`, a default of the wrong type, a hyphen in a
+//! namespace), takes exponential time for nested defaults, and copies a record for each of its aliases. Its decoder
+//! allocates a tree of values, which is too slow for a produce request, and its limits are global to the process.
+
+mod compatibility;
+mod decode;
+mod encode;
+#[cfg(test)]
+mod generator;
+mod logical;
+mod parse;
+mod spelling;
+#[cfg(test)]
+mod tests;
+mod types;
+
+use self::parse::Parser;
+use self::types::{TypeId, Types};
+use crate::json_value::Json;
+use crate::limits::TEXT_BYTES_MAX;
+use crate::{Error, Incompatibility};
+
+/// An Avro schema with the types that it imports.
+#[derive(Debug)]
+pub(crate) struct Schema {
+    types: Types,
+    root: TypeId,
+    text: String,
+    normalized_text: String,
+    identity: String,
+}
+
+impl Schema {
+    /// Parses `text`, which can use every named type that `imports` define.
+    pub(crate) fn parse(text: &str, imports: &[(String, String)]) -> Result<Schema, Error> {
+        let mut parser = Parser::default();
+        for (name, text) in imports {
+            let parsed = spelling::read(text).and_then(|mut json| parser.parse(&mut json));
+            parsed.map_err(|error| Error(format!("in the reference {name}: {error}")))?;
+        }
+        let mut json = spelling::read(text)?;
+        let text = json.to_string();
+        let root = parser.parse(&mut json)?;
+        let normalized_text = json.sorted().to_string();
+        if normalized_text.len() > TEXT_BYTES_MAX {
+            return Err(Error(format!("the normalized schema has more than {TEXT_BYTES_MAX} bytes")));
+        }
+        Ok(Schema { types: parser.finish(), root, text, normalized_text, identity: json.canonical().to_string() })
+    }
+
+    /// The schema as it was written, without whitespace and comments, and with `"int"` for `{"type":"int"}`.
+    pub(crate) fn text(&self) -> String {
+        self.text.clone()
+    }
+
+    /// The text with sorted keys and aliases, and with each name in its shortest form.
+    pub(crate) fn normalized_text(&self) -> String {
+        self.normalized_text.clone()
+    }
+
+    /// The normalized text with one spelling for each number.
+    pub(crate) fn identity(&self) -> String {
+        self.identity.clone()
+    }
+
+    pub(crate) fn check_reads(&self, writer: &Schema) -> Vec<Incompatibility> {
+        compatibility::check(self, writer)
+    }
+
+    pub(crate) fn decode(&self, payload: &[u8]) -> Result<String, Error> {
+        decode::to_json(self, payload)
+    }
+
+    pub(crate) fn validate(&self, payload: &[u8]) -> Result<(), Error> {
+        decode::validate(self, payload)
+    }
+
+    pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>, Error> {
+        encode::from_json(self, &Json::parse(json)?, json.len())
+    }
+
+    /// The first part of every path: the name of the outermost type, if it has one.
+    fn root_name(&self) -> &str {
+        self.types[self.root].named().map_or("", |named| &named.name.simple)
+    }
+}
+
+/// A problem on its way out of nested values. It collects its path on the way, so that success costs nothing.
+#[derive(Debug)]
+struct Fault {
+    /// The steps to the place, innermost first, such as `.zip` and `[3]`.
+    steps: Vec<String>,
+    problem: String,
+}
+
+impl Fault {
+    fn new(problem: impl Into<String>) -> Fault {
+        Fault { steps: Vec::new(), problem: problem.into() }
+    }
+
+    fn in_field(mut self, name: &str) -> Fault {
+        self.steps.push(format!(".{}", excerpt(name)));
+        self
+    }
+
+    fn in_item(mut self, position: usize) -> Fault {
+        self.steps.push(format!("[{position}]"));
+        self
+    }
+
+    fn into_error(self, root_name: &str) -> Error {
+        let path: String = [root_name].into_iter().chain(self.steps.iter().rev().map(String::as_str)).collect();
+        match path.trim_start_matches('.') {
+            "" => Error(self.problem),
+            path => Error(format!("{path}: {}", self.problem)),
+        }
+    }
+}
+
+/// The beginning of a user's text, for a message.
+fn excerpt(text: &str) -> String {
+    match text.char_indices().nth(100) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// The first few of `words`, for a message.
+fn some_of(mut words: impl Iterator<Item = impl AsRef<str>>) -> String {
+    let first: Vec<String> = words.by_ref().take(8).map(|word| excerpt(word.as_ref())).collect();
+    first.join(", ") + if words.next().is_some() { ", ..." } else { "" }
+}

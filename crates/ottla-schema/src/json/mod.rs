@@ -1,0 +1,109 @@
+//! JSON Schema, drafts 4 to 2020-12.
+//!
+//! - `parse.rs` turns the documents into a [`Graph`] (`graph.rs`), with the help of `keywords.rs` and `uri.rs`.
+//! - `compatibility/` compares two graphs, and `instance.rs` compares a value with one.
+//! - `types.rs` and `number.rs` have the arithmetic of types and numbers.
+//!
+//! No regular expression is ever run, and `format` is only an annotation.
+
+mod compatibility;
+mod graph;
+mod instance;
+mod keywords;
+mod number;
+mod parse;
+#[cfg(test)]
+mod tests;
+mod types;
+mod uri;
+
+use serde::de::IgnoredAny;
+
+use self::graph::Graph;
+use crate::json_value::Json;
+use crate::limits::JSON_BYTES_MAX;
+use crate::{Error, Incompatibility};
+
+/// The most characters of a user's name or value that a message repeats.
+const EXCERPT_CHARS_MAX: usize = 200;
+
+#[derive(Debug)]
+pub(crate) struct Schema {
+    document: Json,
+    graph: Graph,
+}
+
+impl Schema {
+    pub(crate) fn parse(text: &str, imports: &[(String, String)]) -> Result<Schema, Error> {
+        let document = Json::parse(text)?;
+        let mut parsed = Vec::new();
+        for (name, text) in imports {
+            let import = Json::parse(text.trim_start_matches('\u{feff}'));
+            let import = import.map_err(|error| Error(format!("{}: {error}", excerpt(name))))?;
+            parsed.push((name.as_str(), import.canonical()));
+        }
+        let graph = parse::graph(&document.canonical(), &parsed)?;
+        Ok(Schema { document, graph })
+    }
+
+    pub(crate) fn text(&self) -> String {
+        self.document.to_string()
+    }
+
+    pub(crate) fn normalized_text(&self) -> String {
+        self.document.sorted().to_string()
+    }
+
+    pub(crate) fn identity(&self) -> String {
+        self.document.canonical().to_string()
+    }
+
+    pub(crate) fn check_reads(&self, writer: &Schema) -> Vec<Incompatibility> {
+        compatibility::check(&self.graph, &writer.graph)
+    }
+
+    pub(crate) fn decode(&self, payload: &[u8]) -> Result<String, Error> {
+        if payload.len() > JSON_BYTES_MAX {
+            return Err(Error(format!("the JSON has {} bytes, and the limit is {JSON_BYTES_MAX}", payload.len())));
+        }
+        json_text(payload).map(without_whitespace)
+    }
+
+    pub(crate) fn validate(&self, payload: &[u8]) -> Result<(), Error> {
+        json_text(payload).map(drop)
+    }
+
+    /// Rejects `json` only if it certainly violates the schema.
+    pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>, Error> {
+        instance::check_plainly(&self.graph, &Json::parse(json)?.canonical())?;
+        Ok(without_whitespace(json).into_bytes())
+    }
+}
+
+/// Checks that `payload` is JSON. serde_json skips a value without recursion, so any depth is safe.
+fn json_text(payload: &[u8]) -> Result<&str, Error> {
+    let text = str::from_utf8(payload).map_err(|error| Error(format!("invalid JSON: {error}")))?;
+    serde_json::from_str::<IgnoredAny>(text).map_err(|error| Error(format!("invalid JSON: {error}")))?;
+    Ok(text)
+}
+
+/// Puts valid JSON on one line, and changes nothing else.
+fn without_whitespace(json: &str) -> String {
+    let mut is_quoted = false;
+    let mut is_escaped = false;
+    let mut text = json.to_owned();
+    text.retain(|character| {
+        is_quoted ^= character == '"' && !is_escaped;
+        is_escaped = character == '\\' && !is_escaped;
+        is_quoted || !character.is_ascii_whitespace()
+    });
+    text
+}
+
+/// The beginning of `text`, for a message.
+fn excerpt(text: &str) -> String {
+    match text.char_indices().nth(EXCERPT_CHARS_MAX) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_owned(),
+    }
+}

@@ -1,0 +1,199 @@
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use serde_json::{Value, json};
+
+use super::Schema;
+use crate::limits::DEPTH_MAX;
+
+fn parse(schema: &Value, imports: &[(&str, Value)]) -> Result<Schema, String> {
+    let imports: Vec<_> = imports.iter().map(|(name, import)| ((*name).to_owned(), import.to_string())).collect();
+    Schema::parse(&schema.to_string(), &imports).map_err(|error| error.0)
+}
+
+/// Checks that the references in `schema` lead to a subschema that accepts only null.
+#[track_caller]
+fn resolves(schema: Value, imports: &[(&str, Value)]) {
+    let schema = parse(&schema, imports).unwrap();
+    assert!(schema.encode("null").is_ok());
+    assert!(schema.encode("1").is_err());
+}
+
+#[test]
+fn texts_and_identity_are_pinned() {
+    let text = "{ \"type\": \"object\",\r\n \"title\": \"\\u00e9\", \"required\": [\"b\", \"a\"], \"maximum\": 1.50 }";
+    let schema = Schema::parse(text, &[]).unwrap();
+    assert_eq!(schema.text(), r#"{"type":"object","title":"é","required":["b","a"],"maximum":1.50}"#);
+    assert_eq!(schema.normalized_text(), r#"{"maximum":1.50,"required":["b","a"],"title":"é","type":"object"}"#);
+    // The hash of this text is stored.
+    assert_eq!(schema.identity(), r#"{"maximum":15e-1,"required":["b","a"],"title":"é","type":"object"}"#);
+}
+
+#[test]
+fn keywords_of_the_wrong_type_are_rejected() {
+    let draft = |name: &str| format!("http://json-schema.org/{name}/schema#");
+    for (schema, expected) in [
+        (json!("string"), "# must be a schema"),
+        (json!({"type": "record"}), "#/type must be null, boolean"),
+        (json!({"properties": {"a": {"required": true}}}), "#/properties/a/required must be an array of"),
+        (json!({"properties": []}), "#/properties must be an object"),
+        (json!({"anyOf": [{}, 1]}), "#/anyOf/1 must be a schema"),
+        (json!({"oneOf": []}), "#/oneOf must be an array of at least one"),
+        (json!({"if": {}, "then": 1}), "#/then must be a schema"),
+        (json!({"$defs": {"a": {"minLength": -1}}}), "#/$defs/a/minLength must be an integer"),
+        (json!({"minimum": "1"}), "#/minimum must be a number"),
+        (json!({"multipleOf": 0}), "#/multipleOf must be a number above 0"),
+        (json!({"$ref": 1}), "#/$ref must be a string"),
+        (json!({"$schema": draft("draft-04"), "exclusiveMinimum": 1}), "#/exclusiveMinimum must be true or false"),
+        (json!({"$schema": draft("draft-07"), "exclusiveMinimum": true}), "#/exclusiveMinimum must be a number"),
+    ] {
+        let error = parse(&schema, &[]).unwrap_err();
+        assert!(error.starts_with(expected), "{error}");
+    }
+    assert!(parse(&json!({}), &[("a.json", json!({"enum": 1}))]).unwrap_err().starts_with("a.json#/enum must be"));
+}
+
+#[test]
+fn data_and_unknown_keywords_are_no_schemas() {
+    let data = json!({"$ref": "nowhere", "type": 1});
+    assert!(parse(&json!({"default": data, "const": data, "x-own": data, "properties": {"$ref": {}}}), &[]).is_ok());
+}
+
+#[test]
+fn references_resolve_within_the_document() {
+    let only_null = json!({"type": "null"});
+    resolves(json!({"$ref": "#/definitions/a~1b%20c", "definitions": {"a/b c": only_null}}), &[]);
+    resolves(json!({"$ref": "#/components/0", "components": [{"$ref": "#/components/1"}, only_null]}), &[]);
+    resolves(json!({"$ref": "#a", "$defs": {"x": {"$anchor": "a", "type": "null"}}}), &[]);
+    resolves(json!({"$ref": "#a", "definitions": {"x": {"$id": "#a", "type": "null"}}}), &[]);
+    let four = "http://json-schema.org/draft-04/schema#";
+    resolves(json!({"$schema": four, "$ref": "#a", "definitions": {"x": {"id": "#a", "type": "null"}}}), &[]);
+    let inner = json!({"$id": "b/inner", "$ref": "#/$defs/x", "$defs": {"x": only_null}});
+    resolves(json!({"$id": "https://example.com/a/outer", "$ref": "/a/b/inner", "$defs": {"x": inner}}), &[]);
+}
+
+#[test]
+fn references_resolve_to_imports() {
+    let only_null = json!({"type": "null"});
+    let base = "https://example.com/order.json";
+    resolves(json!({"$id": base, "$ref": "a.json"}), &[("a.json", only_null.clone())]);
+    resolves(json!({"$id": base, "$ref": "a.json"}), &[("https://example.com/a.json", only_null.clone())]);
+    let named = json!({"$id": "urn:a", "$defs": {"x": {"$anchor": "x", "type": "null"}}});
+    resolves(json!({"$ref": "urn:a#/$defs/x"}), &[("a.json", named.clone())]);
+    resolves(json!({"$ref": "a.json#x"}), &[("a.json", named)]);
+    let two_versions = [("a", only_null), ("b", json!({"$ref": "a"})), ("a", json!(true))];
+    resolves(json!({"allOf": [{"$ref": "a"}, {"$ref": "b"}]}), &two_versions);
+}
+
+#[test]
+fn dangling_and_circular_references_are_rejected() {
+    for (schema, expected) in [
+        (json!({"$ref": "https://example.invalid/a.json"}), "nor the name of a reference"),
+        (json!({"$ref": "Cargo.toml"}), "nor the name of a reference"),
+        (json!({"$ref": "#/$defs/a"}), "points to nothing"),
+        (json!({"$ref": "#a"}), "names no anchor"),
+        (json!({"$ref": "#"}), "leads back to itself"),
+        (json!({"$defs": {"a": {"$ref": "#/$defs/b"}, "b": {"anyOf": [{"$ref": "#/$defs/a"}]}}}), "leads back"),
+    ] {
+        let error = parse(&schema, &[]).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn size_and_depth_are_bounded() {
+    let nested = |depth| r#"{"not":"#.repeat(depth) + "true" + &"}".repeat(depth);
+    assert!(Schema::parse(&nested(DEPTH_MAX), &[]).is_ok());
+    assert!(Schema::parse(&nested(DEPTH_MAX + 1), &[]).is_err());
+    assert!(parse(&json!({"allOf": vec![true; 100_000]}), &[]).unwrap_err().contains("subschemas"));
+    assert!(parse(&json!({"$id": "a".repeat(2000)}), &[]).unwrap_err().contains("is longer than"));
+}
+
+#[test]
+fn records_keep_their_numbers_and_order() {
+    let schema = parse(&json!({}), &[]).unwrap();
+    let spaced = "{\"z\": [1.50, 12345678901234567890123],\r\n \"a \\\" b\\\\\": \" \"}\n";
+    let compact = r#"{"z":[1.50,12345678901234567890123],"a \" b\\":" "}"#;
+    assert_eq!(schema.decode(spaced.as_bytes()).unwrap(), compact);
+    assert_eq!(schema.encode(spaced).unwrap(), compact.as_bytes());
+    for payload in [&b""[..], b"{} {}", b"\"\xff\"", &[b'['; 100_000]] {
+        assert!(schema.validate(payload).is_err() && schema.decode(payload).is_err());
+    }
+}
+
+#[test]
+fn encode_rejects_plain_violations() {
+    let tags = json!({"items": {"anyOf": [{"enum": [1]}, {"type": "string", "maxLength": 1, "pattern": "x"}]}});
+    let schema = json!({
+        "properties": {"id": {"type": "integer", "minimum": 1}, "tags": tags},
+        "patternProperties": {"^x-": {}},
+        "required": ["id"],
+        "additionalProperties": false,
+    });
+    let schema = parse(&schema, &[]).unwrap();
+    assert!(schema.encode(r#"{"id": 1.0, "tags": [1e0, "é"], "x-a": 1}"#).is_ok());
+    for (json, expected) in [
+        (r#"{}"#, "$: the required property id is missing"),
+        (r#"{"id": 1.5}"#, "$.id: expected integer, found number"),
+        (r#"{"id": 0}"#, "$.id: minimum is 1, found 0"),
+        (r#"{"id": 1, "other": 1}"#, "$: the property other is not allowed"),
+        (r#"{"id": 1, "tags": [1, "ab"]}"#, "$.tags[1]: the value matches no branch of anyOf or oneOf"),
+    ] {
+        assert_eq!(schema.encode(json).unwrap_err().0, expected);
+    }
+}
+
+/// Small values, so that schemas often accept them.
+pub(super) fn values() -> impl Strategy<Value = Value> {
+    let leaves = prop::sample::select(vec![json!(null), json!(0), json!(2), json!(1.5), json!(""), json!("é\"\n")]);
+    leaves.prop_recursive(2, 6, 2, |inner| {
+        prop_oneof![
+            prop::collection::vec(inner.clone(), 0..3).prop_map(Value::from),
+            prop::collection::btree_map(names(), inner, 0..3).prop_map(|members| json!(members)),
+        ]
+    })
+}
+
+pub(super) fn schemas() -> impl Strategy<Value = Value> {
+    let types = prop::sample::subsequence(vec!["null", "integer", "number", "string", "array", "object"], 1..4);
+    let bounds = prop::sample::select(vec!["minimum", "exclusiveMaximum", "maxLength", "minItems", "maxProperties"]);
+    let leaves = prop_oneof![
+        types.prop_map(|types| json!({"type": types})),
+        prop::collection::vec(values(), 1..3).prop_map(|values| json!({"enum": values})),
+        (bounds, 0..3).prop_map(|(bound, limit)| json!({bound: limit})),
+        names().prop_map(|name| json!({"required": [name]})),
+        Just(json!({"additionalProperties": false})),
+    ];
+    leaves.prop_recursive(3, 12, 3, |inner| {
+        let one = prop::sample::select(vec!["items", "additionalProperties", "not"]);
+        let many = prop::sample::select(vec!["allOf", "anyOf", "prefixItems"]);
+        let keyed = prop::sample::select(vec!["properties", "properties", "patternProperties"]);
+        let keywords = prop_oneof![
+            (one, inner.clone()),
+            (many, prop::collection::vec(inner.clone(), 1..3).prop_map(Value::from)),
+            (keyed, prop::collection::btree_map(names(), inner.clone(), 1..3).prop_map(|members| json!(members))),
+        ];
+        (inner, keywords).prop_map(|(mut schema, (keyword, value))| {
+            schema[keyword] = value;
+            schema
+        })
+    })
+}
+
+fn names() -> impl Strategy<Value = &'static str> {
+    prop::sample::select(vec!["a", "b", "^a"])
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(44), failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn returned_texts_keep_the_identity(schema in schemas(), number in "-?[1-9][0-9]{0,24}(\\.[0-9]{1,3})?(e-?[0-9])?", title: String) {
+        let text = format!("{{\"title\": {}, \"default\": {number}, \"allOf\": [{schema:#}]}}", json!(title));
+        let schema = Schema::parse(&text, &[]).unwrap();
+        for text in [schema.text(), schema.normalized_text()] {
+            let again = Schema::parse(&text, &[]).unwrap();
+            prop_assert_eq!(again.identity(), schema.identity());
+            prop_assert_eq!(again.text(), text);
+        }
+    }
+}

@@ -1,0 +1,22 @@
+//! The three schema languages of the registry.
+//!
+//! - `schema.rs`: [`Schema`], a parsed schema of any format, with its texts, its compatibility and its records as JSON.
+//! - `avro/`, `protobuf/`, `json/`: one format each.
+//! - [`wire`]: the id by which a record names its schema. [`limits`]: the bounds on schemas and records.
+//!
+//! **Architecture invariant:** schemas and records come from users. Whatever they hold, a function returns within the
+//! [`limits`] of time, stack and memory, does not panic, and opens no file or URL. The crate knows no subject.
+
+// The fuzz targets name this crate as its users do.
+#[cfg(test)]
+extern crate self as ottla_schema;
+
+mod avro;
+mod json;
+mod json_value;
+pub mod limits;
+mod protobuf;
+mod schema;
+pub mod wire;
+
+pub use schema::{Error, Incompatibility, Schema};

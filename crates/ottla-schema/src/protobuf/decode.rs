@@ -1,0 +1,242 @@
+//! Converts an encoded message to proto3's JSON, with the field names of the `.proto` file, in the order of the numbers.
+//!
+//! The JSON is for people, so it shows what the mapping would reject: an `Any` of an unknown type has its bytes in
+//! `@bytes`, and a well-known type with a value out of range is an object of its fields. Unknown fields are left out.
+
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use prost::encoding::WireType;
+use prost_reflect::prost_types::field_descriptor_proto::Type;
+use prost_reflect::{DescriptorPool, DynamicMessage};
+
+use super::encoding::{Fault, Raw, check_depth, take_field};
+use super::types::{Field, Label, Message, Types};
+use crate::limits::JSON_BYTES_MAX;
+
+pub(super) fn decode(types: &Types, message: &Message, bytes: &[u8]) -> Result<String, Fault> {
+    let mut decoder = Decoder { types, out: String::new() };
+    decoder.message(message, bytes, 0)?;
+    decoder.check_size()?;
+    Ok(decoder.out)
+}
+
+struct Decoder<'a> {
+    types: &'a Types,
+    out: String,
+}
+
+/// The occurrences of the known fields of a message, by number.
+type Occurrences<'a> = BTreeMap<u32, (&'a Field, Vec<Raw<'a>>)>;
+
+impl Decoder<'_> {
+    fn message(&mut self, message: &Message, bytes: &[u8], depth: usize) -> Result<(), Fault> {
+        check_depth(depth)?;
+        if let Some(json) = well_known(message, bytes) {
+            self.out.push_str(&json);
+            return Ok(());
+        }
+        let fields = occurrences(message, bytes)?;
+        self.out.push('{');
+        match (last_bytes(&fields, 1), last_bytes(&fields, 2)) {
+            (url, value) if message.is_any() && !fields.is_empty() => self.any(url, value, depth)?,
+            _ => self.fields(&fields, depth)?,
+        }
+        self.out.push('}');
+        Ok(())
+    }
+
+    fn any(&mut self, url: &[u8], value: &[u8], depth: usize) -> Result<(), Fault> {
+        let url = String::from_utf8_lossy(url);
+        self.key("@type");
+        self.string(&url);
+        let start = self.out.len();
+        let decoded = self.types.of_url(&url).map(|message| {
+            if message.is_any() || message.has_own_json() {
+                self.key("value");
+                return self.message(message, value, depth + 1);
+            }
+            self.fields(&occurrences(message, value)?, depth + 1)
+        });
+        if !matches!(decoded, Some(Ok(()))) {
+            // Going on after the limit would let each of many values write up to it again.
+            self.check_size()?;
+            self.out.truncate(start);
+            self.key("@bytes");
+            self.string(&STANDARD.encode(value));
+        }
+        Ok(())
+    }
+
+    fn fields(&mut self, fields: &Occurrences<'_>, depth: usize) -> Result<(), Fault> {
+        for (field, raws) in fields.values() {
+            self.key(&field.name);
+            let written = match self.types.map_of(field) {
+                Some((key, value)) => self.map(field, key, value, raws, depth),
+                None if field.label == Label::Repeated => self.list(field, raws, depth),
+                None => self.singular(field, raws, depth),
+            };
+            written.map_err(|fault| fault.in_field(&field.name))?;
+        }
+        Ok(())
+    }
+
+    fn list(&mut self, field: &Field, raws: &[Raw<'_>], depth: usize) -> Result<(), Fault> {
+        self.out.push('[');
+        for raw in raws {
+            field.unpack(*raw, |raw| {
+                self.comma();
+                self.value(field, raw, depth)
+            })?;
+        }
+        self.out.push(']');
+        Ok(())
+    }
+
+    /// Writes the entries by key. The last entry with a key counts.
+    fn map(&mut self, field: &Field, key: &Field, value: &Field, raws: &[Raw<'_>], depth: usize) -> Result<(), Fault> {
+        let mut entries = BTreeMap::new();
+        for raw in raws {
+            field.unpack(*raw, |raw| {
+                let mut parts = occurrences(&self.types.messages[field.target], contents(raw))?;
+                let mut take = |field: &Field| parts.remove(&field.number).map(|(_, raws)| raws).unwrap_or_default();
+                entries.insert(plain(key.kind, last(key, &take(key))?), take(value));
+                Ok(())
+            })?;
+        }
+        self.out.push('{');
+        for (key, raws) in entries {
+            self.key(&key);
+            self.singular(value, &raws, depth + 1).map_err(|fault| fault.in_element(&key))?;
+        }
+        self.out.push('}');
+        Ok(())
+    }
+
+    /// Writes a field that is not repeated. Several occurrences of a message are merged; otherwise the last counts.
+    fn singular(&mut self, field: &Field, raws: &[Raw<'_>], depth: usize) -> Result<(), Fault> {
+        let last = last(field, raws)?;
+        if raws.len() > 1 && matches!(field.kind, Type::Message | Type::Group) {
+            let merged: Vec<u8> = raws.iter().flat_map(|raw| contents(*raw)).copied().collect();
+            return self.value(field, Raw::Bytes(&merged), depth);
+        }
+        self.value(field, last, depth)
+    }
+
+    fn value(&mut self, field: &Field, raw: Raw<'_>, depth: usize) -> Result<(), Fault> {
+        match field.kind {
+            Type::Message | Type::Group => {
+                self.message(&self.types.messages[field.target], contents(raw), depth + 1)?
+            }
+            Type::Enum => match (&self.types.enums[field.target], bits(raw) as i32) {
+                (enumeration, 0) if enumeration.is_null() => self.out.push_str("null"),
+                (enumeration, number) => match enumeration.names.get(&number) {
+                    Some(name) => self.string(name),
+                    None => self.out.push_str(&number.to_string()),
+                },
+            },
+            // JSON's numbers lose the precision of 64 bits in many parsers.
+            Type::Int64 | Type::Uint64 | Type::Sint64 | Type::Fixed64 | Type::Sfixed64 | Type::String | Type::Bytes => {
+                self.string(&plain(field.kind, raw));
+            }
+            _ => match plain(field.kind, raw).as_str() {
+                "NaN" => self.string("NaN"),
+                "inf" => self.string("Infinity"),
+                "-inf" => self.string("-Infinity"),
+                other => self.out.push_str(other),
+            },
+        }
+        self.check_size()
+    }
+
+    fn key(&mut self, key: &str) {
+        self.comma();
+        self.string(key);
+        self.out.push(':');
+    }
+
+    fn comma(&mut self) {
+        if !self.out.ends_with(['{', '[']) {
+            self.out.push(',');
+        }
+    }
+
+    fn string(&mut self, text: &str) {
+        self.out.push_str(&serde_json::to_string(text).expect("every string has a JSON form"));
+    }
+
+    fn check_size(&self) -> Result<(), Fault> {
+        if self.out.len() <= JSON_BYTES_MAX {
+            return Ok(());
+        }
+        Err(Fault::new(format!("the JSON has more than {JSON_BYTES_MAX} bytes")))
+    }
+}
+
+/// The JSON of a well-known type that has a form of its own, if its value is in range.
+fn well_known(message: &Message, bytes: &[u8]) -> Option<String> {
+    let descriptor =
+        message.has_own_json().then(|| DescriptorPool::global().get_message_by_name(&message.full_name))?;
+    serde_json::to_string(&DynamicMessage::decode(descriptor?, bytes).ok()?).ok()
+}
+
+/// Groups the fields by number. Of the fields of a oneof, the last one stays.
+fn occurrences<'a>(message: &'a Message, mut bytes: &'a [u8]) -> Result<Occurrences<'a>, Fault> {
+    let mut fields = Occurrences::new();
+    let mut chosen = BTreeMap::new();
+    while !bytes.is_empty() {
+        let (number, raw) = take_field(&mut bytes)?;
+        let Some(field) = message.field(number) else { continue };
+        if let Some(other) = field.oneof.and_then(|oneof| chosen.insert(oneof, number)).filter(|it| *it != number) {
+            fields.remove(&other);
+        }
+        fields.entry(number).or_insert((field, Vec::new())).1.push(raw);
+    }
+    Ok(fields)
+}
+
+/// The last of `raws`, or else the zero of the field's type.
+fn last<'a>(field: &Field, raws: &[Raw<'a>]) -> Result<Raw<'a>, Fault> {
+    raws.iter().try_for_each(|raw| field.unpack(*raw, |_| Ok(())))?;
+    let zero = if field.wire_type() == WireType::LengthDelimited { Raw::Bytes(&[]) } else { Raw::Varint(0) };
+    Ok(raws.last().copied().unwrap_or(zero))
+}
+
+fn last_bytes<'a>(fields: &Occurrences<'a>, number: u32) -> &'a [u8] {
+    fields.get(&number).and_then(|(_, raws)| raws.last()).map_or(&[], |raw| contents(*raw))
+}
+
+fn contents(raw: Raw<'_>) -> &[u8] {
+    match raw {
+        Raw::Bytes(bytes) | Raw::Group(bytes) => bytes,
+        Raw::Varint(_) | Raw::Fixed64(_) | Raw::Fixed32(_) => &[],
+    }
+}
+
+fn bits(raw: Raw<'_>) -> u64 {
+    match raw {
+        Raw::Varint(bits) | Raw::Fixed64(bits) => bits,
+        Raw::Fixed32(bits) => bits.into(),
+        Raw::Bytes(_) | Raw::Group(_) => 0,
+    }
+}
+
+/// A scalar as text, without quotes.
+fn plain(kind: Type, raw: Raw<'_>) -> String {
+    let bits = bits(raw);
+    let unzigzag = |bits: u64| (bits >> 1).cast_signed() ^ -(bits & 1).cast_signed();
+    match kind {
+        Type::Double => format!("{:?}", f64::from_bits(bits)),
+        Type::Float => format!("{:?}", f32::from_bits(bits as u32)),
+        Type::Int32 | Type::Sfixed32 | Type::Enum => (bits as i32).to_string(),
+        Type::Int64 | Type::Sfixed64 => bits.cast_signed().to_string(),
+        Type::Uint32 | Type::Fixed32 => (bits as u32).to_string(),
+        Type::Uint64 | Type::Fixed64 => bits.to_string(),
+        Type::Sint32 => unzigzag((bits as u32).into()).to_string(),
+        Type::Sint64 => unzigzag(bits).to_string(),
+        Type::Bool => (bits != 0).to_string(),
+        Type::String => String::from_utf8_lossy(contents(raw)).into_owned(),
+        Type::Bytes | Type::Message | Type::Group => STANDARD.encode(contents(raw)),
+    }
+}

@@ -1,0 +1,134 @@
+use super::*;
+use crate::protobuf::encoding::Raw;
+
+fn field(number: u32, bytes: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    Raw::Bytes(bytes).put_field(number, &mut out);
+    out
+}
+
+#[test]
+fn records_match_those_of_python() {
+    // `order.records` has lines of JSON, each followed by the base64 of what Python's protobuf encodes for it.
+    let schema = parse(ORDER);
+    let lines: Vec<&str> = include_str!("order.records").lines().collect();
+    for pair in lines.chunks(2) {
+        let payload = STANDARD.decode(pair[1]).unwrap();
+        assert_eq!(schema.encode(pair[0], None).unwrap(), [&[0], &payload[..]].concat());
+        assert_eq!(schema.decode(&[0], &payload).unwrap(), pair[0]);
+    }
+}
+
+#[test]
+fn every_kind_of_value_survives_a_round_trip() {
+    let cases = [
+        ("int32", "-2147483648"),
+        ("uint32", "4294967295"),
+        ("sint32", "-2147483648"),
+        ("fixed32", "4294967295"),
+        ("sfixed32", "-1"),
+        ("int64", r#""-9223372036854775808""#),
+        ("uint64", r#""18446744073709551615""#),
+        ("sint64", r#""-9223372036854775808""#),
+        ("fixed64", r#""18446744073709551615""#),
+        ("sfixed64", r#""-1""#),
+        ("repeated float", r#"[0.1,"NaN","-Infinity",3.4028235e38]"#),
+        ("optional bool", "false"),
+        ("map<bool, string>", r#"{"false":"","true":"{"}"#),
+        ("google.protobuf.Value", "null"),
+        ("google.protobuf.Struct", r#"{"a":[true,null]}"#),
+        ("google.protobuf.Int32Value", "0"),
+    ];
+    let fields: String = (10..).zip(cases).map(|(number, (kind, _))| format!("{kind} f{number} = {number};")).collect();
+    let imports = "import 'google/protobuf/struct.proto'; import 'google/protobuf/wrappers.proto';";
+    let schema = parse(&proto3(&format!("{imports} message M {{ {fields} }}")));
+    let members: Vec<String> = (10..).zip(cases).map(|(number, (_, json))| format!(r#""f{number}":{json}"#)).collect();
+    let json = format!("{{{}}}", members.join(","));
+    assert_eq!(schema.decode(&[0], &schema.encode(&json, None).unwrap()[1..]).unwrap(), json);
+
+    let schema = parse(LEGACY);
+    let json = r#"{"id":0,"packed":[1,2],"item":[{"count":"1"},{}],"[extra]":{"flag":true}}"#;
+    assert_eq!(schema.decode(&[0], &schema.encode(json, None).unwrap()[1..]).unwrap(), json);
+}
+
+#[test]
+fn message_is_chosen_by_name_and_by_either_way_of_counting() {
+    let schema = parse(ORDER);
+    for name in ["Note", "Order.Note", "shop.v1.Order.Note", ".shop.v1.Order.Note"] {
+        assert_eq!(schema.encode("{}", Some(name)).unwrap(), [4, 0, 4]);
+    }
+    // Line, the entry of a map, Note.
+    assert_eq!(schema.types.at(&[0, 2]).unwrap().name, "Order.Note");
+    assert_eq!(schema.types.at(&[0, 1]).unwrap().name, "Order.Note");
+    assert_eq!(schema.validate(&[1, 0], b"").unwrap_err().0, "the schema has no message with the indexes [1, 0]");
+    assert_eq!(schema.encode("{}", Some("Nope")).unwrap_err().0, "the schema has no message 'Nope'");
+    let twice = parse("message A { message N {} } message B { message N {} }");
+    assert_eq!(twice.encode("{}", Some("N")).unwrap_err().0, "the message 'N' can be A.N or B.N");
+}
+
+#[test]
+fn encoding_errors_name_the_field() {
+    let schema = parse(ORDER);
+    for (json, expected) in [
+        (r#"{"linesBySku":{"a":{"sizes":[1,1.5]}}}"#, "Order.lines_by_sku[a].sizes[1]: expected sint32, found 1.5"),
+        (r#"{"order_id":1e19}"#, "Order.order_id: expected int64"),
+        (r#"{"nope":1}"#, "Order.nope: Order has no such field"),
+        (r#"{"card":"","token":""}"#, "Order.token: 'card' of the same oneof is given too"),
+        (r#"{"state":"LOST"}"#, "Order.state: expected a value of shop.v1.Order.State"),
+        (r#"{"placed_at":"today"}"#, "Order.placed_at: not a Timestamp"),
+        (r#"{"detail":{"@type":"a/b"}}"#, "Order.detail: the schema and its imports have no message for 'a/b'"),
+        ("[]", "Order: expected an object, found an array"),
+        ("{", "the record is not JSON"),
+    ] {
+        let error = schema.encode(json, None).unwrap_err().0;
+        assert!(error.starts_with(expected), "{error}");
+    }
+    assert_eq!(parse(LEGACY).encode("{}", None).unwrap_err().0, "Legacy.id: the required field is missing");
+}
+
+#[test]
+fn decoding_shows_what_the_mapping_would_reject() {
+    let schema = parse(ORDER);
+    for (payload, expected) in [
+        (b"\x40\x09\xf8\x07\x01".to_vec(), r#"{"state":9}"#),
+        (field(7, &[field(1, b"a/b"), field(2, b"hi")].concat()), r#"{"detail":{"@type":"a/b","@bytes":"aGk="}}"#),
+        (field(6, b"\x10\xff\xff\xff\xff\x07\x08\xff\xff\xff\xff\xff\x7f"), r#"{"placed_at":{"seconds":"#),
+        ([field(4, b"a"), field(5, b"b")].concat(), r#"{"token":"Yg=="}"#),
+        ([field(6, b"\x08\x01"), field(6, b"")].concat(), r#"{"placed_at":"1970-01-01T00:00:01Z"}"#),
+    ] {
+        schema.validate(&[0], &payload).unwrap();
+        let json = schema.decode(&[0], &payload).unwrap();
+        assert!(json.starts_with(expected), "{json}");
+    }
+}
+
+#[test]
+fn malformed_records_are_rejected() {
+    let schema = parse(ORDER);
+    for (payload, expected) in [
+        (&b"\x22\x05a"[..], "Order: a value is truncated or malformed"),
+        (b"\x00", "Order: the key of a field is truncated or malformed"),
+        (b"\x0c", "Order: a group ends that did not start"),
+        (b"\x0a\x00", "Order.order_id: the value is not encoded as int64"),
+        (&[0x4b; 1000], "Order: the record has more than 100 levels"),
+    ] {
+        assert_eq!(schema.validate(&[0], payload).unwrap_err().0, expected);
+        assert_eq!(schema.decode(&[0], payload).unwrap_err().0, expected);
+    }
+    assert_eq!(schema.validate(&[0], b"\x22\x01\xff").unwrap_err().0, "Order.card: the string is not UTF-8");
+}
+
+#[test]
+fn depth_and_size_are_bounded() {
+    let name = "n".repeat(400);
+    let schema = parse(&proto3(&format!("message M {{ M m = 1; repeated E e = 2; }} enum E {{ {name} = 0; }}")));
+    let deep = (0..1000).fold(Vec::new(), |inner, _| field(1, &inner));
+    assert!(schema.validate(&[0], &deep).unwrap_err().0.ends_with("more than 100 levels"));
+    assert!(schema.decode(&[0], &deep).unwrap_err().0.ends_with("more than 100 levels"));
+    let json = format!("{}{{}}{}", r#"{"m":"#.repeat(120), "}".repeat(120));
+    assert!(schema.encode(&json, None).unwrap_err().0.ends_with("more than 100 levels"));
+    assert!(schema.decode(&[0], &field(2, &[0; 50_000])).unwrap_err().0.contains("the JSON has more than"));
+
+    let any = (0..1000).fold(Vec::new(), |inner, _| [field(1, b"/google.protobuf.Any"), field(2, &inner)].concat());
+    assert!(parse(ORDER).decode(&[0], &field(7, &any)).unwrap().contains("@bytes"));
+}

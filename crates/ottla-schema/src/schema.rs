@@ -1,0 +1,172 @@
+//! [`Schema`]: a parsed schema of any format.
+
+use std::fmt;
+
+use ottla_protocol::registry::{Format, Resolved};
+
+use crate::limits::{IMPORT_BYTES_MAX, IMPORTS_MAX, TEXT_BYTES_MAX};
+use crate::wire::Framed;
+use crate::{avro, json, protobuf};
+
+/// A parsed schema with all that it imports. Its methods can take milliseconds, so they belong on a worker.
+#[derive(Debug)]
+pub struct Schema(Parsed);
+
+#[derive(Debug)]
+enum Parsed {
+    Avro(avro::Schema),
+    Protobuf(protobuf::Schema),
+    Json(json::Schema),
+}
+
+/// A schema or a record that is malformed or exceeds a limit. The text names the place and the cause.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Error(pub(crate) String);
+
+/// A reason why one schema, the *reader*, cannot read the data of another, the *writer*.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Incompatibility {
+    /// The place, such as `User.address.zip`.
+    pub path: String,
+    /// The name of the rule, such as `READER_FIELD_MISSING_DEFAULT_VALUE`.
+    pub rule: &'static str,
+    /// The difference, in terms of reader and writer.
+    pub problem: String,
+    /// A change that would make them compatible.
+    pub remedy: String,
+}
+
+impl Schema {
+    /// Parses `text`. `imports` has the name and text of each schema that it uses, each after those that it uses
+    /// itself. A byte order mark and CRLF are accepted.
+    pub fn parse(format: Format, text: &str, imports: &[(String, String)]) -> Result<Schema, Error> {
+        check_sizes(text, imports)?;
+        let text = text.trim_start_matches('\u{feff}');
+        Ok(Schema(match format {
+            Format::Avro => Parsed::Avro(avro::Schema::parse(text, imports)?),
+            Format::Protobuf => Parsed::Protobuf(protobuf::Schema::parse(text, imports)?),
+            Format::Json => Parsed::Json(json::Schema::parse(text, imports)?),
+        }))
+    }
+
+    /// Parses a schema as the registry returns it.
+    pub fn of(resolved: &Resolved) -> Result<Schema, Error> {
+        let definition = &resolved.schema.definition;
+        Schema::parse(definition.format, &definition.text, &resolved.imports)
+    }
+
+    /// Its language.
+    pub fn format(&self) -> Format {
+        match self.0 {
+            Parsed::Avro(_) => Format::Avro,
+            Parsed::Protobuf(_) => Format::Protobuf,
+            Parsed::Json(_) => Format::Json,
+        }
+    }
+
+    /// The text that the registry stores and returns. Parsing it gives the same text and the same identity.
+    pub fn text(&self) -> String {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.text(),
+            Parsed::Protobuf(schema) => schema.text(),
+            Parsed::Json(schema) => schema.text(),
+        }
+    }
+
+    /// The same for a registration with `normalize`: also keys, imports and options are sorted.
+    pub fn normalized_text(&self) -> String {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.normalized_text(),
+            Parsed::Protobuf(schema) => schema.normalized_text(),
+            Parsed::Json(schema) => schema.normalized_text(),
+        }
+    }
+
+    /// A text that is equal for two schemas if they differ only in spelling: whitespace, the order of keys, qualified
+    /// names, or Protobuf's two forms. `doc`, defaults and options count. **Its hash is stored, so it never changes.**
+    pub fn identity(&self) -> String {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.identity(),
+            Parsed::Protobuf(schema) => schema.identity(),
+            Parsed::Json(schema) => schema.identity(),
+        }
+    }
+
+    /// The base64 of its FileDescriptorProto; `None` unless it is Protobuf.
+    pub fn serialized(&self) -> Option<String> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => Some(schema.serialized()),
+            Parsed::Avro(_) | Parsed::Json(_) => None,
+        }
+    }
+
+    /// The reasons why this schema cannot read all data of `writer`. A check that exceeds a limit is such a reason.
+    pub fn check_reads(&self, writer: &Schema) -> Vec<Incompatibility> {
+        match (&self.0, &writer.0) {
+            (Parsed::Avro(reader), Parsed::Avro(writer)) => reader.check_reads(writer),
+            (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => reader.check_reads(writer),
+            (Parsed::Json(reader), Parsed::Json(writer)) => reader.check_reads(writer),
+            _ => vec![Incompatibility {
+                path: "the schema".to_owned(),
+                rule: "SCHEMA_TYPE_CHANGED",
+                problem: format!("the reader is {}, and the writer {}", self.format(), writer.format()),
+                remedy: "use another subject, or the level NONE".to_owned(),
+            }],
+        }
+    }
+
+    /// Converts the payload of a record to JSON.
+    pub fn decode(&self, framed: &Framed<'_>) -> Result<String, Error> {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.decode(framed.payload),
+            Parsed::Protobuf(schema) => {
+                let (indexes, payload) = framed.message()?;
+                schema.decode(&indexes, payload)
+            }
+            Parsed::Json(schema) => schema.decode(framed.payload),
+        }
+    }
+
+    /// Checks that the whole payload of a record decodes. For a JSON Schema it only has to be JSON.
+    pub fn validate(&self, framed: &Framed<'_>) -> Result<(), Error> {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.validate(framed.payload),
+            Parsed::Protobuf(schema) => {
+                let (indexes, payload) = framed.message()?;
+                schema.validate(&indexes, payload)
+            }
+            Parsed::Json(schema) => schema.validate(framed.payload),
+        }
+    }
+
+    /// Converts `json` to the bytes that follow a record's [`prefix`](crate::wire::prefix). For Protobuf, `message` is
+    /// the name of a message, by default the first; the bytes begin with its indexes.
+    pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Error> {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.encode(json),
+            Parsed::Protobuf(schema) => schema.encode(json, message),
+            Parsed::Json(schema) => schema.encode(json),
+        }
+    }
+}
+
+fn check_sizes(text: &str, imports: &[(String, String)]) -> Result<(), Error> {
+    let import_bytes: usize = imports.iter().map(|(_, text)| text.len()).sum();
+    let sizes = [
+        (text.len(), TEXT_BYTES_MAX, "bytes"),
+        (imports.len(), IMPORTS_MAX, "references"),
+        (import_bytes, IMPORT_BYTES_MAX, "bytes in its references"),
+    ];
+    match sizes.into_iter().find(|(size, limit, _)| size > limit) {
+        Some((size, limit, unit)) => Err(Error(format!("the schema has {size} {unit}, and the limit is {limit}"))),
+        None => Ok(()),
+    }
+}
+
+impl fmt::Display for Incompatibility {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Incompatibility { path, rule, problem, remedy } = self;
+        write!(f, "{path}: {problem} ({rule}); {remedy}")
+    }
+}

@@ -243,7 +243,7 @@ impl From<ottla_metadata::Error> for Failure {
         let code = match &error {
             Error::TopicExists { .. } => ErrorCode::TopicAlreadyExists,
             Error::TopicCollision { .. } => ErrorCode::InvalidTopic,
-            Error::DuplicateTopic | Error::CountsBesideAssignment => ErrorCode::InvalidRequest,
+            Error::DuplicateTopic | Error::CountsBesideAssignment | Error::RegistryTopic => ErrorCode::InvalidRequest,
             Error::UnknownTopic { .. } | Error::UnknownPartition { .. } => ErrorCode::UnknownTopicOrPartition,
             Error::UnknownTopicId { .. } => ErrorCode::UnknownTopicId,
             Error::InvalidPartitionCount { .. } | Error::NoIncrease { .. } => ErrorCode::InvalidPartitions,
@@ -284,6 +284,13 @@ impl From<ottla_metadata::Error> for Failure {
             }
         };
         Failure::new(code, error)
+    }
+}
+
+/// For a producer. All retry after this code, without asking for metadata, and know that nothing was appended.
+impl From<crate::registry::Unavailable> for Failure {
+    fn from(cause: crate::registry::Unavailable) -> Failure {
+        Failure::new(ErrorCode::NotEnoughReplicas, cause)
     }
 }
 

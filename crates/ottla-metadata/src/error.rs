@@ -107,6 +107,11 @@ pub enum Error {
     /// The groups have as many settings as they may have.
     #[error("too many group configs (at most 10,000 groups or 4 MiB): delete those that are no longer used")]
     TooManyGroupConfigs,
+    /// A change that could lose records of the schema registry.
+    #[error(
+        "This topic holds the schema registry. It cannot be deleted, and keeps one partition and cleanup.policy=compact."
+    )]
+    RegistryTopic,
     /// The broker is not registered.
     #[error("Broker ID {broker_id} is not currently registered")]
     UnknownBroker {

@@ -36,6 +36,16 @@ pub const GROUP_FEATURE: &str = "group.version";
 /// The feature of share groups (KIP-932), whose records older nodes cannot load. Level 2 adds dead letters (KIP-1191).
 pub const SHARE_FEATURE: &str = "share.version";
 
+/// The feature of the schema registry. Older nodes cannot host it, and do not protect its topic.
+pub const REGISTRY_FEATURE: &str = "ottla.registry.version";
+
+/// The name of the schema registry's topic.
+pub const REGISTRY_TOPIC: &str = "__schemas";
+
+/// The feature that is set when the registry creates its topic: see
+/// [`Image::registry_topic`](crate::Image::registry_topic). Clients do not see it.
+pub(crate) const REGISTRY_TOPIC_FEATURE: &str = "ottla.registry.topic";
+
 /// Kafka's features that this version has, each with its highest level. A new cluster begins at these levels.
 const KAFKA_FEATURES: &[(&str, i16)] = &[(GROUP_FEATURE, 1), (SHARE_FEATURE, 2), (TRANSACTION_FEATURE, 2)];
 
@@ -54,5 +64,5 @@ pub fn supported_features() -> LevelRanges {
 
 /// The highest level of each feature but that of the metadata.
 pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
-    KAFKA_FEATURES.iter().copied()
+    KAFKA_FEATURES.iter().copied().chain([(REGISTRY_FEATURE, 1)])
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::election::Change;
 use super::levels::require_level_3;
 use super::settings::write_caching;
-use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
+use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, registry};
 use crate::{ConfigRecord, ConfigResource, Error, Image, Record, Topic};
 
 /// The most groups that have settings, and the most bytes of all their settings. A group need not exist to have some, and keeps them when
@@ -90,6 +90,11 @@ fn alter_resource(context: &Context<'_>, change: &ResourceChange) -> Result<Vec<
         return Err(Error::StaleConfigs);
     }
     let differs = |config: &&ConfigChange| current.get(&config.name) != config.value.as_ref();
+    if let ConfigResource::Topic(name) = &change.resource
+        && change.changes.iter().filter(differs).any(|config| config.name == "cleanup.policy")
+    {
+        registry::protect(context.image, name.as_str())?;
+    }
     let record = |config: &ConfigChange| {
         let ConfigChange { name, value } = config.clone();
         Record::Config(ConfigRecord { resource: change.resource.clone(), name, value })

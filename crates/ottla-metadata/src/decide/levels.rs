@@ -75,7 +75,7 @@ impl Decide for Bootstrap {
     }
 }
 
-fn feature_level(name: &str, level: i16) -> Record {
+pub(super) fn feature_level(name: &str, level: i16) -> Record {
     Record::FeatureLevel(FeatureLevelRecord { name: name.to_owned(), level })
 }
 

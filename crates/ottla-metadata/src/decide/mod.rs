@@ -20,6 +20,7 @@ mod producer_ids;
 mod quotas;
 mod reassignments;
 mod recovery;
+mod registry;
 mod resignations;
 mod settings;
 mod successors;

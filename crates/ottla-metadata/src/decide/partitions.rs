@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::placement::{Placer, check_assignment};
 use super::settings::write_caching;
 use super::topics::count;
-use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
+use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, registry};
 use crate::{Error, InvalidAssignment, Record, Topic};
 
 /// Adds partitions to topics. Each topic succeeds or fails by itself.
@@ -61,6 +61,7 @@ fn add_partitions(
 ) -> Result<Vec<Record>, Error> {
     let topic = context.image.topics.by_name(request.name.as_str());
     let topic = topic.ok_or_else(|| Error::UnknownTopic { name: request.name.clone() })?;
+    registry::protect(context.image, topic.name.as_str())?;
     let current = topic.partitions.len();
     let added = usize::try_from(request.count).ok().and_then(|count| count.checked_sub(current)).filter(|n| *n > 0);
     let added =

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::missing_replicas::wanted_replicas;
 use super::placement::{Placer, check_assignment};
 use super::settings::{num_partitions, replication_factor, write_caching};
-use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, cordons};
+use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, cordons, registry};
 use crate::image::metric_name;
 use crate::{
     ConfigRecord, ConfigResource, Defaults, Error, Image, InvalidAssignment, Record, RemoveTopicRecord, Topic,
@@ -168,6 +168,7 @@ fn create_topic(
         missing_replicas,
     };
     let mut records = vec![Record::Topic(TopicRecord { name: topic.name.clone(), topic_id })];
+    records.extend(registry::mark(context.image, topic.name.as_str()));
     if missing_replicas > 0 {
         records.push(wanted_replicas(topic_id, Some(created_topic.replication_factor + missing_replicas)));
     }
@@ -259,6 +260,7 @@ impl Decide for DeleteTopics {
         let mut removed = BTreeSet::new();
         let mut delete = |reference: &TopicReference| {
             let topic = find(context.image, reference)?;
+            registry::protect(context.image, topic.name.as_str())?;
             if !removed.insert(topic.topic_id) {
                 return Err(Error::DuplicateTopic);
             }

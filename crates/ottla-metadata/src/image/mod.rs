@@ -20,10 +20,10 @@ pub use credentials::Credentials;
 pub(crate) use topics::metric_name;
 pub use topics::{Partition, Topic, TopicChanges, Topics};
 
-use crate::feature::newest_levels;
+use crate::feature::{REGISTRY_TOPIC_FEATURE, newest_levels};
 use crate::{
     ClientQuotas, ConfigResource, FOUNDING_FEATURE, GenerationRecord, METADATA_FEATURE, METADATA_LEVELS,
-    RegisterControllerRecord,
+    REGISTRY_TOPIC, RegisterControllerRecord,
 };
 
 /// The dynamic settings of a [`ConfigResource`], by name.
@@ -100,6 +100,11 @@ impl Image {
     /// a higher one: it stays at level 1 until others are to join it, but has no older version to go back to.
     pub fn record_level(&self) -> i16 {
         self.features.get(FOUNDING_FEATURE).copied().unwrap_or_else(|| self.metadata_level())
+    }
+
+    /// The topic of the schema registry. A topic of that name which a user created with an older version is not it.
+    pub fn registry_topic(&self) -> Option<&Arc<Topic>> {
+        self.topics.by_name(REGISTRY_TOPIC).filter(|_| self.features.contains_key(REGISTRY_TOPIC_FEATURE))
     }
 
     /// The generation of the metadata log. Only together with it does an offset say which metadata somebody has.

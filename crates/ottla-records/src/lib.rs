@@ -4,6 +4,7 @@
 //! - [`Records`], [`Record`]: decoded records, for callers that need them. The hot path of Produce and Fetch does not.
 //! - [`excerpts`]: the records of a batch of any size in bounded memory, for showing and searching them.
 //! - [`validate`]: everything that a leader checks before it appends a batch, and the rewrites that it may have to make.
+//! - [`scan_records`]: keys, values and headers as slices, for further checks of a produced batch.
 //! - [`read_queue_headers`], [`check_queue_headers`]: the record headers that queues obey.
 //! - [`BatchBuilder`], [`EndTxnMarker`]: new batches. [`compress`], [`decompress`]: the four codecs.
 //! - [`DecodedBatch`]: batches without some of their records, for compaction.
@@ -44,6 +45,8 @@ pub use header::{CRC_COVERED_FROM, HEADER_LEN, Header, Malformed};
 pub use queue_headers::{QueueHeaderFault, QueueHeaders, check_queue_headers, read_queue_headers};
 pub use record::{Record, RecordHeader, Records, RecordsError};
 pub use sequence::{NO_SEQUENCE, increment_sequence};
-pub use validate::{Origin, RecordError, RecordErrorCause, Rules, Validated, ValidationError, validate};
+pub use validate::{
+    Origin, RecordError, RecordErrorCause, RecordRef, Rules, Validated, ValidationError, scan_records, validate,
+};
 pub use view::{Batch, Batches, batches};
 pub use walk::RecordFault;

@@ -21,6 +21,19 @@ pub struct PartitionConfig {
     pub queue: QueueConfig,
     /// `redis.stream`: true if entries may have IDs that are ahead of the clock.
     pub is_stream: bool,
+    /// The parts of records that must have a schema. The partition's callers check that.
+    pub schema_validation: SchemaValidation,
+}
+
+/// The checks of a topic's records against the schema registry. By default there are none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SchemaValidation {
+    /// `confluent.key.schema.validation`.
+    pub checks_keys: bool,
+    /// `confluent.value.schema.validation`.
+    pub checks_values: bool,
+    /// `schema.payload.validation`.
+    pub checks_payloads: bool,
 }
 
 /// The settings of a topic that concern queues. By default it has none.

@@ -158,6 +158,19 @@ mod tests {
         }
     }
 
+    #[test]
+    fn schema_validation_takes_only_settings_that_it_obeys() {
+        let strategy = |name| {
+            let class = format!("io.confluent.kafka.serializers.subject.{name}");
+            resolve(&[], &[("confluent.value.subject.name.strategy", &class)])
+        };
+        assert!(strategy("TopicNameStrategy").is_ok());
+        assert!(strategy("RecordNameStrategy").unwrap_err().ends_with("subject.TopicNameStrategy"));
+        let pairs = [("schema.payload.validation", "true"), ("confluent.key.schema.validation", "true")];
+        assert!(resolve(&[], &pairs).unwrap().payload_schema_validation);
+        assert!(resolve(&[], &pairs[..1]).unwrap_err().starts_with("schema.payload.validation=true needs"));
+    }
+
     // Redpanda#4223: a config that Kafka knows must be accepted even if it has no effect.
     #[test]
     fn a_config_without_effect_is_accepted() {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
 use ottla_records::{Compression, Origin, Rules, TimestampType};
-use ottla_replica::{PartitionConfig, PartitionSet, QueueConfig, Throttled};
+use ottla_replica::{PartitionConfig, PartitionSet, QueueConfig, SchemaValidation, Throttled};
 use ottla_settings::{BrokerSettings, CompressionType, TopicSettings};
 use ottla_storage::{CompactionConfig, LogConfig};
 
@@ -26,6 +26,11 @@ pub(super) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -
             takes_dead_letters: topic.errors_deadletterqueue_group_enable,
         },
         is_stream: topic.redis_stream,
+        schema_validation: SchemaValidation {
+            checks_keys: topic.key_schema_validation,
+            checks_values: topic.value_schema_validation,
+            checks_payloads: topic.payload_schema_validation,
+        },
     }
 }
 

@@ -8,6 +8,7 @@
 
 mod error;
 mod rules;
+mod scan;
 mod walk_records;
 
 use bytes::Bytes;
@@ -16,6 +17,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 pub use self::error::{RecordError, RecordErrorCause, ValidationError};
 pub use self::rules::{Origin, Rules};
+pub use self::scan::{RecordRef, scan_records};
 use self::walk_records::{RecordSummary, RecordWalk, renumber};
 use crate::compression::{Decoder, decompress_bytes};
 use crate::walk::{SliceCursor, StreamCursor};

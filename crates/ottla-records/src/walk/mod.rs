@@ -137,7 +137,7 @@ fn skip_nullable<C: Cursor>(cursor: &mut C, length: i32) -> Result<(), RecordFau
 }
 
 /// Decodes a variable-length integer of up to `length_max` bytes. Returns its raw value and the bytes that it takes.
-fn decode_raw(bytes: &[u8], length_max: usize) -> Result<(u64, usize), RecordFault> {
+pub(crate) fn decode_raw(bytes: &[u8], length_max: usize) -> Result<(u64, usize), RecordFault> {
     let mut raw = 0;
     for (n, byte) in bytes.iter().take(length_max).enumerate() {
         raw |= u64::from(byte & 0x7f) << (7 * n);

@@ -196,6 +196,13 @@ impl Partition {
         self.config.load_full()
     }
 
+    /// True if keys or values must have a schema. It is cheaper than [`Partition::config`].
+    #[inline]
+    pub fn validates_schemas(&self) -> bool {
+        let validation = self.config.load().schema_validation;
+        validation.checks_keys || validation.checks_values
+    }
+
     pub(crate) fn replace_config(&self, config: PartitionConfig) {
         self.config.store(Arc::new(config));
     }

@@ -66,6 +66,7 @@ pub(crate) fn durable_acks() -> PartitionConfig {
         throttled: Default::default(),
         queue: Default::default(),
         is_stream: false,
+        schema_validation: Default::default(),
     }
 }
 

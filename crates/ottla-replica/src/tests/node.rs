@@ -64,6 +64,7 @@ pub(super) fn config(write_caching: bool) -> PartitionConfig {
         throttled: Default::default(),
         queue: Default::default(),
         is_stream: false,
+        schema_validation: Default::default(),
     }
 }
 

@@ -53,6 +53,7 @@ pub(crate) fn topic_conflicts(layers: &Layers, configs: &BTreeMap<String, String
     let mut conflicts: Vec<String> =
         compaction_lags(values).into_iter().chain(stream_conflict(values, configs)).collect();
     conflicts.extend(compacted_queue(values));
+    conflicts.extend(payload_without_schema(values));
     if values.read("remote.storage.enable") == Some(true) {
         conflicts.extend(remote_storage(values, is_remote_storage_enabled(layers)));
         conflicts.extend(RETENTIONS.iter().filter_map(|(total, local)| local_retention(values, total, local)));
@@ -72,6 +73,14 @@ fn compacted_queue(values: Values<'_>) -> Vec<String> {
     let conflict =
         |(name, lost)| format!("{name}=true cannot be combined with cleanup.policy=compact, which would remove {lost}");
     losses.into_iter().filter(|(name, _)| is_compacted && values.read(name) == Some(true)).map(conflict).collect()
+}
+
+/// The setting would check nothing, and its user would believe otherwise.
+fn payload_without_schema(values: Values<'_>) -> Option<String> {
+    let parts = ["confluent.key.schema.validation", "confluent.value.schema.validation"];
+    let is_idle = parts.iter().all(|name| values.read(name) == Some(false));
+    (is_idle && values.read("schema.payload.validation")?)
+        .then(|| format!("schema.payload.validation=true needs {}=true or {}=true", parts[0], parts[1]))
 }
 
 fn compaction_lags(values: Values<'_>) -> Option<String> {

@@ -7,6 +7,8 @@ use super::settings;
 use crate::spec::{Setting, hours, minutes, same};
 use crate::typed::{CleanupPolicy, CompressionType, TimestampType};
 
+const TOPIC_NAME_STRATEGY: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
+
 settings! {
     /// The settings of one topic: from its own configs, or else from the broker's settings.
     pub struct TopicSettings {
@@ -117,9 +119,31 @@ settings! {
         /// Marks the topic as a Redis stream, as XADD does with those that it creates. Its entries may have IDs that are ahead of the
         /// clock, and FLUSHALL deletes it. Needs `message.timestamp.type=LogAppendTime` on the topic.
         redis_stream: bool = Setting::boolean("redis.stream").default("false").of_topic(&[]).ours();
+
+        /// Rejects records whose key does not name a schema of the subject `TOPIC-key`. Null keys are accepted.
+        key_schema_validation: bool =
+            Setting::boolean("confluent.key.schema.validation").default("false").of_topic(&[]).ours();
+
+        /// Rejects records whose value does not name a schema of the subject `TOPIC-value`. Null values are accepted.
+        value_schema_validation: bool =
+            Setting::boolean("confluent.value.schema.validation").default("false").of_topic(&[]).ours();
+
+        /// Makes `confluent.key.schema.validation` and `confluent.value.schema.validation` also reject a payload that
+        /// does not decode under its Avro or Protobuf schema. With a JSON Schema, it only has to be JSON.
+        payload_schema_validation: bool =
+            Setting::boolean("schema.payload.validation").default("false").of_topic(&[]).ours();
     }
 
     names {
+        /// Rule that names the subject for `confluent.key.schema.validation`. The only one supported gives `TOPIC-key`.
+        _ = Setting::string("confluent.key.subject.name.strategy").one_of(&[TOPIC_NAME_STRATEGY])
+            .default(TOPIC_NAME_STRATEGY).of_topic(&[]).ours();
+
+        /// Rule that names the subject for `confluent.value.schema.validation`. The only one supported gives
+        /// `TOPIC-value`.
+        _ = Setting::string("confluent.value.subject.name.strategy").one_of(&[TOPIC_NAME_STRATEGY])
+            .default(TOPIC_NAME_STRATEGY).of_topic(&[]).ours();
+
         /// Level for `compression.type=gzip`; -1 is the codec's own.
         _ = Setting::int("compression.gzip.level").between_or(1, 9, -1)
             .of_topic(&[same("compression.gzip.level")])

@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 use ottla_base::Timestamp;
-use ottla_records::BatchBuilder;
+use ottla_records::{Batch, BatchBuilder};
 
 use super::{Entries, Position, check_ids_rise, time_after};
-use crate::command::op::{Add, NewId};
+use crate::command::op::{Add, NewId, Op};
 use crate::format::{Encoder, id_header};
 use crate::id::ms_of;
-use crate::{AppendError, Appended, EntryId, Error, Explicit, IdKind, Log, Tail};
+use crate::{AppendError, Appended, Command, EntryId, Error, Explicit, IdKind, Log, Tail};
 
 /// The number of times that a batch with explicit IDs is built while Kafka producers keep taking its offsets.
 const ATTEMPTS_MAX: usize = 8;
@@ -178,6 +178,21 @@ impl Entries {
                 return;
             }
         }
+    }
+}
+
+impl Command {
+    /// The record of an XADD as a batch of its own, for checks before the command runs. `None` for other commands, and
+    /// if the fields alone exceed `batch_bytes_max`, for which the stream rejects them.
+    pub fn record(&self, batch_bytes_max: usize) -> Option<Batch> {
+        let Op::Add(add) = &self.op else { return None };
+        let fields = &self.args()[add.fields_index..];
+        if fields.iter().map(Bytes::len).sum::<usize>() > batch_bytes_max.min(BATCH_BYTES_MAX) {
+            return None;
+        }
+        let mut batch = BatchBuilder::default();
+        Encoder::default().append(&mut batch, fields, None, Timestamp(0));
+        Some(batch.build())
     }
 }
 

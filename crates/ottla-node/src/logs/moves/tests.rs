@@ -63,6 +63,7 @@ impl Story {
             throttled: Default::default(),
             queue: Default::default(),
             is_stream: false,
+            schema_validation: Default::default(),
         };
         let home = logs.place(&name, TOPIC, directories.data()[0].id()).unwrap();
         let (log, durability) = (home.claim(&name, TOPIC, &config.log).unwrap().log, home.durability(&name));

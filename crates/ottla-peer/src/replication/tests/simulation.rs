@@ -236,6 +236,7 @@ fn config() -> PartitionConfig {
         throttled: Default::default(),
         queue: Default::default(),
         is_stream: false,
+        schema_validation: Default::default(),
     }
 }
 

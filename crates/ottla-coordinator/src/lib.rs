@@ -1,5 +1,5 @@
-//! Three state machines, each over one partition of an internal topic: groups with their committed offsets,
-//! transactions, and the state of queues.
+//! Four state machines, each over one partition of an internal topic: groups with their committed offsets,
+//! transactions, the state of queues, and the schema registry.
 //!
 //! - `runtime/`: appends a state machine's records through [`PartitionWriter`] and applies them, loads it, and keeps its deadlines.
 //! - `group/shard/`: [`GroupShard`], which the broker calls with one method for each request. The method decides, appends and applies.
@@ -9,6 +9,7 @@
 //! - `queue_state/`: [`QueueStateShard`], which stores the state of queues for the leaders of their partitions.
 //! - `group/share/`: share groups (KIP-932): their members, and the topics in which they have queues.
 //! - `record/`: the records, in Kafka's schemas.
+//! - [`registry`]: subjects, versions and ids of schemas.
 //!
 //! ```text
 //!   request ──► [ the caller's lock:  decide ──► append ──► apply ]  ──►  wait for the high watermark  ──►  answer
@@ -27,6 +28,7 @@ mod java;
 mod partitions;
 mod queue_state;
 mod record;
+pub mod registry;
 mod runtime;
 #[cfg(test)]
 mod testing;

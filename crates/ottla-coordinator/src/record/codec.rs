@@ -48,6 +48,9 @@ pub enum DecodeError {
         /// The number of the state.
         state: u8,
     },
+    /// A field with a value that this broker does not know.
+    #[error("a field has an unknown value")]
+    UnknownValue,
     /// Part of a transaction, and of a kind that no transaction writes.
     #[error("it is part of a transaction")]
     Transactional,

@@ -32,6 +32,11 @@ impl Authorization {
         self.authorizer.rights(connection, "Redis", || Some(self.published.get().acls.clone()))
     }
 
+    /// The rights of a client in a call of the schema registry that arrives now.
+    pub(crate) fn rights_of_registry(&self, connection: &ConnectionInfo) -> Rights {
+        self.authorizer.rights(connection, "SchemaRegistry", || Some(self.published.get().acls.clone()))
+    }
+
     /// The current rights of a request that has waited; `None` if the ACLs have not changed since it got `rights`.
     pub fn renew(&self, rights: &Rights) -> Option<Rights> {
         rights.renewed(|| self.published.get().acls.clone())

@@ -26,10 +26,12 @@ use crate::internal_append::InternalAppender;
 use crate::metrics::request_errors::RequestErrors;
 use crate::metrics::request_times::RequestTimes;
 use crate::queues::Queues;
+use crate::registry::Registry;
 use crate::state_store::StateStore;
 use crate::streams::Streams;
 use crate::topics::creation::TopicCreator;
 use crate::transactions::Transactions;
+use crate::validation::HeldSequences;
 use crate::{
     AuditTopic, Authorization, BrokerConfig, ClusterView, ControllerChannel, Coordinators, LogDirs, Partitions, Quotas,
     Reports, RequestMetrics, Telemetry,
@@ -71,6 +73,10 @@ pub struct Broker {
     pub streams: Arc<Streams>,
     /// The stored state of queues and streams.
     pub state_store: Arc<StateStore>,
+    /// The schema registry.
+    pub registry: Arc<Registry>,
+    /// The batches that producers must retry first, after the registry was unavailable.
+    pub held_sequences: HeldSequences,
     /// The quotas of clients.
     pub quotas: Arc<Quotas>,
     /// The metrics that clients have pushed.
@@ -120,9 +126,16 @@ impl Broker {
         let inter_broker = InterBroker::new(parts.cluster.clone(), parts.to_brokers.clone(), parts.scope.clone());
         let topic_creator = Arc::new(TopicCreator::new(&inter_broker, &parts.controller, &parts.log_dirs));
         let quotas = Arc::new(Quotas::new(&parts.config, parts.cluster.published().clone()));
+        let registry = Arc::new(Registry::new(&parts, &inter_broker, topic_creator.clone()));
         let state_store = Arc::new(StateStore::new(&parts, &inter_broker, topic_creator.clone()));
-        let streams =
-            Arc::new(Streams::new(&parts, &inter_broker, state_store.clone(), topic_creator.clone(), quotas.clone()));
+        let streams = Arc::new(Streams::new(
+            &parts,
+            &inter_broker,
+            state_store.clone(),
+            topic_creator.clone(),
+            quotas.clone(),
+            registry.clone(),
+        ));
         let appender =
             InternalAppender { streams: streams.clone(), clock: parts.clock.clone(), workers: parts.workers.clone() };
         let queues = Arc::new(Queues::new(&parts, &inter_broker, state_store.clone(), appender.clone()));
@@ -133,6 +146,7 @@ impl Broker {
             config_manager: ConfigManager::new(&parts),
             fetch: Arc::new(FetchState::new(&parts)),
             transactions: Arc::new(Transactions::new(&parts, &inter_broker)),
+            held_sequences: HeldSequences::default(),
             telemetry: Telemetry::default(),
             share_groups: ShareGroups {
                 cluster: parts.cluster.clone(),
@@ -146,6 +160,7 @@ impl Broker {
             topic_creator,
             quotas,
             state_store,
+            registry,
             queues,
             streams,
             request_metrics,

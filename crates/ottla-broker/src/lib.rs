@@ -17,6 +17,8 @@
 //! - `groups/`: the group coordinators. `transactions/`: [`Transactions`], their coordinators and markers.
 //! - `queues/`: [`Queues`], the progress of share groups in the partitions that this broker leads.
 //! - `streams/`: the Redis streams that it leads, and [`StreamClient`], by which a connection reaches any stream.
+//! - `registry/`: the schema registry, and the shard of `__schemas` if this broker leads it.
+//! - `validation/`: checks that the records of a topic name schemas of its subjects.
 //! - `quotas/`: [`Quotas`], which throttle clients. `telemetry/`: [`Telemetry`], the metrics that clients push.
 //! - `metrics/`: [`RequestMetrics`]. `reports/`: [`Reports`], lag, rates and their history.
 //! - `forwarding.rs`: [`Forwarder`], which reaches all brokers with the rights of an HTTP client.
@@ -41,12 +43,14 @@ mod metrics;
 pub mod partitions;
 pub mod queues;
 pub mod quotas;
+pub mod registry;
 pub mod reports;
 pub mod state_store;
 pub mod streams;
 pub mod telemetry;
 pub mod topics;
 pub mod transactions;
+pub mod validation;
 pub mod wire;
 
 pub use audit::topic::AuditTopic;

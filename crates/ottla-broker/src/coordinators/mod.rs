@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use ottla_base::{Clock, Entropy, LeaderEpoch, TopicPartition, Workers};
 use ottla_coordinator::DeletedPartition;
-use ottla_metadata::Topic;
+use ottla_metadata::{REGISTRY_TOPIC, Topic};
 use ottla_net::TaskScope;
 use ottla_replica::Partition;
 use ottla_settings::BrokerSettings;
@@ -37,6 +37,7 @@ pub use topic::create_topic;
 pub(crate) use writer::ReplicaWriter;
 
 use crate::groups::{GroupCoordinator, GroupSettings};
+use crate::registry::SchemaStore;
 use crate::state_store::QueueStore;
 use crate::transactions::{TransactionCoordinator, TransactionSettings};
 
@@ -64,6 +65,8 @@ pub struct Coordinators {
     pub transactions: Shards<TransactionCoordinator>,
     /// The shards of `__queue_state`.
     pub(crate) queue_states: Shards<QueueStore>,
+    /// The shard of `__schemas`.
+    pub(crate) schemas: Shards<SchemaStore>,
 }
 
 impl Coordinators {
@@ -74,6 +77,7 @@ impl Coordinators {
             groups: Shards::new(GroupSettings::new(settings, seams.entropy.clone())),
             transactions: Shards::new(TransactionSettings::new(settings)),
             queue_states: Shards::new(settings.share_groups.share_coordinator_load_buffer_size),
+            schemas: Shards::new(()),
             seams,
         }
     }
@@ -91,6 +95,7 @@ impl Coordinators {
         self.groups.lead(&leadership, &self.seams);
         self.transactions.lead(&leadership, &self.seams);
         self.queue_states.lead(&leadership, &self.seams);
+        self.schemas.lead(&leadership, &self.seams);
     }
 
     /// Deletes the committed offsets and the queues of `topics`, which are deleted. This broker must take no commits
@@ -103,7 +108,9 @@ impl Coordinators {
             })
         };
         let topics = Vec::from_iter(topics);
-        for topic in topics.iter().filter(|topic| crate::is_internal(topic.name.as_str())) {
+        // The registry's topic cannot be deleted, so one of its name was a user's.
+        let has_state = |name: &str| crate::is_internal(name) && name != REGISTRY_TOPIC;
+        for topic in topics.iter().filter(|topic| has_state(topic.name.as_str())) {
             tracing::error!(
                 code = "internal-topic-deleted",
                 topic = %topic.name,
@@ -122,6 +129,7 @@ impl Coordinators {
         self.groups.leave(partition);
         self.transactions.leave(partition);
         self.queue_states.leave(partition);
+        self.schemas.leave(partition);
     }
 
     /// Ends all coordinators. Requests that wait get NOT_COORDINATOR, after which clients look for the new coordinator.
@@ -129,5 +137,6 @@ impl Coordinators {
         self.groups.resign();
         self.transactions.resign();
         self.queue_states.resign();
+        self.schemas.resign();
     }
 }

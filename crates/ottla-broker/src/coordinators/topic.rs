@@ -1,9 +1,9 @@
-//! Creates `__consumer_offsets`, `__transaction_state` and `__queue_state` when they are first needed.
+//! Creates `__consumer_offsets`, `__transaction_state`, `__queue_state` and `__schemas` when they are first needed.
 
 use std::time::Duration;
 
 use ottla_base::TopicName;
-use ottla_metadata::{CreateTopics, Error, Image, NewTopic, internal_replication_factor};
+use ottla_metadata::{CreateTopics, Error, Image, NewTopic, REGISTRY_TOPIC, internal_replication_factor};
 use ottla_settings::BrokerSettings;
 
 use crate::error::Failure;
@@ -16,6 +16,12 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The largest write to `__queue_state`, which is one batch: a tombstone for each of a million scattered records, when
 /// a queue is purged.
 const QUEUE_WRITE_BYTES_MAX: usize = 100 << 20;
+
+/// The largest write to `__schemas`, which is one batch: the deletion of a subject with all its versions.
+const REGISTRY_WRITE_BYTES_MAX: usize = 16 << 20;
+
+/// The size of a segment of `__schemas`.
+const REGISTRY_SEGMENT_BYTES: usize = 100 << 20;
 
 /// Creates the topic of coordinators that has `name`, unless it exists, and waits up to [`WAIT_MAX`] until this broker
 /// has applied it.
@@ -79,6 +85,10 @@ fn new_topic(settings: &BrokerSettings, image: &Image, name: &str) -> NewTopic {
             shares.share_coordinator_state_topic_segment_bytes.to_string(),
         );
         configs.push(("max.message.bytes", QUEUE_WRITE_BYTES_MAX.to_string()));
+        (partitions, replicas, configs)
+    } else if name == REGISTRY_TOPIC {
+        let (partitions, replicas, mut configs) = strict(1, 3, 2, REGISTRY_SEGMENT_BYTES.to_string());
+        configs.push(("max.message.bytes", REGISTRY_WRITE_BYTES_MAX.to_string()));
         (partitions, replicas, configs)
     } else {
         let configs = vec![

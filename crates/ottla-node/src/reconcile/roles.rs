@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId};
 use ottla_broker::Coordinators;
+use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{
     Defaults, Image, LeaderRecoveryState, Partition as PartitionImage, Topic, effective_min_isr, unclean_election,
 };
@@ -33,7 +34,9 @@ impl Roles {
         replica.apply_role(&assignment, self.clock.now());
         if partition.leader == Some(self.broker_id) {
             self.unfollow(replica);
-            self.coordinators.lead(replica, partition.leader_epoch);
+            if is_internal_in(image, topic.name.as_str()) {
+                self.coordinators.lead(replica, partition.leader_epoch);
+            }
         } else {
             self.coordinators.leave(replica.topic_partition());
             if let Some(fetchers) = &self.fetchers {

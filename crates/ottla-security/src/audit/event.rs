@@ -74,7 +74,7 @@ impl Refusal {
     }
 }
 
-/// A change to users, tokens, ACLs or settings. It never has a secret.
+/// A change to users, tokens, ACLs, settings or schemas. It never has a secret.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 #[expect(missing_docs, reason = "docs/operating/audit-log.md describes the events and their fields")]
@@ -118,6 +118,18 @@ pub enum Change {
     TokenExpired {
         token_id: String,
         owner: String,
+    },
+    /// It has no version and no id if the outcome is unknown.
+    SchemaRegistered {
+        subject: String,
+        version: Option<i32>,
+        id: Option<i32>,
+    },
+    /// It has no versions if the outcome is unknown.
+    SchemasDeleted {
+        subject: String,
+        versions: Vec<i32>,
+        permanent: bool,
     },
 }
 

@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use ottla_broker::{Broker, ClusterView, queues, streams};
+use ottla_broker::{Broker, ClusterView, queues, registry, streams};
 use ottla_metadata::AclOperation;
+use ottla_net::ConnectionInfo;
 use ottla_protocol::messages::ShareAcknowledgeResponse;
 use ottla_protocol::{ErrorCode, queue, tags};
 use ottla_security::acl::{Resource, Rights};
@@ -22,19 +23,31 @@ const CALLS: &[InternalCall] = &[
         tag: tags::QUEUE_CALLS,
         permission: Permission::Broker,
         schedule: Outcome::begun,
-        serve: |broker, _, body| broker.state_store.clone().serve_calls(body).boxed(),
+        serve: |broker, _, _, body| broker.state_store.clone().serve_calls(body).boxed(),
     },
     InternalCall {
         tag: tags::STREAM_CALL,
         permission: Permission::Broker,
         schedule: Outcome::Later,
-        serve: |broker, _, body| streams::serve_call(broker.streams.clone(), body).boxed(),
+        serve: |broker, _, _, body| streams::serve_call(broker.streams.clone(), body).boxed(),
     },
     InternalCall {
         tag: tags::QUEUE_COMMANDS,
         permission: Permission::BrokerOrAcls,
         schedule: Outcome::LaterAlone,
-        serve: |broker, rights, body| queues::serve_commands(broker.queues.clone(), rights, body).boxed(),
+        serve: |broker, _, rights, body| queues::serve_commands(broker.queues.clone(), rights, body).boxed(),
+    },
+    InternalCall {
+        tag: tags::REGISTRY_CALL,
+        permission: Permission::BrokerOrAcls,
+        schedule: Outcome::begun,
+        serve: |broker, client, _, body| registry::serve_call(broker.registry.clone(), client.clone(), body).boxed(),
+    },
+    InternalCall {
+        tag: tags::REGISTRY_LEADER_CALL,
+        permission: Permission::Broker,
+        schedule: Outcome::begun,
+        serve: |broker, _, _, body| broker.registry.clone().serve_leader_call(body).boxed(),
     },
 ];
 
@@ -48,7 +61,7 @@ pub(super) struct InternalCall {
 }
 
 /// Turns the request's field into the response's. It gets the rights of a client, and `None` for a broker.
-type ServeFn = fn(&Broker, Option<Rights>, Bytes) -> BoxFuture<'static, Result<Bytes, ErrorCode>>;
+type ServeFn = fn(&Broker, &ConnectionInfo, Option<Rights>, Bytes) -> BoxFuture<'static, Result<Bytes, ErrorCode>>;
 
 type TaggedFields = BTreeMap<i32, Bytes>;
 
@@ -82,7 +95,7 @@ impl InternalCall {
         if !is_client && let Err(code) = check_broker(&broker.cluster, &call, fields) {
             return Outcome::Done(response(Err(code)));
         }
-        let reply = (self.serve)(broker, is_client.then_some(call.rights), fields[&tag].clone());
+        let reply = (self.serve)(broker, call.connection, is_client.then_some(call.rights), fields[&tag].clone());
         (self.schedule)(reply.map(response).boxed())
     }
 }
@@ -114,11 +127,15 @@ mod tests {
 
     const PURGE: &[u8] = br#"[{"group_id":"g","topic_id":"AQEBAQEBAQEBAQEBAQEBAQ","partition":0,"action":"Purge"}]"#;
 
+    const NOT_LEADER: &[u8] = br#"{"Err":{"kind":"Unavailable","message":"The schema registry is not available: the leader of __schemas is changing, or has not loaded it"}}"#;
+
     /// The tag of each call, a request about no existing partition, and the reply of released brokers.
     const RELEASED: [(i32, &[u8], &[u8]); CALLS.len()] = [
         (10_000, PURGE, br#"[{"Err":100}]"#),
         (10_001, b"\x0a\x00", b"\x0a\x02\x08\x2a"),
         (10_003, b"\x10\x01", b"\x18\x01"),
+        (10_005, br#""IsInUse""#, br#"{"Ok":{"IsInUse":false}}"#),
+        (10_006, br#"{"Schemas":[1]}"#, NOT_LEADER),
     ];
 
     const DENIED: Result<&[u8], i16> = Err(31);
@@ -141,9 +158,10 @@ mod tests {
             let (broker, proof) = clustered(&[]).await;
             let (with_acls, proof_without_acl) = clustered(&[AUTHORIZER]).await;
             for (tag, body, released) in RELEASED {
+                let is_for_clients = matches!(tag, tags::QUEUE_COMMANDS | tags::REGISTRY_CALL);
                 let cases = [
                     (&broker, Some(&proof), Ok(released)),
-                    (&broker, None, if tag == tags::QUEUE_COMMANDS { Ok(released) } else { DENIED }),
+                    (&broker, None, if is_for_clients { Ok(released) } else { DENIED }),
                     (&broker, Some(&proof_of_another_cluster()), DENIED),
                     (&with_acls, Some(&proof_without_acl), DENIED),
                 ];
@@ -160,7 +178,7 @@ mod tests {
             tag: 19_999,
             permission: Permission::Broker,
             schedule: Outcome::begun,
-            serve: |_, _, body| async move { Ok(body) }.boxed(),
+            serve: |_, _, _, body| async move { Ok(body) }.boxed(),
         };
         run(async {
             let (node, proof) = clustered(&[]).await;

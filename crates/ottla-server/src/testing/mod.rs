@@ -1,6 +1,7 @@
 //! A broker for tests. It has a real controller on a simulated disk and no partitions. The test decides when it applies new metadata.
 
 mod led_partition;
+mod registry;
 
 use std::collections::BTreeMap;
 use std::future::Future;

@@ -5,6 +5,8 @@ mod controller;
 mod groups;
 mod lost_leaders;
 mod quotas;
+mod registry;
+mod schema_validation;
 mod share_groups;
 mod streams;
 mod telemetry;

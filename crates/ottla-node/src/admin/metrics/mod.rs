@@ -14,6 +14,7 @@ mod process;
 mod queues;
 mod quotas;
 mod redis;
+mod registry;
 mod replication;
 mod sasl;
 mod tls;
@@ -57,6 +58,7 @@ pub(super) async fn render(node: &NodeView) -> String {
     redis::write(&mut text, &node.redis.counts);
     redis::write_groups(&mut text, &redis_groups.items);
     transactions::write(&mut text, node.server.transactions.metrics());
+    registry::write(&mut text, node.server.registry.usage());
     quotas::write(&mut text, node);
     audit::write(&mut text, node);
     clients::write(&mut text, node);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ottla_base::{Lane, Offset, PartitionIndex, Wait, Wake};
 use ottla_broker::error::Failure;
-use ottla_broker::topics::internal::is_internal;
+use ottla_broker::topics::internal::is_internal_in;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::{offload, timer};
@@ -88,7 +88,7 @@ fn delete_all(broker: &Broker, offsets: ByPartition<i64>) -> ByPartition<Result<
 fn delete(broker: &Broker, topic: &str, index: i32, offset: i64) -> Result<Wait, Failure> {
     let partition = broker.partitions.get(topic, PartitionIndex(index))?;
     match offset {
-        _ if is_internal(topic) => Err(ErrorCode::InvalidTopic.into()),
+        _ if is_internal_in(&broker.image(), topic) => Err(ErrorCode::InvalidTopic.into()),
         HIGH_WATERMARK => Ok(partition.delete_records(None)?),
         0.. => Ok(partition.delete_records(Some(Offset(offset)))?),
         _ => Err(ErrorCode::OffsetOutOfRange.into()),

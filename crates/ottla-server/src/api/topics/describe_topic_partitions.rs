@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, TopicName};
-use ottla_broker::topics::internal::is_internal;
+use ottla_broker::topics::internal::{is_internal, is_internal_in};
 use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Image, Topic};
 use ottla_protocol::ErrorCode;
@@ -114,7 +114,8 @@ fn page(
         let partitions = partitions(view, image, topic, first.min(end)..end);
         room -= partitions.len();
         let topic_id = wire::topic_id(topic.topic_id);
-        described.push(named(name).with_topic_id(topic_id).with_partitions(partitions));
+        let named = named(name).with_is_internal(is_internal_in(image, name));
+        described.push(named.with_topic_id(topic_id).with_partitions(partitions));
         if end < topic.partitions.len() {
             return response(described).with_next_cursor(Some(cursor(name, end)));
         }

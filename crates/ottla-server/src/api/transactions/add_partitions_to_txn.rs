@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use ottla_base::{PartitionIndex, TopicPartition};
-use ottla_broker::topics::internal::is_internal;
+use ottla_broker::topics::internal::is_internal_in;
 use ottla_broker::transactions::{AddPartitions, Stamp, add_partitions, add_partitions_of_client};
 use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Image};
@@ -74,11 +74,12 @@ async fn add_for_client(broker: &Broker, rights: &Rights, request: &AddPartition
     if let Err(code) = rights.check(AclOperation::Write, Resource::transactional_id(id)) {
         return for_all(code);
     }
-    let may_write = |topic: &AddPartitionsToTxnTopic| match is_internal(&topic.name) {
+    let image = broker.image();
+    let may_write = |topic: &AddPartitionsToTxnTopic| match is_internal_in(&image, &topic.name) {
         true => Err(ErrorCode::TopicAuthorizationFailed),
         false => rights.check(AclOperation::Write, Resource::topic(&topic.name)),
     };
-    let partitions = match find(&broker.image(), topics, may_write) {
+    let partitions = match find(&image, topics, may_write) {
         Ok(partitions) => partitions,
         Err(codes) => return codes,
     };

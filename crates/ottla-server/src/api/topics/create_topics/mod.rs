@@ -12,8 +12,10 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, PartitionIndex, TopicName};
 use ottla_broker::error::Failure;
 use ottla_broker::topics::internal::CLUSTER_METADATA;
-use ottla_broker::{Broker, wire};
-use ottla_metadata::{AclOperation, CreateTopics as CreateTopicsDecision, CreatedTopic, Error, Image, NewTopic};
+use ottla_broker::{Broker, validation, wire};
+use ottla_metadata::{
+    AclOperation, CreateTopics as CreateTopicsDecision, CreatedTopic, Error, Image, NewTopic, REGISTRY_TOPIC,
+};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::create_topics_request::CreatableTopic;
 use ottla_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
@@ -86,8 +88,14 @@ fn new_topic(layers: &Layers, image: &Image, rights: &Rights, topic: &CreatableT
     if image.topics.by_name(name.as_str()).is_some() {
         return Err(Error::TopicExists { name }.into());
     }
+    if name.as_str() == REGISTRY_TOPIC {
+        let message =
+            format!("Creation of internal topic {REGISTRY_TOPIC} is prohibited: the schema registry creates it.");
+        return Err(Failure::new(ErrorCode::InvalidRequest, message));
+    }
     let configs = configs(topic)?;
     TopicSettings::resolve(layers, &configs)?;
+    validation::check_configs(image, |name| configs.get(name))?;
     let assignments = topic.assignments.iter().map(|assignment| {
         let replicas = assignment.broker_ids.iter().map(|id| BrokerId(id.0)).collect();
         (PartitionIndex(assignment.partition_index), replicas)

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use ottla_base::{BrokerId, TopicId, TopicName};
 use ottla_broker::topics::auto_creation::is_creatable;
-use ottla_broker::topics::internal::is_internal;
+use ottla_broker::topics::internal::{is_internal, is_internal_in};
 use ottla_broker::topics::{auto_creation, propagation};
 use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Image, Topic};
@@ -264,7 +264,10 @@ impl Query {
 
     fn topic(&self, image: &Image, topic: &Topic) -> MetadataResponseTopic {
         let partitions = self.view.partitions(image, topic, 0..topic.partitions.len());
-        self.named(topic.name.as_str()).with_topic_id(wire::topic_id(topic.topic_id)).with_partitions(partitions)
+        self.named(topic.name.as_str())
+            .with_is_internal(is_internal_in(image, topic.name.as_str()))
+            .with_topic_id(wire::topic_id(topic.topic_id))
+            .with_partitions(partitions)
     }
 
     fn named(&self, name: &str) -> MetadataResponseTopic {

@@ -22,6 +22,7 @@ use super::request::{Mode, Operations, ResourceRequest, Target};
 use super::{ConfigManager, authorize, dead_letters, invalid, tls};
 use crate::audit::settle;
 use crate::error::Failure;
+use crate::validation;
 
 /// The requests have no timeout of their own. Clients time out after 30 s.
 const TIMEOUT: Duration = Duration::from_secs(25);
@@ -156,6 +157,9 @@ impl Plan {
         }
         check_way_back(&image, &alteration)?;
         dead_letters::check(&image, &alteration)?;
+        if owner == Owner::Topic {
+            validation::check_configs(&image, |name| alteration.changes.get(name)?.as_ref())?;
+        }
         if owner == Owner::Broker {
             tls::check(manager, &Vec::from_iter(operations.into_keys()), &based_on, &alteration).await?;
         }

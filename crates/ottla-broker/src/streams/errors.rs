@@ -4,6 +4,7 @@ use ottla_protocol::ErrorCode;
 use ottla_stream::Error;
 
 use crate::error::Failure;
+use crate::registry::Unavailable;
 
 /// The error for a failure that Kafka's clients would get as a code.
 pub(super) fn error_of(failure: impl Into<Failure>) -> Error {
@@ -21,6 +22,10 @@ pub(super) fn error_of(failure: impl Into<Failure>) -> Error {
 
 pub(super) fn unavailable() -> Error {
     Error::new("TRYAGAIN The stream has no leader, or its state is unavailable")
+}
+
+pub(super) fn registry_unavailable(cause: &Unavailable) -> Error {
+    Error::new(format!("TRYAGAIN {cause}"))
 }
 
 pub(super) fn not_upgraded() -> Error {

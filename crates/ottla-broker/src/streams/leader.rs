@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot};
 
 use super::watchers::Watcher;
-use super::{Streams, driver, errors, rights};
+use super::{Streams, driver, errors, rights, schemas};
 use crate::queues;
 
 /// Commands of one client for one stream.
@@ -106,10 +106,16 @@ impl LeaderStream {
         Ok(leader)
     }
 
-    /// Runs `work`. The stream's task sets the deadline.
-    pub(super) async fn run(&self, mut work: Work) -> Result<Done, Fault> {
+    /// Runs `work`. The stream's task and the registry set the deadlines.
+    pub(super) async fn run(&self, streams: &Streams, mut work: Work) -> Result<Done, Fault> {
         if self.partition.config().rules.is_compacted {
             match rights::admit(&work.commands, work.is_atomic, rights::check_reads_only) {
+                Ok(count) => work.commands.truncate(count),
+                Err(outcomes) => return Ok(Done::at_once(outcomes)),
+            }
+        }
+        if self.partition.validates_schemas() {
+            match Box::pin(schemas::admit(&streams.registry, &*streams.workers, &self.partition, &work)).await {
                 Ok(count) => work.commands.truncate(count),
                 Err(outcomes) => return Ok(Done::at_once(outcomes)),
             }
@@ -199,7 +205,7 @@ pub async fn await_load(streams: &Arc<Streams>, partition: &Partition) {
         && let Ok(leader) = LeaderStream::open(streams, (partition.topic_id(), partition.topic_partition().partition))
     {
         // The caller's next append finds out which.
-        let _ = leader.run(Work::none()).await;
+        let _ = leader.run(streams, Work::none()).await;
     }
 }
 

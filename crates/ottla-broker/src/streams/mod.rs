@@ -12,7 +12,7 @@
 //! - `leader.rs`: [`LeaderStream`], the inbox of one stream. `driver.rs`: its task. `watchers.rs`: the blocked reads
 //!   that the task wakes.
 //! - `partition_log.rs`: the partition as the rules see it. `errors.rs`: Redis' errors for Kafka's.
-//! - `groups.rs`: the groups of a stream, for reports.
+//! - `groups.rs`: the groups of a stream, for reports. `schemas.rs`: the schema validation of XADD.
 
 mod client;
 mod driver;
@@ -24,6 +24,7 @@ mod partition_log;
 mod remote;
 mod rights;
 mod route;
+mod schemas;
 mod watchers;
 
 use std::collections::BTreeMap;
@@ -40,6 +41,7 @@ pub use remote::serve_call;
 
 use self::leader::LeaderStream;
 use crate::cluster::inter_broker::InterBroker;
+use crate::registry::Registry;
 use crate::state_store::StateStore;
 use crate::topics::creation::TopicCreator;
 use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Partitions, Quotas};
@@ -55,6 +57,7 @@ pub struct Streams {
     topic_creator: Arc<TopicCreator>,
     authorization: Arc<Authorization>,
     quotas: Arc<Quotas>,
+    registry: Arc<Registry>,
     clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
     /// The loaded streams. Empty until one is used.
@@ -68,6 +71,7 @@ impl Streams {
         store: Arc<StateStore>,
         topic_creator: Arc<TopicCreator>,
         quotas: Arc<Quotas>,
+        registry: Arc<Registry>,
     ) -> Streams {
         Streams {
             config: parts.config.clone(),
@@ -81,6 +85,7 @@ impl Streams {
             store,
             topic_creator,
             quotas,
+            registry,
             leaders: Mutex::default(),
         }
     }

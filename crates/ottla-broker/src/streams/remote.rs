@@ -122,7 +122,7 @@ async fn serve(streams: &Arc<Streams>, call: StreamCall) -> Result<Done, Fault> 
     let mut commands = commands.collect::<Result<Vec<_>, _>>().map_err(Fault::Rejected)?;
     let Some(wait) = call.watch_ms.map(Duration::from_millis) else {
         let protocol = if call.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 };
-        return leader.run(Work { commands, protocol, is_atomic: call.is_atomic }).await;
+        return leader.run(streams, Work { commands, protocol, is_atomic: call.is_atomic }).await;
     };
     let watched = timer::timeout(wait, leader.watch(commands.pop().ok_or(Fault::Unavailable)?)).await;
     watched.unwrap_or(Ok(())).map(|()| Done::at_once(Vec::new()))

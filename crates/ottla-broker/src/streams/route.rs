@@ -15,7 +15,7 @@ use super::remote;
 /// Runs `work` on the leader that this broker knows, once.
 pub(super) async fn run(streams: &Arc<Streams>, id: PartitionId, work: Work) -> Result<Done, Fault> {
     match streams.cluster.leader_of(id).ok_or(Fault::Unavailable)? {
-        leader if leader == streams.cluster.broker_id() => LeaderStream::open(streams, id)?.run(work).await,
+        leader if leader == streams.cluster.broker_id() => LeaderStream::open(streams, id)?.run(streams, work).await,
         leader => remote::run(streams, leader, id, work).await,
     }
 }

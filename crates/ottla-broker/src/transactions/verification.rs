@@ -24,8 +24,8 @@ use crate::wire;
 /// The most bytes of records that wait for coordinators. A larger request may wait alone.
 const WAITING_BYTES_MAX: u32 = 64 << 20;
 
-/// The memory of the requests that wait for a coordinator. They give back their part of `queued.max.request.bytes`: the
-/// coordinator's answer depends on requests of other brokers, which need that memory.
+/// The memory of the requests that wait for a coordinator or the schema registry. They give back their part of
+/// `queued.max.request.bytes`: the answer depends on requests of other brokers, which need that memory.
 #[derive(Debug)]
 pub struct VerificationMemory(Arc<Semaphore>);
 

@@ -105,12 +105,17 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
     compare(&describe(&broker, BROKER, "1"), "broker", &ours);
     requests::make_topic(&mut broker.client().expect("the broker listens"), "t", 1, &[]);
     let ours = [
+        "confluent.key.schema.validation",
+        "confluent.key.subject.name.strategy",
+        "confluent.value.schema.validation",
+        "confluent.value.subject.name.strategy",
         "errors.deadletterqueue.group.enable",
         "queue.delay.max.ms",
         "queue.headers",
         "queue.unique.window.ms",
         "redis.stream",
         "retention.until.finished",
+        "schema.payload.validation",
         "write.caching",
     ];
     compare(&describe(&broker, TOPIC, "t"), "topic", &ours);

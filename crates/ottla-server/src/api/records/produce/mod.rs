@@ -8,18 +8,22 @@
 //! The ordered part appends the batches. With `acks=all` the response then waits until the high watermark passes them; for a duplicate of
 //! an earlier batch it waits for the end of the *original*. An append may take long, as when a small batch decodes to much data or when a
 //! new segment begins. A worker then finishes the request, and the connection's next request waits for that. So it does
-//! while a coordinator is asked about the first batch of a transaction (`produce/transaction.rs`).
+//! while a coordinator is asked about the first batch of a transaction (`produce/transaction.rs`), and while the registry is
+//! asked about a schema id (`produce/schemas.rs`).
 
+mod schemas;
 mod transaction;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::FutureExt;
 use ottla_base::{Lane, PartitionIndex, wakeups};
 use ottla_broker::error::Failure;
 use ottla_broker::partitions::acknowledged;
-use ottla_broker::topics::internal::is_internal;
+use ottla_broker::topics::internal::{is_internal, is_users};
+use ottla_broker::validation::Halt;
 use ottla_broker::{Broker, queues, streams, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::{ConnectionInfo, MemoryPermit, offload, timer};
@@ -32,6 +36,7 @@ use ottla_protocol::{ErrorCode, tags};
 use ottla_replica::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 use ottla_security::acl::Resource;
 
+use self::schemas::Schemas;
 use self::transaction::Transaction;
 use crate::api::access::Access;
 use crate::api::common::current_leaders::{CurrentLeaders, is_due};
@@ -96,6 +101,7 @@ struct ProduceProgress {
     /// The terms of all appends, or the error of all batches.
     terms: Result<ProduceOptions, Failure>,
     transaction: Option<Transaction>,
+    schemas: Schemas,
     topics: Vec<TopicOutcome>,
     client_id: Option<StrBytes>,
     /// The memory of the request, until its batches are appended.
@@ -111,7 +117,7 @@ enum AppendStatus {
     Done,
     /// [`TURN_MAX`] has passed.
     TurnOver,
-    /// The next batch takes long, or waits for its Redis stream.
+    /// The next batch takes long, or waits for its Redis stream or for the schema registry.
     Blocked,
 }
 
@@ -158,8 +164,9 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outc
     let (zstd_is_allowed, now) = (call.version >= 7, broker.clock().wall());
     let terms = required_acks.map(|acks| ProduceOptions { acks, zstd_is_allowed, may_block: false, now });
     let Call { connection, client_id, memory, .. } = call;
+    let schemas = Schemas::new(connection.id);
     let mut progress =
-        ProduceProgress { acks, timeout_ms, terms, transaction, topics, client_id, memory, loading: None };
+        ProduceProgress { acks, timeout_ms, terms, transaction, schemas, topics, client_id, memory, loading: None };
     let Some(transaction) = progress.transaction.take_if(|transaction| transaction.needs_coordinator()) else {
         return progress.finish(broker, connection);
     };
@@ -192,12 +199,24 @@ impl ProduceProgress {
                     // If the time is up, the append fails and the producer retries.
                     let _ = timer::timeout(wait, streams::await_load(&broker.streams, partition)).await;
                 }
+                if self.schemas.is_unresolved() {
+                    self.resolve_schemas(&broker).await;
+                }
                 let of_job = broker.clone();
                 let append_rest = move || (self.append_on_worker(&of_job, status), self);
                 (status, self) = offload(&**broker.workers(), Lane::Append, append_rest).await;
             }
             self.respond(&connection)
         }))
+    }
+
+    /// Waits for the registry, whose response may need the memory of this request.
+    async fn resolve_schemas(&mut self, broker: &Broker) {
+        self.memory = MemoryPermit::none();
+        self.schemas.resolve(broker, remaining_bytes(&self.topics)).await;
+        if let Ok(terms) = &mut self.terms {
+            terms.now = broker.clock().wall();
+        }
     }
 
     /// Appends batches for up to [`TURN_MAX`]. They share one sync and one round of replication.
@@ -225,11 +244,16 @@ impl ProduceProgress {
                     return AppendStatus::TurnOver;
                 }
                 let (index, mut offsets) = (batch.index, ResponseOffsets::UNKNOWN);
-                let admitted = self.terms.as_ref().map_err(Failure::clone).and_then(|terms| {
-                    let partition = topic.partition(broker, index)?;
-                    let guard = self.transaction.as_ref().map_or(Ok(None), |it| it.guard(&partition, batch))?;
-                    Ok((partition, terms, guard))
-                });
+                let admitted =
+                    self.terms.as_ref().map_err(|failure| Halt::Rejected(failure.clone())).and_then(|terms| {
+                        let partition = topic.partition(broker, index)?;
+                        let guard = self.transaction.as_ref().map_or(Ok(None), |it| it.guard(&partition, batch))?;
+                        if partition.validates_schemas() {
+                            let records = batch.records.clone().unwrap_or_default();
+                            self.schemas.check(broker, &partition, records, terms.may_block)?;
+                        }
+                        Ok((partition, terms, guard))
+                    });
                 let result = match admitted {
                     Ok((partition, terms, guard)) => {
                         let records = batch.records.clone().unwrap_or_default();
@@ -250,7 +274,9 @@ impl ProduceProgress {
                         offsets = ResponseOffsets::of(&partition, &appended);
                         appended.map(|appended| (partition, appended))
                     }
-                    Err(failure) => Err(failure),
+                    Err(Halt::WouldBlock | Halt::Unresolved) => return AppendStatus::Blocked,
+                    Err(Halt::Unavailable(cause)) => Err(cause.into()),
+                    Err(Halt::Rejected(failure)) => Err(failure),
                 };
                 topic.partitions.push(PartitionOutcome { index, offsets, result });
                 topic.remaining.next();
@@ -267,6 +293,12 @@ impl ProduceProgress {
             _ => Outcome::Done(response(self.topics)),
         }
     }
+}
+
+/// The memory of the batches that are still to be appended.
+fn remaining_bytes(topics: &[TopicOutcome]) -> usize {
+    let batches = topics.iter().flat_map(|topic| topic.remaining.as_slice());
+    batches.map(|batch| size_of_val(batch) + batch.records.as_ref().map_or(0, Bytes::len)).sum()
 }
 
 /// With acks=0 there is no response. An error closes the connection, which is how the client learns of it, and the operator finds it in the
@@ -336,7 +368,7 @@ impl TopicOutcome {
 
     /// The partition that a batch is for. A batch that names a topic by id never gets into a later topic of the same name.
     fn partition(&self, broker: &Broker, index: i32) -> Result<Arc<Partition>, Failure> {
-        if is_internal(&self.name) {
+        if is_internal(&self.name) && !is_users(&broker.image(), &self.name) {
             return Err(Failure::new(ErrorCode::InvalidTopic, "Cannot append to an internal topic"));
         }
         let partition = broker.partitions.get(&self.name, PartitionIndex(index))?;

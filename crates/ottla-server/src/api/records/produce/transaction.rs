@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use ottla_base::{PartitionIndex, TopicId};
 use ottla_broker::Broker;
 use ottla_broker::error::Failure;
@@ -18,7 +17,7 @@ use ottla_replica::{Partition, TransactionGuard};
 use ottla_security::acl::Resource;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::TopicOutcome;
+use super::{TopicOutcome, remaining_bytes};
 use crate::api::Call;
 
 /// The transaction in which a request writes.
@@ -68,10 +67,7 @@ impl Transaction {
             }
         }
         if transaction.needs_coordinator() {
-            let batches = topics.iter().flat_map(|topic| topic.remaining.as_slice());
-            let bytes: usize =
-                batches.map(|batch| size_of_val(batch) + batch.records.as_ref().map_or(0, Bytes::len)).sum();
-            transaction.memory = Some(broker.transactions.verification_memory.reserve(bytes)?);
+            transaction.memory = Some(broker.transactions.verification_memory.reserve(remaining_bytes(topics))?);
         }
         Ok(Some(transaction))
     }

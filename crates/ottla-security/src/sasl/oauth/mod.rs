@@ -1,13 +1,12 @@
 //! OAUTHBEARER (RFC 7628, KIP-768): a client shows a token that an identity provider has signed.
 //!
 //! [`Validator`] checks a token's signature with the provider's keys (`keys.rs`, `key_set.rs`), and then its claims (`claims.rs`).
-//! [`Tokens`] gets the tokens of a client. Both reach the provider through `location.rs`, and `proxy.rs` if there is a proxy.
+//! [`Tokens`] gets the tokens of a client. Both reach the provider through `location.rs`.
 
 mod claims;
 mod key_set;
 mod keys;
 mod location;
-mod proxy;
 #[cfg(test)]
 mod tests;
 mod tokens;

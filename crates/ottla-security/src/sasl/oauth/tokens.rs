@@ -10,9 +10,10 @@ use ottla_net::transport::BoxFuture;
 use serde_json::Value;
 use tokio::sync::Mutex;
 
-use super::location::{Form, Location, REQUEST_MAX};
+use super::location::{Form, Location};
 use super::{Jwt, claims};
 use crate::sasl::{Error, Seams, Settings, jaas};
+use crate::web::REQUEST_MAX;
 
 const URL_SETTING: &str = "sasl.oauthbearer.token.endpoint.url";
 

@@ -13,9 +13,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Handle;
 
 use crate::sasl::oauth::location::{Form, Location};
-use crate::sasl::oauth::proxy::Proxies;
 use crate::sasl::{Mechanism, Seams, Settings};
 use crate::tls::{ListenerTls, Usage};
+use crate::web::proxy::Proxies;
 
 const PROXY: &str = "-Dhttp.proxyHost=idp -Dhttp.proxyPort=3128 -Dhttps.proxyHost=idp -Dhttps.proxyPort=3128";
 

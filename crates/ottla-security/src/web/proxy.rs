@@ -1,4 +1,4 @@
-//! [`Proxies`]: the HTTP proxies on the way to an identity provider, as the process's environment names them.
+//! [`Proxies`]: the HTTP proxies on the way to a server, as the process's environment names them.
 
 use std::io;
 use std::net::IpAddr;
@@ -13,10 +13,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 const HEAD_BYTES_MAX: usize = 8192;
 
 /// The rules that say which URLs have a proxy.
-pub(super) struct Proxies(Matcher);
+pub(crate) struct Proxies(Matcher);
 
 /// One proxy.
-pub(super) struct Proxy {
+pub(crate) struct Proxy {
     pub(super) endpoint: Endpoint,
     /// The value of `Proxy-Authorization`, if the proxy's URL has a user.
     pub(super) authorization: Option<HeaderValue>,
@@ -30,7 +30,7 @@ impl Proxies {
     }
 
     /// `None` if the `options` of a JVM name no proxy.
-    pub(super) fn of_jvm(options: &str) -> Option<Proxies> {
+    pub(crate) fn of_jvm(options: &str) -> Option<Proxies> {
         let property = |name: &str| {
             let mut options = options.split_whitespace().rev().map(|option| option.trim_start_matches(['"', '\'']));
             let value = options.find_map(|option| option.strip_prefix("-D")?.strip_prefix(name)?.strip_prefix('='))?;
@@ -49,7 +49,7 @@ impl Proxies {
     }
 
     /// The proxy for `uri`, whose server is `host`. As in Java, this machine has none. Proxies that speak TLS or SOCKS do not count.
-    pub(super) fn find(&self, uri: &Uri, host: &str) -> Option<Proxy> {
+    pub(crate) fn find(&self, uri: &Uri, host: &str) -> Option<Proxy> {
         let is_local =
             host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
         let found = self.0.intercept(uri).filter(|found| !is_local && found.uri().scheme_str() == Some("http"))?;

@@ -13,6 +13,7 @@ use ottla_protocol::messages::{BrokerId, MetadataResponse, SaslHandshakeRequest}
 use ottla_protocol::{ErrorCode, Request};
 
 use crate::records::Pace;
+use crate::schemas::{Codec, Connections};
 use crate::{Error, Result};
 
 /// The options of an [`Admin`].
@@ -45,7 +46,9 @@ impl Options {
 pub struct Admin {
     pub(crate) cluster: Arc<ClusterClient>,
     pub(crate) pace: Pace,
-    options: Options,
+    pub(crate) registry_connections: Connections,
+    pub(crate) codec: Codec,
+    pub(crate) options: Options,
     /// True once a request has succeeded.
     has_succeeded: AtomicBool,
 }
@@ -68,7 +71,14 @@ impl Admin {
         };
         let cluster = ClusterClient::new(transport, cluster_options, scope);
         let cluster = Arc::new(if options.is_in_process { cluster.pinned() } else { cluster });
-        Admin { cluster, pace: Pace::new(), options, has_succeeded: AtomicBool::new(false) }
+        Admin {
+            cluster,
+            pace: Pace::new(),
+            registry_connections: Connections::new(),
+            codec: Codec::default(),
+            options,
+            has_succeeded: AtomicBool::new(false),
+        }
     }
 
     /// The underlying client, for producers and consumers that share its connections.
@@ -108,7 +118,7 @@ impl Admin {
         loop {
             let error = match attempt().await {
                 Ok(value) => {
-                    self.has_succeeded.store(true, Ordering::Relaxed);
+                    self.note_success();
                     return Ok(value);
                 }
                 Err(error) => error,
@@ -118,6 +128,11 @@ impl Admin {
                 return Err(error);
             }
         }
+    }
+
+    /// Notes that a broker has responded, so the cluster's address is right.
+    pub(crate) fn note_success(&self) {
+        self.has_succeeded.store(true, Ordering::Relaxed);
     }
 
     /// Returns true if a retry may succeed. An unreachable cluster is a permanent error until a request has succeeded, so that a wrong

@@ -32,6 +32,7 @@ pub mod quotas;
 pub mod reassignments;
 pub mod records;
 pub mod reports;
+pub mod schemas;
 pub mod text;
 pub mod topics;
 pub mod transactions;

@@ -116,6 +116,11 @@ impl BrokerClient {
         self.connection.is_closed()
     }
 
+    /// Makes the broker the last choice for requests that any broker serves.
+    pub fn demote(&self) {
+        self.brokers.demote(self.endpoint());
+    }
+
     /// The newest version of `api` that the broker serves and that is in `spoken`.
     pub fn version(&self, api: ApiKey, spoken: RangeInclusive<i16>) -> Result<i16, BrokerError> {
         self.connection.version(api, spoken)
@@ -151,7 +156,7 @@ impl BrokerClient {
             Err(BrokerError::Abandoned { endpoint: self.endpoint().clone(), api })
         });
         if matches!(outcome, Err(BrokerError::Call { source: CallError::TimedOut { .. }, .. })) {
-            self.brokers.demote(self.endpoint());
+            self.demote();
         }
         outcome
     }

@@ -205,6 +205,13 @@ impl ClusterClient {
         self.open(&Pool::default(), endpoint).await
     }
 
+    /// Like [`ClusterClient::any`], but opens a connection that the caller does not share.
+    pub async fn dedicated_to_any(&self) -> Result<BrokerClient, ClusterError> {
+        let connect = |endpoint: Endpoint| async move { self.brokers.connect(&endpoint).await };
+        let connection = self.brokers.race(self.brokers.candidates(), connect).await?;
+        Ok(BrokerClient::new(connection, self.brokers.clone()))
+    }
+
     /// Like [`ClusterClient::call_any`], for a request that may be repeated: it goes to further brokers until one responds.
     pub(crate) async fn look_up<R: Request>(
         &self,

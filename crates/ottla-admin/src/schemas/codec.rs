@@ -1,0 +1,285 @@
+//! [`Codec`]: converts keys and values that have a schema to and from JSON.
+//!
+//! Binary data may begin like an id, and with another one in each record. So a miss is remembered for a moment, together
+//! with the registry's highest id, which rules out most others without a call.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use ottla_base::{Lane, Workers};
+use ottla_net::offload;
+use ottla_net::timer::{self, Instant};
+use ottla_protocol::registry::{
+    Call, Deleted, Error, ErrorKind, Format, Resolved, SchemaId, SchemaKey, VersionSelector,
+};
+use ottla_schema::Schema;
+use ottla_schema::wire::{self, Framed, Part};
+use parking_lot::Mutex;
+
+use super::operations::optional;
+use super::{FromReply, Result};
+use crate::Admin;
+
+/// The longest wait for one call while records are decoded.
+const CALL_MAX: Duration = Duration::from_secs(5);
+
+/// The time for which failed look-ups are remembered.
+const MISS_LIFETIME: Duration = Duration::from_secs(3);
+
+/// The most failed look-ups that are remembered.
+const MISSES_MAX: usize = 256;
+
+/// After this many unknown GUIDs, others count as unknown too until the misses expire.
+const GUID_MISSES_MAX: usize = 16;
+
+/// The number of ids above the highest known one that are looked up, because they may have been assigned since.
+const NEW_IDS_MAX: i32 = 1000;
+
+/// The most cached schemas, and the size of their texts in bytes. A single schema may be larger.
+const SCHEMAS_MAX: usize = 1024;
+const TEXT_BYTES_MAX: usize = 4 << 20;
+
+/// A bounded cache of parsed schemas. It belongs to one [`Admin`], because it holds what that user may read.
+#[derive(Debug, Default)]
+pub struct Codec {
+    cache: Mutex<Cache>,
+    workers: OnceLock<Arc<dyn Workers>>,
+}
+
+/// A parsed schema with its id.
+#[derive(Debug)]
+pub struct Parsed {
+    /// The id.
+    pub id: SchemaId,
+    /// The schema.
+    pub schema: Schema,
+}
+
+/// A key or value as JSON.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Decoded {
+    /// The id of its schema.
+    pub id: SchemaId,
+    /// The language of its schema.
+    pub format: Format,
+    /// The JSON.
+    pub json: String,
+}
+
+/// Selects the schema of an [`Encoder`].
+#[derive(Clone, Copy, Debug)]
+pub enum Selector<'a> {
+    /// By id.
+    Id(SchemaId),
+    /// By subject and version.
+    Subject(&'a str, VersionSelector),
+}
+
+/// Converts JSON to keys or values of one schema.
+#[derive(Clone, Debug)]
+pub struct Encoder {
+    parsed: Arc<Parsed>,
+    /// The Protobuf message; `None` is the first.
+    message: Option<String>,
+}
+
+/// The outcome of a look-up; `Ok(None)` if there is no such schema.
+type LookUp = Result<Option<Arc<Parsed>>>;
+
+#[derive(Debug, Default)]
+struct Cache {
+    schemas: BTreeMap<SchemaKey, Arc<Parsed>>,
+    text_bytes: usize,
+    misses: Misses,
+}
+
+/// The recent look-ups that found no schema.
+#[derive(Debug, Default)]
+struct Misses {
+    expires_at: Option<Instant>,
+    by_key: BTreeMap<SchemaKey, LookUp>,
+    /// The outcome for any schema, because the registry is unavailable or not in use.
+    of_all: Option<LookUp>,
+    max_id: Option<i32>,
+    unknown_guids: usize,
+}
+
+impl Admin {
+    /// The schemas that this client has parsed.
+    pub fn codec(&self) -> &Codec {
+        &self.codec
+    }
+}
+
+impl Codec {
+    /// Has `workers` parse schemas, in place of the calling thread. A server needs this: a large schema takes milliseconds.
+    pub fn parse_on(&self, workers: Arc<dyn Workers>) {
+        self.workers.get_or_init(|| workers);
+    }
+
+    /// Decodes the key or value `bytes`. `header` is the value of the record's last [`Part::header`]. Returns `None` for
+    /// data without a schema, which includes data that merely begins like an id.
+    ///
+    /// Errors: [`ErrorKind::InvalidSchema`] if the data does not match its schema; [`ErrorKind::SchemaNotFound`] if the
+    /// header names an unknown one; those of [`Codec::parsed`].
+    pub async fn decode(
+        &self,
+        admin: &Admin,
+        part: Part,
+        bytes: &[u8],
+        header: Option<&[u8]>,
+    ) -> Result<Option<Decoded>> {
+        let Some(framed) = Framed::parse(bytes, header) else { return Ok(None) };
+        let Some(parsed) = self.parsed(admin, framed.key).await? else {
+            let is_in_use = self.cache.lock().misses.of_all.is_none();
+            if header.is_some() && is_in_use {
+                let message = format!("Schema {} not found, which the header {} names", framed.key, part.header());
+                return Err(Error::new(ErrorKind::SchemaNotFound, message));
+            }
+            return Ok(None);
+        };
+        let json = parsed.schema.decode(&framed).map_err(|cause| parsed.mismatch("data", &cause))?;
+        Ok(Some(Decoded { id: parsed.id, format: parsed.schema.format(), json }))
+    }
+
+    /// The schema `key`; `None` if it is unknown, or the registry is not in use. Such an outcome, and any error, may be a
+    /// few seconds old.
+    pub async fn parsed(&self, admin: &Admin, key: SchemaKey) -> Result<Option<Arc<Parsed>>> {
+        if let Some(known) = self.cache.lock().get(key, timer::now()) {
+            return known;
+        }
+        let outcome = Box::pin(self.look_up(admin, key)).await;
+        if !matches!(outcome, Ok(Some(_))) {
+            self.cache.lock().misses.at(timer::now()).add(key, outcome.clone());
+        }
+        outcome
+    }
+
+    /// An encoder for a schema. For Protobuf, `message` is the name of a message, by default the first.
+    pub async fn encoder(&self, admin: &Admin, selector: Selector<'_>, message: Option<&str>) -> Result<Encoder> {
+        let key = SchemaKey::Id(match selector {
+            Selector::Id(id) => id,
+            Selector::Subject(subject, version) => {
+                admin.schema_version(subject, version, Deleted::Exclude).await?.schema.id
+            }
+        });
+        let cached = self.cache.lock().schemas.get(&key).cloned();
+        let parsed = match cached {
+            Some(parsed) => parsed,
+            None => self.parse(key, admin.schema(key).await?).await?,
+        };
+        Ok(Encoder { parsed, message: message.map(str::to_owned) })
+    }
+
+    async fn look_up(&self, admin: &Admin, key: SchemaKey) -> LookUp {
+        if !call::<bool>(admin, Call::IsInUse).await? {
+            self.cache.lock().misses.at(timer::now()).of_all = Some(Ok(None));
+            return Ok(None);
+        }
+        if let Some(resolved) = optional(call(admin, Call::GetSchema(key)).await)? {
+            return self.parse(key, resolved).await.map(Some);
+        }
+        if self.cache.lock().misses.at(timer::now()).max_id.is_none() {
+            // It only saves calls, so an error does not count.
+            let max_id = call(admin, Call::MaxId).await.unwrap_or(i32::MAX);
+            self.cache.lock().misses.at(timer::now()).max_id = Some(max_id);
+        }
+        Ok(None)
+    }
+
+    async fn parse(&self, key: SchemaKey, resolved: Resolved) -> Result<Arc<Parsed>> {
+        let id = resolved.schema.id;
+        let invalid = |cause| Error::new(ErrorKind::InvalidSchema, format!("Invalid schema {id}: {cause}"));
+        let import_bytes: usize = resolved.imports.iter().map(|(_, text)| text.len()).sum();
+        let text_bytes = resolved.schema.definition.text.len() + import_bytes;
+        let schema = match self.workers.get() {
+            Some(workers) => offload(&**workers, Lane::Search, move || Schema::of(&resolved)).await,
+            None => Schema::of(&resolved),
+        };
+        let parsed = Arc::new(Parsed { id, schema: schema.map_err(invalid)? });
+        self.cache.lock().insert(key, parsed.clone(), text_bytes);
+        Ok(parsed)
+    }
+}
+
+async fn call<T: FromReply>(admin: &Admin, call: Call) -> Result<T> {
+    T::from_reply(admin.registry_within(CALL_MAX.min(admin.timeout()), call).await?)
+}
+
+impl Parsed {
+    fn mismatch(&self, what: &str, cause: &ottla_schema::Error) -> Error {
+        Error::new(ErrorKind::InvalidSchema, format!("the {what} does not match schema {}: {cause}", self.id))
+    }
+}
+
+impl Encoder {
+    /// The id of its schema.
+    pub fn id(&self) -> SchemaId {
+        self.parsed.id
+    }
+
+    /// The language of its schema.
+    pub fn format(&self) -> Format {
+        self.parsed.schema.format()
+    }
+
+    /// The key or value for `json`, which begins with the id. Errors: [`ErrorKind::InvalidSchema`].
+    pub fn encode(&self, json: &str) -> Result<Vec<u8>> {
+        let payload = self.parsed.schema.encode(json, self.message.as_deref());
+        let payload = payload.map_err(|cause| self.parsed.mismatch("JSON", &cause))?;
+        Ok([&wire::prefix(self.id())[..], &payload].concat())
+    }
+}
+
+impl Cache {
+    /// The outcome of looking up `key`, if it is known without a call.
+    fn get(&mut self, key: SchemaKey, now: Instant) -> Option<LookUp> {
+        match self.schemas.get(&key) {
+            Some(parsed) => Some(Ok(Some(parsed.clone()))),
+            None => self.misses.at(now).get(key),
+        }
+    }
+
+    /// A full cache starts again empty. Readers rarely need more than a few schemas at a time.
+    fn insert(&mut self, key: SchemaKey, parsed: Arc<Parsed>, text_bytes: usize) {
+        if self.schemas.len() >= SCHEMAS_MAX || self.text_bytes + text_bytes > TEXT_BYTES_MAX {
+            self.schemas.clear();
+            self.text_bytes = 0;
+        }
+        if self.schemas.insert(key, parsed).is_none() {
+            self.text_bytes += text_bytes;
+        }
+    }
+}
+
+impl Misses {
+    /// The misses that are still valid at `now`.
+    fn at(&mut self, now: Instant) -> &mut Misses {
+        if self.expires_at.is_none_or(|expires_at| expires_at <= now) {
+            *self = Misses { expires_at: Some(now + MISS_LIFETIME), ..Misses::default() };
+        }
+        self
+    }
+
+    fn get(&self, key: SchemaKey) -> Option<LookUp> {
+        let is_ruled_out = match key {
+            SchemaKey::Id(SchemaId(id)) => {
+                id <= 0 || self.max_id.is_some_and(|max| id > max.saturating_add(NEW_IDS_MAX))
+            }
+            SchemaKey::Guid(_) => self.unknown_guids >= GUID_MISSES_MAX,
+        };
+        is_ruled_out.then_some(Ok(None)).or_else(|| self.of_all.as_ref().or(self.by_key.get(&key)).cloned())
+    }
+
+    fn add(&mut self, key: SchemaKey, outcome: LookUp) {
+        if outcome.as_ref().is_err_and(|error| error.kind == ErrorKind::Unavailable) {
+            self.of_all = Some(outcome);
+            return;
+        }
+        self.unknown_guids += usize::from(matches!((key, &outcome), (SchemaKey::Guid(_), Ok(None))));
+        if self.by_key.len() < MISSES_MAX {
+            self.by_key.insert(key, outcome);
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! The schema registry.
+//!
+//! - `call.rs`: [`Admin::registry`], which carries any call to a broker. `connections.rs` has its connections.
+//! - `operations.rs`: the common calls, with typed results.
+//! - `codec.rs`: [`Codec`], which converts keys and values to and from JSON.
+//! - `archive.rs`: [`Archive`], the content of a whole registry. `import/` copies one into this cluster.
+//!
+//! These operations fail with the registry's own [`Error`], whose kinds are the codes of its REST interface.
+//!
+//! [`Admin::registry`]: crate::Admin::registry
+
+mod archive;
+mod call;
+mod codec;
+mod connections;
+mod import;
+mod operations;
+#[cfg(test)]
+mod tests;
+
+pub use archive::{Archive, ArchivedSubject, ArchivedVersion};
+pub use codec::{Codec, Decoded, Encoder, Parsed, Selector};
+pub(crate) use connections::Connections;
+pub use import::{ImportReport, Problem};
+pub use operations::FromReply;
+use ottla_protocol::registry::Error;
+pub use ottla_schema::wire::Part;
+
+type Result<T> = std::result::Result<T, Error>;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
+use axum::extract::Request;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
 use hyper::Method;
@@ -11,13 +12,13 @@ use ottla_base::{Clock, Timestamp, Workers};
 use ottla_net::transport::{Endpoint, Stream, Transport};
 use ottla_net::{ClientName, Forwarded, Handshake, TaskScope};
 use ottla_security::sasl::HttpLogin;
-use tokio::sync::Semaphore;
 
 use crate::actions::Rebalancer;
+use crate::connection::{Peer, Site, Slots};
 use crate::gate::Budgets;
-use crate::sessions::Sessions;
+use crate::sessions::{CONSOLE_SESSIONS_MAX, Session, Sessions};
 use crate::workers::Consumers;
-use crate::{connection, routes};
+use crate::{connection, gate, routes};
 
 /// The most bytes that are read of a batch, and searched of a record.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -27,12 +28,12 @@ pub struct Console {
     pub(crate) options: Options,
     pub(crate) seams: Seams,
     pub(crate) router: Router,
-    pub(crate) sessions: Sessions,
+    pub(crate) sessions: Sessions<Session>,
     pub(crate) consumers: Consumers,
     pub(crate) budgets: Budgets,
     pub(crate) read_limits: ReadLimits,
     pub(crate) rebalancer: Rebalancer,
-    pub(crate) connections: Arc<Semaphore>,
+    slots: Slots,
 }
 
 /// The settings of a [`Console`].
@@ -54,11 +55,11 @@ pub struct Options {
     pub connections_max: usize,
 }
 
-/// The parts of the node that a [`Console`] uses.
+/// The parts of the node that a [`Console`] or a [`Registry`](crate::Registry) uses.
 pub struct Seams {
     /// The node and its cluster.
     pub cluster: Box<dyn Cluster>,
-    /// `None` if the console is open.
+    /// `None` if anybody is served.
     pub login: Option<Login>,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
@@ -68,15 +69,15 @@ pub struct Seams {
     pub scope: TaskScope,
 }
 
-/// The TLS and the users of a console that needs a login.
+/// The TLS and the users of a login.
 pub struct Login {
-    /// The handshake, which authenticates a client with a certificate.
-    pub tls: Arc<dyn Handshake>,
+    /// The handshake, which authenticates a client with a certificate. `None` if credentials travel in the clear.
+    pub tls: Option<Arc<dyn Handshake>>,
     /// The passwords and tokens.
     pub users: HttpLogin,
 }
 
-/// The node that serves a console.
+/// The node that serves HTTP.
 pub trait Cluster: Send + Sync {
     /// The endpoint of this node's broker, and a transport to all brokers that acts for `client`.
     fn connect(&self, client: Forwarded) -> (Endpoint, Arc<dyn Transport>);
@@ -85,7 +86,9 @@ pub trait Cluster: Send + Sync {
     fn client_name(&self) -> ClientName;
 
     /// The response if `path` is one of the node's own, such as `/healthz`.
-    fn respond(&self, method: &Method, path: &str) -> Option<BoxFuture<'static, Response>>;
+    fn respond(&self, _method: &Method, _path: &str) -> Option<BoxFuture<'static, Response>> {
+        None
+    }
 }
 
 impl Console {
@@ -93,12 +96,12 @@ impl Console {
     pub fn new(options: Options, seams: Seams) -> Arc<Console> {
         Arc::new(Console {
             router: routes::router(&options.path_prefix),
-            sessions: Sessions::default(),
+            sessions: Sessions::new(CONSOLE_SESSIONS_MAX),
             consumers: Consumers::new(options.connections_max),
             budgets: Budgets::new(),
             read_limits: ReadLimits::new(seams.workers.clone(), BATCH_BYTES_MAX),
             rebalancer: Rebalancer::default(),
-            connections: Arc::new(Semaphore::new(options.connections_max)),
+            slots: Slots::new(options.connections_max),
             options,
             seams,
         })
@@ -115,8 +118,37 @@ impl Console {
 
     /// Runs `task` until it ends or the node stops.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let stopping = self.seams.scope.stopping();
-        self.seams.scope.spawn(async move {
+        self.seams.spawn(task);
+    }
+}
+
+impl Site for Console {
+    fn seams(&self) -> &Seams {
+        &self.seams
+    }
+
+    fn slots(&self) -> &Slots {
+        &self.slots
+    }
+
+    async fn respond(self: Arc<Self>, peer: Arc<Peer>, request: Request) -> Response {
+        match self.seams.cluster.respond(request.method(), request.uri().path()) {
+            Some(of_node) => of_node.await,
+            None => gate::pass(self, peer, request).await,
+        }
+    }
+}
+
+impl Seams {
+    /// The handshake that clients have to begin with, if any.
+    pub(crate) fn tls(&self) -> Option<&Arc<dyn Handshake>> {
+        self.login.as_ref()?.tls.as_ref()
+    }
+
+    /// Runs `task` until it ends or the node stops.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let stopping = self.scope.stopping();
+        self.scope.spawn(async move {
             tokio::select! {
                 biased;
                 () = task => (),

@@ -9,6 +9,7 @@
 //! - `console.rs`: [`Console`], with its [`Options`] and [`Seams`]. `sessions.rs`: the Kafka clients that act for each user.
 //! - `call.rs`: a request that has passed the gate. `error.rs`: failures, and their status codes. `stream.rs`: bodies without an end.
 //! - `input.rs`: reads queries, forms and JSON bodies, and rejects misspelt fields.
+//! - `registry/`: [`Registry`], the schema registry's REST interface. It has its own listener, and uses `connection/` and `gate/` too.
 //! - `workers/`: takes and acknowledges the jobs of queues. It has the only state that a client depends on.
 //! - `html/`: the layout, and hostile text as markup. `assets.rs`: the style sheet and the script. `json.rs`: JSON as text.
 //!
@@ -31,10 +32,12 @@ pub mod monitoring;
 mod pages;
 mod produce;
 mod records;
+mod registry;
 mod routes;
 mod sessions;
 mod stream;
 mod workers;
 
 pub use console::{Cluster, Console, Login, Options, Seams};
+pub use registry::{Registry, RegistryOptions};
 pub use routes::{Access, Route, routes};

@@ -19,6 +19,9 @@ const CONNECTIONS_MIN: usize = 64;
 const HTTP_MIN: usize = 32;
 const HTTP_MAX: usize = 2048;
 
+/// The most connections of the schema registry's REST listener.
+const REGISTRY_MAX: usize = 16_384;
+
 /// The number of file descriptors for each purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DescriptorShares {
@@ -43,6 +46,11 @@ impl DescriptorShares {
             brokers: all / 32,
             http: (all / 64).clamp(HTTP_MIN, HTTP_MAX),
         }
+    }
+
+    /// The part of `connections` that a node with `registry.listeners` keeps for them.
+    pub(crate) fn registry(&self) -> usize {
+        (self.connections / 4).min(REGISTRY_MAX)
     }
 }
 

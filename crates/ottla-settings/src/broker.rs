@@ -18,6 +18,7 @@ use crate::table::prefixed_names::rate_limited_listener;
 use crate::table::quorum::Quorum;
 use crate::table::quotas::Quotas;
 use crate::table::redis::Redis;
+use crate::table::registry::Registry;
 use crate::table::replication::Replication;
 use crate::table::share_groups::ShareGroups;
 use crate::table::storage::Storage;
@@ -60,6 +61,8 @@ pub struct BrokerSettings {
     pub redis: Redis,
     /// The login of each RESP listener, by its name.
     pub resp_logins: BTreeMap<String, RespLogin>,
+    /// The REST listener of the schema registry.
+    pub registry: Registry,
     /// The metrics of clients.
     pub metrics: Metrics,
     /// The `max.connection.creation.rate` of the listeners that have their own, by their names in upper case.
@@ -90,6 +93,7 @@ impl BrokerSettings {
             console: Console::read(view)?,
             redis: Redis::read(view)?,
             resp_logins: BTreeMap::new(),
+            registry: Registry::read(view)?,
             metrics: Metrics::read(view)?,
             listener_connection_rates: read_listener_connection_rates(layers),
             voters: read_voters(Values::of_broker(layers)),

@@ -12,6 +12,7 @@
 //! - `protection.rs`: settings that ask for security and would have no effect.
 //! - `rules/`: settings that contradict each other, and values with consequences. `listeners.rs`: the same for addresses.
 //! - `membership.rs`: the node's place in its cluster. `resp.rs`: its listeners for Redis clients.
+//! - `console.rs`, `registry.rs`: who can use the console, and the REST listener of the schema registry.
 //! - `layers.rs`: the layers of values. `broker.rs` and `topic.rs` resolve the settings of a node and of a topic from them.
 //! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
 //! - `group.rs`, `share_group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics.
@@ -47,6 +48,7 @@ mod protection;
 mod providers;
 mod quotes;
 mod reference;
+mod registry;
 mod resp;
 mod rules;
 mod security_properties;
@@ -79,12 +81,13 @@ pub use examination::{Change, Examination};
 pub use files::Files;
 pub use group::GroupTimes;
 pub use layers::{Layers, Source};
-pub use listeners::{DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT};
+pub use listeners::{DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT, DEFAULT_REGISTRY_PORT};
 pub use live::{DynamicConfigs, LiveSettings};
 pub use load::{Configuration, PropertiesFile, load, load_with_environment};
 pub use pattern::Pattern;
 pub use properties::{Property, SyntaxError, parse_properties};
 pub use reference::{ignored_reference, reference};
+pub use registry::RegistryAccess;
 pub use resp::RespLogin;
 pub use security_properties::Properties;
 pub use share_group::{OffsetReset, ShareGroupSettings};
@@ -102,6 +105,7 @@ pub use table::node::Node;
 pub use table::quorum::Quorum;
 pub use table::quotas::Quotas;
 pub use table::redis::Redis;
+pub use table::registry::Registry;
 pub use table::replication::Replication;
 pub use table::share_groups::ShareGroups;
 pub use table::storage::Storage;

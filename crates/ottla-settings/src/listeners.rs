@@ -8,13 +8,15 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use crate::broker::BrokerSettings;
 use crate::error::Origin;
 use crate::rules::{Conflict, Values};
-use crate::typed::Endpoint;
+use crate::typed::{Endpoint, HttpEndpoint};
 use crate::warning::Warning;
 
 /// The address of the admin pages without `admin.listeners`.
 pub const DEFAULT_ADMIN_HOST: &str = "localhost";
 /// The port of the admin pages without `admin.listeners`.
 pub const DEFAULT_ADMIN_PORT: u16 = 9644;
+/// The usual port of `registry.listeners`.
+pub const DEFAULT_REGISTRY_PORT: u16 = 8081;
 
 /// The settings that say which listeners there are.
 const LISTENERS: &[&str] =
@@ -55,6 +57,10 @@ struct Bound<'a> {
 impl Bound<'_> {
     fn of_listener(endpoint: &Endpoint) -> Bound<'_> {
         Bound { setting: "listeners", endpoint: endpoint.to_string(), host: &endpoint.host, port: endpoint.port }
+    }
+
+    fn of_http<'a>(setting: &'static str, endpoint: &'a HttpEndpoint) -> Bound<'a> {
+        Bound { setting, endpoint: endpoint.to_string(), host: &endpoint.host, port: endpoint.port }
     }
 
     /// True if the system refuses to bind both. Two host names are compared as text: whether they lead to one address is found when they
@@ -136,17 +142,14 @@ impl BrokerSettings {
     /// The addresses that two listeners would share.
     fn port_conflicts(&self, values: Values<'_>) -> Vec<Conflict> {
         let of_nodes = self.network.listeners.iter().map(Bound::of_listener);
-        let of_admin = self.network.admin_listeners.iter().flatten().map(|endpoint| Bound {
-            setting: "admin.listeners",
-            endpoint: endpoint.to_string(),
-            host: &endpoint.host,
-            port: endpoint.port,
-        });
-        let bound: Vec<Bound<'_>> = of_nodes.chain(of_admin).collect();
+        let of_admin = self.network.admin_listeners.iter().flatten().map(|it| Bound::of_http("admin.listeners", it));
+        let of_registry = self.registry.listeners.iter().map(|it| Bound::of_http("registry.listeners", it));
+        let bound: Vec<Bound<'_>> = of_nodes.chain(of_admin).chain(of_registry).collect();
         let mut conflicts = Vec::new();
         for (i, second) in bound.iter().enumerate() {
             if let Some(first) = bound[..i].iter().find(|first| second.takes_address_of(first)) {
-                let place = if first.setting == second.setting { "" } else { " of listeners" };
+                let place =
+                    if first.setting == second.setting { String::new() } else { format!(" of {}", first.setting) };
                 let fault = format!(
                     "{} has the port of {}{place}: give each listener a port of its own",
                     second.endpoint, first.endpoint

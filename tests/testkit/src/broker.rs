@@ -39,6 +39,7 @@ pub struct Launcher {
     open_files_max: Option<u32>,
     admin_port: Option<u16>,
     redis_port: Option<u16>,
+    registry_port: Option<u16>,
 }
 
 impl Launcher {
@@ -120,6 +121,12 @@ impl Launcher {
         Ok(self)
     }
 
+    /// Serves the schema registry on a free port of 127.0.0.1.
+    pub fn registry(mut self) -> Result<Self> {
+        self.registry_port = Some(free_port()?);
+        Ok(self)
+    }
+
     /// Starts the binary and waits until it answers ApiVersions.
     pub fn start(self) -> Result<Broker> {
         let mut broker = self.spawn()?;
@@ -160,6 +167,7 @@ impl Launcher {
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
         command.arg("start").args(self.overrides(data_dir, address));
         command.args(self.redis_port.map(|port| format!("--redis=127.0.0.1:{port}")));
+        command.args(self.registry_port.map(|port| format!("--registry=127.0.0.1:{port}")));
         command
     }
 
@@ -208,6 +216,11 @@ impl Broker {
     /// The address for Redis' clients. Panics unless the broker was launched with [`Launcher::redis`].
     pub fn redis_address(&self) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, self.launcher.redis_port.expect("the launcher was told")).into()
+    }
+
+    /// The address of the schema registry. Panics unless the broker was launched with [`Launcher::registry`].
+    pub fn registry_address(&self) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.launcher.registry_port.expect("the launcher was told")).into()
     }
 
     /// Opens a connection to [`Broker::redis_address`].

@@ -34,6 +34,7 @@ pub struct ClusterPlan<'n> {
     binary: Option<PathBuf>,
     has_admin_pages: bool,
     serves_redis: bool,
+    serves_registry: bool,
     network: Option<&'n Network>,
     settings: Vec<(String, String)>,
     data_dirs: BTreeMap<u8, PathBuf>,
@@ -50,6 +51,7 @@ impl<'n> ClusterPlan<'n> {
             binary: None,
             has_admin_pages: false,
             serves_redis: false,
+            serves_registry: false,
             network: None,
             settings: Vec::new(),
             data_dirs: BTreeMap::new(),
@@ -79,6 +81,13 @@ impl<'n> ClusterPlan<'n> {
     #[must_use]
     pub fn with_redis(mut self) -> Self {
         self.serves_redis = true;
+        self
+    }
+
+    /// Has each broker serve the schema registry, on a free port of 127.0.0.1.
+    #[must_use]
+    pub fn with_registry(mut self) -> Self {
+        self.serves_registry = true;
         self
     }
 
@@ -174,6 +183,9 @@ impl<'n> ClusterPlan<'n> {
             }
             if self.serves_redis && node <= self.brokers {
                 launcher = launcher.redis()?;
+            }
+            if self.serves_registry && node <= self.brokers {
+                launcher = launcher.registry()?;
             }
             if self.has_admin_pages {
                 launcher = launcher.admin()?;

@@ -4,6 +4,7 @@ mod activity;
 mod socket;
 
 use std::convert::Infallible;
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -16,14 +17,15 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
-use ottla_net::transport::Stream;
+use ottla_net::transport::{self, Listener, Stream};
 use ottla_net::{ConnectionId, ConnectionInfo, Forwarded, Session, timer};
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::Semaphore;
 
 use self::activity::{Activity, Overdue};
 use self::socket::Socket;
+use crate::Seams;
 use crate::error::Error;
-use crate::{Console, gate};
 
 /// The first byte of a TLS handshake.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -40,6 +42,28 @@ const STOP_GRACE: Duration = Duration::from_millis(250);
 /// The time for which the rest of a rejected request is read. Closing earlier would reset the connection, and lose the response.
 const LINGER: Duration = Duration::from_secs(1);
 
+/// The time for which no connection is accepted after the system had no descriptors left.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// The time that a connection has for the start of its first request. Browsers and connection pools connect ahead of time.
+pub(crate) const ARRIVAL_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// A service behind connections: the console, or the schema registry.
+pub(crate) trait Site: Send + Sync + 'static {
+    fn seams(&self) -> &Seams;
+
+    fn slots(&self) -> &Slots;
+
+    /// Responds to any request.
+    fn respond(self: Arc<Self>, peer: Arc<Peer>, request: Request<Body>) -> impl Future<Output = Response> + Send;
+}
+
+/// The limit on the connections of a [`Site`].
+pub(crate) struct Slots {
+    free: Semaphore,
+    count: usize,
+}
+
 /// The client of a connection.
 pub(crate) struct Peer {
     pub(crate) info: ConnectionInfo,
@@ -48,29 +72,61 @@ pub(crate) struct Peer {
     pub(crate) has_user: AtomicBool,
 }
 
-pub(crate) async fn serve(console: Arc<Console>, mut stream: Box<dyn Stream>, received: Vec<u8>) {
+impl Slots {
+    pub(crate) fn new(count: usize) -> Slots {
+        Slots { free: Semaphore::new(count), count }
+    }
+}
+
+/// Waits for the next connection, however many attempts fail.
+pub(crate) async fn accept(listener: &mut dyn Listener) -> Box<dyn Stream> {
+    loop {
+        match transport::accept(listener).await {
+            Ok(stream) => return stream,
+            Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
+            Err(error) => {
+                tracing::debug!(%error, "failed to accept a connection; pausing the HTTP listener");
+                timer::sleep(PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Serves `stream`, from which the bytes `received` have been read already, if any.
+pub(crate) async fn serve(site: Arc<impl Site>, mut stream: Box<dyn Stream>, mut received: Vec<u8>) {
     if stream.move_to_current_runtime().is_err() {
         return;
     }
-    let (activity, has_tls) = (Arc::new(Activity::new()), received.first() == Some(&TLS_HANDSHAKE));
-    let mut stream: Box<dyn Stream> = Box::new(Socket::new(stream, received, activity.clone()));
-    let Ok(_slot) = console.connections.clone().try_acquire_owned() else {
-        let message = format!("this node has {} HTTP connections, which is its limit", console.options.connections_max);
+    let seams = site.seams();
+    let Ok(_slot) = site.slots().free.try_acquire() else {
+        let message = format!("this node has {} HTTP connections, which is its limit", site.slots().count);
         // Nothing lingers, because its descriptor would not be counted.
         return drop(stream.write_all(&Error::new(StatusCode::SERVICE_UNAVAILABLE, message).to_raw()).await);
     };
+    if received.is_empty() {
+        tokio::select! {
+            () = seams.scope.stopping() => return,
+            first = timer::timeout(ARRIVAL_TIME_MAX, stream.read_u8()) => match first {
+                Ok(Ok(first)) => received.push(first),
+                _ => return,
+            },
+        }
+    }
+    let activity = Arc::new(Activity::new());
+    let has_tls = received.first() == Some(&TLS_HANDSHAKE);
+    let mut stream: Box<dyn Stream> = Box::new(Socket::new(stream, received, activity.clone()));
     let info = ConnectionInfo {
         id: ConnectionId(0),
         listener: Forwarded::LISTENER.into(),
         peer_address: stream.peer_address(),
         local_address: stream.local_address(),
-        client: console.seams.cluster.client_name(),
+        client: seams.cluster.client_name(),
         session: Session::default(),
     };
-    if let Some(login) = console.seams.login.as_ref().filter(|_| has_tls) {
-        let handshake = timer::timeout(HANDSHAKE_TIME_MAX, login.tls.clone().accept(stream, info.clone()));
+    if let Some(tls) = seams.tls().filter(|_| has_tls) {
+        let handshake = timer::timeout(HANDSHAKE_TIME_MAX, tls.clone().accept(stream, info.clone()));
         stream = tokio::select! {
-            () = console.seams.scope.stopping() => return,
+            () = seams.scope.stopping() => return,
             secured = handshake => match secured {
                 Ok(Ok(secured)) => secured,
                 _ => return,
@@ -79,9 +135,9 @@ pub(crate) async fn serve(console: Arc<Console>, mut stream: Box<dyn Stream>, re
         activity.on_handshake();
     }
     let peer = Arc::new(Peer { info, has_tls, has_user: AtomicBool::new(false) });
-    if let Some(stream) = exchange(&console, stream, peer, activity).await {
+    if let Some(stream) = exchange(&site, stream, peer, activity).await {
         tokio::select! {
-            () = console.seams.scope.stopping() => (),
+            () = seams.scope.stopping() => (),
             _ = timer::timeout(LINGER, linger(stream)) => (),
         }
     }
@@ -89,12 +145,12 @@ pub(crate) async fn serve(console: Arc<Console>, mut stream: Box<dyn Stream>, re
 
 /// Serves requests. Returns the stream if the client may still be sending.
 async fn exchange(
-    console: &Arc<Console>,
+    site: &Arc<impl Site>,
     stream: Box<dyn Stream>,
     peer: Arc<Peer>,
     activity: Arc<Activity>,
 ) -> Option<Box<dyn Stream>> {
-    let service = service_fn(|request| Box::pin(respond(console.clone(), peer.clone(), activity.clone(), request)));
+    let service = service_fn(|request| Box::pin(respond(site.clone(), peer.clone(), activity.clone(), request)));
     let mut builder = http1::Builder::new();
     builder.max_buf_size(HEAD_BYTES_MAX).header_read_timeout(None).writev(false);
     let mut connection = builder.serve_connection(TokioIo::new(stream), service);
@@ -102,7 +158,7 @@ async fn exchange(
         biased;
         _ = std::future::poll_fn(|context| connection.poll_without_shutdown(context)) => None,
         overdue = activity.overdue() => Some(overdue),
-        () = console.seams.scope.stopping() => {
+        () = site.seams().scope.stopping() => {
             std::pin::Pin::new(&mut connection).graceful_shutdown();
             let _ = timer::timeout(STOP_GRACE, connection).await;
             return None;
@@ -120,17 +176,14 @@ async fn exchange(
 }
 
 async fn respond(
-    console: Arc<Console>,
+    site: Arc<impl Site>,
     peer: Arc<Peer>,
     activity: Arc<Activity>,
     request: Request<Incoming>,
 ) -> Result<Response, Infallible> {
     activity.on_request();
-    let needs_login = console.seams.login.is_some();
-    let mut response = match console.seams.cluster.respond(request.method(), request.uri().path()) {
-        Some(of_node) => of_node.await,
-        None => gate::pass(console, peer.clone(), request.map(Body::new)).await,
-    };
+    let needs_login = site.seams().login.is_some();
+    let mut response = site.respond(peer.clone(), request.map(Body::new)).await;
     // A stream closes its connection, and may be silent for as long as it likes.
     if !response.headers().contains_key(CONNECTION) {
         activity.on_idle();
@@ -142,7 +195,7 @@ async fn respond(
     Ok(response)
 }
 
-async fn linger(mut stream: Box<dyn Stream>) -> std::io::Result<u64> {
+async fn linger(mut stream: Box<dyn Stream>) -> io::Result<u64> {
     stream.shutdown().await?;
     tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
 }

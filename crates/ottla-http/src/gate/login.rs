@@ -1,5 +1,7 @@
 //! Finds the [`User`] of a request: by its client certificate, its `Authorization` header, or its session cookie.
 
+use std::sync::atomic::Ordering;
+
 use axum::response::{IntoResponse, Response};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hyper::header::{AUTHORIZATION, COOKIE, HeaderValue, WWW_AUTHENTICATE};
@@ -8,15 +10,15 @@ use ottla_base::Principal;
 use ottla_net::Authenticated;
 use ottla_security::sasl::{HttpLogin, Ticket};
 
-use crate::Console;
 use crate::connection::Peer;
 use crate::error::{Error, Result};
+use crate::{Console, Seams};
 
 /// The user of a request.
 #[derive(Clone, Debug)]
 pub(crate) struct User {
     pub(crate) principal: Principal,
-    /// `None` if the console is open, or the user has shown a certificate.
+    /// `None` if there is no login, or the user has shown a certificate.
     pub(crate) ticket: Option<Ticket>,
 }
 
@@ -32,8 +34,20 @@ impl User {
     }
 }
 
-pub(super) async fn authenticate(console: &Console, peer: &Peer, headers: &HeaderMap) -> Result<User> {
-    let Some(login) = &console.seams.login else {
+/// Finds the user. `cookie_name` names the session cookie of a service that has one.
+pub(crate) async fn authenticate(
+    seams: &Seams,
+    peer: &Peer,
+    headers: &HeaderMap,
+    cookie_name: Option<&str>,
+) -> Result<User> {
+    let user = identify(seams, peer, headers, cookie_name).await?;
+    peer.has_user.store(true, Ordering::Relaxed);
+    Ok(user)
+}
+
+async fn identify(seams: &Seams, peer: &Peer, headers: &HeaderMap, cookie_name: Option<&str>) -> Result<User> {
+    let Some(login) = &seams.login else {
         return Ok(User { principal: Principal::anonymous().clone(), ticket: None });
     };
     if let Some(Authenticated { principal, .. }) = peer.info.session.get() {
@@ -41,7 +55,9 @@ pub(super) async fn authenticate(console: &Console, peer: &Peer, headers: &Heade
     }
     let ticket = match headers.get(AUTHORIZATION) {
         Some(credentials) => by_header(&login.users, peer, credentials).await?,
-        None => by_cookie(console, &login.users, headers).ok_or_else(|| unauthorized("authentication is required"))?,
+        None => cookie_name
+            .and_then(|name| by_cookie(name, &login.users, headers))
+            .ok_or_else(|| unauthorized("authentication is required"))?,
     };
     Ok(User { principal: ticket.principal().clone(), ticket: Some(ticket) })
 }
@@ -60,10 +76,9 @@ async fn by_header(users: &HttpLogin, peer: &Peer, header: &HeaderValue) -> Resu
     Ok(users.password(&peer.info, user, password).await?)
 }
 
-fn by_cookie(console: &Console, users: &HttpLogin, headers: &HeaderMap) -> Option<Ticket> {
-    let name = cookie_name(console);
+fn by_cookie(name: &str, users: &HttpLogin, headers: &HeaderMap) -> Option<Ticket> {
     let cookies = headers.get_all(COOKIE).iter().flat_map(|header| header.as_bytes().split(|byte| *byte == b';'));
-    let own = cookies.filter_map(|cookie| str::from_utf8(cookie).ok()?.trim().strip_prefix(&name)?.strip_prefix('='));
+    let own = cookies.filter_map(|cookie| str::from_utf8(cookie).ok()?.trim().strip_prefix(name)?.strip_prefix('='));
     own.filter_map(Ticket::decode).find(|ticket| users.is_valid(ticket))
 }
 
@@ -78,14 +93,14 @@ pub(crate) fn cookie(console: &Console, ticket: Option<&Ticket>) -> String {
 }
 
 /// Browsers share cookies between the ports of a host, where other clusters may have their consoles.
-fn cookie_name(console: &Console) -> String {
+pub(super) fn cookie_name(console: &Console) -> String {
     format!("__Secure-ottla-{}", console.options.cluster_id)
 }
 
 /// The response to a program that has not authenticated, with the schemes that it can use.
-pub(super) fn challenge(console: &Console, error: Error) -> Response {
+pub(crate) fn challenge(seams: &Seams, error: Error) -> Response {
     let mut response = error.into_response();
-    let users = console.seams.login.iter().map(|login| &login.users);
+    let users = seams.login.iter().map(|login| &login.users);
     let schemes = users.flat_map(|users| {
         [
             (users.takes_passwords(), r#"Basic realm="Ottla", charset="UTF-8""#),

@@ -6,12 +6,13 @@ mod login;
 mod origin;
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::RequestPartsExt;
+use axum::body::Body;
 use axum::extract::{RawPathParams, Request};
 use axum::response::{IntoResponse, Redirect, Response};
+use bytes::Bytes;
 use hyper::header::{self, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
@@ -19,7 +20,8 @@ use ottla_net::timer;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tower_service::Service;
 
-pub(crate) use self::login::{User, cookie};
+pub(crate) use self::login::{User, authenticate, challenge, cookie};
+pub(crate) use self::origin::Hosts;
 use crate::call::Call;
 use crate::connection::Peer;
 use crate::error::{Error, Result};
@@ -58,14 +60,31 @@ impl Budgets {
     pub(crate) fn new() -> Budgets {
         Budgets { views: Semaphore::new(VIEWS_MAX).into(), body_bytes: Semaphore::new(body::ALL_BYTES_MAX).into() }
     }
+
+    /// Returns a body of at most `bytes_max`, and its share of the memory for all bodies.
+    pub(crate) async fn read(&self, bytes_max: usize, body: Body) -> Result<(Bytes, Option<OwnedSemaphorePermit>)> {
+        body::read(&self.body_bytes, bytes_max, body).await
+    }
+
+    /// Waits for the turn to build a result that grows with the cluster.
+    pub(crate) async fn view_turn(&self) -> Result<OwnedSemaphorePermit> {
+        acquire(&self.views, 1).await
+    }
 }
 
 /// Responds to any request.
 pub(crate) async fn pass(console: Arc<Console>, peer: Arc<Peer>, mut request: Request) -> Response {
-    let checked = origin::check(&console.options, peer.has_tls, request.method(), request.headers());
+    let hosts = Hosts {
+        own: &console.options.own_hosts,
+        listed: &console.options.proxy_hosts,
+        takes_any: false,
+        service: "the console",
+        setting: "console.hosts",
+    };
+    let checked = hosts.check(peer.has_tls, request.method(), request.headers());
     let mut response = match checked {
         Err(error) => error.into_response(),
-        Ok(host) if console.seams.login.is_some() && !peer.has_tls => require_tls(host, &request),
+        Ok(host) if console.seams.tls().is_some() && !peer.has_tls => require_tls(host, &request),
         Ok(_) => {
             let mut router = console.router.clone();
             request.extensions_mut().insert(Context(console, peer));
@@ -87,16 +106,18 @@ pub(crate) async fn enter(route: Arc<Route>, request: Request) -> Response {
     let response = async {
         let user = match route.access {
             Access::Public => None,
-            Access::Read | Access::Change => Some(login::authenticate(&console, &peer, &head.headers).await?),
+            Access::Read | Access::Change => {
+                let cookie_name = console.seams.login.as_ref().map(|_| login::cookie_name(&console));
+                Some(authenticate(&console.seams, &peer, &head.headers, cookie_name.as_deref()).await?)
+            }
         };
-        peer.has_user.fetch_or(user.is_some(), Ordering::Relaxed);
         principal = user.as_ref().filter(|_| route.is_page()).cloned();
         if route.access == Access::Change && console.options.is_read_only {
             return Err(Error::forbidden("the console is read-only (console.read.only)"));
         }
         let params = params(&mut head).await?;
-        let (body, memory) = body::read(&console.budgets.body_bytes, route.body_bytes_max, body).await?;
-        let _turn = if route.load == Load::View { Some(acquire(&console.budgets.views, 1).await?) } else { None };
+        let (body, memory) = console.budgets.read(route.body_bytes_max, body).await?;
+        let _turn = if route.load == Load::View { Some(console.budgets.view_turn().await?) } else { None };
         let user = user.map(|user| (console.session(&user.principal, peer.info.peer_address), user));
         let user = user.map(|(session, user)| (user, session));
         route
@@ -114,7 +135,7 @@ pub(crate) async fn enter(route: Arc<Route>, request: Request) -> Response {
     match response.await {
         Ok(response) => response,
         Err(error) if route.is_page() => pages::failure(&console, principal.as_ref(), &uri, &error),
-        Err(error) if error.status == StatusCode::UNAUTHORIZED => login::challenge(&console, error),
+        Err(error) if error.status == StatusCode::UNAUTHORIZED => challenge(&console.seams, error),
         Err(error) => error.into_response(),
     }
 }

@@ -6,40 +6,55 @@ use hyper::header::{HOST, ORIGIN};
 use hyper::http::uri::Authority;
 use hyper::{HeaderMap, Method};
 
-use crate::Options;
 use crate::error::{Error, Result};
 
-/// Returns the `Host` header of a request that may pass.
-pub(super) fn check<'a>(options: &Options, has_tls: bool, method: &Method, headers: &'a HeaderMap) -> Result<&'a str> {
-    let header = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
-    let is_among = |hosts: &[String], name: &str| hosts.iter().any(|host| host.eq_ignore_ascii_case(name));
-    let host = header(HOST.as_str()).unwrap_or_default();
-    let name = host_name(host).ok_or_else(|| Error::invalid("the request has no valid Host header"))?;
-    // An address cannot be rebound, and browsers resolve localhost themselves.
-    let is_own =
-        name.parse::<IpAddr>().is_ok() || name.eq_ignore_ascii_case("localhost") || is_among(&options.own_hosts, &name);
-    if !is_own && !is_among(&options.proxy_hosts, &name) {
-        return Err(Error::forbidden(format_args!(
-            "the console is not served as {name}: add that name to console.hosts"
-        )));
+/// The names under which a service is reached.
+pub(crate) struct Hosts<'a> {
+    /// The hosts of the node's listeners.
+    pub(crate) own: &'a [String],
+    /// The value of `setting`.
+    pub(crate) listed: &'a [String],
+    /// True if any `Host` passes, because a page that has rebound its name would still lack the credentials.
+    pub(crate) takes_any: bool,
+    pub(crate) service: &'static str,
+    pub(crate) setting: &'static str,
+}
+
+impl Hosts<'_> {
+    /// Returns the `Host` header of a request that may pass.
+    pub(crate) fn check<'a>(&self, has_tls: bool, method: &Method, headers: &'a HeaderMap) -> Result<&'a str> {
+        let Hosts { service, setting, .. } = self;
+        let header = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
+        let is_among = |hosts: &[String], name: &str| hosts.iter().any(|host| host.eq_ignore_ascii_case(name));
+        let host = header(HOST.as_str()).unwrap_or_default();
+        let name = host_name(host).ok_or_else(|| Error::invalid("the request has no valid Host header"))?;
+        // An address cannot be rebound, and browsers resolve localhost themselves.
+        let is_own =
+            name.parse::<IpAddr>().is_ok() || name.eq_ignore_ascii_case("localhost") || is_among(self.own, &name);
+        if !self.takes_any && !is_own && !is_among(self.listed, &name) {
+            return Err(Error::forbidden(format_args!(
+                "{service} is not served as {name}: add that name to {setting}"
+            )));
+        }
+        // A proxy may rewrite the Host header, and may end TLS.
+        let is_own_origin = |origin: &str| {
+            let authority =
+                origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://").filter(|_| !has_tls));
+            authority.is_some_and(|authority| {
+                authority.eq_ignore_ascii_case(host)
+                    || host_name(authority).is_some_and(|name| is_among(self.listed, &name))
+            })
+        };
+        // Other sites may link to a page. They cannot read it.
+        let is_link = method == Method::GET && header("sec-fetch-dest") == Some("document");
+        let is_own_site = matches!(header("sec-fetch-site"), None | Some("same-origin" | "none"));
+        if !header(ORIGIN.as_str()).is_none_or(is_own_origin) || !(is_own_site || is_link) {
+            return Err(Error::forbidden(format_args!(
+                "the request comes from another origin; if that is {service}'s proxy, add it to {setting}"
+            )));
+        }
+        Ok(host)
     }
-    // A proxy may rewrite the Host header, and may end TLS.
-    let is_own_origin = |origin: &str| {
-        let authority = origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://").filter(|_| !has_tls));
-        authority.is_some_and(|authority| {
-            authority.eq_ignore_ascii_case(host)
-                || host_name(authority).is_some_and(|name| is_among(&options.proxy_hosts, &name))
-        })
-    };
-    // Other sites may link to a page. They cannot read it.
-    let is_link = method == Method::GET && header("sec-fetch-dest") == Some("document");
-    let is_own_site = matches!(header("sec-fetch-site"), None | Some("same-origin" | "none"));
-    if !header(ORIGIN.as_str()).is_none_or(is_own_origin) || !(is_own_site || is_link) {
-        return Err(Error::forbidden(
-            "the request comes from another origin; if that is the console's proxy, add it to console.hosts",
-        ));
-    }
-    Ok(host)
 }
 
 /// The host of `authority`, without port and brackets.
@@ -53,17 +68,11 @@ mod tests {
     use super::*;
 
     fn passes(method: Method, headers: &[(&'static str, &str)]) -> bool {
-        let options = Options {
-            node_id: 1,
-            cluster_id: String::new(),
-            own_hosts: vec!["broker-1".to_owned()],
-            proxy_hosts: vec!["ops.example".to_owned()],
-            is_read_only: false,
-            path_prefix: String::new(),
-            connections_max: 1,
-        };
+        let own = ["broker-1".to_owned()];
+        let listed = ["ops.example".to_owned()];
+        let hosts = Hosts { own: &own, listed: &listed, takes_any: false, service: "it", setting: "hosts" };
         let headers = headers.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect();
-        check(&options, false, &method, &headers).is_ok()
+        hosts.check(false, &method, &headers).is_ok()
     }
 
     #[test]

@@ -13,13 +13,14 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Error, Method, Request};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use ottla_net::transport::{Listener, Stream, accept};
+use ottla_net::transport::{Listener, Stream};
 use ottla_net::{TaskScope, timer};
 use tokio::io::AsyncReadExt;
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
 use crate::Console;
+use crate::connection::{ARRIVAL_TIME_MAX, accept};
 
 /// The most connections of one listener that have not begun a request. A further one displaces the oldest.
 pub const ARRIVALS_MAX: usize = 256;
@@ -36,14 +37,8 @@ const HEAD_TIME_MAX: Duration = Duration::from_secs(1);
 /// Largest size of its head; a body is not read.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 
-/// Time that a connection has for the start of its first request. Browsers and connection pools connect ahead of time.
-const ARRIVAL_TIME_MAX: Duration = Duration::from_secs(5);
-
 /// The number of bytes that tell a request for [`Pages`] from any other.
 const ARRIVAL_BYTES: usize = 32;
-
-/// Time for which no connection is accepted after the system had no descriptors left.
-const PAUSE: Duration = Duration::from_millis(100);
 
 /// The content of a server.
 pub trait Pages: Send + Sync + 'static {
@@ -74,15 +69,7 @@ pub fn serve(listeners: Vec<Box<dyn Listener>>, pages: Arc<impl Pages>, scope: &
 async fn accept_all(mut listener: Box<dyn Listener>, shared: Arc<Shared<impl Pages>>) {
     let mut arrivals = VecDeque::<JoinHandle<()>>::new();
     loop {
-        let stream = match accept(&mut *listener).await {
-            Ok(stream) => stream,
-            Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => continue,
-            Err(error) => {
-                tracing::debug!(%error, "failed to accept a connection; pausing the HTTP listener");
-                timer::sleep(PAUSE).await;
-                continue;
-            }
-        };
+        let stream = accept(&mut *listener).await;
         arrivals.retain(|arrival| !arrival.is_finished());
         if let Some(oldest) = (arrivals.len() >= ARRIVALS_MAX).then(|| arrivals.pop_front()).flatten() {
             oldest.abort();

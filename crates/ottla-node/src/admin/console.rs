@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use super::{NodeView, pages};
 use crate::Environment;
 use crate::descriptors::DescriptorShares;
+use crate::listeners::advertise;
 
 /// A node's own paths, and its console for all others.
 pub(super) struct NodePages {
@@ -60,21 +61,17 @@ impl NodePages {
         let login = match settings.console_access() {
             ConsoleAccess::Off(_) => return Ok(None),
             ConsoleAccess::Open => None,
-            ConsoleAccess::Login(listener) => Some(node.security.console_login(&listener)?),
+            ConsoleAccess::Login(listener) => Some(node.security.http_login(&listener)?),
         };
         let address = listeners.inter_broker_address.context("the node has no client listener")?;
         // The console stops with the client listeners.
         let scope = listeners.connections.child("console", on_demand.start("ottla-http")?);
         let forwarder =
             Forwarder::new(&node.server.inter_broker, node.server.settings(), listeners.acceptor.clone(), address);
-        let network = &settings.network;
-        let kafka_hosts =
-            network.listeners.iter().chain(network.advertised_listeners.iter().flatten()).map(|it| it.host.clone());
-        let admin_hosts = network.admin_listeners.iter().flatten().map(|endpoint| endpoint.host.clone());
         let options = Options {
             node_id: node.context.node_id.0,
             cluster_id: node.cluster_id.clone(),
-            own_hosts: kafka_hosts.chain(admin_hosts).filter(|host| !host.is_empty()).collect(),
+            own_hosts: advertise::own_hosts(settings),
             proxy_hosts: settings.console.hosts.clone(),
             is_read_only: settings.console.read_only,
             path_prefix: settings.console_path_prefix(),

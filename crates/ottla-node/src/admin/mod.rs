@@ -33,7 +33,7 @@ use tokio::runtime;
 use self::console::NodePages;
 use crate::Environment;
 use crate::lifecycle::NodeContext;
-use crate::listeners::{ListenError, bind_host};
+use crate::listeners::{ListenError, bind_host, bind_http};
 
 pub(crate) use node_view::NodeView;
 pub(crate) use quorum_monitor::QuorumMonitor;
@@ -71,7 +71,7 @@ impl AdminEndpoint {
         control: &runtime::Handle,
     ) -> anyhow::Result<AdminEndpoint> {
         let listeners = match endpoints {
-            Some(endpoints) => bind_all(transport, endpoints, control).await?,
+            Some(endpoints) => bind_http(transport, "admin.listeners", endpoints, control).await?,
             None => bind_default(transport, control).await,
         };
         let addresses = listeners.iter().map(|listener| listener.local_address()).collect();
@@ -105,19 +105,6 @@ impl AdminEndpoint {
         let addresses: Vec<_> = self.addresses.iter().map(|address| format!("http://{address}")).collect();
         tracing::info!("serving /metrics, /healthz and /readyz at {}", addresses.join(" and "));
     }
-}
-
-async fn bind_all(
-    transport: &dyn Transport,
-    endpoints: &[HttpEndpoint],
-    control: &runtime::Handle,
-) -> anyhow::Result<Vec<Box<dyn Listener>>> {
-    let mut listeners = Vec::new();
-    for endpoint in endpoints {
-        let HttpEndpoint { host, port } = endpoint;
-        listeners.extend(bind_host(transport, host, *port, &format!("admin.listeners={endpoint}"), control).await?);
-    }
-    Ok(listeners)
 }
 
 async fn bind_default(transport: &dyn Transport, control: &runtime::Handle) -> Vec<Box<dyn Listener>> {

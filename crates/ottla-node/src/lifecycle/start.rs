@@ -22,6 +22,7 @@ use crate::logs::{LogDirectories, Storage};
 use crate::quorum::Quorum;
 use crate::reconcile::Reconciler;
 use crate::redis::RedisListeners;
+use crate::registry::{self, RegistryListeners};
 use crate::replication::{IsrProposer, ReplicationService};
 use crate::security::{Security, credentials};
 use crate::{Environment, coordinators, server};
@@ -42,6 +43,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     // The registration names the bound ports. Clients that connect now wait in the backlog.
     let sockets = Listeners::bind(&context, &security).await?;
     let redis_sockets = RedisListeners::bind(&context, &security).await?;
+    let registry_listeners = RegistryListeners::bind(&context).await?;
 
     // Join the cluster.
     let quorum = Quorum::start(&context, &storage.directories, &security, incarnation).await?;
@@ -82,6 +84,10 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     }
     let listeners = Listeners::start(&context, sockets, server::service(&server, &security, &quorum), published);
     let redis = RedisListeners::start(&context, redis_sockets, &listeners, &server, &security)?;
+    let registry_addresses = match registry_listeners {
+        Some(bound) => bound.start(&context, &cluster_id, &listeners, &server, &security)?,
+        None => Vec::new(),
+    };
     server::start_reports(&context, &server, &listeners);
     admin.show(NodeView {
         context: context.clone(),
@@ -101,6 +107,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     if !redis.addresses.is_empty() {
         tracing::info!("serving Redis Streams on {}", in_words(&redis.addresses));
     }
+    registry::announce(&context.settings, &registry_addresses);
     admin.announce(&context.settings);
 
     Ok(Node {

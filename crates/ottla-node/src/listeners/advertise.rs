@@ -75,3 +75,11 @@ pub(crate) fn protocol(settings: &BrokerSettings, listener: &str) -> SecurityPro
 pub(crate) fn names(bound: &[BoundSocket]) -> Vec<(Arc<str>, SocketAddr)> {
     bound.iter().map(|bound| (bound.name.clone(), bound.address)).collect()
 }
+
+/// The hosts of all the node's listeners, by which HTTP clients may name it.
+pub(crate) fn own_hosts(settings: &BrokerSettings) -> Vec<String> {
+    let network = &settings.network;
+    let of_kafka = network.listeners.iter().chain(network.advertised_listeners.iter().flatten()).map(|it| &it.host);
+    let of_http = network.admin_listeners.iter().flatten().chain(&settings.registry.listeners).map(|it| &it.host);
+    of_kafka.chain(of_http).filter(|host| !host.is_empty()).cloned().collect()
+}

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use ottla_net::transport::{Listener, Transport};
 use ottla_net::{Acceptor, ListenerPolicy, RawService, TaskScope};
-use ottla_settings::Endpoint;
+use ottla_settings::{Endpoint, HttpEndpoint};
 use tokio::runtime;
 
 use crate::security::Security;
@@ -71,6 +71,21 @@ pub(crate) async fn bind_endpoints(
         }));
     }
     Ok(sockets)
+}
+
+/// Binds `endpoints`, which are the value of `setting`, on the runtime that will serve them.
+pub(crate) async fn bind_http(
+    transport: &dyn Transport,
+    setting: &str,
+    endpoints: &[HttpEndpoint],
+    runtime: &runtime::Handle,
+) -> anyhow::Result<Vec<Box<dyn Listener>>> {
+    let mut listeners = Vec::new();
+    for endpoint in endpoints {
+        let HttpEndpoint { host, port } = endpoint;
+        listeners.extend(bind_host(transport, host, *port, &format!("{setting}={endpoint}"), runtime).await?);
+    }
+    Ok(listeners)
 }
 
 /// Binds `port` of `host` on the runtime that will serve it, with a socket for each address of the host. One socket is enough if the

@@ -16,18 +16,24 @@ pub(super) fn limits(settings: &BrokerSettings, open_files_max: u64) -> Limits {
         record_frame_bytes_max: network.socket_request_max_bytes,
         plain_frame_bytes_max: defaults.plain_frame_bytes_max.min(network.socket_request_max_bytes),
         idle_max: network.connections_max_idle.unwrap_or(std::time::Duration::MAX),
-        connections_max: network.max_connections.min(DescriptorShares::of(open_files_max).connections),
+        connections_max: network.max_connections.min(client_descriptors(settings, open_files_max)),
         connections_per_ip_max: network.max_connections_per_ip,
         ..defaults
     }
+}
+
+/// The descriptors for the connections of Kafka's and Redis' clients.
+fn client_descriptors(settings: &BrokerSettings, open_files_max: u64) -> usize {
+    let shares = DescriptorShares::of(open_files_max);
+    shares.connections - if settings.registry.listeners.is_empty() { 0 } else { shares.registry() }
 }
 
 /// The inter-broker listener, which is exempt from `max.connections`. As in Kafka, it is not exempt if it is the only client listener.
 /// A RESP listener does not count, because Kafka's clients cannot use it.
 fn exempt_listener(settings: &BrokerSettings, open_files_max: u64) -> Option<ExemptListener> {
     let name = settings.inter_broker_listener()?.listener.clone();
-    let shares = DescriptorShares::of(open_files_max);
-    let connections_max = shares.connections.saturating_add(shares.brokers);
+    let of_brokers = DescriptorShares::of(open_files_max).brokers;
+    let connections_max = client_descriptors(settings, open_files_max).saturating_add(of_brokers);
     let has_others = settings.client_listeners().any(|other| other.listener != name);
     has_others.then_some(ExemptListener { name, connections_max })
 }
@@ -61,6 +67,7 @@ mod tests {
         assert_eq!(limits(&settings(&[]), 16_384).connections_max, 10_240);
         assert_eq!(limits(&settings(&[]), 24).connections_max, 64);
         assert_eq!(limits(&settings(&["max.connections=10".to_owned()]), 1024).connections_max, 10);
+        assert_eq!(limits(&settings(&["registry.listeners=http://:1".to_owned()]), 16_384).connections_max, 7680);
     }
 
     #[test]

@@ -19,7 +19,7 @@ use crate::lifecycle::{DRAIN_MAX, NodeContext};
 use crate::security::Security;
 
 pub use bind::ListenError;
-pub(crate) use bind::{BoundSocket, bind_endpoints, bind_host};
+pub(crate) use bind::{BoundSocket, bind_endpoints, bind_host, bind_http};
 pub use data_threads::{DataThreads, RuntimeStarter};
 
 /// The client listeners of a node. Clones share them.

@@ -5,7 +5,7 @@ use ottla_security::audit::Audit;
 use ottla_security::client::ClientSecurity;
 use ottla_security::tls::Usage;
 use ottla_security::{problems, sasl};
-use ottla_settings::{BrokerSettings, ConsoleAccess, Layers};
+use ottla_settings::{BrokerSettings, ConsoleAccess, Layers, RegistryAccess};
 
 /// The TLS errors that would keep a node with these settings from starting. Blocks on the disk.
 pub fn tls_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
@@ -44,7 +44,21 @@ pub fn security_warnings(settings: &BrokerSettings, layers: &Layers) -> Vec<Stri
     let is_bypassed = settings.console_access() == ConsoleAccess::Open && settings.restricts_clients();
     let of_console = "console.access=open lets anyone who reaches admin.listeners act as User:ANONYMOUS, without the TLS or the login \
                       of the client listeners: set console.access=login";
-    of_tls.chain(is_bypassed.then(|| of_console.to_owned())).chain(problems::of_settings(settings, layers)).collect()
+    let of_http = is_bypassed.then_some(of_console).into_iter().chain(registry_warning(settings)).map(str::to_owned);
+    of_tls.chain(of_http).chain(problems::of_settings(settings, layers)).collect()
+}
+
+fn registry_warning(settings: &BrokerSettings) -> Option<&'static str> {
+    match settings.registry_access()? {
+        RegistryAccess::Open => settings.restricts_clients().then_some(
+            "registry.access=open lets anyone who reaches registry.listeners act as User:ANONYMOUS, without the TLS or \
+             the login of the client listeners: set registry.access=login",
+        ),
+        RegistryAccess::Login(listener) => (!settings.has_tls(&listener)).then_some(
+            "registry.listener.name has no TLS, so the registry's clients send their passwords and tokens unencrypted: \
+             name a SASL_SSL listener",
+        ),
+    }
 }
 
 /// Warns if the settings leave the cluster's ACLs without effect, or allow no principal to create the first one.

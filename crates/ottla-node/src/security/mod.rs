@@ -119,9 +119,10 @@ impl Security {
         Ok(ListenerPolicy { handshake, pre_auth: needs_authentication.then_some(limits) })
     }
 
-    /// The login of the console, with the certificate and the users of `listener`. Call it after [`Security::on_joined`].
-    pub(crate) fn console_login(&self, listener: &str) -> anyhow::Result<ottla_http::Login> {
-        let tls = self.tls(listener)?.with_context(|| format!("listener {listener} has no TLS"))?;
+    /// The login of HTTP clients, with the certificate and the users of `listener`. Call it after [`Security::on_joined`].
+    pub(crate) fn http_login(&self, listener: &str) -> anyhow::Result<ottla_http::Login> {
+        let tls = self.tls(listener)?.map(|tls| tls as Arc<dyn Handshake>);
+        anyhow::ensure!(tls.is_some() == self.settings.has_tls(listener), "listener {listener} has no certificate");
         let images = self.images.get().context("the node has not joined its cluster")?.clone();
         Ok(ottla_http::Login { tls, users: self.sasl.http_login(listener, images) })
     }

@@ -6,7 +6,6 @@ use crate::BrokerSettings;
 pub(super) fn conflicts(broker: &BrokerSettings, values: Values<'_>) -> Vec<Conflict> {
     let console = &broker.console;
     let lacks_listener = broker.node.process_roles.broker && broker.console_listener().is_none();
-    let is_word = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
     let is_segment = |segment: &str| is_word(segment) && !matches!(segment, "" | "." | "..");
     let faults = [
         (
@@ -28,4 +27,9 @@ pub(super) fn conflicts(broker: &BrokerSettings, values: Values<'_>) -> Vec<Conf
     ];
     let found = faults.into_iter().filter(|(_, is_wrong, _)| *is_wrong);
     found.map(|(name, _, fault)| values.conflict(name, fault)).collect()
+}
+
+/// True if `text` has only the characters of a host name.
+pub(super) fn is_word(text: &str) -> bool {
+    text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
 }

@@ -16,6 +16,7 @@ mod consequences;
 mod console;
 mod logs;
 mod node;
+mod registry;
 mod values;
 
 pub(crate) use consequences::{broker_consequences, topic_consequences};
@@ -31,7 +32,8 @@ pub(crate) fn broker_conflicts(broker: &BrokerSettings, layers: &Layers) -> Vec<
     let values = Values::of_broker(layers);
     let of_node = node::conflicts(values).into_iter().chain(cluster::conflicts(broker, values));
     let of_access = authorization::conflicts(broker, values).into_iter().chain(console::conflicts(broker, values));
-    of_node.chain(of_access).chain(broker.resp_conflicts(layers)).chain(logs::broker_conflicts(layers)).collect()
+    let of_services = broker.resp_conflicts(layers).into_iter().chain(registry::conflicts(broker, values));
+    of_node.chain(of_access).chain(of_services).chain(logs::broker_conflicts(layers)).collect()
 }
 
 #[cfg(test)]

@@ -29,6 +29,7 @@ pub(crate) mod quorum;
 pub(crate) mod quotas;
 pub(crate) mod reasons;
 pub(crate) mod redis;
+pub(crate) mod registry;
 mod remote;
 pub(crate) mod replication;
 pub(crate) mod retired;
@@ -126,6 +127,7 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "Tiered storage", fields: &[], names: remote::NAMES },
     Subject { title: "Console and HTTP API", fields: console::FIELDS, names: console::NAMES },
     Subject { title: "Redis Streams", fields: redis::FIELDS, names: redis::NAMES },
+    Subject { title: "Schema registry", fields: registry::FIELDS, names: registry::NAMES },
     Subject { title: "Metrics", fields: metrics::FIELDS, names: metrics::NAMES },
     Subject { title: "Kafka internals", fields: &[], names: internal::NAMES },
 ];

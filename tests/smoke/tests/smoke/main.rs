@@ -5,6 +5,7 @@ mod admin;
 mod cluster;
 mod node;
 mod queues;
+mod registry;
 mod released;
 mod security;
 mod transactions;

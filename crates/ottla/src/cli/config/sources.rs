@@ -35,11 +35,15 @@ impl Sources {
 
     /// Reads and checks the settings. Errors: the file cannot be read.
     pub(in crate::cli) fn examine(&self) -> anyhow::Result<Examination> {
-        self.examine_with(None)
+        self.examine_with(None, None)
     }
 
-    /// The same with one more listener.
-    pub(in crate::cli) fn examine_with(&self, listener: Option<&Endpoint>) -> anyhow::Result<Examination> {
+    /// The same with one more listener, and one more override.
+    pub(in crate::cli) fn examine_with(
+        &self,
+        listener: Option<&Endpoint>,
+        setting: Option<String>,
+    ) -> anyhow::Result<Examination> {
         let content = self.file.as_ref().map(|path| -> anyhow::Result<Vec<u8>> {
             let content = read_file(&OsDisk, path, PROPERTIES_LEN_MAX)?;
             content.with_context(|| format!("{}: no such file", path.display()))
@@ -47,7 +51,8 @@ impl Sources {
         let content = content.transpose()?;
         let name = self.file.as_ref().map(|path| path.display().to_string()).unwrap_or_default();
         let file = content.as_ref().map(|content| PropertiesFile { name: &name, content });
-        Ok(Examination::with_listener(file, std::env::vars_os(), &self.overrides, listener, &OsFiles))
+        let overrides = Vec::from_iter(self.overrides.iter().cloned().chain(setting));
+        Ok(Examination::with_listener(file, std::env::vars_os(), &overrides, listener, &OsFiles))
     }
 }
 

@@ -1,8 +1,8 @@
 //! `ottla start`: runs a node on the operating system's clock, entropy, threads, disk and network, until a signal stops it.
 
+mod extra_listeners;
 pub(super) mod identity;
 mod process;
-mod redis;
 mod screen;
 
 use std::io;
@@ -14,11 +14,12 @@ use ottla_base::{OsEntropy, SystemClock, ThreadWorkers};
 use ottla_net::timer;
 use ottla_net::transport::TcpTransport;
 use ottla_node::{DataThreads, Environment, ListenError, Node};
-use ottla_settings::{Configuration, Endpoint, SecurityProtocol, Warning};
+use ottla_settings::{Configuration, SecurityProtocol, Warning};
 use ottla_storage::OpenError;
 use ottla_storage::disk::{LockError, OsDisk, raise_open_files_limit, survive_file_length_limit};
 use tokio::runtime::{Builder, Runtime};
 
+use self::extra_listeners::ExtraListeners;
 use self::process::Process;
 use super::config::sources::Sources;
 use super::terminal::stop_signal::StopSignal;
@@ -38,16 +39,15 @@ const KILL_MAX: Duration = Duration::from_secs(2);
 #[command(after_help = "Example:
     ottla start server.properties --override num.partitions=6
     ottla start --redis                  # also for Redis clients, on localhost:6379
+    ottla start --registry               # with the schema registry, on localhost:8081
     OTTLA_LOG=debug ottla start          # the log level: error, warn, info, debug, or per module: info,ottla_net=debug
     OTTLA_LOG_FORMAT=json ottla start    # one JSON object per line")]
 pub(super) struct Start {
     #[command(flatten)]
     sources: Sources,
 
-    /// Also serve Redis Streams: on localhost:6379, or with --redis=ADDRESS on another PORT or HOST:PORT
-    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, require_equals = true)]
-    #[arg(default_missing_value = redis::DEFAULT_ADDRESS, value_parser = redis::parse_listener)]
-    redis: Option<Endpoint>,
+    #[command(flatten)]
+    extra_listeners: ExtraListeners,
 }
 
 pub(super) fn run(start: &Start) -> anyhow::Result<()> {
@@ -58,15 +58,13 @@ pub(super) fn run(start: &Start) -> anyhow::Result<()> {
 fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     let loggers = logging::init(format)?;
     tracing::info!("{}", screen::version());
-    let examination = start.sources.examine_with(start.redis.as_ref());
-    let examination =
-        examination.map_err(|error| redis::suggest_equals(error, start.redis.as_ref().and(start.sources.file())))?;
+    let examination = start.extra_listeners.examine(&start.sources)?;
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
     let mut loaded = examination.into_configuration()?;
     identity::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;
     in_environment(&loaded, |environment, control| {
         let outcome = control.block_on(run_node(Environment { loggers: Some(loggers), ..environment }, loaded.clone()));
-        outcome.map_err(|error| redis::blame_option(error, start.redis.as_ref()))
+        outcome.map_err(|error| start.extra_listeners.blame_option(error))
     })
 }
 

@@ -8,7 +8,7 @@
 # secure/admin/client.properties. The browser trusts the nodes once you import secure/admin/ca.pem.
 #
 # Clients in other containers of this project connect to ottla-1:19092, ottla-2:19092 or ottla-3:19092. docs/operating/security.md tells how to add
-# users. The nodes' certificates are valid for a year, and each `up` renews them.
+# users. The nodes' certificates are valid for a year, and each `up` renews them. docker-compose.registry.yml adds the schema registry.
 
 x-node: &node
   image: ottla
@@ -44,7 +44,7 @@ services:
         if [ -e /secure/ca/plan.json ]; then
           ottla secure renew --dir /secure
         else
-          ottla secure init localhost:9092 localhost:9192 localhost:9292 --also-named ottla-1,ottla-2,ottla-3 \
+          ottla secure init localhost:9092 localhost:9192 localhost:9292 --also-named ottla-1,ottla-2,ottla-3,schema-registry \
             --dir /secure --node-dir /etc/ottla --log-dirs /var/lib/kafka/data > /dev/null
         fi
         sed -i 's|=/secure/|=secure/|' /secure/admin/*.properties

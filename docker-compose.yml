@@ -7,6 +7,7 @@
 # Clients on this machine connect to localhost:9092, localhost:9192 or localhost:9292, and those in other containers of this project to
 # ottla-1:19092, ottla-2:19092 or ottla-3:19092. Nobody has to log in, so the ports are open to this machine only.
 # docker-compose.secure.yml has TLS, passwords and ACLs. docs/operating/recovery.md explains what to do when a node is lost.
+# docker-compose.registry.yml adds the schema registry.
 
 x-node: &node
   image: ottla

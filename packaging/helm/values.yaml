@@ -59,6 +59,13 @@ console:
   # Permits the console without them. It then has no login.
   allowUnauthenticated: false
 
+# The schema registry, on port 8081 of each pod and of the clients' Service. Further names for it go in `config`, as registry.hosts.
+registry:
+  # With both tls and sasl, serializers log in over HTTPS. With neither, it is as open as the brokers.
+  enabled: false
+  # Permits it with only one of them. It then serves plain HTTP, and with sasl the passwords travel unencrypted.
+  allowUnencrypted: false
+
 # Needs the Prometheus Operator.
 serviceMonitor:
   enabled: false

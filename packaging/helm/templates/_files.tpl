@@ -35,6 +35,9 @@ exec ottla start /etc/ottla/server.properties \
     --override "process.roles=$roles" \
     --override "listeners=$listeners" \
     --override "advertised.listeners=$advertised" \
+    {{- if (.Values.registry).enabled }}
+    --override "registry.listeners=http://$bind:8081" \
+    {{- end }}
     --override "admin.listeners=http://$bind:9644"
 {{- end }}
 
@@ -72,6 +75,19 @@ super.users=User:admin;User:node{{ with get $config "super.users" }};{{ include 
 {{- end }}
 {{- if (.Values.console).enabled }}
 console.access={{ eq $protocol "SASL_SSL" | ternary "login" "open" }}
+{{- end }}
+{{- if (.Values.registry).enabled }}
+{{- if .Values.sasl.existingSecret }}
+registry.access=login
+registry.listener.name=CLIENTS
+{{- else }}
+registry.access=open
+{{- end }}
+{{- $service := include "ottla.name" . }}
+{{- $inNamespace := printf "%s.%s" $service .Release.Namespace }}
+registry.hosts={{ $service }},{{ $inNamespace }},{{ $inNamespace }}.svc,{{ $inNamespace }}.svc.{{ .Values.clusterDomain }}
+{{- with get $config "registry.hosts" }},{{ include "ottla.propertyValue" . }}{{ end }}
+{{- $config = omit $config "registry.hosts" }}
 {{- end }}
 {{- range $name, $value := $config }}
 {{ $name }}={{ include "ottla.propertyValue" $value }}

@@ -54,9 +54,13 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if and (.Values.console).enabled (ne $protocol "SASL_SSL") (not (.Values.console).allowUnauthenticated) }}
   {{- fail "the console's login needs TLS and SASL: set tls.existingSecret and sasl.existingSecret, or console.allowUnauthenticated" }}
 {{- end }}
+{{- if and (.Values.registry).enabled (has $protocol (list "SSL" "SASL_PLAINTEXT")) (not (.Values.registry).allowUnencrypted) }}
+  {{- fail "the registry's HTTPS needs TLS and SASL: set tls.existingSecret and sasl.existingSecret, or registry.allowUnencrypted" }}
+{{- end }}
 {{- $listeners := list "listeners" "advertised.listeners" "admin.listeners" "listener.security.protocol.map" }}
 {{- $names := list "controller.listener.names" "inter.broker.listener.name" }}
-{{- range concat $listeners $names (list "node.id" "process.roles" "controller.quorum.voters" "log.dirs" "config.providers" "console.access") }}
+{{- $registry := list "registry.listeners" "registry.access" "registry.listener.name" }}
+{{- range concat $listeners $names $registry (list "node.id" "process.roles" "controller.quorum.voters" "log.dirs" "config.providers" "console.access") }}
   {{- if hasKey $.Values.config . }}
     {{- fail (printf "config must not contain %s, which the chart sets" .) }}
   {{- end }}

@@ -11,6 +11,9 @@ spec:
     {{- include "ottla.selectorLabels" . | nindent 4 }}
   ports:
     - {name: tcp-clients, port: 9092, targetPort: clients}
+    {{- if (.Values.registry).enabled }}
+    - {name: tcp-registry, port: 8081, targetPort: registry}
+    {{- end }}
 ---
 # The DNS names of the pods. The voters must find each other before any of them is ready.
 apiVersion: v1

@@ -103,6 +103,9 @@ spec:
             {{- if .Values.external.addresses }}
             - {name: external, containerPort: 9095}
             {{- end }}
+            {{- if (.Values.registry).enabled }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
             - {name: admin, containerPort: 9644}
           readinessProbe:
             httpGet:

@@ -149,14 +149,24 @@ fn init(Init { nodes, admin, layout, directory }: Init) -> anyhow::Result<String
     let (ca, admin) = (dir.join("ca"), std::path::absolute(dir.join("admin"))?);
     Ok(format!(
         "Wrote {}. Keep {} private: its key grants full access to the cluster.\n\n{}\nThen connect as {}:\n    export {FILE_VARIABLE}={}\n    \
-         ottla cluster describe\n\n{}",
+         ottla cluster describe\n\n{}{}",
         dir.display(),
         ca.display(),
         directory.start_instructions(&plan, plan.nodes())?,
         plan.admin,
         for_shell(&admin.join(client_files::JAVA)),
         console_instructions(&plan, &admin),
+        registry_instructions(&plan),
     ))
+}
+
+/// The URLs of the schema registry; empty if the nodes do not serve it.
+fn registry_instructions(plan: &Plan) -> String {
+    let url = |node: &Node| Some(format!("https://{}", Endpoint::new(&node.host, plan.registry_port(node)?)));
+    match plan.nodes().iter().map(url).collect::<Option<Vec<_>>>() {
+        Some(urls) => format!("Serializers use the same users and CA, with schema.registry.url={}\n", urls.join(",")),
+        None => String::new(),
+    }
 }
 
 /// The instructions for logging in to the first node's console. `admin` is the directory with the first user's files.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{bail, ensure};
 use ottla_net::transport::Endpoint;
 use ottla_security::initial_users;
-use ottla_settings::DEFAULT_ADMIN_PORT;
+use ottla_settings::{DEFAULT_ADMIN_PORT, DEFAULT_REGISTRY_PORT};
 use serde::{Deserialize, Serialize};
 
 use super::authority::NODE_NAME;
@@ -55,6 +55,11 @@ pub(super) struct Layout {
     /// Additional subject alternative names for every node's certificate, such as a load balancer's
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     also_named: Vec<String>,
+
+    /// Also serve the schema registry, on port 8081 with HTTPS and the users' passwords
+    #[arg(long)]
+    #[serde(default)]
+    registry: bool,
 }
 
 /// One node, with the address at which clients reach it.
@@ -136,6 +141,11 @@ impl Plan {
             admin = self.admin,
             node_name = NODE_NAME,
         );
+        if let Some(port) = self.registry_port(node) {
+            let address = Endpoint::new(if node.is_local() { &node.host } else { "" }, port);
+            settings += "\n# The schema registry serves HTTPS on this port, for the users of CLIENTS.\n";
+            settings += &format!("registry.listeners=http://{address}\nregistry.access=login\n");
+        }
         if !initial_users.is_empty() {
             settings +=
                 "\n# The first start adds this user. After it, these lines have no effect and can be deleted.\n";
@@ -147,6 +157,12 @@ impl Plan {
     /// The port of the console and the metrics of `node`, on its machine's loopback interface.
     pub(super) fn admin_port(&self, node: &Node) -> usize {
         usize::from(DEFAULT_ADMIN_PORT) + self.earlier_neighbours(node).count()
+    }
+
+    /// The port of the schema registry of `node`, if the nodes serve it.
+    pub(super) fn registry_port(&self, node: &Node) -> Option<u16> {
+        let neighbours = u16::try_from(self.earlier_neighbours(node).count()).unwrap_or(u16::MAX);
+        self.layout.registry.then(|| DEFAULT_REGISTRY_PORT.saturating_add(neighbours))
     }
 
     /// The nodes with lower ids on the machine of `node`.
@@ -174,7 +190,7 @@ fn check_host(host: &str) -> anyhow::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use ottla_settings::{ConsoleAccess, PropertiesFile, load};
+    use ottla_settings::{ConsoleAccess, PropertiesFile, RegistryAccess, load};
 
     use super::*;
     use crate::cli::connect::endpoint;
@@ -196,6 +212,19 @@ mod tests {
                 assert_eq!(loaded.broker.node.process_roles.controller, node.node_id <= 3);
                 assert_eq!(loaded.broker.console_access(), ConsoleAccess::Login(CLIENTS.0.to_owned()));
             }
+        }
+    }
+
+    #[test]
+    fn each_node_serves_the_registry_with_a_login_on_a_port_of_its_own() {
+        let mut plan = plan("a b a:9192").unwrap();
+        assert!(!plan.settings(&plan.nodes[0], Path::new("/secure"), &[]).contains("registry"));
+        plan.layout.registry = true;
+        for (node, listener) in plan.nodes().iter().zip(["http://:8081", "http://:8081", "http://:8082"]) {
+            let settings = plan.settings(node, Path::new("/secure"), &[]);
+            let loaded = load(Some(PropertiesFile { name: SETTINGS, content: settings.as_bytes() }), &[]).unwrap();
+            assert_eq!(loaded.broker.registry.listeners[0].to_string(), listener);
+            assert_eq!(loaded.broker.registry_access(), Some(RegistryAccess::Login(CLIENTS.0.to_owned())));
         }
     }
 

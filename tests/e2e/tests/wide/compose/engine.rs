@@ -68,17 +68,17 @@ impl Drop for Engine {
     }
 }
 
-/// The services of one compose file, which end with it.
+/// The services of compose files, which end with this value.
 #[derive(Debug)]
 pub(crate) struct Services<'a> {
     engine: &'a Engine,
-    file: PathBuf,
+    files: Vec<PathBuf>,
 }
 
 impl<'a> Services<'a> {
-    /// Starts the services of `file` as `docker-compose up` does, and returns when all are healthy.
-    pub(crate) fn up(engine: &'a Engine, file: PathBuf, image: &str) -> Result<Self> {
-        let services = Self { engine, file };
+    /// Starts the services of `files` as `docker-compose up` does, and returns when all are healthy.
+    pub(crate) fn up(engine: &'a Engine, files: Vec<PathBuf>, image: &str) -> Result<Self> {
+        let services = Self { engine, files };
         run(services.compose().env("IMAGE", image).args(["up", "--detach"]))?;
         let containers = run(services.compose().args(["ps", "--quiet"]))?;
         for container in containers.lines() {
@@ -97,7 +97,7 @@ impl<'a> Services<'a> {
     /// Runs `commands` in `folder` on the host, where `docker-compose` means these services, and returns their output.
     pub(crate) fn shell(&self, folder: &Path, commands: &str) -> Result<String> {
         let mut shell = self.engine.command("sh");
-        shell.env("COMPOSE_PROJECT_NAME", "test").env("COMPOSE_FILE", &self.file);
+        shell.env("COMPOSE_PROJECT_NAME", "test").env("COMPOSE_FILE", std::env::join_paths(&self.files)?);
         run(shell.current_dir(folder).args(["-ec", commands]))
     }
 
@@ -114,7 +114,10 @@ impl<'a> Services<'a> {
 
     fn compose(&self) -> Command {
         let mut command = self.engine.command("docker-compose");
-        command.arg("--project-name").arg("test").arg("--file").arg(&self.file);
+        command.arg("--project-name").arg("test");
+        for file in &self.files {
+            command.arg("--file").arg(file);
+        }
         command.arg("--project-directory").arg(self.engine.folder.path().join(CONTEXT));
         // The variable has to be there for each command, whatever it says.
         command.env("IMAGE", "unknown");

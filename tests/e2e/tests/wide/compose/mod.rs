@@ -22,14 +22,19 @@ const IMAGE: &str = "ottla";
 /// rest is for a busy machine.
 const PAUSE_MAX: Duration = Duration::from_secs(25);
 
-/// A compose file with three brokers.
+/// The file that adds the schema registry to either of ours.
+const WITH_REGISTRY: &str = "docker-compose.registry.yml";
+
+/// Compose files with three brokers.
 struct Cluster {
-    file: PathBuf,
+    files: Vec<PathBuf>,
     /// The broker to kill, and the addresses of all on the host.
     victim: &'static str,
     bootstrap: &'static str,
     /// The ports of the consoles on the host.
     consoles: &'static [u16],
+    /// Likewise of the schema registry.
+    registries: &'static [u16],
 }
 
 fn of_kafka(name: &str) -> PathBuf {
@@ -49,22 +54,25 @@ fn compose_files_start_nodes_that_clients_can_use() {
             }
             for cluster in [
                 Cluster {
-                    file: workspace_dir().join("docker-compose.yml"),
+                    files: vec![workspace_dir().join("docker-compose.yml"), workspace_dir().join(WITH_REGISTRY)],
                     victim: "ottla-1",
                     bootstrap: "localhost:9092,localhost:9192,localhost:9292",
                     consoles: &[9644, 9744, 9844],
+                    registries: &[8081, 8181, 8281],
                 },
                 Cluster {
-                    file: of_kafka("cluster-combined-plaintext.yml"),
+                    files: vec![of_kafka("cluster-combined-plaintext.yml")],
                     victim: "kafka-1",
                     bootstrap: "localhost:29092,localhost:39092,localhost:49092",
                     consoles: &[],
+                    registries: &[],
                 },
                 Cluster {
-                    file: of_kafka("cluster-isolated-plaintext.yml"),
+                    files: vec![of_kafka("cluster-isolated-plaintext.yml")],
                     victim: "kafka-1",
                     bootstrap: "localhost:29092,localhost:39092,localhost:49092",
                     consoles: &[],
+                    registries: &[],
                 },
             ] {
                 survives_the_loss_of_a_node(&engine, cluster);
@@ -75,7 +83,7 @@ fn compose_files_start_nodes_that_clients_can_use() {
 }
 
 fn serves_alone(engine: &Engine, file: PathBuf) {
-    let services = Services::up(engine, file, IMAGE).expect("the service is healthy");
+    let services = Services::up(engine, vec![file], IMAGE).expect("the service is healthy");
     let kcat = Kcat::new("localhost:9092");
     kcat.run(&["-P", "-t", "events"], b"one\ntwo\n").expect("kcat produces");
     let read = kcat.run_text(&["-C", "-t", "events", "-e", "-q"], b"").expect("kcat consumes");
@@ -83,26 +91,39 @@ fn serves_alone(engine: &Engine, file: PathBuf) {
 }
 
 fn serves_only_its_admin(engine: &Engine) {
-    let file = workspace_dir().join("docker-compose.secure.yml");
-    let services = Services::up(engine, file, IMAGE).expect("the services are healthy");
+    let files = vec![workspace_dir().join("docker-compose.secure.yml"), workspace_dir().join(WITH_REGISTRY)];
+    let services = Services::up(engine, files, IMAGE).expect("the services are healthy");
     let folder = tempfile::tempdir().expect("an empty folder");
     let commands = "docker-compose run --rm -T init tar -cC / secure/admin | tar -x
         echo one | timeout 60 kcat -F secure/admin/librdkafka.properties -P -t events
         timeout 60 kcat -F secure/admin/librdkafka.properties -C -t events -e -q
         kcat -F secure/admin/librdkafka.properties -X sasl.password=wrong -L -m 2 || echo refused
-        for port in 9644 9744 9844; do curl -sS --cacert secure/admin/ca.pem -o /dev/null https://localhost:$port/; done";
+        for port in 9644 9744 9844; do curl -sS --cacert secure/admin/ca.pem -o /dev/null https://localhost:$port/; done
+        password=$(sed -n 's/^sasl.password=//p' secure/admin/librdkafka.properties)
+        for user in admin nobody; do
+            curl -sS --cacert secure/admin/ca.pem -u $user:$password -o /dev/null -w '%{http_code}\\n' \\
+                --resolve schema-registry:8081:127.0.0.1 https://schema-registry:8081/subjects
+        done";
     let output = services.shell(folder.path(), commands).unwrap_or_else(|error| format!("{error:#}"));
-    assert_eq!(output, "one\nrefused\n", "{}", services.logs().unwrap_or_default());
+    assert_eq!(output, "one\nrefused\n200\n401\n", "{}", services.logs().unwrap_or_default());
 }
 
-fn survives_the_loss_of_a_node(engine: &Engine, Cluster { file, victim, bootstrap, consoles }: Cluster) {
-    let name = file.display().to_string();
-    let services = Services::up(engine, file, IMAGE).unwrap_or_else(|error| panic!("{name}: {error:#}"));
+fn survives_the_loss_of_a_node(engine: &Engine, Cluster { files, victim, bootstrap, consoles, registries }: Cluster) {
+    let name = files[0].display().to_string();
+    let services = Services::up(engine, files, IMAGE).unwrap_or_else(|error| panic!("{name}: {error:#}"));
     let listed = Kcat::new(bootstrap).run_text(&["-L"], b"").expect("kcat lists the brokers");
     assert!(listed.contains("\n 3 brokers:\n"), "{name}: {listed}");
     for port in consoles {
         let page = Page::get(SocketAddr::from((Ipv4Addr::LOCALHOST, *port)), "/").expect("the port is published");
         assert_eq!(page.status, 200, "{name}: {page:?}");
+    }
+    for port in registries {
+        let page =
+            Page::get(SocketAddr::from((Ipv4Addr::LOCALHOST, *port)), "/subjects").expect("the port is published");
+        assert_eq!((page.status, page.body.as_str()), (200, "[]"), "{name}");
+        services
+            .execute(victim, "wget -q -O /dev/null http://schema-registry:8081/subjects")
+            .expect("the name is known");
     }
 
     // Some partitions are led by the node that is killed.

@@ -18,6 +18,7 @@ external:
   annotations: {example.test/hostname: "node-{id}.example.test"}
   allowUnauthenticated: false
 console: {enabled: true, allowUnauthenticated: false}
+registry: {enabled: true, allowUnencrypted: false}
 serviceMonitor: {enabled: true, interval: 10s, labels: {release: prometheus}}
 topologySpread: {zone: DoNotSchedule, host: DoNotSchedule}
 minReadySeconds: 5

@@ -86,7 +86,7 @@ fn nothing_is_lost_with_the_leader(secured: &mut Secured) -> Result<()> {
     let victim = wait::until("all replicas are in sync", || {
         let described: Value = secured.ottla("topic describe __schemas --json").ok()?.parse().ok()?;
         let partition = &described[0]["partitions"][0];
-        u8::try_from(partition["leader"].as_u64()?).ok().filter(|_| partition["isr"][2].is_number())
+        u8::try_from(partition["leader"].as_u64()?).ok().filter(|_| partition["in_sync_replicas"][2].is_number())
     });
     let [doomed, first, second] = [0, 1, 2].map(|step| secured.user((victim + step - 1) % 3 + 1, "shop"));
     let mut ids = (0..5).map(|fields| register(&doomed, fields)).collect::<Result<Vec<_>>>()?;

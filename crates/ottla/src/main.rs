@@ -27,7 +27,7 @@ fn main() -> ExitCode {
         Err(error) => {
             // Standard error may be closed, which is no reason to panic.
             let _ = writeln!(std::io::stderr(), "ottla: {error:#}");
-            ExitCode::FAILURE
+            ottla::cli::exit_code(&error)
         }
     }
 }

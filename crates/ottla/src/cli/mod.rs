@@ -24,6 +24,7 @@ mod produce;
 mod queue;
 mod quorum;
 mod quota;
+mod schema;
 mod secure;
 mod start;
 mod stray;
@@ -31,6 +32,8 @@ mod terminal;
 mod topic;
 mod transaction;
 mod user;
+
+use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
@@ -70,6 +73,8 @@ enum Subcommands {
     Group(group::Group),
     /// Create job queues, add jobs, and run a command for each
     Queue(queue::Queue),
+    /// List, register, check and delete schemas, and import another registry
+    Schema(schema::Schema),
     /// Publish the rows of an outbox table in PostgreSQL
     Outbox(outbox::Outbox),
     /// List, describe and abort transactions, and find hanging ones
@@ -110,6 +115,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Some(Subcommands::Consume(consume)) => consume::run(&consume),
         Some(Subcommands::Group(group)) => group::run(group),
         Some(Subcommands::Queue(queue)) => queue::run(queue),
+        Some(Subcommands::Schema(schema)) => schema::run(schema),
         Some(Subcommands::Outbox(outbox)) => outbox::run(outbox),
         Some(Subcommands::Transaction(transaction)) => transaction::run(transaction),
         Some(Subcommands::Partition(partition)) => partition::run(partition),
@@ -129,6 +135,11 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Err(error) if error.is::<StdoutClosed>() => Ok(()),
         outcome => outcome,
     }
+}
+
+/// The exit code for an error of [`run`].
+pub fn exit_code(error: &anyhow::Error) -> ExitCode {
+    if error.is::<schema::NotChecked>() { ExitCode::from(2) } else { ExitCode::FAILURE }
 }
 
 #[cfg(test)]
@@ -166,6 +177,7 @@ mod tests {
             "ottla partition elect-leader t --partition -1",
             "ottla partition reassign t --partition -1 --to 1",
             "ottla transaction abort --topic t --partition 0 --start-offset -1",
+            "ottla schema get s --version -1",
             "ottla quorum remove -1",
             "ottla broker unregister -1",
             "ottla broker drain -1",

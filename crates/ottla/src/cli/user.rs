@@ -150,7 +150,7 @@ pub(super) fn random_password() -> String {
 
 fn add(add: &Add) -> anyhow::Result<()> {
     let user = &add.name;
-    let password = if add.password_stdin { read_password()? } else { random_password() };
+    let password = if add.password_stdin { read_secret("password")? } else { random_password() };
     let replaced = add.connect.run(async |session| {
         let files =
             add.write.as_ref().map(|directory| client_files(session, directory, user, &password)).transpose()?;
@@ -198,16 +198,17 @@ pub(super) fn parse_iterations(text: &str) -> anyhow::Result<u32> {
     count.with_context(|| format!("expected {min} to {max} iterations"))
 }
 
-fn read_password() -> anyhow::Result<String> {
-    ensure!(!can_ask(), "--password-stdin reads from a pipe or a file: a terminal would show the password");
+/// Reads the one line of `--password-stdin` or `--token-stdin`; `kind` is the word in the flag.
+pub(super) fn read_secret(kind: &str) -> anyhow::Result<String> {
+    ensure!(!can_ask(), "--{kind}-stdin reads from a pipe or a file: a terminal would show the {kind}");
     let mut text = String::new();
     FromUtf16::new(io::stdin())
         .take(2 * PASSWORD_BYTES_MAX as u64)
         .read_to_string(&mut text)
-        .context("read the password")?;
+        .with_context(|| format!("read the {kind}"))?;
     let password = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
     let is_one_line = (1..=PASSWORD_BYTES_MAX).contains(&password.len()) && !password.contains(['\n', '\0']);
-    ensure!(is_one_line, "standard input must be one line with the password, of at most {PASSWORD_BYTES_MAX} bytes");
+    ensure!(is_one_line, "standard input must be one line with the {kind}, of at most {PASSWORD_BYTES_MAX} bytes");
     Ok(password.to_owned())
 }
 

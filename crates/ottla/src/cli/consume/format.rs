@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use clap::ValueEnum;
+use ottla_admin::schemas::Decoded;
 use ottla_records::Record;
 use serde::Serialize;
 
@@ -28,24 +29,26 @@ struct ConsumedRecord<'a> {
 }
 
 impl Format {
-    /// Appends `record` to `out`.
+    /// Appends `record` to `out`, with the JSON of its key and value if they were decoded.
     pub(super) fn write(
         self,
         out: &mut Vec<u8>,
         topic: &str,
         partition: i32,
         record: &Record,
+        [key, value]: [Option<&Decoded>; 2],
         key_separator: &str,
     ) -> anyhow::Result<()> {
         match self {
-            Format::Value => write_nullable(out, record.value.as_ref()),
+            Format::Value => write_part(out, record.value.as_ref(), value),
             Format::KeyValue => {
-                write_nullable(out, record.key.as_ref());
+                write_part(out, record.key.as_ref(), key);
                 out.extend_from_slice(key_separator.as_bytes());
-                write_nullable(out, record.value.as_ref());
+                write_part(out, record.value.as_ref(), value);
             }
             Format::Json => {
-                serde_json::to_writer(&mut *out, &ConsumedRecord { topic, partition, record: RecordJson::of(record) })?;
+                let record = RecordJson::of(record).with_decoded(key, value)?;
+                serde_json::to_writer(&mut *out, &ConsumedRecord { topic, partition, record })?;
             }
         }
         out.push(b'\n');
@@ -53,7 +56,8 @@ impl Format {
     }
 }
 
-/// Appends `bytes`, or `null` if there are none, as Kafka's console consumer does.
-fn write_nullable(out: &mut Vec<u8>, bytes: Option<&Bytes>) {
-    out.extend_from_slice(bytes.map_or(b"null", |bytes| bytes));
+/// Appends the JSON, or else `bytes`, or `null` if there are none, as Kafka's console consumer does.
+fn write_part(out: &mut Vec<u8>, bytes: Option<&Bytes>, decoded: Option<&Decoded>) {
+    let json = decoded.map(|decoded| decoded.json.as_bytes());
+    out.extend_from_slice(json.or(bytes.map(|bytes| &bytes[..])).unwrap_or(b"null"));
 }

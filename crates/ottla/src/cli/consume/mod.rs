@@ -1,5 +1,6 @@
 //! `ottla consume`: prints the records of a topic, read alone or as a member of a group.
 
+mod decoded;
 mod format;
 mod group;
 mod printer;
@@ -9,6 +10,7 @@ use ottla_admin::offsets::OffsetSpec;
 use ottla_client::{ConsumerEvent, ConsumerOptions, Fetcher};
 use ottla_records::Record;
 
+use self::decoded::decode_all;
 use self::format::Format;
 use self::printer::Printer;
 use super::args::offset_spec;
@@ -28,8 +30,11 @@ With --group, the command shares the topic's partitions with the other members o
 It commits the offsets of printed records every second, before a rebalance, and on exit. If it is killed, it prints some records again
 after a restart, and loses none. --from then applies only to partitions without a committed offset.
 
+With --decode, a value that cannot be decoded is printed as it is and reported, and the exit code is 1. Keys need no schema.
+
 Examples:
     ottla consume numbers --exit
+    ottla consume users --decode
     ottla consume orders --from 1h --format json
     ottla consume orders --group email-service")]
 pub(super) struct Consume {
@@ -85,6 +90,10 @@ pub(super) struct Consume {
     #[arg(long, conflicts_with = "format")]
     json: bool,
 
+    /// Decode keys and values to JSON, with their schemas from the registry
+    #[arg(long)]
+    decode: bool,
+
     #[command(flatten)]
     pub(super) connect: Connect,
 
@@ -137,16 +146,38 @@ async fn read(session: &Session, consume: &Consume, partitions: &[i32]) -> anyho
     let mut fetcher = Fetcher::new(session.client(), &consume.topic, partitions, consume.options()).await?;
     let (mut printer, mut out, mut line) = (Printer::new(consume), Stdout::open(), Vec::new());
     while !printer.is_done() && !fetcher.is_finished() {
-        let print = |partition, record: &Record| {
-            line.clear();
-            let flow = printer.print(&mut line, partition, record)?;
-            out.write(&line).map(|()| flow)
-        };
-        fetcher.fetch(print).await?;
+        if consume.decode {
+            print_decoded(session, &mut fetcher, &mut printer, &mut out).await?;
+        } else {
+            let print = |partition, record: &Record| {
+                line.clear();
+                let flow = printer.print(&mut line, partition, record)?;
+                out.write(&line).map(|()| flow)
+            };
+            fetcher.fetch(print).await?;
+        }
         out.flush()?;
         check_reader_of_stdout()?;
     }
-    Ok(())
+    printer.check_decoded()
+}
+
+/// Fetches once. The records are decoded afterwards, because that may have to wait for the registry.
+async fn print_decoded(
+    session: &Session,
+    fetcher: &mut Fetcher<'_>,
+    printer: &mut Printer<'_>,
+    out: &mut Stdout,
+) -> anyhow::Result<()> {
+    let mut fetched = Vec::new();
+    let outcome = fetcher.fetch(|partition, record| anyhow::Ok(printer.hold(&mut fetched, partition, record))).await;
+    let mut line = Vec::new();
+    for decoded in decode_all(session, fetched).await? {
+        line.clear();
+        printer.print_decoded(&mut line, &decoded)?;
+        out.write(&line)?;
+    }
+    outcome
 }
 
 fn report(event: ConsumerEvent) {

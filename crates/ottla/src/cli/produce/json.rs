@@ -1,5 +1,7 @@
 //! Parses the input of `--from-json`. Fields that describe a record's origin, such as its offset, are ignored.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context as _, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -8,14 +10,24 @@ use ottla_admin::text::fields;
 use ottla_base::Timestamp;
 use ottla_client::ProducerRecord;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
+use super::encoding::Encoders;
 use super::lines::Line;
 
 const RECORD_FIELDS: &[&str] = &["key", "value", "key_base64", "value_base64", "timestamp", "headers"];
 const HEADER_FIELDS: &[&str] = &["key", "value", "value_base64"];
 
+/// The fields that `ottla consume --decode` adds. They are no misspellings, and are not suggested for one.
+const DECODED_FIELDS: &[&str] = &["key_json", "key_schema_id", "value_json", "value_schema_id"];
+
 /// The record of `line`, with the time `now` unless it has a timestamp.
-pub(super) fn parse(line: &Line, partition: Option<i32>, now: Timestamp) -> anyhow::Result<ProducerRecord> {
+pub(super) fn parse(
+    line: &Line,
+    encoders: &Encoders,
+    partition: Option<i32>,
+    now: Timestamp,
+) -> anyhow::Result<ProducerRecord> {
     let record: Value = serde_json::from_slice(&line.text)?;
     check_names(&record, RECORD_FIELDS)?;
     // The console's downloads mark the records that they do not have in full.
@@ -23,7 +35,10 @@ pub(super) fn parse(line: &Line, partition: Option<i32>, now: Timestamp) -> anyh
     let is_placeholder = record["error"].is_string() && record.get("value") == Some(&Value::Null);
     ensure!(!is_placeholder, "it has the field `error` in place of a value");
     // Any other object would become a tombstone.
-    ensure!(record.get("value").or(record.get("value_base64")).is_some(), "it has neither value nor value_base64");
+    let has_value = ["value", "value_base64", "value_json"].iter().any(|name| record.get(name).is_some());
+    ensure!(has_value, "it has neither value nor value_base64");
+    ensure!(encoders.key.is_some() || record.get("key_json").is_none(), "it has key_json, which needs --encode-key");
+    ensure!(encoders.value.is_some() || record.get("value_json").is_none(), "it has value_json, which needs --encode");
     let timestamp = match &record["timestamp"] {
         Value::Null => now,
         timestamp => Timestamp(timestamp.as_i64().context("timestamp is not an integer")?),
@@ -36,10 +51,21 @@ pub(super) fn parse(line: &Line, partition: Option<i32>, now: Timestamp) -> anyh
         id: line.number,
         partition,
         timestamp,
-        key: bytes(&record, "key")?,
-        value: bytes(&record, "value")?,
+        key: part(line, &record, "key")?,
+        value: part(line, &record, "value")?,
         headers: headers.iter().map(header).collect::<anyhow::Result<_>>()?,
     })
+}
+
+/// The key or value. Decoded JSON is taken from the line's text, so that its numbers keep their digits.
+fn part(line: &Line, record: &Value, name: &str) -> anyhow::Result<Option<Bytes>> {
+    let (plain, decoded) = (bytes(record, name)?, format!("{name}_json"));
+    if record.get(&decoded).is_none() {
+        return Ok(plain);
+    }
+    ensure!(plain.is_none(), "it has both {decoded} and another {name}");
+    let fields: BTreeMap<String, &RawValue> = serde_json::from_slice(&line.text)?;
+    Ok(fields.get(&decoded).map(|json| json.get().to_owned().into()))
 }
 
 fn header(header: &Value) -> anyhow::Result<(String, Option<Bytes>)> {
@@ -49,7 +75,8 @@ fn header(header: &Value) -> anyhow::Result<(String, Option<Bytes>)> {
 }
 
 fn check_names(object: &Value, known: &[&'static str]) -> Result<(), fields::Misspelt> {
-    fields::check(&Vec::from_iter(object.as_object().into_iter().flat_map(|object| object.keys())), known)
+    let names = object.as_object().into_iter().flat_map(|object| object.keys());
+    fields::check(&Vec::from_iter(names.filter(|name| !DECODED_FIELDS.contains(&name.as_str()))), known)
 }
 
 fn bytes(object: &Value, name: &str) -> anyhow::Result<Option<Bytes>> {
@@ -66,7 +93,7 @@ mod tests {
     use super::*;
 
     fn record(text: &'static str) -> anyhow::Result<ProducerRecord> {
-        parse(&Line { number: 1, text: text.into() }, None, Timestamp(0))
+        parse(&Line { number: 1, text: text.into() }, &Encoders::default(), None, Timestamp(0))
     }
 
     #[test]
@@ -83,6 +110,7 @@ mod tests {
             (r#"{"value":"v","header":[]}"#, "did you mean `headers`?"),
             (r#"{"value":"v","headers":[{"key":"k","val":"v"}]}"#, "did you mean `value`?"),
             (r#"{"value":"v","truncated":{"value_bytes":9000000}}"#, "`truncated`"),
+            (r#"{"key_json":7,"value":"v"}"#, "needs --encode-key"),
             (r#"{"value":null,"error":"corrupt batch"}"#, "`error`"),
         ] {
             assert!(record(text).is_err_and(|error| error.to_string().contains(expected)), "{text}");

@@ -1,5 +1,6 @@
 //! `ottla produce`: a record for each line of standard input.
 
+mod encoding;
 mod json;
 pub(super) mod lines;
 mod newlines;
@@ -9,7 +10,7 @@ pub(super) mod utf16;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
 use clap::ValueEnum;
 use ottla_admin::text::counted;
@@ -21,6 +22,7 @@ use ottla_protocol::ErrorCode;
 use ottla_records::Compression;
 use serde::Serialize;
 
+use self::encoding::{Encoders, Encoding};
 use self::lines::{Line, Lines, Mode};
 use self::report::{Tally, describe_lines};
 use super::args::name_value;
@@ -45,7 +47,8 @@ input is still open, as from `tail -f`, only the expired records fail, and the c
 
 Examples:
     seq 10 | ottla produce numbers
-    echo 'alice:{\"amount\": 7}' | ottla produce orders --key-separator : --header source=shell"
+    echo 'alice:{\"amount\": 7}' | ottla produce orders --key-separator : --header source=shell
+    echo '{\"name\": \"Ada\"}' | ottla produce users --encode"
 )]
 pub(super) struct Produce {
     /// The topic to write to
@@ -82,6 +85,9 @@ pub(super) struct Produce {
     /// The compression codec
     #[arg(short = 'z', long, value_enum, default_value_t = Codec::None)]
     compression: Codec,
+
+    #[command(flatten)]
+    encoding: Encoding,
 
     #[command(flatten)]
     pub(super) connect: Connect,
@@ -142,10 +148,13 @@ enum End {
 }
 
 pub(super) fn run(produce: &Produce) -> anyhow::Result<()> {
+    let has_keys = produce.from_json || produce.key_separator.as_ref().is_some_and(|separator| !separator.is_empty());
+    ensure!(has_keys || !produce.encoding.has_keys(), "--encode-key needs keys: add --key-separator or --from-json");
     produce.connect.run(async |session| {
+        let encoders = produce.encoding.encoders(session, &produce.topic).await?;
         let mut producer = produce.producer(session).await?;
         let mut tally = Tally::default();
-        let input = send_input(session, produce, &mut producer, &mut tally).await;
+        let input = send_input(session, produce, &encoders, &mut producer, &mut tally).await;
         if !matches!(input, Ok(End::TimedOut { .. })) {
             producer.flush().await.map_err(|error| {
                 session.advise(error.into()).context(format!("{}, of which some may be lost", produce.summary(tally)))
@@ -168,6 +177,7 @@ pub(super) fn run(produce: &Produce) -> anyhow::Result<()> {
 async fn send_input(
     session: &Session,
     produce: &Produce,
+    encoders: &Encoders,
     producer: &mut Producer<'_>,
     tally: &mut Tally,
 ) -> anyhow::Result<End> {
@@ -181,7 +191,7 @@ async fn send_input(
         tally.skipped += available.extract_if(.., |line| produce.skips(line)).count() as u64;
         queued_bytes += available.iter().map(|line| size_of::<ProducerRecord>() + line.text.len()).sum::<usize>();
         let mut records = Vec::with_capacity(available.len());
-        let parsed = produce.parse(available, clock.wall(), &mut records);
+        let parsed = produce.parse(available, encoders, clock.wall(), &mut records);
         let may_overtake =
             has_other_partitions && parsed.is_ok() && timeout_reason.is_none() && queued_bytes < OVERTAKING_BYTES_MAX;
         let sending = producer.send_reporting(records, |report| {
@@ -280,22 +290,38 @@ impl Produce {
     /// Returns true for a blank line that cannot be a record. Kafka's console producer fails at one.
     fn skips(&self, line: &Line) -> bool {
         let is_blank = line.text.trim_ascii().is_empty();
-        is_blank && !self.is_console_producer && (self.from_json || self.key_and_value(line).is_err())
+        is_blank
+            && !self.is_console_producer
+            && (self.from_json || self.encoding.has_values() || self.key_and_value(line).is_err())
     }
 
     /// Appends a record for each of `lines`, with the line's number as its id. Errors: a line is invalid; all before it are appended.
-    fn parse(&self, lines: Vec<Line>, timestamp: Timestamp, records: &mut Vec<ProducerRecord>) -> anyhow::Result<()> {
+    fn parse(
+        &self,
+        lines: Vec<Line>,
+        encoders: &Encoders,
+        timestamp: Timestamp,
+        records: &mut Vec<ProducerRecord>,
+    ) -> anyhow::Result<()> {
         let headers: Arc<[_]> =
             self.header.iter().map(|(name, value)| (name.clone(), Some(value.clone().into()))).collect();
         for line in lines {
             if self.from_json {
-                let record = json::parse(&line, self.partition, timestamp);
-                records.push(record.with_context(|| format!("line {} is not a record in JSON", line.number))?);
+                let record = json::parse(&line, encoders, self.partition, timestamp);
+                let record = record.with_context(|| format!("line {} is not a record in JSON", line.number))?;
+                records.push(encoders.apply(record)?);
                 continue;
             }
             let (key, value) = self.key_and_value(&line)?;
             let (id, partition, headers) = (line.number, self.partition, headers.clone());
-            records.push(ProducerRecord { id, partition, timestamp, key, value: Some(value), headers });
+            records.push(encoders.apply(ProducerRecord {
+                id,
+                partition,
+                timestamp,
+                key,
+                value: Some(value),
+                headers,
+            })?);
         }
         Ok(())
     }

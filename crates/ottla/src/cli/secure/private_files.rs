@@ -17,7 +17,7 @@ pub(in crate::cli) struct NewFiles(Vec<(PathBuf, String)>);
 
 impl NewFiles {
     /// Notes a file to write.
-    pub(super) fn add(&mut self, path: PathBuf, text: &str) {
+    pub(in crate::cli) fn add(&mut self, path: PathBuf, text: &str) {
         self.0.push((path, text.to_owned()));
     }
 

@@ -1,9 +1,13 @@
-//! [`RecordJson`]: a record as JSON. Bytes that are no UTF-8 stand in a field of their own, in base64.
+//! [`RecordJson`]: a record as JSON. Bytes that are no UTF-8 stand in a field of their own, in base64, and so does
+//! the JSON that was decoded with a schema.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use ottla_admin::schemas::Decoded;
+use ottla_protocol::registry::SchemaId;
 use ottla_records::{Record, RecordHeader};
 use serde::{Serialize, Serializer};
+use serde_json::value::RawValue;
 
 /// All fields of a record.
 #[derive(Debug, Serialize)]
@@ -18,19 +22,23 @@ pub(in crate::cli) struct RecordJson<'a> {
 }
 
 #[derive(Debug, Serialize)]
-#[serde(rename_all = "snake_case")]
 enum Key<'a> {
-    Key(Option<&'a str>),
-    #[serde(serialize_with = "base64")]
-    KeyBase64(&'a [u8]),
+    #[serde(rename = "key")]
+    Text(Option<&'a str>),
+    #[serde(rename = "key_base64", serialize_with = "base64")]
+    Binary(&'a [u8]),
+    #[serde(untagged)]
+    Decoded { key_json: &'a RawValue, key_schema_id: SchemaId },
 }
 
 #[derive(Debug, Serialize)]
-#[serde(rename_all = "snake_case")]
 enum Value<'a> {
-    Value(Option<&'a str>),
-    #[serde(serialize_with = "base64")]
-    ValueBase64(&'a [u8]),
+    #[serde(rename = "value")]
+    Text(Option<&'a str>),
+    #[serde(rename = "value_base64", serialize_with = "base64")]
+    Binary(&'a [u8]),
+    #[serde(untagged)]
+    Decoded { value_json: &'a RawValue, value_schema_id: SchemaId },
 }
 
 #[derive(Debug, Serialize)]
@@ -56,6 +64,21 @@ impl<'a> RecordJson<'a> {
             headers: record.headers.iter().map(header).collect(),
         }
     }
+
+    /// Shows the JSON of those parts that were decoded, in place of their bytes.
+    pub(in crate::cli) fn with_decoded(
+        mut self,
+        key: Option<&'a Decoded>,
+        value: Option<&'a Decoded>,
+    ) -> serde_json::Result<Self> {
+        if let Some(Decoded { id, json, .. }) = key {
+            self.key = Key::Decoded { key_json: serde_json::from_str(json)?, key_schema_id: *id };
+        }
+        if let Some(Decoded { id, json, .. }) = value {
+            self.value = Value::Decoded { value_json: serde_json::from_str(json)?, value_schema_id: *id };
+        }
+        Ok(self)
+    }
 }
 
 fn header(header: &RecordHeader) -> Header<'_> {
@@ -63,11 +86,11 @@ fn header(header: &RecordHeader) -> Header<'_> {
 }
 
 fn key(bytes: Option<&[u8]>) -> Key<'_> {
-    text_or_bytes(bytes).map_or_else(Key::KeyBase64, Key::Key)
+    text_or_bytes(bytes).map_or_else(Key::Binary, Key::Text)
 }
 
 fn value(bytes: Option<&[u8]>) -> Value<'_> {
-    text_or_bytes(bytes).map_or_else(Value::ValueBase64, Value::Value)
+    text_or_bytes(bytes).map_or_else(Value::Binary, Value::Text)
 }
 
 fn text_or_bytes(bytes: Option<&[u8]>) -> Result<Option<&str>, &[u8]> {

@@ -15,6 +15,7 @@ use ottla_records::Record;
 use self::pages::Pages;
 use self::writer::Writer;
 use super::Consume;
+use super::decoded::decode_all;
 use super::printer::Printer;
 use crate::cli::connect::Session;
 use crate::cli::terminal::stop_signal::StopSignal;
@@ -37,14 +38,18 @@ pub(super) async fn read(session: &Session, consume: &Consume, group: &str) -> a
         printer: Printer::new(consume),
         pages: Pages::default(),
         writer: Writer::new(),
+        registry: consume.decode.then_some(session),
     };
     let (outcome, close_max) = tokio::select! {
         biased;
         () = stop.received() => (Ok(()), INTERRUPTED_CLOSE_MAX),
         outcome = pipeline.run() => (outcome, session.timeout()),
     };
+    let decoded = pipeline.printer.check_decoded();
     let closed = timer::timeout(close_max, pipeline.close()).await;
-    outcome.and(closed.unwrap_or_else(|_| Err(anyhow!("{NOT_COMMITTED}: the group's coordinator did not respond"))))
+    outcome
+        .and(closed.unwrap_or_else(|_| Err(anyhow!("{NOT_COMMITTED}: the group's coordinator did not respond"))))
+        .and(decoded)
 }
 
 /// The stages between the group and standard output.
@@ -53,6 +58,8 @@ struct Pipeline<'a> {
     printer: Printer<'a>,
     pages: Pages,
     writer: Writer,
+    /// The source of schemas, if records are decoded.
+    registry: Option<&'a Session>,
 }
 
 impl Pipeline<'_> {
@@ -64,7 +71,10 @@ impl Pipeline<'_> {
                 if self.printer.is_done() || self.consumer.is_finished().await? {
                     return Ok(());
                 }
-                self.fetch().await?;
+                match self.registry {
+                    Some(session) => self.fetch_decoded(session).await?,
+                    None => self.fetch().await?,
+                }
                 self.write().await?;
             }
             // The next owners of the partitions print the rest.
@@ -87,6 +97,20 @@ impl Pipeline<'_> {
         if let Some(positions) = consumer.fetch(print).await? {
             pages.finish(positions);
         }
+        Ok(())
+    }
+
+    /// If the group rebalances meanwhile, the records are left to the next owners of their partitions.
+    async fn fetch_decoded(&mut self, session: &Session) -> anyhow::Result<()> {
+        let Pipeline { consumer, printer, pages, .. } = self;
+        let mut fetched = Vec::new();
+        let hold = |partition, record: &Record| anyhow::Ok(printer.hold(&mut fetched, partition, record));
+        let Some(positions) = consumer.fetch(hold).await? else { return Ok(()) };
+        let Some(all) = consumer.keep_alive(decode_all(session, fetched)).await? else { return Ok(()) };
+        for decoded in all? {
+            pages.add(decoded.partition, decoded.record.offset.0, |page| printer.print_decoded(page, &decoded))?;
+        }
+        pages.finish(positions);
         Ok(())
     }
 

@@ -8,7 +8,7 @@ use hyper::header::AsHeaderName;
 use hyper::http::request::Parts;
 use ottla_admin::Admin;
 use ottla_admin::records::TopicReader;
-use ottla_base::Principal;
+use ottla_base::{Lane, Principal};
 use serde::de::DeserializeOwned;
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -49,6 +49,23 @@ impl Call {
     /// The client for changes.
     pub(crate) fn changes(&self) -> &Admin {
         &self.session().changes
+    }
+
+    /// The client for the schemas that pages show and records use.
+    pub(crate) fn schemas(&self) -> &Admin {
+        &self.session().schemas
+    }
+
+    /// Runs `work` on the thread that decodes records, because it may take too long for the console's own.
+    pub(crate) async fn offload<R: Send + 'static>(&self, work: impl FnOnce() -> R + Send + 'static) -> R {
+        // The work stays in the queue if the client hangs up.
+        let memory = self.body_memory.clone();
+        ottla_net::offload(&*self.console.seams.workers, Lane::Search, move || (work(), memory).0).await
+    }
+
+    /// A [`Call::reader`] that also decodes records that have a schema if `decodes` is true.
+    pub(crate) fn reader_with(&self, decodes: bool) -> TopicReader<'_> {
+        if decodes { self.reader().decoding(self.schemas()) } else { self.reader() }
     }
 
     /// The reader of the topic in the path.

@@ -109,6 +109,15 @@ impl From<ottla_client::Error> for Error {
     }
 }
 
+impl From<ottla_protocol::registry::Error> for Error {
+    /// The first three digits of the registry's code are the status. The others mean something else in this API.
+    fn from(error: ottla_protocol::registry::Error) -> Error {
+        let code = error.kind as u16;
+        let status = StatusCode::from_u16(if code < 1000 { code } else { code / 100 });
+        Error::new(status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), error)
+    }
+}
+
 impl From<LoginError> for Error {
     fn from(error: LoginError) -> Error {
         let status = match error {

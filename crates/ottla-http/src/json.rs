@@ -6,6 +6,9 @@ use serde::de::IgnoredAny;
 /// The deepest nesting of a request's body.
 pub(crate) const DEPTH_MAX: usize = 128;
 
+/// The deepest indentation. More would multiply the size of deep JSON.
+pub(crate) const INDENT_MAX: usize = 24;
+
 /// `value` as JSON, with a line break at the end.
 pub(crate) fn to_line(value: &impl Serialize) -> Vec<u8> {
     let mut line = Vec::with_capacity(128);
@@ -39,6 +42,30 @@ pub(crate) fn tokens(mut text: &str) -> impl Iterator<Item = &str> {
         (token, text) = text.split_at(len);
         Some(token)
     })
+}
+
+/// Valid JSON with a line for each member and element. `write` appends a string, a number or a word, and gets true for a name.
+pub(crate) fn indent(text: &str, write: impl Fn(&mut String, &str, bool)) -> String {
+    let mut tokens = tokens(text).peekable();
+    let mut out = String::new();
+    let mut depth = 0;
+    let mut previous = "";
+    while let Some(token) = tokens.next() {
+        let was_opening = matches!(previous, "{" | "[");
+        let is_closing = matches!(token, "}" | "]");
+        depth = depth + usize::from(was_opening) - usize::from(is_closing);
+        if was_opening != is_closing || previous == "," {
+            out.push('\n');
+            out.push_str(&"  ".repeat(depth.min(INDENT_MAX)));
+        }
+        match token {
+            ":" => out.push_str(": "),
+            "{" | "}" | "[" | "]" | "," => out.push_str(token),
+            _ => write(&mut out, token, tokens.peek() == Some(&":")),
+        }
+        previous = token;
+    }
+    out
 }
 
 /// The deepest nesting of arrays and objects in `text`.

@@ -50,11 +50,23 @@ export async function login(tab, fixture) {
   await other.page.close();
   await tab.shows("behind the login");
 
+  // The record in `shared` has a schema that only a subject of `secret` has.
+  for (const [topic, schema] of [["secret", { value_schema: '"string"' }], ["shared", { value_schema_id: 1 }]]) {
+    const headers = { "Content-Type": "application/vnd.kafka.avro.v2+json" };
+    const request = [`${tab.base}/topics/${topic}`, { method: "POST", headers, body: JSON.stringify({ ...schema, records: [{ value: "hi" }] }) }];
+    assert.equal(await tab.page.evaluate(async (request) => (await fetch(...request)).status, request), 200);
+  }
+  await tab.shows('schema 1 "hi"');
+
   await tab.press("Log out");
   await tab.open("/");
   await logIn(tab, READER, PASSWORD);
   await tab.shows(READER, tab.page.getByRole("banner"));
   assert.deepEqual((await tab.rows("topics")).map(([topic]) => topic), ["shared"]);
+  await tab.follow("shared");
+  await tab.shows(["Not decoded: the ACLs deny reading schema 1", "\\u{4}hi"]);
+  await tab.follow("Schemas");
+  await tab.shows("No schemas yet");
   tab.expectFailure(403);
   await tab.open("/topics/secret/records");
   await tab.shows("Not allowed");

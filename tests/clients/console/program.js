@@ -10,6 +10,7 @@ import { login } from "./login.js";
 import { emptyStates, lists, pages, refreshes } from "./pages.js";
 import { queues } from "./queues.js";
 import { hostileRecords, records, stopAndContinue } from "./records.js";
+import { schemas } from "./schemas.js";
 import { withTab } from "./tab.js";
 
 const [command, ...rest] = process.argv.slice(2);
@@ -43,6 +44,7 @@ const scenarios = {
   },
 
   login,
+  schemas,
 };
 
 if (command === "check-types") {
@@ -50,8 +52,8 @@ if (command === "check-types") {
   const options = "--noEmit --allowJs --checkJs --strict --target es2022 --module es2022 --moduleDetection force --lib es2022,dom";
   execFileSync(tsc, [...options.split(" "), ...rest], { stdio: "inherit" });
 } else {
-  const [url, bootstrap, pid] = rest;
-  const visits = await withTab(url, (tab) => scenarios[command](tab, new Fixture(url, bootstrap), pid));
+  const [url, bootstrap, argument] = rest;
+  const visits = await withTab(url, (tab) => scenarios[command](tab, new Fixture(url, bootstrap), argument));
   // The clients' connections would keep the process alive.
   process.stdout.write(visits.map((visit) => `${visit}\n`).join(""), () => process.exit(0));
 }

@@ -1,17 +1,20 @@
 //! [`TopicReader`]: fetches and decodes one chunk of a partition.
 
 use std::ops::{ControlFlow, Range, RangeInclusive};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_client::{AbortedTransactions, Topics, topic_name};
+use ottla_net::timer::{self, Instant};
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_protocol::messages::{BrokerId, FetchRequest};
 use ottla_protocol::{ApiKey, ErrorCode, FetchWindow};
 use ottla_records::{Batch, Excerpt, HEADER_LEN, Header, excerpts};
 
-use super::{Isolation, Query, ReadLimits, Record, Visibility};
+use super::decoded::{Named, Schemas};
+use super::{Decoded, Isolation, Query, ReadLimits, Record, Visibility};
 use crate::offsets::OffsetSpec;
 use crate::text::{size, with_causes};
 use crate::{Admin, Error, Rejection, Result, TopicPartition};
@@ -28,12 +31,17 @@ const BROWSE_BYTES: usize = 128 << 10;
 /// The most memory of the records of a page, unless it has only one.
 pub(super) const PAGE_BYTES_MAX: usize = 2 << 20;
 
+/// The time after which a chunk ends if its records have schemas. A few bytes can decode to megabytes of JSON.
+const DECODING_TIME: Duration = Duration::from_millis(100);
+
 /// Reads the records of one topic.
 #[derive(Clone, Copy, Debug)]
 pub struct TopicReader<'a> {
     pub(super) admin: &'a Admin,
     pub(super) limits: &'a ReadLimits,
     pub(super) topic: &'a str,
+    /// The client that looks schemas up; `None` if records stay bytes.
+    registry: Option<&'a Admin>,
 }
 
 /// The result of one fetch.
@@ -44,16 +52,25 @@ pub(super) struct Chunk {
     /// The offset up to which the partition was examined. It is the fetch offset if there is nothing to read yet.
     pub(super) next_offset: i64,
     pub(super) scanned_records: u64,
+    named: Named,
+    /// True once a record has been searched without its schema, which a fault reports.
+    lacks_schema: bool,
 }
 
 impl Admin {
     /// A reader of `topic`.
     pub fn reader<'a>(&'a self, topic: &'a str, limits: &'a ReadLimits) -> TopicReader<'a> {
-        TopicReader { admin: self, limits, topic }
+        TopicReader { admin: self, limits, topic, registry: None }
     }
 }
 
-impl TopicReader<'_> {
+impl<'a> TopicReader<'a> {
+    /// Also decodes keys and values that have a schema, and searches their JSON. `registry` looks the schemas up. Give
+    /// it a short timeout and connections of its own, so that an unavailable registry holds up no fetch.
+    pub fn decoding(self, registry: &'a Admin) -> TopicReader<'a> {
+        TopicReader { registry: Some(registry), ..self }
+    }
+
     /// Reads from the start of `offsets` on, up to a page of records. Deleted offsets are skipped. Errors: [`Error::OffsetBeyondEnd`].
     pub(super) async fn read_chunk(&self, partition: i32, offsets: Range<i64>, query: &Query) -> Result<Chunk> {
         let turn = self.limits.turn(&self.admin.pace).await;
@@ -90,8 +107,28 @@ impl TopicReader<'_> {
             data.aborted_transactions = stable.aborted_transactions;
             data.last_stable_offset = stable.last_stable_offset;
         }
-        let decoder = Decoder { partition, offsets, query: query.clone(), bytes_max: self.limits.batch_bytes_max };
-        Ok(self.limits.run((turn, large_turn), move || decoder.decode(data)).await)
+        let bytes_max = self.limits.batch_bytes_max;
+        let decoder = Decoder { partition, offsets, query: query.clone(), bytes_max, pass: Pass::Plain };
+        Ok(self.decode(decoder, data, Arc::new((turn, large_turn))).await)
+    }
+
+    /// Decodes `data`, and does so again if its records turn out to have schemas.
+    async fn decode(&self, decoder: Decoder, data: PartitionData, turn: impl Clone + Send + 'static) -> Chunk {
+        let Some(registry) = self.registry else { return self.limits.run(turn, move || decoder.decode(data)).await };
+        let first = Decoder { pass: Pass::First, ..decoder };
+        let (chunk, first, data) =
+            self.limits.run(turn.clone(), move || (first.decode(data.clone()), first, data)).await;
+        let schemas = chunk.named.look_up(registry).await;
+        if schemas.is_empty() {
+            return chunk;
+        }
+        // Later records may name other schemas.
+        let offsets = first.offsets.start..chunk.next_offset;
+        let second = move || {
+            let pass = Pass::Second { schemas, deadline: timer::now() + DECODING_TIME };
+            Decoder { offsets, pass, ..first }.decode(data)
+        };
+        self.limits.run(turn, second).await
     }
 
     /// Fetches from `offset` on without waiting for records, and retries while the leader changes.
@@ -182,6 +219,17 @@ struct Decoder {
     offsets: Range<i64>,
     query: Query,
     bytes_max: usize,
+    pass: Pass,
+}
+
+/// The treatment of schemas.
+enum Pass {
+    /// They are ignored.
+    Plain,
+    /// Their names are noted.
+    First,
+    /// They are applied.
+    Second { schemas: Schemas, deadline: Instant },
 }
 
 impl Decoder {
@@ -229,18 +277,15 @@ impl Decoder {
                 flow = ControlFlow::Break(());
             } else if self.offsets.contains(&excerpt.offset.0) {
                 (chunk.next_offset, chunk.scanned_records) = (excerpt.offset.0 + 1, chunk.scanned_records + 1);
-                if filter.as_ref().is_none_or(|filter| filter.matches(excerpt)) {
-                    let record = Record::new(self.partition, header.crc, excerpt, *record_bytes_max);
+                if let Some(record) = self.select(header, excerpt, chunk) {
                     *page_bytes += record.size();
-                    chunk.records.push(Record { visibility, ..record });
-                } else if !excerpt.is_whole {
-                    let fault = format!("only the first {} of this record were searched", size(self.bytes_max as u64));
-                    chunk.records.push(self.fault(header, excerpt.offset.0, fault));
+                    chunk.records.push(if record.fault.is_some() { record } else { Record { visibility, ..record } });
                 }
             }
             if excerpt.offset.0 >= self.offsets.end { ControlFlow::Break(()) } else { flow }
         };
-        let kept_bytes = if filter.is_some() { self.bytes_max } else { *record_bytes_max };
+        let needs_whole = filter.is_some() || !matches!(self.pass, Pass::Plain);
+        let kept_bytes = if needs_whole { self.bytes_max } else { *record_bytes_max };
         let fault = match is_whole && !Batch::parse(batch.clone()).is_ok_and(|batch| batch.crc_is_valid()) {
             true => Some("the batch is corrupt: CRC mismatch".to_owned()),
             false => excerpts(header, &batch[HEADER_LEN..], kept_bytes, visit).err().map(|error| match is_whole {
@@ -258,24 +303,54 @@ impl Decoder {
         flow
     }
 
+    /// The record if it matches, or a fault if it might.
+    fn select(&self, header: &Header, excerpt: &Excerpt<'_>, chunk: &mut Chunk) -> Option<Record> {
+        let decoded = match &self.pass {
+            Pass::Plain => [None, None],
+            Pass::First => {
+                chunk.named.add(excerpt);
+                [None, None]
+            }
+            Pass::Second { schemas, .. } => schemas.decode(excerpt),
+        };
+        let Query { filter, record_bytes_max, .. } = &self.query;
+        if filter.as_ref().is_none_or(|filter| filter.matches(excerpt, &decoded)) {
+            let [decoded_key, decoded_value] = decoded.map(|it| it.map(|it| it.truncated(*record_bytes_max)));
+            let record = Record::new(self.partition, header.crc, excerpt, *record_bytes_max);
+            return Some(Record { decoded_key, decoded_value, ..record });
+        }
+        let fault = match decoded.iter().flatten().find_map(Decoded::look_up_failure) {
+            _ if !excerpt.is_whole => {
+                format!("only the first {} of this record were searched", size(self.bytes_max as u64))
+            }
+            Some(reason) if !chunk.lacks_schema => {
+                chunk.lacks_schema = true;
+                format!("this record and others like it were searched as bytes: {reason}")
+            }
+            _ => return None,
+        };
+        Some(self.fault(header, excerpt.offset.0, fault))
+    }
+
     fn fault(&self, header: &Header, offset: i64, fault: String) -> Record {
         let (partition, timestamp) = (self.partition, header.max_timestamp.0);
         Record { partition, offset, timestamp, is_truncated: true, fault: Some(fault), ..Record::default() }
     }
 
     fn is_full(&self, chunk: &Chunk, page_bytes: usize) -> bool {
-        chunk.records.len() >= self.query.limit || page_bytes >= PAGE_BYTES_MAX
+        let is_late =
+            matches!(self.pass, Pass::Second { deadline, .. } if chunk.scanned_records > 0 && timer::now() >= deadline);
+        chunk.records.len() >= self.query.limit || page_bytes >= PAGE_BYTES_MAX || is_late
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use ottla_base::{LeaderEpoch, Offset, Timestamp};
     use ottla_records::{BatchBuilder, Compression};
 
     use super::*;
+    use crate::records::decoded::tests::schemas;
     use crate::records::{Filter, FilterKind};
 
     /// A batch from `base` on, with a record for each of `values`.
@@ -290,7 +365,7 @@ mod tests {
         let filter = text.map(|text| Arc::new(Filter::new(FilterKind::Text, text).unwrap()));
         let query = Query { filter, limit, record_bytes_max: 100, isolation: Isolation::ReadUncommitted };
         let data = PartitionData::default().with_records(Some(Bytes::copy_from_slice(data)));
-        let chunk = Decoder { partition: 0, offsets, query, bytes_max: 10_000 }.decode(data);
+        let chunk = Decoder { partition: 0, offsets, query, bytes_max: 10_000, pass: Pass::Plain }.decode(data);
         (
             chunk.records.iter().map(|it| if it.fault.is_some() { -it.offset } else { it.offset }).collect(),
             chunk.next_offset,
@@ -306,6 +381,35 @@ mod tests {
         assert_eq!(decode(&data, 10..21, Some("a"), 9), (vec![10, 12, 20], 21));
         assert_eq!(decode(&data[..data.len() - 1], 10..99, None, 9), (vec![10, 11, 12], 13));
         assert_eq!(decode(&[], 10..99, None, 9), (vec![], 10));
+    }
+
+    /// The second pass over Ada, Bob, and two records whose schema the user may not read.
+    fn decode_users(filter: Option<(FilterKind, &str)>, time: Duration) -> Chunk {
+        let data = batch(0, &[b"\0\0\0\0\x07\x06Ada", b"\0\0\0\0\x07\x06Bob", b"\0\0\0\0\x08", b"\0\0\0\0\x08"]);
+        let filter = filter.map(|(kind, text)| Arc::new(Filter::new(kind, text).unwrap()));
+        let query = Query { filter, limit: 9, record_bytes_max: 6, isolation: Isolation::ReadUncommitted };
+        let pass = Pass::Second { schemas: schemas(), deadline: timer::now() + time };
+        let data = PartitionData::default().with_records(Some(data.into()));
+        Decoder { partition: 0, offsets: 0..9, query, bytes_max: 10_000, pass }.decode(data)
+    }
+
+    #[test]
+    fn a_search_sees_all_the_json_and_says_once_that_a_schema_is_missing() {
+        for filter in [(FilterKind::JsonPath, r#"$.name == "Bob""#), (FilterKind::Text, r#""name":"Bob""#)] {
+            let records = decode_users(Some(filter), Duration::from_secs(3600)).records;
+            assert_eq!(
+                Vec::from_iter(records.iter().map(|it| (it.offset, it.fault.is_some()))),
+                [(1, false), (2, true)]
+            );
+            let json = records[0].decoded_value.clone().unwrap().json.unwrap();
+            assert_eq!((&json.bytes[..], json.len), (&br#"{"name"#[..], 14));
+        }
+    }
+
+    #[test]
+    fn slow_decoding_ends_a_chunk_after_at_least_one_record() {
+        let chunk = decode_users(None, Duration::ZERO);
+        assert_eq!((chunk.records.len(), chunk.next_offset), (1, 1));
     }
 
     #[test]

@@ -11,6 +11,7 @@ use regex_automata::util::syntax;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::Decoded;
 use super::json_path::JsonPath;
 use crate::text::escapes;
 
@@ -66,9 +67,12 @@ impl Filter {
         matcher.map(Filter).map_err(InvalidFilter)
     }
 
-    pub(super) fn matches(&self, record: &Excerpt<'_>) -> bool {
+    /// Tests `record` as it is stored, and with the JSON of its `decoded` key and value.
+    pub(super) fn matches(&self, record: &Excerpt<'_>, decoded: &[Option<Decoded>; 2]) -> bool {
+        let [key_json, value_json] = decoded.each_ref().map(|it| Some(&it.as_ref()?.json.as_ref().ok()?.bytes[..]));
         let headers = record.headers.iter().flat_map(|(key, value)| [key].into_iter().chain(value));
-        let mut fields = record.value.iter().chain(&record.key).chain(headers).map(|field| field.bytes);
+        let stored = record.value.iter().chain(&record.key).chain(headers).map(|field| field.bytes);
+        let mut fields = stored.chain(value_json).chain(key_json);
         match &self.0 {
             Matcher::Text(typed, decoded) => fields.any(|field| {
                 holds_in_any_spelling(field, |bytes| typed.find(bytes).is_some())
@@ -81,7 +85,9 @@ impl Filter {
                     |bytes: &[u8]| matches!(table.try_search_fwd(&Input::new(bytes).earliest(true)), Ok(Some(_)));
                 fields.any(|field| holds_in_any_spelling(field, is_match))
             }
-            Matcher::JsonPath(path) => record.value.is_some_and(|value| path.matches(value.bytes)),
+            Matcher::JsonPath(path) => {
+                value_json.or(record.value.map(|value| value.bytes)).is_some_and(|value| path.matches(value))
+            }
         }
     }
 }
@@ -129,7 +135,7 @@ mod tests {
             headers: vec![(field(b"trace"), Some(field(b"abc")))],
             is_whole: true,
         };
-        Filter::new(kind, text).unwrap().matches(&record)
+        Filter::new(kind, text).unwrap().matches(&record, &[None, None])
     }
 
     #[test]

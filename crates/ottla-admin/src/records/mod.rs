@@ -4,9 +4,10 @@
 //! - `pages.rs`: pages of records over many partitions, forward and backward. `tail.rs`: [`Tail`], which waits for new ones.
 //! - `cursor.rs`: [`Cursor`], the offsets that are left to read. It is all the state of a search, so the caller can stop at any page.
 //! - `filter.rs`, `json_path.rs`, `number.rs`: [`Filter`], which runs in linear time.
-//! - `single.rs`: one record, and its value in pieces.
+//! - `single.rs`: one record, and its value in pieces. `decoded.rs`: keys and values that have a schema, as JSON.
 
 mod cursor;
+mod decoded;
 mod fetch;
 mod filter;
 mod json_path;
@@ -25,6 +26,7 @@ use ottla_client::ProducerRecord;
 use ottla_records::{Excerpt, Field};
 
 pub use self::cursor::{Cursor, InvalidCursor};
+pub use self::decoded::Decoded;
 pub use self::fetch::TopicReader;
 pub use self::filter::{Filter, FilterKind, InvalidFilter};
 pub(crate) use self::limits::Pace;
@@ -63,6 +65,10 @@ pub struct Record {
     pub value: Option<Part>,
     /// The key and the value of each header.
     pub headers: Vec<(Part, Option<Part>)>,
+    /// The key as JSON, if it has a schema and the reader is [decoding](TopicReader::decoding).
+    pub decoded_key: Option<Decoded>,
+    /// The same for the value.
+    pub decoded_value: Option<Decoded>,
     /// True if a field is truncated, or headers are missing.
     pub is_truncated: bool,
     /// If set, this is no record: it says why records from `offset` on, at most to the end of their batch, were not read or searched.
@@ -133,7 +139,9 @@ impl Record {
 
     /// The memory that the record takes, in bytes.
     fn size(&self) -> usize {
-        size_of::<Record>() + self.parts().map(|part| size_of::<Part>() + part.bytes.len()).sum::<usize>()
+        let parts = self.parts().map(|part| size_of::<Part>() + part.bytes.len());
+        let decoded = self.decoded_key.iter().chain(&self.decoded_value).map(Decoded::size);
+        size_of::<Record>() + parts.chain(decoded).sum::<usize>()
     }
 
     fn parts(&self) -> impl Iterator<Item = &Part> {

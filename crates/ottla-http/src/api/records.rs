@@ -2,7 +2,7 @@
 
 use ottla_admin::offsets::OffsetSpec;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::call::Call;
 use crate::error::Result;
@@ -33,11 +33,18 @@ pub(crate) struct SearchStep {
     offline_partitions: Vec<i32>,
 }
 
+/// The form of one record.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct OfRecord {
+    /// True to decode a key or a value that has a schema in the registry.
+    decode: Option<bool>,
+}
+
 pub(crate) async fn poll(call: Call) -> Result<Records> {
     let parameters: Parameters = call.query()?;
     let (wait, query) = (query::wait(parameters.wait)?, parameters.query(&call, RECORD_BYTES_MAX).await?);
     let cursor = parameters.open_cursor(&call, OffsetSpec::Earliest).await?;
-    let page = call.reader().tail(cursor, query).await?.next(wait).await?;
+    let page = parameters.reader(&call).tail(cursor, query).await?.next(wait).await?;
     call.check_session()?;
     Ok(Records { records: page.records.into_iter().map(RecordJson::from).collect(), cursor: page.cursor.to_string() })
 }
@@ -54,5 +61,6 @@ pub(crate) async fn search(call: Call) -> Result<SearchStep> {
 }
 
 pub(crate) async fn record(call: Call) -> Result<RecordJson> {
-    Ok(call.reader().record(call.number("partition")?, call.number("offset")?, RECORD_BYTES_MAX).await?.into())
+    let reader = call.reader_with(call.query::<OfRecord>()?.decode == Some(true));
+    Ok(reader.record(call.number("partition")?, call.number("offset")?, RECORD_BYTES_MAX).await?.into())
 }

@@ -10,11 +10,12 @@ use crate::gate::User;
 use crate::{Console, assets};
 
 /// The parts of the console, each with its path.
-const SECTIONS: [(&str, &str); 7] = [
+const SECTIONS: [(&str, &str); 8] = [
     ("Overview", "/"),
     ("Topics", "/topics"),
     ("Groups", "/groups"),
     ("Queues", "/queues"),
+    ("Schemas", "/subjects"),
     ("Transactions", "/transactions"),
     ("Clients", "/clients"),
     ("Security", "/users"),

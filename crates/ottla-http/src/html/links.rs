@@ -1,6 +1,7 @@
 //! [`Links`]: the URLs of pages, with the console's prefix.
 
 use ottla_admin::queues::QueueName;
+use ottla_protocol::registry::SchemaId;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// The characters that are encoded in a path segment or a query value.
@@ -42,6 +43,20 @@ impl Links<'_> {
         format!("{}/queues/{}{rest}{}", self.0, encode(&name.topic), query.trim_end_matches('?'))
     }
 
+    /// A version of a subject, by default the latest. The name is in the query, as that of a group is.
+    pub(crate) fn subject(self, subject: &str, version: Option<i32>) -> String {
+        let version = version.map(|version| format!("&version={version}")).unwrap_or_default();
+        format!("{}/subject?name={}{version}", self.0, encode(subject))
+    }
+
+    pub(crate) fn differences(self, subject: &str, from: i32, to: i32) -> String {
+        format!("{}/subject/differences?name={}&from={from}&to={to}", self.0, encode(subject))
+    }
+
+    pub(crate) fn schema(self, id: SchemaId) -> String {
+        format!("{}/schema?id={id}", self.0)
+    }
+
     pub(crate) fn transaction(self, id: &str) -> String {
         format!("{}/transaction?id={}", self.0, encode(id))
     }
@@ -71,6 +86,7 @@ mod tests {
             "?q=a%20%26&sort=lag"
         );
         assert_eq!(Links("/ops").group("a/../b?", "/skip"), "/ops/group/skip?id=a%2F..%2Fb%3F");
+        assert_eq!(Links("").subject("../a&b", Some(2)), "/subject?name=..%2Fa%26b&version=2");
         let queue = |group| Links("").queue(&QueueName::new("mail", group), "/dead", &[]);
         assert_eq!([queue(None), queue(Some("a?"))], ["/queues/mail/dead", "/queues/mail/dead?group=a%3F"]);
     }

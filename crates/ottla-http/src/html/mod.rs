@@ -1,6 +1,8 @@
 //! The parts that pages are made of. maud escapes every value, and `text.rs` makes the rest of hostile text visible.
 
 pub(crate) mod chart;
+pub(crate) mod decoded;
+pub(crate) mod diff;
 pub(crate) mod integer;
 pub(crate) mod layout;
 pub(crate) mod links;

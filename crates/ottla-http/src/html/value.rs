@@ -15,9 +15,6 @@ const PREVIEW_BYTES: usize = 300;
 /// The most bytes of a hex dump.
 const HEX_BYTES_MAX: usize = 64 << 10;
 
-/// The deepest JSON that is indented. Indentation would multiply the size of deeper one.
-const INDENT_MAX: usize = 24;
-
 /// A way to show bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -61,8 +58,8 @@ pub(crate) fn preview(part: Option<&Part>, view: Option<View>) -> Markup {
 pub(crate) fn full(part: Option<&Part>, chosen: Option<View>) -> Markup {
     let Some(part) = part else { return html! { p.faint { "null" } } };
     let view = chosen.unwrap_or_else(|| View::of(part));
-    let indentable =
-        as_text(part).filter(|text| view == View::Json && json::is_valid(text) && json::depth(text) <= INDENT_MAX);
+    let indentable = as_text(part)
+        .filter(|text| view == View::Json && json::is_valid(text) && json::depth(text) <= json::INDENT_MAX);
     let shown = if view == View::Hex { &part.bytes[..part.bytes.len().min(HEX_BYTES_MAX)] } else { &part.bytes };
     html! {
         pre.hex[view == View::Hex] tabindex="0" {
@@ -82,29 +79,16 @@ fn readable(bytes: &[u8], chosen: Option<View>) -> Vec<u8> {
     json.map_or_else(|| bytes.to_vec(), |json| escapes::normalize(json).into_bytes())
 }
 
-fn indented(text: &str) -> Markup {
-    let tokens = Vec::from_iter(json::tokens(text));
-    let (mut out, mut depth) = (String::new(), 0);
-    for (index, token) in tokens.iter().enumerate() {
-        let (previous, next) = (index.checked_sub(1).map(|it| tokens[it]), tokens.get(index + 1).copied());
-        let (was_opening, is_closing) = (matches!(previous, Some("{" | "[")), matches!(*token, "}" | "]"));
-        depth = depth + usize::from(was_opening) - usize::from(is_closing);
-        if was_opening != is_closing || previous == Some(",") {
-            out.push('\n');
-            out.push_str(&"  ".repeat(depth));
-        }
-        let class = match token.as_bytes()[0] {
-            b'"' if next == Some(":") => "name",
-            b'"' => "string",
-            b'{' | b'}' | b'[' | b']' | b',' | b':' => {
-                out.push_str(if *token == ":" { ": " } else { token });
-                continue;
-            }
-            _ => "literal",
+/// Valid JSON, indented and in colour.
+pub(crate) fn indented(text: &str) -> Markup {
+    maud::PreEscaped(json::indent(text, |out, token, is_name| {
+        let class = match token.starts_with('"') {
+            true if is_name => "name",
+            true => "string",
+            false => "literal",
         };
         out.push_str(&html! { span class=(class) { (text::line(escapes::normalize(token))) } }.into_string());
-    }
-    maud::PreEscaped(out)
+    }))
 }
 
 fn hex(bytes: &[u8]) -> String {

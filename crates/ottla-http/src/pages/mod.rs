@@ -14,6 +14,7 @@ mod readers;
 pub(crate) mod reassignments;
 pub(crate) mod record;
 pub(crate) mod records;
+pub(crate) mod schemas;
 pub(crate) mod security;
 pub(crate) mod topic;
 pub(crate) mod topics;

@@ -2,14 +2,15 @@
 
 use axum::response::Response;
 use maud::{Markup, html};
-use ottla_admin::records::{Part, Record, Visibility};
+use ottla_admin::records::{Decoded, Part, Record, Visibility};
 use ottla_admin::text::size;
 use serde::Deserialize;
 
 use crate::call::Call;
 use crate::error::Result;
+use crate::html::links::Links;
 use crate::html::value::{self, View};
-use crate::html::{Tone, badge, integer, notice, or_dash, sentence, table, tile, timestamp};
+use crate::html::{Tone, badge, decoded, integer, notice, or_dash, sentence, table, tile, timestamp};
 
 /// The most bytes of a record that its page shows.
 const SHOWN_BYTES_MAX: usize = 256 << 10;
@@ -22,9 +23,11 @@ pub(super) struct ViewChoice {
 
 pub(crate) async fn page(call: Call) -> Result<Response> {
     let (links, topic, view) = (call.links(), call.param("topic"), call.query::<ViewChoice>()?.view);
-    let record = call.reader().record(call.number("partition")?, call.number("offset")?, SHOWN_BYTES_MAX).await?;
+    let record =
+        call.reader_with(true).record(call.number("partition")?, call.number("offset")?, SHOWN_BYTES_MAX).await?;
     let Record { partition, offset, .. } = record;
-    let shown = view.or(record.value.as_ref().map(View::of));
+    let decoded_view = decoded::json(record.decoded_value.as_ref(), None).map(|_| View::Json);
+    let shown = view.or(decoded_view).or(record.value.as_ref().map(View::of));
     let tools = html! {
         nav.segments aria-label="Show as" {
             @for (choice, name, label) in View::ALL {
@@ -45,18 +48,26 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
             (tile("Timestamp (UTC)", timestamp(record.timestamp)))
             (tile("Size of the value", or_dash(record.value.as_ref().map(|value| size(value.len as u64)))))
         }
-        (fields(&record, view))
+        (fields(links, &record, view))
     }))
 }
 
 /// The key, the headers and the value of `record`.
-pub(super) fn fields(record: &Record, view: Option<View>) -> Markup {
+pub(super) fn fields(links: Links<'_>, record: &Record, view: Option<View>) -> Markup {
     if let Some(fault) = &record.fault {
         return notice(Tone::Warning, sentence(&format!("the record cannot be shown: {fault}")));
     }
+    let rows = html! {
+        @for (name, value) in &record.headers {
+            tr { td.mono.name { (value::preview(Some(name), None)) } td.inline { (value::full(value.as_ref(), view)) } }
+        }
+    };
+    let value_heading = html! { "Value" @if record.value.is_none() { " " span.faint { "tombstone" } } };
     html! {
         @if let Some((_, _, explanation)) = mark(record) { (notice(Tone::Warning, explanation)) }
-        (parts(record.key.as_ref(), &record.headers, record.value.as_ref(), view))
+        (field(links, html! { "Key" }, record.key.as_ref(), record.decoded_key.as_ref(), view))
+        @if !record.headers.is_empty() { section { h2 { "Headers" } (table("Headers", html! { th { "Name" } th { "Value" } }, rows)) } }
+        (field(links, value_heading, record.value.as_ref(), record.decoded_value.as_ref(), view))
     }
 }
 
@@ -79,24 +90,24 @@ fn mark(record: &Record) -> Option<(Tone, &'static str, &'static str)> {
     }
 }
 
-fn as_integer(part: Option<&Part>) -> Markup {
-    html! { @if let Some(number) = part.and_then(integer::show) { p { "As a big-endian integer: " span.mono { (number) } } } }
-}
-
-pub(super) fn parts(
-    key: Option<&Part>,
-    headers: &[(Part, Option<Part>)],
-    value: Option<&Part>,
+/// A key or a value: its JSON if it has a schema, and else its bytes.
+fn field(
+    links: Links<'_>,
+    heading: Markup,
+    part: Option<&Part>,
+    decoded: Option<&Decoded>,
     view: Option<View>,
 ) -> Markup {
-    let rows = html! {
-        @for (name, value) in headers {
-            tr { td.mono.name { (value::preview(Some(name), None)) } td.inline { (value::full(value.as_ref(), view)) } }
-        }
-    };
     html! {
-        section { h2 { "Key" } (value::full(key, view)) (as_integer(key)) }
-        @if !headers.is_empty() { section { h2 { "Headers" } (table("Headers", html! { th { "Name" } th { "Value" } }, rows)) } }
-        section { h2 { "Value" @if value.is_none() { " " span.faint { "tombstone" } } } (value::full(value, view)) (as_integer(value)) }
+        section {
+            h2 { (heading) @if let Some(decoded) = decoded { " " (decoded::link(links, decoded)) } }
+            @if let Some(json) = decoded::json(decoded, view) {
+                (value::full(Some(json), Some(View::Json)))
+            } @else {
+                (value::full(part, view))
+                @if let Some(number) = part.and_then(integer::show) { p { "As a big-endian integer: " span.mono { (number) } } }
+                @if let Some(failure) = decoded::failure(decoded) { (notice(Tone::Warning, failure)) }
+            }
+        }
     }
 }

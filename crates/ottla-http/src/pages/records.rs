@@ -19,7 +19,7 @@ use crate::call::Call;
 use crate::error::Result;
 use crate::html::links::with_query;
 use crate::html::value::{self, View};
-use crate::html::{Tone, count, empty, integer, notice, or_dash, sentence, timestamp};
+use crate::html::{Tone, count, decoded, empty, integer, notice, or_dash, sentence, timestamp};
 use crate::records::events::{SILENCE_MAX, report_failure};
 use crate::records::query::{IsolationLevel, NEWEST, Parameters, Step};
 use crate::stream::{self, EVENTS, Sink};
@@ -72,7 +72,8 @@ pub(crate) async fn tail(call: Call) -> Result<Response> {
 
 fn parameters(call: &Call) -> Result<Parameters> {
     let parameters: Parameters = call.query()?;
-    Ok(Parameters { from: parameters.from.clone().or(Some(NEWEST.to_owned())), limit: Some(PAGE_LEN), ..parameters })
+    let from = parameters.from.clone().or(Some(NEWEST.to_owned()));
+    Ok(Parameters { from, limit: Some(PAGE_LEN), decode: Some(true), ..parameters })
 }
 
 fn form(call: &Call, parameters: &Parameters, partition_count: usize, is_live: bool, view: Option<View>) -> Markup {
@@ -82,8 +83,17 @@ fn form(call: &Call, parameters: &Parameters, partition_count: usize, is_live: b
         (FilterKind::JsonPath, "json_path", "JSON path", "$.user.id == 42"),
     ];
     let from = parameters.from.as_deref().filter(|from| *from != NEWEST);
+    // A search must find the same records for its download.
+    let decode = (view.is_none() || parameters.q.is_some()).then_some("true");
     let download = |format| {
-        let changes = [("format", Some(format)), ("cursor", None), ("total", None), ("live", None), ("view", None)];
+        let changes = [
+            ("format", Some(format)),
+            ("decode", decode),
+            ("cursor", None),
+            ("total", None),
+            ("live", None),
+            ("view", None),
+        ];
         call.links().topic_api(call.param("topic"), &format!("/download{}", with_query(call.query_string(), &changes)))
     };
     html! {
@@ -129,6 +139,7 @@ fn results(call: &Call, parameters: &Parameters, total: Option<i64>, step: &Step
         @if !offline_partitions.is_empty() {
             (notice(Tone::Warning, format!("These partitions have no leader, and are left out: {}.", list(offline_partitions))))
         }
+        @if let Some(reason) = missing_schema(&page.records) { (notice(Tone::Warning, reason)) }
         @if is_search {
             div.status #search role="status" data-next=[&next] {
                 span #searched {
@@ -146,6 +157,12 @@ fn results(call: &Call, parameters: &Parameters, total: Option<i64>, step: &Step
             nav.pager aria-label="Pages" { a.button href=(next) rel="next" { @if parameters.is_newest() { "Older" } @else { "Newer" } } }
         }
     }
+}
+
+/// The first reason why the registry has not returned a schema. A row has its own only as a tooltip.
+fn missing_schema(records: &[Record]) -> Option<Markup> {
+    let mut decoded = records.iter().flat_map(|record| record.decoded_key.iter().chain(&record.decoded_value));
+    decoded::failure(decoded.find(|decoded| decoded.id.is_none()))
 }
 
 fn nothing(call: &Call, parameters: &Parameters) -> Markup {
@@ -180,7 +197,10 @@ async fn follow(call: &Call, sink: &mut Sink) -> Result<()> {
     let query: Query = parameters.query(call, ROW_BYTES).await?;
     let from_end = async || {
         Ok::<_, crate::error::Error>(
-            call.reader().tail(parameters.open_cursor(call, OffsetSpec::Latest).await?, query.clone()).await?,
+            parameters
+                .reader(call)
+                .tail(parameters.open_cursor(call, OffsetSpec::Latest).await?, query.clone())
+                .await?,
         )
     };
     let mut tail = from_end().await?;
@@ -227,8 +247,12 @@ fn rows(call: &Call, records: &[Record], view: Option<View>) -> Markup {
                     td.time { (timestamp(record.timestamp)) }
                     td.number.partition { (record.partition) }
                     td.number.offset { a href=(call.links().record(call.param("topic"), record.partition, record.offset, "")) { (record.offset) } }
-                    td.mono.key { (key(record, view)) }
-                    td.mono.value { (transaction_badge(record)) (value::preview(record.value.as_ref(), view)) }
+                    td.mono.key { (decoded::mark(call.links(), record.decoded_key.as_ref())) (key(record, view)) }
+                    td.mono.value {
+                        (transaction_badge(record))
+                        (decoded::mark(call.links(), record.decoded_value.as_ref()))
+                        (value::preview(decoded::json(record.decoded_value.as_ref(), view).or(record.value.as_ref()), view))
+                    }
                     td.number.size { (or_dash(record.value.as_ref().map(|value| size(value.len as u64)))) }
                 }
             }
@@ -237,6 +261,9 @@ fn rows(call: &Call, records: &[Record], view: Option<View>) -> Markup {
 }
 
 fn key(record: &Record, view: Option<View>) -> Markup {
+    if let Some(json) = decoded::json(record.decoded_key.as_ref(), view) {
+        return value::preview(Some(json), view);
+    }
     let number = record.key.as_ref().filter(|_| view.is_none()).and_then(integer::show);
     number.unwrap_or_else(|| value::preview(record.key.as_ref(), view))
 }

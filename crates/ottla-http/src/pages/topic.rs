@@ -82,7 +82,8 @@ pub(super) fn frame(call: &Call, tab: &str, content: Markup) -> Response {
         (call.action("", "Alter", links.topic(topic, "/alter")))
         @if Hazard::Delete.consequence(topic).is_none() { (call.action("danger", "Delete", links.topic(topic, "/delete"))) }
     };
-    let all = [("Records", "/records"), ("Partitions and readers", ""), ("Settings", "/settings")];
+    let all =
+        [("Records", "/records"), ("Partitions and readers", ""), ("Schemas", "/schemas"), ("Settings", "/settings")];
     let layout = call.layout("Topics", topic).under("Topics", links.to("/topics")).with_tools(tools);
     layout.render(html! { (tabs(tab, &all.map(|(label, rest)| (label, links.topic(topic, rest))))) (content) })
 }

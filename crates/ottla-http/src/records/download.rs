@@ -11,6 +11,7 @@ use super::json::{RecordJson, as_text};
 use super::query::{Format, Parameters, RECORD_BYTES_MAX};
 use crate::call::Call;
 use crate::error::{Error, Result};
+use crate::html::decoded;
 use crate::json;
 use crate::stream::{self, Sink};
 
@@ -56,7 +57,7 @@ async fn write_records(call: &Call, format: Format, sink: &mut Sink) -> Result<(
     sink.send(if format == Format::Csv { CSV_HEAD } else { "" }).await;
     for mut cursor in cursor.split() {
         while !cursor.is_finished() {
-            let (page, mut lines) = (call.reader().oldest(cursor, &query).await?, Vec::new());
+            let (page, mut lines) = (parameters.reader(call).oldest(cursor, &query).await?, Vec::new());
             for record in page.records {
                 match format {
                     Format::Jsonl => json::append_line(&mut lines, &RecordJson::from(record)),
@@ -100,8 +101,9 @@ fn csv_line(record: &Record) -> String {
         Record { value: None, .. } => "tombstone",
         _ => "",
     };
-    let cells =
-        [&csv_text(record.key.as_ref()), &csv_text(record.value.as_ref()), &headers, note].map(csv_cell).join(",");
+    let key = csv_text(decoded::json(record.decoded_key.as_ref(), None).or(record.key.as_ref()));
+    let value = csv_text(decoded::json(record.decoded_value.as_ref(), None).or(record.value.as_ref()));
+    let cells = [&key, &value, &headers, note].map(csv_cell).join(",");
     format!("{},{},{},{cells}\r\n", record.partition, record.offset, time::format(Timestamp(record.timestamp)))
 }
 

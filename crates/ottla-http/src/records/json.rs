@@ -2,10 +2,13 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
-use ottla_admin::records::{Part, Record, Visibility};
+use ottla_admin::records::{Decoded, Part, Record, Visibility};
 use ottla_client::AcquiredRecord;
 use schemars::JsonSchema;
 use serde::Serialize;
+use serde_json::value::RawValue;
+
+use crate::json;
 
 /// The most control characters of a field that is returned as text. JSON takes six bytes for each.
 const CONTROLS_MAX: usize = 1 << 20;
@@ -21,6 +24,12 @@ pub(crate) struct RecordJson {
     #[serde(flatten)]
     fields: KeyAndValue,
     headers: Vec<KeyAndValue>,
+    /// Present with `decode=true` if the key has a schema.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decoded_key: Option<DecodedJson>,
+    /// Present with `decode=true` if the value has a schema.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decoded_value: Option<DecodedJson>,
     /// Present if the record's transaction is known to be aborted.
     #[serde(skip_serializing_if = "Option::is_none")]
     aborted: Option<bool>,
@@ -45,6 +54,21 @@ struct KeyAndValue {
     value_base64: Option<String>,
 }
 
+/// A key or a value that has a schema. It has either `json` or `error`.
+#[derive(Debug, Serialize, JsonSchema)]
+#[schemars(rename = "Decoded")]
+struct DecodedJson {
+    /// Null if the registry has not returned the schema.
+    schema_id: Option<i32>,
+    /// The content.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<serde_json::Value>")]
+    json: Option<Box<RawValue>>,
+    /// The reason why it was not decoded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+}
+
 /// The whole lengths of a truncated record's fields.
 #[derive(Debug, Serialize, JsonSchema)]
 struct Truncation {
@@ -61,6 +85,8 @@ impl From<Record> for RecordJson {
             timestamp: record.timestamp,
             fields: KeyAndValue::new(record.key.as_ref(), record.value.as_ref()),
             headers: record.headers.iter().map(|(key, value)| KeyAndValue::new(Some(key), value.as_ref())).collect(),
+            decoded_key: record.decoded_key.map(DecodedJson::from),
+            decoded_value: record.decoded_value.map(DecodedJson::from),
             aborted: (record.visibility == Visibility::Aborted).then_some(true),
             truncated: record
                 .is_truncated
@@ -81,10 +107,24 @@ impl From<AcquiredRecord> for RecordJson {
             timestamp: record.timestamp.0,
             fields: fields(record.key, record.value),
             headers: record.headers.into_iter().map(|header| fields(Some(header.key), header.value)).collect(),
+            decoded_key: None,
+            decoded_value: None,
             aborted: None,
             truncated: None,
             error: None,
         }
+    }
+}
+
+impl From<Decoded> for DecodedJson {
+    fn from(Decoded { id, json }: Decoded) -> DecodedJson {
+        let json = json.and_then(|json| {
+            let text =
+                as_text(&json).filter(|_| !json.is_truncated()).ok_or("its JSON is too large for this response")?;
+            // Events and downloads have a record on each line, and the payload of a JSON Schema may have line breaks.
+            RawValue::from_string(json::tokens(text).collect()).map_err(|error| error.to_string())
+        });
+        DecodedJson { schema_id: id.map(|id| id.0), error: json.as_ref().err().cloned(), json: json.ok() }
     }
 }
 
@@ -108,5 +148,32 @@ pub(crate) fn as_text(part: &Part) -> Option<&str> {
             str::from_utf8(&part.bytes[..error.valid_up_to()]).ok()
         }
         text => text.ok(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_protocol::registry::SchemaId;
+
+    use super::*;
+
+    fn line(decoded_value: Option<Decoded>) -> String {
+        let mut record = Record::default();
+        record.decoded_value = decoded_value;
+        serde_json::to_string(&RecordJson::from(record)).unwrap()
+    }
+
+    #[test]
+    fn decoded_json_is_an_added_field_on_one_line_with_all_its_digits() {
+        let plain = r#"{"partition":0,"offset":0,"timestamp":0,"key":null,"value":null,"headers":[]"#;
+        assert_eq!(line(None), format!("{plain}}}"));
+        let mut json = Part::from(Bytes::from("[\n12345678901234567890123]"));
+        let decoded = |json: &Part| line(Some(Decoded { id: Some(SchemaId(7)), json: Ok(json.clone()) }));
+        assert_eq!(
+            decoded(&json),
+            plain.to_owned() + r#","decoded_value":{"schema_id":7,"json":[12345678901234567890123]}}"#
+        );
+        json.bytes.truncate(4);
+        assert!(decoded(&json).ends_with(r#""schema_id":7,"error":"its JSON is too large for this response"}}"#));
     }
 }

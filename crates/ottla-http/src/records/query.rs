@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ottla_admin::offsets::OffsetSpec;
-use ottla_admin::records::{Cursor, FilterKind, Isolation, Page, Query};
+use ottla_admin::records::{Cursor, FilterKind, Isolation, Page, Query, TopicReader};
 use ottla_admin::text::parse_position;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -44,6 +44,8 @@ pub(crate) struct Parameters {
     pub(crate) isolation: Option<IsolationLevel>,
     /// The format of a download.
     pub(crate) format: Option<Format>,
+    /// True to decode keys and values that have a schema in the registry. `q` then searches their JSON too.
+    pub(crate) decode: Option<bool>,
 }
 
 /// Kafka's `isolation.level`. The default is `read_uncommitted`.
@@ -74,6 +76,11 @@ pub(crate) struct Step {
 impl Parameters {
     pub(crate) fn is_newest(&self) -> bool {
         self.from.as_deref() == Some(NEWEST)
+    }
+
+    /// The reader of the topic in the path.
+    pub(crate) fn reader<'a>(&self, call: &'a Call) -> TopicReader<'a> {
+        call.reader_with(self.decode == Some(true))
     }
 
     /// The query for records of which `record_bytes_max` are kept.
@@ -120,8 +127,8 @@ impl Parameters {
         let (cursor, offline_partitions) = self.bounded_cursor(call).await?;
         let offsets_before = cursor.remaining();
         let page = match self.is_newest() && query.filter.is_none() {
-            true => call.reader().newest(cursor, &query).await?,
-            false => call.reader().oldest(cursor, &query).await?,
+            true => self.reader(call).newest(cursor, &query).await?,
+            false => self.reader(call).oldest(cursor, &query).await?,
         };
         Ok(Step { page, offsets_before, offline_partitions })
     }

@@ -87,7 +87,7 @@ fn records() -> Vec<Route> {
     use api::records::*;
     let v2_produce = |path| {
         let route = Route::raw(POST, path, v2::RESPONSE_TYPE, v2::produce).with_records().returns::<v2::ProduceResponse>();
-        route.takes::<v2::ProduceRequest<'_>>(v2::JSON_TYPE).takes::<v2::ProduceRequest<'_>>(v2::BINARY_TYPE)
+        v2::FORMATS.iter().fold(route, |route, (media_type, _)| route.takes::<v2::ProduceRequest<'_>>(media_type))
     };
     vec![
         Route::json(POST, "/api/v1/topics/{topic}/records", plain::produce).with_records().query::<plain::Parameters>().takes_bytes()
@@ -102,7 +102,8 @@ fn records() -> Vec<Route> {
             .about("Search for about half a second. Pass the returned cursor to search on, until it is null.", READ),
         Route::raw(GET, "/api/v1/topics/{topic}/download", "*/*", download::records).with_own_limits().query::<query::Parameters>()
             .about("Download records up to the current end, as JSON lines or CSV.", READ),
-        Route::json(GET, "/api/v1/topics/{topic}/partitions/{partition}/records/{offset}", record).about("One record.", READ),
+        Route::json(GET, "/api/v1/topics/{topic}/partitions/{partition}/records/{offset}", record).query::<OfRecord>()
+            .about("One record.", READ),
         Route::raw(GET, "/api/v1/topics/{topic}/partitions/{partition}/records/{offset}/value", download::BYTES, download::value)
             .with_own_limits().about("Download the value of a record, whatever its size.", READ),
     ]
@@ -168,6 +169,7 @@ fn console() -> Vec<Route> {
         Route::page(GET, "/topics", topics::list).about("Topics.", NOTHING),
         Route::page(GET, "/topics/{topic}", topic::partitions).about("A topic's partitions and readers.", DESCRIBE_TOPIC),
         Route::page(GET, "/topics/{topic}/settings", topic::settings).about("A topic's settings.", DESCRIBE_CONFIGS),
+        Route::page(GET, "/topics/{topic}/schemas", schemas::subjects::of_topic).about("A topic's subjects.", DESCRIBE_TOPIC),
         Route::page(GET, "/topics/{topic}/records", records::page).about("Browse and search records.", READ),
         Route::page(GET, "/topics/{topic}/tail", records::tail).with_own_limits().about("The events of the live tail.", READ),
         Route::page(GET, "/topics/{topic}/partitions/{partition}/records/{offset}", record::page).about("One record.", READ),
@@ -177,6 +179,11 @@ fn console() -> Vec<Route> {
         Route::page(GET, "/queues/{topic}", queue::page).about("A queue, by default that of the group with its name.", DESCRIBE_QUEUE),
         Route::page(GET, "/queues/{topic}/open", jobs::open).about("A queue's open jobs.", DESCRIBE_QUEUE),
         Route::page(GET, "/queues/{topic}/dead", jobs::dead).about("A queue's dead jobs.", READ_DEAD),
+        Route::page(GET, "/subjects", schemas::subjects::list).about("Subjects of the schema registry.", NOTHING),
+        Route::page(GET, "/subject", schemas::subject::page).about("The subject `?name=` with its versions.", DESCRIBE_TOPIC),
+        Route::page(GET, "/subject/differences", schemas::subject::differences)
+            .about("The differences between two versions of the subject `?name=`.", DESCRIBE_TOPIC),
+        Route::page(GET, "/schema", schemas::schema::page).about("The schema `?id=`.", DESCRIBE_TOPIC),
         Route::page(GET, "/transactions", transactions::list).about("Transactional ids.", NOTHING),
         Route::page(GET, "/transaction", transactions::page).about("The transactional id `?id=`.", DESCRIBE_TRANSACTION),
         Route::page(GET, "/clients", clients::list).about("Connected clients.", DESCRIBE_CLUSTER),

@@ -84,7 +84,7 @@ pub(crate) async fn skip(call: Call) -> Result<Response> {
             "."
         };
         let (pinned, next) = (vec![("offset", offset.to_string())], ("Show the group", call.links().group(group, "")));
-        Ok(Outcome { summary, details: record::fields(&plan.record, None), pinned, next })
+        Ok(Outcome { summary, details: record::fields(call.links(), &plan.record, None), pinned, next })
     };
     Dialog { fields, ..of_group(call, group, "Skip record") }.respond(run).await
 }

@@ -65,7 +65,7 @@ fn choice(call: &Call) -> Result<JobChoice> {
 }
 
 fn outcome(call: &Call, name: &QueueName, summary: Markup, record: Option<Record>) -> Outcome {
-    let details = html! { @if let Some(record) = &record { (record::fields(record, None)) } };
+    let details = html! { @if let Some(record) = &record { (record::fields(call.links(), record, None)) } };
     Outcome { summary, details, pinned: Vec::new(), next: ("Show the queue", call.links().queue(name, "", &[])) }
 }
 

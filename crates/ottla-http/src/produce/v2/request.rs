@@ -31,9 +31,21 @@ const MISPLACED: &[&str] = &["key", "partition", "headers", "tombstone", "dry_ru
 pub(crate) struct ProduceRequest<'a> {
     /// At most 50,000.
     pub(super) records: Vec<NewRecord<'a>>,
+    /// The text of the keys' schema, which is registered under `TOPIC-key`. The formats `json` and `binary` ignore all schemas.
+    #[schemars(with = "Option<String>")]
+    pub(super) key_schema: Option<&'a RawValue>,
+    /// The id of a registered schema for the keys. It wins over `key_schema`.
+    #[schemars(with = "Option<i32>")]
+    pub(super) key_schema_id: Option<&'a RawValue>,
+    /// The text of the values' schema, which is registered under `TOPIC-value`.
+    #[schemars(with = "Option<String>")]
+    pub(super) value_schema: Option<&'a RawValue>,
+    /// The id of a registered schema for the values. It wins over `value_schema`.
+    #[schemars(with = "Option<i32>")]
+    pub(super) value_schema_id: Option<&'a RawValue>,
 }
 
-/// A record. Key and value are any JSON in the format `json`, and strings in base64 in the format `binary`.
+/// A record. Key and value are strings in base64 in the format `binary`, and JSON in the others.
 #[derive(JsonSchema)]
 pub(super) struct NewRecord<'a> {
     #[schemars(with = "Option<serde_json::Value>")]
@@ -58,7 +70,13 @@ impl<'a> ProduceRequest<'a> {
             NewRecord::parse(json)
                 .map_err(|error| Error { message: format!("records[{index}]: {}", error.message), ..error })
         };
-        Ok(ProduceRequest { records: records.into_iter().enumerate().map(record).collect::<Result<_>>()? })
+        Ok(ProduceRequest {
+            records: records.into_iter().enumerate().map(record).collect::<Result<_>>()?,
+            key_schema: request.get("key_schema"),
+            key_schema_id: request.get("key_schema_id"),
+            value_schema: request.get("value_schema"),
+            value_schema_id: request.get("value_schema_id"),
+        })
     }
 }
 

@@ -16,12 +16,13 @@ fn chromium_uses_every_page_and_action() -> Result<()> {
     // The cluster's run waits for a rebalance and a failover, and the others use that time.
     let (alone, cluster) = thread::scope(|scope| {
         let cluster = scope.spawn(|| on_three_nodes_with_one_killed(&browser));
-        let alone = on_one_node(&browser).and_then(|open| Ok((open, behind_a_login(&browser)?)));
+        let alone =
+            on_one_node(&browser).and_then(|open| Ok((open, behind_a_login(&browser)? + &with_schemas(&browser)?)));
         (alone, cluster.join().expect("a run ends with a result"))
     });
-    let ((open, login), cluster) = (alone?, cluster?);
-    assert_eq!(unvisited(&format!("{open}{login}")), [""; 0], "on one node");
-    assert_eq!(unvisited(&format!("{cluster}{login}")), [""; 0], "on three nodes");
+    let ((open, others), cluster) = (alone?, cluster?);
+    assert_eq!(unvisited(&format!("{open}{others}")), [""; 0], "on one node");
+    assert_eq!(unvisited(&format!("{cluster}{others}")), [""; 0], "on three nodes");
     Ok(())
 }
 
@@ -59,6 +60,13 @@ fn behind_a_login(browser: &Browser) -> Result<String> {
         .setting("console.path.prefix", PREFIX);
     let broker = launcher.admin()?.start()?;
     browser.run(&["login", &format!("https://{}{PREFIX}", broker.admin_address()), &plain])
+}
+
+fn with_schemas(browser: &Browser) -> Result<String> {
+    let registry = format!("http://127.0.0.1:{}", free_port()?);
+    let launcher = Launcher::default().setting("console.access", "open").setting("registry.listeners", &registry);
+    let broker = launcher.admin()?.start()?;
+    browser.run(&["schemas", &format!("http://{}", broker.admin_address()), &broker.bootstrap(), &registry])
 }
 
 /// The page routes that none of `visits` matches. Each is a line with a method and a path.

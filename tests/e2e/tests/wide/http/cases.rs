@@ -53,6 +53,9 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("GET /queues/{topic}/dead", "-jobs", "", ""),
     ("GET /queues/{topic}/retry", "-jobs", "", ""),
     ("GET /queues/{topic}/redrive", "-jobs", "", ""),
+    ("GET /subject", "-old-1", "?name={topic}-value", ""),
+    ("GET /subject/differences", "-old-1", "?name={topic}-value&from=1&to=1", ""),
+    ("GET /schema", "", "?id=1", ""),
     ("GET /transaction", "", "?id={id}", ""),
     ("GET /group/reset", "", "?id={group}", ""),
     ("GET /group/skip", "", "?id={group}", ""),
@@ -104,11 +107,13 @@ const PLAIN: &[&str] = &[
     "GET /topics",
     "GET /topics/{topic}",
     "GET /topics/{topic}/settings",
+    "GET /topics/{topic}/schemas",
     "GET /topics/{topic}/records",
     "GET /topics/{topic}/tail",
     "GET /topics/{topic}/partitions/{partition}/records/{offset}",
     "GET /groups",
     "GET /queues",
+    "GET /subjects",
     "GET /transactions",
     "GET /clients",
     "GET /users",
@@ -200,8 +205,8 @@ impl Case {
     }
 }
 
-/// Creates the topics, the group and the queue of `subject`, and waits until each of `nodes` shows them. The main topic has three
-/// partitions with one replica and a record each, so that any node of three has to ask the others. `ottla` runs a command line.
+/// Creates the topics, the schema, the group and the queue of `subject`, and waits until each of `nodes` shows them. The main topic has
+/// three partitions with one replica and a record each, so that any node of three has to ask the others. `ottla` runs a command line.
 pub(super) fn prepare(nodes: &[HttpClient], subject: &str, ottla: impl Fn(&str) -> Result<String>) -> Result<()> {
     for (suffix, partitions) in [("-old-1", 1), ("-old-2", 1), ("", 3)] {
         let topic = json!({ "topic": format!("{subject}{suffix}"), "partitions": partitions, "replication_factor": 1 });
@@ -214,6 +219,9 @@ pub(super) fn prepare(nodes: &[HttpClient], subject: &str, ottla: impl Fn(&str) 
     for partition in 0..3 {
         nodes[0].call("POST", &format!("/api/v1/topics/{subject}/records?partition={partition}"), "record")?.json()?;
     }
+    let with_schema = json!({ "value_schema": r#""int""#, "records": [{ "value": 1 }] }).to_string();
+    let avro = nodes[0].header("Content-Type", "application/vnd.kafka.avro.v2+json");
+    avro.call("POST", &format!("/topics/{subject}-old-1"), with_schema)?.json()?;
     let reset = json!({ "to": "beginning", "topic": subject }).to_string();
     for suffix in ["-old-1", "-old-2", ""] {
         nodes[0].call("POST", &format!("/api/v1/groups/{subject}{suffix}/reset"), &reset)?.json()?;

@@ -3,7 +3,7 @@
 //! - On a secured cluster (`secured.rs`): `rights.rs` sends the request that `cases.rs` has for each route as each kind of user, and checks
 //!   the responses with `openapi.rs`. `sessions.rs` logs in.
 //! - On one open node: `gate.rs` has origins, limits and switches, `producing.rs` and `reading.rs` the records.
-//!   `readers.rs` compares what all fronts say about the readers of a topic.
+//!   `readers.rs` compares what all fronts say about the readers of a topic. `schemas.rs` has records with a schema.
 //! - On three open nodes, of which one is killed: `failover.rs` and `lag.rs`.
 //! - On both: `queues.rs` has the workers and the retries.
 
@@ -17,6 +17,7 @@ mod queues;
 mod readers;
 mod reading;
 mod rights;
+mod schemas;
 mod secured;
 mod sessions;
 pub(crate) mod support;

@@ -60,7 +60,7 @@ fn v2_takes_json_and_base64(node: &Broker) -> Result<()> {
     assert_fails(&post("binary", "/topics/v2", r#"{"records": [{"value": "aGk="}, {"value": "!"}]}"#)?, 422, "base64");
     assert_fails(&post("json", "/topics/v2", r#"{"records": [{"value": 1}, {"Value": 2}]}"#)?, 422, "mean `value`");
     assert_fails(&client_of(node).get("/api/v1/topics/v2/records?isolation_level=x")?, 400, "mean `isolation`");
-    assert_fails(&post("avro", "/topics/v2", records)?, 415, "schema registry");
+    assert_fails(&post("xml", "/topics/v2", records)?, 415, "Content-Type must be");
     assert_fails(&post("json", "/topics/missing", records)?, 404, "40401");
 
     let read = e2e::read(&node.bootstrap(), "v2", 1, Offset::Beginning, 3);

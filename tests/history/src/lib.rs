@@ -16,6 +16,7 @@
 //! - [`groups`]: the same for consumer groups and their committed offsets, which have a history of their own.
 //! - [`queues`]: the same for the deliveries, acknowledgements and dead letters of queues.
 //! - [`streams`]: the same for the entries and the group of a Redis stream.
+//! - [`registry`]: the same for the ids and versions of the schema registry.
 //! - [`replicas`]: the logs that the nodes of a cluster have on disk after the run, which must agree.
 //!
 //! **Architecture invariant:** the checker depends on no crate of the broker, so that it cannot share a defect with it.
@@ -28,6 +29,7 @@ pub mod history;
 pub mod index;
 pub mod measures;
 pub mod queues;
+pub mod registry;
 pub mod replicas;
 pub mod report;
 pub mod strays;

@@ -48,6 +48,9 @@ impl Climate {
         if let Some(plan) = &mut options.stream {
             plan.allow_for(self.sync + self.round_trip);
         }
+        if let Some(plan) = &mut options.registry {
+            plan.allow_for(self.sync + self.round_trip);
+        }
         if !self.round_trip.is_zero() {
             let one_way_ms = self.round_trip.as_millis() as u64 / 2;
             let network = &mut options.network;

@@ -6,7 +6,7 @@
 //! - `group_options.rs`, `group_run.rs`, `group_finale.rs`, `group_ledger.rs`: the same for groups: their options and clients, the
 //!   behaviour that they must show after the last fault, and their history.
 //! - `transaction_options.rs`, `transaction_run.rs`: the same for transactions. `queue_options.rs`, `queue_run.rs`: for queues.
-//!   `stream_options.rs`, `stream_run.rs`: for Redis streams.
+//!   `stream_options.rs`, `stream_run.rs`: for Redis streams. `registry_options.rs`, `registry_run.rs`: for schemas.
 //! - `power_cut.rs`: the options and the fault of worlds in which all nodes lose their power at once.
 //! - `storage/`: the faults and the verdict of worlds whose files are corrupted, lost and replaced by older copies.
 //! - `journal.rs`: the recorded events. `invariants/`: the properties that must hold. `verdict.rs`: the history for the checker of
@@ -30,6 +30,8 @@ mod options;
 mod power_cut;
 mod queue_options;
 mod queue_run;
+mod registry_options;
+mod registry_run;
 mod run;
 mod seeds;
 mod storage;
@@ -54,6 +56,7 @@ pub use nemesis::Fault;
 pub use node::{CONTROLLER_PORT, NodeEvent, NodeOptions, PORT, SimNode};
 pub use options::{Options, ProducerPlan, Promise, TopicPlan};
 pub use queue_options::{JobProducerPlan, QueuesPlan, ShareGroupPlan, WorkerPlan};
+pub use registry_options::RegistryPlan;
 pub use run::{Kind, Outcome, Workload, record_panics, run};
 pub use seeds::{Summary, first_difference, run_guarded, run_seeds};
 pub use storage::{Reach, StoragePlan};

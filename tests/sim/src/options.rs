@@ -14,6 +14,7 @@ use crate::group_options::GroupsPlan;
 use crate::nemesis::Fault;
 use crate::node::NodeOptions;
 use crate::queue_options::QueuesPlan;
+use crate::registry_options::RegistryPlan;
 use crate::storage::StoragePlan;
 use crate::stream_options::StreamPlan;
 use crate::transaction_options::TransactionsPlan;
@@ -50,6 +51,8 @@ pub struct Options {
     pub queues: Option<QueuesPlan>,
     /// The Redis stream, in a world that has one.
     pub stream: Option<StreamPlan>,
+    /// The schema registry, in a world that uses it.
+    pub registry: Option<RegistryPlan>,
     /// The storage faults, in a world that has them in place of `faults`.
     pub storage: Option<StoragePlan>,
     /// The kinds of faults that may occur, without duplicates.
@@ -125,6 +128,7 @@ impl Options {
             transactions: None,
             queues: None,
             stream: None,
+            registry: None,
             storage: None,
             faults: Vec::new(),
             fault_duration: Duration::ZERO,
@@ -212,6 +216,7 @@ impl Options {
             transactions: None,
             queues: None,
             stream: None,
+            registry: None,
             storage: None,
             faults,
             fault_duration: Duration::from_secs(60),

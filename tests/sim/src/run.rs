@@ -6,7 +6,7 @@
 //! ```
 //!
 //! In a world of transactions, `transaction_run.rs` has the steps between the clients and the stop. In one of queues,
-//! `queue_run.rs` has them, and in one of streams `stream_run.rs`.
+//! `queue_run.rs` has them, in one of streams `stream_run.rs`, and in one of schemas `registry_run.rs`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -32,6 +32,7 @@ use crate::nemesis::{Nemesis, fault_count};
 use crate::node::SimNode;
 use crate::options::{Options, Promise};
 use crate::queue_run::QueueRun;
+use crate::registry_run::RegistryRun;
 use crate::storage::StorageRun;
 use crate::stream_run::StreamRun;
 use crate::transaction_run::TransactionRun;
@@ -101,6 +102,8 @@ pub enum Kind {
     Queues,
     /// A Redis stream with a group, which both protocols write and which is trimmed.
     Streams,
+    /// Schemas that are registered, read and deleted at any node, and a topic that validates their ids.
+    Registry,
     /// All nodes lose their power under load, and return, often one of them late.
     PowerCut,
     /// All nodes lose their power under load, and one never returns.
@@ -134,6 +137,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             Kind::Transactions | Kind::StorageTransactions => Options::draw_with_transactions(&entropy, workload.nodes),
             Kind::Queues => Options::draw_with_queues(&entropy, workload.nodes),
             Kind::Streams => Options::draw_with_stream(&entropy, workload.nodes),
+            Kind::Registry => Options::draw_with_registry(&entropy, workload.nodes),
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
         if matches!(workload.kind, Kind::StorageRecords | Kind::StorageMoves | Kind::StorageTransactions) {
@@ -149,9 +153,19 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             world.options.transactions.clone().map(|plan| TransactionRun::new(&world, plan, monitor.clone()));
         let queues = world.options.queues.clone().map(|plan| QueueRun::new(&world, plan, monitor.clone()));
         let stream = world.options.stream.map(|plan| StreamRun::new(plan, monitor.clone()));
+        let registry = world.options.registry.map(|plan| RegistryRun::new(plan, monitor.clone()));
         let storage = world.options.storage.map(|plan| StorageRun::new(&world, plan, monitor.clone(), prints));
-        let mut run =
-            Run { kind: workload.kind, monitor, groups, transactions, queues, stream, storage, drains: Vec::new() };
+        let mut run = Run {
+            kind: workload.kind,
+            monitor,
+            groups,
+            transactions,
+            queues,
+            stream,
+            registry,
+            storage,
+            drains: Vec::new(),
+        };
         let report = run.execute(&mut world).await;
         let committed = run.groups.map_or(0, |groups| groups.ledger.counts().0);
         outcome(seed, &world, report, committed)
@@ -165,6 +179,7 @@ struct Run {
     transactions: Option<TransactionRun>,
     queues: Option<QueueRun>,
     stream: Option<StreamRun>,
+    registry: Option<RegistryRun>,
     storage: Option<StorageRun>,
     /// The start time and the contents of each drain.
     drains: Vec<(Duration, BTreeMap<PartitionId, PartitionContents>)>,
@@ -183,9 +198,13 @@ impl Run {
         let mut nemesis = Nemesis::new(world, addresses);
         let until = world.elapsed() + world.options.fault_duration;
         match self.kind {
-            Kind::Records | Kind::Moves | Kind::Groups | Kind::Transactions | Kind::Queues | Kind::Streams => {
-                Box::pin(nemesis.inject_faults(world, until)).await
-            }
+            Kind::Records
+            | Kind::Moves
+            | Kind::Groups
+            | Kind::Transactions
+            | Kind::Queues
+            | Kind::Streams
+            | Kind::Registry => Box::pin(nemesis.inject_faults(world, until)).await,
             Kind::PowerCut | Kind::PowerCutWithLoss => {
                 Box::pin(power_cut::inject(world, &mut nemesis, self.kind)).await
             }
@@ -217,11 +236,12 @@ impl Run {
             Box::pin(Finale::new(groups, world, &mut nemesis).run()).await;
             groups.judge(world);
         }
-        let finished = match (&self.transactions, &self.queues, &self.stream) {
+        let finished = match (&self.transactions, &self.queues, &self.stream, &self.registry) {
             (Some(transactions), ..) => Some(Box::pin(transactions.finish(world, &mut nemesis)).await),
-            (None, Some(queues), _) => Some(Box::pin(queues.finish(world, &mut nemesis)).await),
-            (None, None, Some(stream)) => Some(Box::pin(stream.finish(world, &mut nemesis)).await),
-            (None, None, None) => None,
+            (None, Some(queues), ..) => Some(Box::pin(queues.finish(world, &mut nemesis)).await),
+            (None, None, Some(stream), _) => Some(Box::pin(stream.finish(world, &mut nemesis)).await),
+            (None, None, None, Some(registry)) => Some(Box::pin(registry.finish(world, &mut nemesis)).await),
+            (None, None, None, None) => None,
         };
         if let Some((report, ends)) = finished {
             let stopped = Box::pin(nemesis.stop_all(world)).await;
@@ -260,6 +280,9 @@ impl Run {
         }
         if let Some(stream) = &self.stream {
             Box::pin(stream.begin(world)).await;
+        }
+        if let Some(registry) = &self.registry {
+            Box::pin(registry.begin(world)).await;
         }
     }
 
@@ -322,6 +345,9 @@ impl Run {
         }
         if let Some(stream) = &self.stream {
             clients.extend(stream.start_clients(world, phase));
+        }
+        if let Some(registry) = &self.registry {
+            clients.extend(registry.start_clients(world, phase));
         }
         clients.into_iter().map(|(name, address, task)| (address, (name, task))).collect()
     }

@@ -26,6 +26,7 @@ const GROUPS: Judge = Judge::World { name: "node_groups" };
 const TRANSACTIONS: Judge = Judge::World { name: "cluster_transactions" };
 const QUEUES: Judge = Judge::World { name: "node_queues" };
 const STREAMS: Judge = Judge::World { name: "node_streams" };
+const REGISTRY: Judge = Judge::World { name: "cluster_registry" };
 const JOURNAL: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::crashes" };
 const JOURNAL_FAULTS: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::faults" };
 const REPLICATION: Judge = Judge::Unit { package: "ottla-replica", module: "tests" };
@@ -48,6 +49,8 @@ const PLANTED: &[(&str, Judge)] = &[
     ("stream-reply-before-high-watermark", STREAMS),
     ("stream-reply-before-write", STREAMS),
     ("stream-deletions-forgotten-at-load", STREAMS),
+    ("registry-reply-before-high-watermark", REGISTRY),
+    ("registry-highest-id-forgotten", REGISTRY),
     ("follower-counts-before-sync", Judge::World { name: "power_cut_with_loss" }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("created-before-served", Judge::Script { test: "a_broker_that_lags", verdict: "that node 4 knows" }),

@@ -4,7 +4,7 @@
 mod admin;
 pub(crate) mod cluster;
 mod connection;
-mod consumer;
+pub(crate) mod consumer;
 pub(crate) mod drain;
 pub(crate) mod group;
 pub(crate) mod keyed;
@@ -14,6 +14,7 @@ mod operator;
 mod producer;
 pub(crate) mod queue;
 mod reading;
+pub(crate) mod registry;
 pub(crate) mod stream;
 pub(crate) mod survey;
 pub(crate) mod topics;

@@ -43,6 +43,7 @@ worlds! {
     cluster_queues: Queues on 3, found_bugs [], first 14;
     node_streams: Streams on 1, found_bugs [], first 20;
     cluster_streams: Streams on 3, found_bugs [], first 5;
+    cluster_registry: Registry on 3, found_bugs [7, 11], first 2;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], first 10;
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33], first 8;
@@ -52,7 +53,7 @@ worlds! {
 
 #[test]
 fn one_seed_of_each_workload() {
-    for kind in [Kind::Records, Kind::Groups, Kind::Queues, Kind::Streams] {
+    for kind in [Kind::Records, Kind::Groups, Kind::Queues, Kind::Streams, Kind::Registry] {
         assert_no_violations(Workload { kind, nodes: 1 }, vec![1]);
     }
 }
@@ -90,6 +91,10 @@ fn assert_no_violations(workload: Workload, seeds: Vec<u64>) {
     if workload.kind == Kind::Streams {
         proof::report("entries", acknowledged as u128);
         proof::report("deliveries", polled as u128);
+    }
+    if workload.kind == Kind::Registry {
+        proof::report("registrations", acknowledged as u128);
+        proof::report("reads by id", polled as u128);
     }
     if workload.kind == Kind::Transactions {
         proof::report("committed transactions", committed as u128);

@@ -164,6 +164,16 @@ pub(super) const PROOFS: &[Proof] = &[
         round: 50,
     },
     Proof {
+        name: "world-registry",
+        shows: "On three simulated nodes with faults, concurrent registrations, deletions and compaction, an id never \
+                names two schemas, a schema has one version in a subject, and versions are compatible. No node denies \
+                or loses an acknowledged schema, or rejects a record that has its id. A case is one seed.",
+        method: Method::World { name: "cluster_registry" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
         name: "power-cut",
         shows: "After a simultaneous power failure, three simulated nodes have lost no acknowledged record and elect a leader for every \
                 partition, even if one node never returns. That takes an operator's election only if the in-sync survivors' logs are \

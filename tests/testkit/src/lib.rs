@@ -53,7 +53,9 @@ pub mod wait;
 pub use broker::{Broker, Launcher, free_port};
 pub use build::binary;
 pub use client::{Client, Reply};
-pub use client_program::{Browser, ClientProgram, Example, RedisProgram, bullmq_program, typed_python};
+pub use client_program::{
+    Browser, ClientProgram, Example, RedisProgram, RunningSerializers, Serializers, bullmq_program, typed_python,
+};
 pub use client_suite::{ClientSuite, Outcomes};
 pub use cluster::{Cluster, ClusterPlan, PartitionState};
 pub use cpu_time::CpuTime;

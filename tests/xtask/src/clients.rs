@@ -4,7 +4,7 @@
 use std::thread;
 
 use testkit::ClientProgram::{FranzGo, Java, Sarama};
-use testkit::{Browser, ClientProgram, ClientSuite, Example, KafkaTools, Redis, RedisProgram};
+use testkit::{Browser, ClientProgram, ClientSuite, Example, KafkaTools, Redis, RedisProgram, Serializers};
 
 /// Installs all that is not there yet, with the package managers side by side.
 pub(crate) fn install() -> anyhow::Result<()> {
@@ -24,6 +24,7 @@ pub(crate) fn install() -> anyhow::Result<()> {
             scope.spawn(|| [Example::Python, Example::Node].into_iter().try_for_each(|it| it.command().map(drop))),
             // These install the other programs and examples in their languages too.
             scope.spawn(|| RedisProgram::RedisPy.command().and_then(|_| RedisProgram::Ioredis.command()).map(drop)),
+            scope.spawn(|| [Serializers::Python, Serializers::Node].into_iter().try_for_each(Serializers::install)),
             scope.spawn(|| Browser::get().map(drop)),
             scope.spawn(|| Redis::program("redis-server").map(drop)),
         ];

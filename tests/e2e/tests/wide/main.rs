@@ -6,6 +6,7 @@
 
 mod admin;
 mod admin_pages;
+mod avro;
 mod backup;
 mod bad_input;
 mod cli;
@@ -47,6 +48,7 @@ mod queues;
 mod readme;
 mod recorded;
 mod redis;
+mod registry;
 mod scale;
 mod security;
 mod set_aside;

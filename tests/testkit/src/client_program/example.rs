@@ -52,7 +52,8 @@ fn python(home: &Home, example: Example) -> Result<Program> {
     home.install(&files, || {
         home.copy(&files)?;
         home.python_packages(&home.path.join("requirements-dev.txt"))?;
-        run(Command::new(home.path.join("venv/bin/mypy")).arg("--strict").arg(&worker).current_dir(&home.path))
+        let programs = files.iter().map(|(path, _)| path).filter(|path| path.extension().is_some_and(|it| it == "py"));
+        run(Command::new(home.path.join("venv/bin/mypy")).arg("--strict").args(programs).current_dir(&home.path))
     })?;
     let arguments = vec![worker.display().to_string()];
     Ok(Program { command: home.path.join("venv/bin/python"), arguments, variables: Vec::new() })

@@ -4,6 +4,7 @@ mod browser;
 mod example;
 mod install;
 mod redis;
+mod serializers;
 mod typed_python;
 
 use std::io::Write as _;
@@ -16,6 +17,7 @@ pub use browser::Browser;
 pub use example::Example;
 use install::{Program, beside_the_tests, debian_python, go, java, node, python};
 pub use redis::RedisProgram;
+pub use serializers::{RunningSerializers, Serializers};
 pub use typed_python::typed_python;
 
 /// Time limit for a program. The slowest one reads the records of all other clients on a machine that is busy with other tests.

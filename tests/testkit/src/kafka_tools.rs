@@ -16,6 +16,7 @@ const VERSION: &str = "4.3.1";
 /// Artifacts of `org.apache.kafka`; Maven adds their dependencies.
 const ARTIFACTS: [&str; 2] = ["kafka-tools", "kafka_2.13"];
 const APPLICATIONS: [&str; 3] = ["connect-file", "connect-mirror", "kafka-streams"];
+const AVRO_VERSION: &str = "1.12.1";
 /// Longer than any tool takes that talks to a broker.
 const LIMIT_SECONDS: &str = "60";
 /// The options of a JVM that does little work: a cheap collector and a quick compiler.
@@ -41,6 +42,11 @@ impl KafkaTools {
             &format!("{VERSION}-applications"),
             &(kafkas + &dependency("org.slf4j", "slf4j-simple", "1.7.36")),
         )
+    }
+
+    /// Apache Avro's library in place of Kafka's classes, for [`KafkaTools::program`].
+    pub fn avro() -> Result<Self> {
+        Self::download(&format!("avro-{AVRO_VERSION}"), &dependency("org.apache.avro", "avro", AVRO_VERSION))
     }
 
     fn download(name: &str, dependencies: &str) -> Result<Self> {

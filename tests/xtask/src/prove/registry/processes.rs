@@ -386,6 +386,15 @@ pub(super) const PROOFS: &[Proof] = &[
         round: 1,
     },
     Proof {
+        name: "avro-compatibility",
+        shows: "The schema registry and Apache Avro's Java library agree on whether one version of a schema reads another. Both encode \
+                a random record to the same bytes, and a schema as Java prints it is the same schema. A case is one generated pair.",
+        method: Method::RealBinary { module: "avro" },
+        counted: "cases",
+        goal: 10_000,
+        round: 5_000,
+    },
+    Proof {
         name: "suites",
         shows: "The client libraries' own test suites pass, except for the tests that `tests/suites/expected` lists with a reason. A case \
                 is one run of all suites.",

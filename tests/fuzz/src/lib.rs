@@ -4,6 +4,7 @@ pub mod batch_validation;
 pub mod frame;
 pub mod recovery;
 pub mod resp;
+pub mod schema;
 
 /// The parser of `ottla-resp` by itself. The whole crate would have every target compile the broker.
 #[path = "../../../crates/ottla-resp/src/parser/mod.rs"]

@@ -37,4 +37,31 @@ pub(super) const PROOFS: &[Proof] = &[
         goal: 600,
         round: 60,
     },
+    Proof {
+        name: "fuzz-avro",
+        shows: "Any input is either accepted or rejected as an Avro schema and as a record of it, and each text that the registry \
+                returns is accepted again. A case is one second of fuzzing.",
+        method: Method::Fuzz { target: "avro" },
+        counted: "cases",
+        goal: 600,
+        round: 60,
+    },
+    Proof {
+        name: "fuzz-protobuf",
+        shows: "Any input is either accepted or rejected as a Protobuf schema and as a record of it, and each text that the registry \
+                returns is accepted again. A case is one second of fuzzing.",
+        method: Method::Fuzz { target: "protobuf" },
+        counted: "cases",
+        goal: 600,
+        round: 60,
+    },
+    Proof {
+        name: "fuzz-json-schema",
+        shows: "Any input is either accepted or rejected as a JSON Schema and as a record of it, and each text that the registry \
+                returns is accepted again. A case is one second of fuzzing.",
+        method: Method::Fuzz { target: "json_schema" },
+        counted: "cases",
+        goal: 600,
+        round: 60,
+    },
 ];

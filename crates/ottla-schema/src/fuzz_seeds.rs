@@ -15,7 +15,7 @@ fn every_seed_of_the_fuzz_targets_holds() {
     for (name, format) in [("avro", Format::Avro), ("protobuf", Format::Protobuf), ("json_schema", Format::Json)] {
         let mut replayed = 0;
         for entry in std::fs::read_dir(seeds.join(name)).expect("the seeds are checked in") {
-            let seed = std::fs::read(entry.expect("the folder is readable").path()).expect("a seed is a file");
+            let seed = std::fs::read(entry.expect("the directory is readable").path()).expect("a seed is a file");
             target::check(format, &seed);
             replayed += 1;
         }

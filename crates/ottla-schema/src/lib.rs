@@ -12,6 +12,8 @@
 extern crate self as ottla_schema;
 
 mod avro;
+#[cfg(test)]
+mod fuzz_seeds;
 mod json;
 mod json_value;
 pub mod limits;

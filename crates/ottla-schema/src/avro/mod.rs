@@ -4,7 +4,7 @@
 //! - `compatibility.rs` compares a reader with a writer.
 //! - `decode.rs` and `encode.rs` convert records, and `logical.rs` the dates, decimals and UUIDs in them.
 //!
-//! The crate apache-avro (0.23) only checks this module in tests, because a guard for it would have to parse and decode
+//! The crate apache-avro (0.23) is not used, because a guard against users' input would have to parse and decode it
 //! first. Its parser rejects schemas that registries hold (the type `error`, a default of the wrong type, a hyphen in a
 //! namespace), takes exponential time for nested defaults, and copies a record for each of its aliases. Its decoder
 //! allocates a tree of values, which is too slow for a produce request, and its limits are global to the process.

@@ -360,23 +360,3 @@ fn records_round_trip() {
     }
     assert!(checked > 150, "{checked}");
 }
-
-#[test]
-fn apache_avro_reads_our_payloads() {
-    let mut checked = 0;
-    for seed in 0..100 {
-        let text = generator::schema(seed, 0).replace("\"default\":null,", "");
-        // The crate mistakes aliases for definitions, and checks the contents of logical types.
-        let text = text.replace("\"aliases\"", "\"x\"").replace("logicalType", "y");
-        let schema = Schema::parse(&text, &[]).unwrap();
-        let Some(value) = sample(&schema.types, schema.root, hash(seed), 8) else { continue };
-        let payload = schema.encode(&value.to_string()).unwrap();
-        let theirs = apache_avro::Schema::parse_str(&schema.normalized_text()).unwrap();
-        let reader = apache_avro::reader::datum::GenericDatumReader::builder(&theirs).build().unwrap();
-        let mut rest = &payload[..];
-        reader.read_value(&mut rest).unwrap();
-        assert_eq!(rest, b"", "seed {seed}");
-        checked += 1;
-    }
-    assert!(checked > 50, "{checked}");
-}

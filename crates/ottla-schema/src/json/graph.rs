@@ -165,7 +165,7 @@ impl Rule {
         }
     }
 
-    fn steps(&self) -> usize {
+    pub(super) fn steps(&self) -> usize {
         match self {
             Rule::Type(_) | Rule::UniqueItems | Rule::Ref(_) => 1,
             Rule::Items(_) | Rule::AdditionalProperties(_) | Rule::PropertyNames(_) => 1,

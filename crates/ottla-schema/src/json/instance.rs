@@ -66,7 +66,10 @@ impl Check<'_> {
                 self.budget.spend(value_steps(value))?;
                 ensure(values.contains(value), || "the value is not in the enum".to_owned())
             }
-            Rule::Bound(bound) => self.bound(bound, value),
+            Rule::Bound(bound) => {
+                self.budget.spend(rule.steps())?;
+                self.bound(bound, value)
+            }
             Rule::Required(names) => self.required(names, value),
             Rule::Ref(_) | Rule::AllOf(_) => rule.operands().iter().try_for_each(|node| self.node(*node, value, depth)),
             Rule::AnyOf(branches) | Rule::OneOf(branches) => self.any(branches, value, depth),

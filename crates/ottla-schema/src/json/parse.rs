@@ -13,6 +13,10 @@ use crate::json_value::Json;
 /// The most subschemas of a schema with its imports. Three bytes of text make one, which takes far more memory.
 const SUBSCHEMAS_MAX: usize = 100_000;
 
+/// The most [`Node::steps`] of all subschemas. A `$ref` can point into a `const` or `enum`, whose rest is then copied
+/// again at each level.
+const RULE_STEPS_MAX: usize = 2_000_000;
+
 /// The longest URI without its fragment. Each relative `$id` and `$ref` copies its base.
 const URI_BYTES_MAX: usize = 1024;
 
@@ -38,6 +42,8 @@ pub(super) fn graph(document: &Json, imports: &[(&str, Json)]) -> Result<Graph, 
 #[derive(Default)]
 pub(super) struct Parser<'a> {
     nodes: Vec<Node>,
+    /// The sum of their steps.
+    steps: usize,
     /// The node and the resource of each value that has been read as a subschema.
     read: BTreeMap<*const Json, (NodeId, ResourceId)>,
     resources: Vec<Resource<'a>>,
@@ -91,6 +97,10 @@ impl<'a> Parser<'a> {
             self.unresolved.extend(target.map(|target| Link { node, resource, keyword, target }));
         }
         self.nodes[node] = Node::new(rules);
+        self.steps += self.nodes[node].steps;
+        if self.steps > RULE_STEPS_MAX {
+            return Err(Error(format!("the schema has more than {RULE_STEPS_MAX} keywords, names and values")));
+        }
         Ok(node)
     }
 

@@ -16,7 +16,7 @@ use super::types::{Field, Label, Message, Types};
 use crate::limits::JSON_BYTES_MAX;
 
 pub(super) fn decode(types: &Types, message: &Message, bytes: &[u8]) -> Result<String, Fault> {
-    let mut decoder = Decoder { types, out: String::new() };
+    let mut decoder = Decoder { types, out: String::new(), is_out_of_range: false };
     decoder.message(message, bytes, 0)?;
     decoder.check_size()?;
     Ok(decoder.out)
@@ -25,6 +25,8 @@ pub(super) fn decode(types: &Types, message: &Message, bytes: &[u8]) -> Result<S
 struct Decoder<'a> {
     types: &'a Types,
     out: String,
+    /// The value is within a well-known type that has no JSON. Trying again at each level would multiply the work.
+    is_out_of_range: bool,
 }
 
 /// The occurrences of the known fields of a message, by number.
@@ -33,18 +35,22 @@ type Occurrences<'a> = BTreeMap<u32, (&'a Field, Vec<Raw<'a>>)>;
 impl Decoder<'_> {
     fn message(&mut self, message: &Message, bytes: &[u8], depth: usize) -> Result<(), Fault> {
         check_depth(depth)?;
-        if let Some(json) = well_known(message, bytes) {
+        let was_out_of_range = self.is_out_of_range;
+        let own_json = if was_out_of_range { None } else { well_known(message, bytes) };
+        if let Some(json) = own_json {
             self.out.push_str(&json);
             return Ok(());
         }
         let fields = occurrences(message, bytes)?;
         self.out.push('{');
-        match (last_bytes(&fields, 1), last_bytes(&fields, 2)) {
-            (url, value) if message.is_any() && !fields.is_empty() => self.any(url, value, depth)?,
-            _ => self.fields(&fields, depth)?,
-        }
+        self.is_out_of_range |= message.has_own_json();
+        let written = match (last_bytes(&fields, 1), last_bytes(&fields, 2)) {
+            (url, value) if message.is_any() && !fields.is_empty() => self.any(url, value, depth),
+            _ => self.fields(&fields, depth),
+        };
+        self.is_out_of_range = was_out_of_range;
         self.out.push('}');
-        Ok(())
+        written
     }
 
     fn any(&mut self, url: &[u8], value: &[u8], depth: usize) -> Result<(), Fault> {

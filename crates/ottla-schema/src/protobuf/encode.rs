@@ -7,11 +7,12 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use prost::Message as _;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::{DescriptorPool, DynamicMessage};
-use serde_json::{Map, Value};
+use serde_json::{Map, Number, Value};
 
 use super::encoding::{Fault, Raw};
 use super::literal::keyword;
 use super::types::{Field, Label, Message, Types};
+use crate::json_value::Json;
 
 /// Encodes `json`, whose parser has bounded its depth.
 pub(super) fn encode(types: &Types, message: &Message, json: &Value) -> Result<Vec<u8>, Fault> {
@@ -20,6 +21,22 @@ pub(super) fn encode(types: &Types, message: &Message, json: &Value) -> Result<V
     }
     let object = json.as_object().ok_or_else(|| expected("an object", json))?;
     if message.is_any() { any(types, object) } else { fields(types, message, object.iter()) }
+}
+
+/// Converts parsed JSON. The parser of `Value` may round a float to its neighbour, and has no bound on depth: under
+/// the key `$serde_json::private::RawValue` it parses a string as JSON again.
+pub(super) fn value_of(json: Json) -> Value {
+    match json {
+        Json::Null => Value::Null,
+        Json::Bool(value) => Value::Bool(value),
+        Json::Number(text) => match text.parse::<Number>() {
+            Ok(number) if !number.is_f64() => Value::Number(number),
+            _ => text.parse::<f64>().map_or(Value::Null, Value::from),
+        },
+        Json::String(text) => Value::String(text),
+        Json::Array(items) => Value::Array(items.into_iter().map(value_of).collect()),
+        Json::Object(all) => Value::Object(all.into_iter().map(|(key, value)| (key, value_of(value))).collect()),
+    }
 }
 
 fn well_known(message: &Message, json: &Value) -> Result<Vec<u8>, Fault> {

@@ -9,9 +9,10 @@ use prost_reflect::prost_types::{
     UninterpretedOption,
 };
 
+use super::encoding::{Raw, take_field};
 use super::names::qualify;
 use crate::Error;
-use crate::limits::{IMPORTS_MAX, TEXT_BYTES_MAX};
+use crate::limits::{DEPTH_MAX, IMPORTS_MAX, TEXT_BYTES_MAX};
 
 /// The deepest nesting of messages, as in protoc, and of the value of an option.
 const NESTING_MAX: usize = 31;
@@ -28,6 +29,9 @@ const MEMBERS_MAX: usize = 10_000;
 /// The most ranges in a message or an enum, and the most extensions in a schema. They are searched linearly.
 const LIST_MAX: usize = 1000;
 
+/// The most tokens in the `{ … }` values of a schema's options. For each value, the linker searches its oneof or enum.
+const OPTION_TOKENS_MAX: usize = 50_000;
+
 /// The longest default, in bytes. It is copied whenever an option sets its field.
 const DEFAULT_BYTES_MAX: usize = 1024;
 
@@ -35,6 +39,7 @@ const DEFAULT_BYTES_MAX: usize = 1024;
 #[derive(Clone, Default)]
 pub(super) struct Totals {
     declarations: usize,
+    option_tokens: usize,
     /// The simple name of each extended message, with the number. Names are not resolved yet.
     extensions: BTreeSet<(String, i32)>,
 }
@@ -59,12 +64,18 @@ macro_rules! options {
 impl Totals {
     pub(super) fn add(&mut self, other: &Totals) -> Result<(), Error> {
         self.add_declarations(other.declarations)?;
+        self.add_option_tokens(other.option_tokens)?;
         other.extensions.iter().try_for_each(|(extended, number)| self.add_extension(extended, *number))
     }
 
     fn add_declarations(&mut self, count: usize) -> Result<(), Error> {
         self.declarations += count;
         at_most("the schema", self.declarations, DECLARATIONS_MAX, "declarations")
+    }
+
+    fn add_option_tokens(&mut self, count: usize) -> Result<(), Error> {
+        self.option_tokens += count;
+        at_most("the schema", self.option_tokens, OPTION_TOKENS_MAX, "tokens in its options")
     }
 
     fn add_extension(&mut self, extended: &str, number: i32) -> Result<(), Error> {
@@ -87,6 +98,8 @@ impl Survey {
         if !package.is_empty() {
             package.split('.').try_fold(String::new(), |scope, part| self.declare(&scope, part, &[]))?;
         }
+        // The name of each field's type is looked for in every parent of the package.
+        at_most("the package", package.split('.').count(), NESTING_MAX, "levels")?;
         self.check_options("the file", options!(file))?;
         file.message_type.iter().try_for_each(|message| self.check_message(package, message, 1))?;
         file.enum_type.iter().try_for_each(|enumeration| self.check_enum(package, enumeration))?;
@@ -109,6 +122,7 @@ impl Survey {
         for option in options {
             let depth = option.name.len() + nesting(option.aggregate_value());
             at_most(&format!("an option of {place}"), depth, NESTING_MAX, "levels")?;
+            self.totals.add_option_tokens(tokens(option.aggregate_value()).count())?;
             let name = option.name.first().map_or("", |part| part.name_part.trim_start_matches('.'));
             self.uses_meta |= name.starts_with("confluent.") && name.ends_with("_meta");
         }
@@ -193,8 +207,36 @@ impl Survey {
     }
 }
 
-/// Bounds the one thing that protox's parser multiplies: it copies the options of `extensions` to each of its ranges.
+/// Bounds the nesting in a descriptor, whose custom options prost's types do not show. prost-reflect gives a map entry
+/// its missing value, which adds a level, and panics if it then cannot decode the options.
+pub(super) fn check_encoded(mut bytes: &[u8], depth: usize) -> Result<(), Error> {
+    at_most("the descriptor", depth + 1, DEPTH_MAX, "levels")?;
+    while let Ok((_, raw)) = take_field(&mut bytes) {
+        if let Raw::Bytes(inner) | Raw::Group(inner) = raw {
+            check_encoded(inner, depth + 1)?;
+        }
+    }
+    Ok(())
+}
+
+/// Bounds the two things that protox's parser multiplies.
 pub(super) fn check_text(text: &str) -> Result<(), Error> {
+    check_extended_names(text)?;
+    check_range_options(text)
+}
+
+/// protox copies the name after `extend` to each field of the block.
+fn check_extended_names(text: &str) -> Result<(), Error> {
+    let mut tokens = tokens(text);
+    while tokens.any(|token| token == "extend") {
+        let name = tokens.by_ref().take_while(|token| *token == "." || token.starts_with(is_word));
+        at_most("a full name", name.map(str::len).sum(), NAME_BYTES_MAX + 1, "bytes")?;
+    }
+    Ok(())
+}
+
+/// protox copies the options of `extensions` to each of its ranges.
+fn check_range_options(text: &str) -> Result<(), Error> {
     let mut tokens = tokens(text);
     let mut copied: usize = 0;
     while tokens.any(|token| token == "extensions") {
@@ -204,10 +246,11 @@ pub(super) fn check_text(text: &str) -> Result<(), Error> {
             matches!(*token, ";" | "[" | "=" | "{" | "}")
         });
         if end == Some("[") {
-            let mut depth = 1;
+            // Within the value of an option, protox balances only the braces.
+            let mut depth = 0;
             let options = tokens.by_ref().take_while(|token| {
-                depth += i32::from(*token == "[") - i32::from(*token == "]");
-                depth > 0
+                depth += i32::from(*token == "{") - i32::from(*token == "}");
+                depth > 0 || (depth == 0 && *token != "]")
             });
             copied = copied.saturating_add(commas.saturating_mul(options.map(str::len).sum()));
         }

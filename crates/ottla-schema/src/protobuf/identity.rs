@@ -20,19 +20,25 @@ pub(super) fn identity(file: &File) -> Result<String, Error> {
     let mut lines = Lines::default();
     let syntax = if descriptor.syntax() == Syntax::Proto3 { "proto3" } else { "proto2" };
     lines.push(format!("{syntax} package {}", descriptor.package_name()), &descriptor.options())?;
-    lines.0.extend(sorted(file.imports.iter(), |import| import.name.clone()).iter().map(|import| import.statement()));
+    lines.all.extend(sorted(file.imports.iter(), |import| import.name.clone()).iter().map(|import| import.statement()));
     lines.scope(descriptor.messages(), descriptor.enums(), descriptor.extensions())?;
     descriptor.services().try_for_each(|service| lines.service(&service))?;
-    Ok(lines.0.join("\n"))
+    Ok(lines.all.join("\n"))
 }
 
 #[derive(Default)]
-struct Lines(Vec<String>);
+struct Lines {
+    all: Vec<String>,
+    /// The size of their options. The printer has not seen those of map entries.
+    option_bytes: usize,
+}
 
 impl Lines {
     fn push(&mut self, declaration: String, options: &DynamicMessage) -> Result<(), Error> {
         let options = literal::options(options, str::to_owned)?;
-        self.0.push(options.iter().fold(declaration, |line, option| line + " [" + option + "]"));
+        self.option_bytes += options.iter().map(String::len).sum::<usize>();
+        literal::check_size(self.option_bytes)?;
+        self.all.push(options.iter().fold(declaration, |line, option| line + " [" + option + "]"));
         Ok(())
     }
 
@@ -71,7 +77,7 @@ impl Lines {
         self.ranges("reserved", proto.reserved_range.iter().map(|range| (range.start(), range.end() - 1)));
         self.reserved_names(&proto.reserved_name);
         self.scope(message.child_messages(), message.child_enums(), message.child_extensions())?;
-        self.0.push("end".to_owned());
+        self.all.push("end".to_owned());
         Ok(())
     }
 
@@ -102,13 +108,13 @@ impl Lines {
     fn ranges(&mut self, keyword: &str, ranges: impl Iterator<Item = (i32, i32)>) {
         let ranges = sorted(ranges, |range| *range);
         for run in ranges.chunk_by(|(_, last), (first, _)| last.checked_add(1) == Some(*first)) {
-            self.0.push(format!("{keyword} {} to {}", run[0].0, run[run.len() - 1].1));
+            self.all.push(format!("{keyword} {} to {}", run[0].0, run[run.len() - 1].1));
         }
     }
 
     fn reserved_names(&mut self, names: &[String]) {
         let names = sorted(names.iter(), |name| *name);
-        self.0.extend(names.into_iter().map(|name| format!("reserved {}", literal::string(name))));
+        self.all.extend(names.into_iter().map(|name| format!("reserved {}", literal::string(name))));
     }
 }
 

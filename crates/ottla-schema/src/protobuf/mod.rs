@@ -32,6 +32,7 @@ use base64::engine::general_purpose::STANDARD;
 use self::link::{File, Linker};
 use self::print::Order;
 use self::types::Types;
+use crate::json_value::Json;
 use crate::{Error, Incompatibility};
 
 /// A file with the types that it imports. The pool is not kept, since it is several times larger than all of this.
@@ -99,7 +100,7 @@ impl Schema {
 
     pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Error> {
         let (indexes, message) = self.types.find(message)?;
-        let json = serde_json::from_str(json).map_err(|error| Error(format!("the record is not JSON: {error}")))?;
+        let json = encode::value_of(Json::parse(json)?);
         let payload = encode::encode(&self.types, message, &json).map_err(|fault| fault.into_error(&message.name))?;
         self.validate(&indexes, &payload)?;
         let mut bytes = Vec::new();

@@ -174,6 +174,7 @@ fn parse_descriptor(base64: &str) -> Result<(FileDescriptorProto, Vec<u8>), Erro
     let neither = || Error("the schema is neither .proto text nor the base64 of a FileDescriptorProto".to_owned());
     let bytes = BASE64.decode(base64).map_err(|_| neither())?;
     let file = FileDescriptorProto::decode(bytes.as_slice()).map_err(|_| neither())?;
+    guard::check_encoded(&bytes, 0)?;
     match file.syntax.as_deref() {
         None | Some("proto2" | "proto3") => Ok((file, bytes)),
         Some("editions") => Err(Error(EDITIONS.to_owned())),

@@ -208,7 +208,7 @@ impl Field {
             field_descriptor_proto::Label::Required => Label::Required,
             field_descriptor_proto::Label::Repeated => Label::Repeated,
         };
-        Field {
+        let mut field = Field {
             number: proto.number().cast_unsigned(),
             name: proto.name().to_owned(),
             kind: proto.r#type(),
@@ -216,7 +216,12 @@ impl Field {
             label,
             is_packed,
             oneof: proto.oneof_index.filter(|_| !proto.proto3_optional()).and_then(|index| index.try_into().ok()),
+        };
+        // prost-reflect decides this before it has read the options of a text.
+        if let Some(packed) = proto.options.as_ref().and_then(|options| options.packed) {
+            field.is_packed = packed && label == Label::Repeated && field.is_numeric();
         }
+        field
     }
 
     pub(super) fn wire_type(&self) -> WireType {

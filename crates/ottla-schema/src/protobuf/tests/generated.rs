@@ -1,3 +1,5 @@
+//! Properties of generated `.proto` files.
+
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};

@@ -78,7 +78,8 @@ fn encoding_errors_name_the_field() {
         (r#"{"placed_at":"today"}"#, "Order.placed_at: not a Timestamp"),
         (r#"{"detail":{"@type":"a/b"}}"#, "Order.detail: the schema and its imports have no message for 'a/b'"),
         ("[]", "Order: expected an object, found an array"),
-        ("{", "the record is not JSON"),
+        ("{", "invalid JSON"),
+        (r#"{"$serde_json::private::RawValue":"{}"}"#, "Order.$serde_json::private::RawValue: Order has no such"),
     ] {
         let error = schema.encode(json, None).unwrap_err().0;
         assert!(error.starts_with(expected), "{error}");
@@ -126,9 +127,17 @@ fn depth_and_size_are_bounded() {
     assert!(schema.validate(&[0], &deep).unwrap_err().0.ends_with("more than 100 levels"));
     assert!(schema.decode(&[0], &deep).unwrap_err().0.ends_with("more than 100 levels"));
     let json = format!("{}{{}}{}", r#"{"m":"#.repeat(120), "}".repeat(120));
-    assert!(schema.encode(&json, None).unwrap_err().0.ends_with("more than 100 levels"));
+    assert!(schema.encode(&json, None).unwrap_err().0.contains("deeper than 100 levels"));
     assert!(schema.decode(&[0], &field(2, &[0; 50_000])).unwrap_err().0.contains("the JSON has more than"));
 
     let any = (0..1000).fold(Vec::new(), |inner, _| [field(1, b"/google.protobuf.Any"), field(2, &inner)].concat());
     assert!(parse(ORDER).decode(&[0], &field(7, &any)).unwrap().contains("@bytes"));
+}
+
+#[test]
+fn packed_option_decides_the_encoding() {
+    let packed = parse("message M { repeated int32 a = 1 [packed = true]; }");
+    assert_eq!(packed.encode(r#"{"a":[1,2]}"#, None).unwrap(), [0, 0x0a, 2, 1, 2]);
+    let unpacked = parse(&proto3("message M { repeated int32 a = 1 [packed = false]; }"));
+    assert_eq!(unpacked.encode(r#"{"a":[1,2]}"#, None).unwrap(), [0, 8, 1, 8, 2]);
 }

@@ -1,6 +1,7 @@
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 
 use super::*;
+use crate::protobuf::encoding::Raw;
 
 #[track_caller]
 fn check(text: &str, imports: &[(&str, &str)], expected: &str) {
@@ -34,6 +35,10 @@ fn text_that_would_exhaust_the_libraries_is_rejected() {
     check(&format!("package {}a;", "a.".repeat(many)), &[], "512 bytes");
     let ranges = format!("message M {{ extensions {} 9 to 9 [a = '{}']; }}", "1,".repeat(many), "x".repeat(many));
     check(&ranges, &[], "options on its extension ranges");
+    check(&format!("option a = {{ extensions [ }}; {ranges}"), &[], "options on its extension ranges");
+    check(&ranges.replace("'x", "{ ] 'x").replace("x'", "x' }"), &[], "options on its extension ranges");
+    check(&format!("extend {} {{}}", "M".repeat(many)), &[], "513 bytes");
+    check(&format!("package {}a;", "a.".repeat(40)), &[], "31 levels");
     check("message M { reserved 1 to 5, 2 to 6; }", &[], "overlap");
     check("message M { option map_entry = true; }", &[], "a map entry has");
     check("package google.protobuf; message FileOptions { optional bool java_package = 1; }", &[], "only google/");
@@ -58,4 +63,15 @@ fn descriptors_that_protoc_would_not_produce_are_rejected() {
     check_edit(|file| file.message_type[0].field[2].set_type(Type::Group), "cannot be written");
     check_edit(|file| file.message_type[0].field[2].type_name = None, "missing");
     check_edit(|file| (0..40).for_each(|_| file.message_type[0].nested_type = file.message_type.clone()), "31 levels");
+}
+
+#[test]
+fn encoded_options_at_the_depth_limit_of_prost_are_rejected() {
+    let wrap = |number: u32, inner: &[u8]| {
+        let mut outer = Vec::new();
+        Raw::Bytes(inner).put_field(number, &mut outer);
+        outer
+    };
+    let options = (0..100).fold(Vec::new(), |inner: Vec<u8>, _| wrap(5000, &inner));
+    check(&STANDARD.encode(wrap(8, &options)), &[], "100 levels");
 }

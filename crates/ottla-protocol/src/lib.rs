@@ -30,6 +30,7 @@ mod malformed;
 mod manual_codec;
 pub mod messages;
 mod metered;
+pub mod plain_json;
 pub mod queue;
 pub mod redrive;
 pub mod registry;

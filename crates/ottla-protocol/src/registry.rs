@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
-use crate::{json_field, tags};
+use crate::{json_field, plain_json, tags};
 
 /// The id of a schema, which is the same in all subjects. It is positive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -64,8 +64,10 @@ pub struct Definition {
     /// The schemas that it uses directly.
     pub references: Vec<Reference>,
     /// The `metadata` of Confluent's clients, which the registry only stores.
+    #[serde(default, deserialize_with = "plain_json::optional")]
     pub metadata: Option<serde_json::Value>,
     /// Their `ruleSet`, likewise.
+    #[serde(default, deserialize_with = "plain_json::optional")]
     pub rule_set: Option<serde_json::Value>,
 }
 

@@ -1,6 +1,7 @@
 //! [`Archive`]: the content of a whole registry. **Its JSON is a file that users keep.**
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
+use ottla_protocol::plain_json;
 use ottla_protocol::registry::{
     Call, Config, Definition, Deleted, Format, Guid, Mode, Page, Reference, SchemaId, Version,
 };
@@ -66,10 +67,10 @@ pub struct ArchivedVersion {
     #[serde(default, deserialize_with = "or_default")]
     pub references: Vec<Reference>,
     /// See [`Definition::metadata`].
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "plain_json::optional", skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Value>,
     /// See [`Definition::rule_set`].
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "plain_json::optional", skip_serializing_if = "Option::is_none")]
     pub rule_set: Option<Value>,
 }
 

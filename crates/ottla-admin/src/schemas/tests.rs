@@ -215,6 +215,24 @@ async fn an_unavailable_registry_is_waited_for_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_import_is_repeated_although_a_later_id_has_the_same_schema() {
+    let (admin, _) = start(|_, call| match call {
+        Call::GetConfig { .. } => Reaction::Reply(Reply::Config(Config::default())),
+        Call::GetMode { .. } => Reaction::Fail(ErrorKind::ModeNotFound),
+        Call::ListSchemas { .. } => {
+            let first = Version { subject: "s".to_owned(), version: 1, is_deleted: false, schema: stored(1) };
+            Reaction::Reply(Reply::Versions(vec![first]))
+        }
+        Call::LookUp { .. } => version(2),
+        _ => Reaction::Fail(ErrorKind::Forbidden),
+    });
+    let subject = json!({"subject": "s", "versions": [{"version": 1, "id": 1, "schemaType": "JSON", "schema": "{ }"}]});
+    let archive: Archive = serde_json::from_value(json!({"subjects": [subject]})).unwrap();
+    let report = admin.import_schemas(&archive, std::future::pending()).await;
+    assert_eq!((report.present, report.problems.len(), report.stopped), (1, 0, None));
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_import_that_fails_restores_the_mode() {
     let (admin, cluster) = start(|_, call| match call {
         Call::GetConfig { .. } => Reaction::Reply(Reply::Config(Config::default())),

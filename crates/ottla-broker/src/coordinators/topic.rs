@@ -89,6 +89,8 @@ fn new_topic(settings: &BrokerSettings, image: &Image, name: &str) -> NewTopic {
     } else if name == REGISTRY_TOPIC {
         let (partitions, replicas, mut configs) = strict(1, 3, 2, REGISTRY_SEGMENT_BYTES.to_string());
         configs.push(("max.message.bytes", REGISTRY_WRITE_BYTES_MAX.to_string()));
+        // With the cluster's `log.write.caching`, a power failure could lose an id that clients and records still have.
+        configs.push(("write.caching", "false".to_owned()));
         (partitions, replicas, configs)
     } else {
         let configs = vec![

@@ -19,6 +19,7 @@
 use std::sync::Arc;
 
 use bytes::BufMut;
+use ottla_protocol::plain_json;
 use ottla_protocol::registry::{Config, Definition, Format, Guid, Level, Mode, Reference, SchemaId, Stored};
 use serde_json::Value;
 
@@ -210,7 +211,7 @@ impl<'a> Reader<'a> {
 
     fn json(&mut self) -> Result<Option<Value>, DecodeError> {
         let text = Some(self.text()?).filter(|text| !text.is_empty());
-        text.map(serde_json::from_str).transpose().map_err(|_| DecodeError::UnknownValue)
+        text.map(|text| plain_json::parse(text.as_bytes())).transpose().map_err(|_| DecodeError::UnknownValue)
     }
 
     fn code<T: Copy>(&mut self, table: &[T]) -> Result<T, DecodeError> {

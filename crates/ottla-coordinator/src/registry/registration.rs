@@ -91,6 +91,10 @@ impl Catalog {
         };
         let with_schema = |version: VersionView<'_>| Ok((version.number, self.schema_of(version)?.clone()));
         let versions: Result<_, Error> = match against {
+            // Clients also check a subject's first schema against the latest version, and expect it to pass.
+            Some(VersionSelector::Latest | VersionSelector::Number(-1)) => {
+                self.versions(subject, Deleted::Exclude).rev().take(count).take(1).map(with_schema).collect()
+            }
             Some(it) => {
                 [self.version(subject, it, Deleted::Exclude)?].into_iter().take(count).map(with_schema).collect()
             }

@@ -234,12 +234,23 @@ fn the_level_selects_the_versions_to_check() {
         (Level::Backward, None, &["b"]),
         (Level::FullTransitive, None, &["b", "a"]),
         (Level::FullTransitive, Some(VersionSelector::Number(1)), &["a"]),
+        (Level::FullTransitive, Some(VersionSelector::Latest), &["b"]),
     ];
     for (level, against, expected) in cases {
         registry.configure(Some("s"), Some(level), None).unwrap();
         let expected = Reply::Conflicts(expected.iter().map(|it| (*it).to_owned()).collect());
         assert_eq!(registry.submit(candidate("s", "x"), Purpose::Check(against)), Ok(expected), "{level}");
     }
+}
+
+/// schema-registry#1448, #2624.
+#[test]
+fn the_first_schema_of_a_subject_is_compatible_with_its_latest_version() {
+    let mut registry = Registry::new();
+    let mut check = |text: &str, against| registry.submit(candidate("s", text), Purpose::Check(Some(against)));
+    assert_eq!(check("a", VersionSelector::Latest), Ok(Reply::Conflicts(Vec::new())));
+    assert_eq!(kind(check("a!", VersionSelector::Latest)), ErrorKind::InvalidSchema);
+    assert_eq!(kind(check("a", VersionSelector::Number(1))), ErrorKind::SubjectNotFound);
 }
 
 /// schema-registry#893.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_protocol::plain_json;
 use ottla_protocol::registry::{Candidate, Config, Definition, ErrorKind, Format, Imported, Mode, Reference, SchemaId};
 use ottla_schema::limits::TEXT_BYTES_MAX;
 use serde::Deserialize;
@@ -39,7 +40,9 @@ struct SchemaBody {
     schema: Option<String>,
     schema_type: Option<String>,
     references: Option<Vec<ReferenceBody>>,
+    #[serde(default, deserialize_with = "plain_json::optional")]
     metadata: Option<Value>,
+    #[serde(default, deserialize_with = "plain_json::optional")]
     rule_set: Option<Value>,
     id: Option<i32>,
     version: Option<i32>,

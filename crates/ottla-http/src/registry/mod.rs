@@ -153,8 +153,7 @@ impl Registry {
             View::Schema if target.flag("fetchMaxId") => Some(admin.registry_as(Call::MaxId).await?),
             _ => None,
         };
-        let is_extended = headers.get(ACCEPTS_UNKNOWN).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"true"));
-        view.render(reply, Dialect { is_extended, max_id })
+        view.render(reply, Dialect { is_extended: accepts_unknown(headers), max_id })
     }
 
     fn failure(&self, Error(error): Error, head: &Parts) -> Response {
@@ -190,6 +189,13 @@ impl Site for Registry {
         headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         response
     }
+}
+
+/// True if the client ignores fields that it does not know. Confluent's Python client says so only in requests with a
+/// body, although its serializers also take the GUID from a GET.
+fn accepts_unknown(headers: &HeaderMap) -> bool {
+    headers.get(ACCEPTS_UNKNOWN).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"true"))
+        || headers.get(header::USER_AGENT).is_some_and(|it| it.as_bytes().starts_with(b"python-httpx"))
 }
 
 /// The registry's own media type, unless the client asks for plain JSON only.

@@ -45,8 +45,9 @@ impl<'a> Target<'a> {
         self.text(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
+    /// Python writes `deleted_only`.
     pub(super) fn deleted(&self) -> Deleted {
-        match (self.flag("deletedOnly"), self.flag("deleted")) {
+        match (self.flag("deletedOnly") || self.flag("deleted_only"), self.flag("deleted")) {
             (true, _) => Deleted::Only,
             (false, true) => Deleted::Include,
             (false, false) => Deleted::Exclude,

@@ -77,6 +77,10 @@ fn each_path_has_its_call() {
             "GET /subjects/:.:NAME/versions/-1",
             Call::GetVersion { subject: subject(), version: latest, deleted: Deleted::Exclude },
         ),
+        (
+            "GET /subjects/NAME/versions?deleted=false&deleted_only=true",
+            Call::ListVersions { subject: subject(), deleted: Deleted::Only },
+        ),
         ("GET /subjects/NAME/versions/2/referencedby", Call::ReferencedBy { subject: subject(), version: second }),
         ("DELETE /subjects/NAME?permanent=True", Call::DeleteSubject { subject: subject(), permanent: true }),
         (
@@ -190,6 +194,8 @@ fn old_clients_get_only_the_fields_that_they_know() {
     let by_id = || Reply::Schema(Resolved { schema: version("s", 1, string()).schema, imports: Vec::new() });
     let register = r#"POST /subjects/s/versions {"schema": ""}"#;
     let text = r#""string""#;
+    let defaults = Reply::Config(Config { level: Some(Level::Backward), normalize: Some(false) });
+    assert_eq!(response("GET /config", defaults), json!({"compatibilityLevel": "BACKWARD"}));
     assert_eq!(response(register, first()), json!({"id": 11}));
     assert_eq!(response("GET /schemas/ids/11", by_id()), json!({"schema": text}));
     assert_eq!(response("GET /schemas/ids/11/schema", by_id()), json!("string"));
@@ -204,6 +210,16 @@ fn old_clients_get_only_the_fields_that_they_know() {
         response_in(extended, "GET /schemas/ids/11", by_id()),
         json!({"schema": text, "guid": GUID, "maxId": 12})
     );
+}
+
+#[test]
+fn pythons_client_gets_guids_without_asking() {
+    let accepts = |agent: &'static str| {
+        let mut headers = hyper::HeaderMap::new();
+        headers.insert(hyper::header::USER_AGENT, hyper::header::HeaderValue::from_static(agent));
+        super::accepts_unknown(&headers)
+    };
+    assert_eq!(["python-httpx/0.28.1", "Java/1.8.0"].map(accepts), [true, false]);
 }
 
 #[test]

@@ -156,6 +156,7 @@ impl View {
             (View::DeletedVersion, Reply::Deleted(numbers)) => to_json(&numbers.first()),
             (View::Verdict { is_verbose }, Reply::Conflicts(conflicts)) => to_json(&verdict(&conflicts, *is_verbose)),
             (View::Config, Reply::Config(Config { level, normalize })) => {
+                let normalize = normalize.filter(|is_on| *is_on || dialect.is_extended);
                 to_json(&ConfigJson { compatibility_level: level, normalize, ..ConfigJson::default() })
             }
             (View::ConfigChange, Reply::Config(Config { level, normalize })) => {

@@ -219,6 +219,7 @@ fn the_first_call_creates_the_topic_which_clients_cannot_create_or_delete() {
         broker.apply_metadata();
         assert_eq!(broker.call_registry(&connection, Call::IsInUse).await, Ok(Reply::IsInUse(true)));
         assert_eq!(broker.image().registry_topic().unwrap().configs["cleanup.policy"], "compact");
+        assert_eq!(broker.image().registry_topic().unwrap().configs["write.caching"], "false");
         assert!(is_internal_in(&broker.image(), REGISTRY_TOPIC));
         let deleted = broker.call(5, DeleteTopicsRequest::default().with_topic_names(vec![name])).await;
         assert_eq!(deleted.responses[0].error_code, ErrorCode::InvalidRequest.code());

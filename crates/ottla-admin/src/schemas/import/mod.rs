@@ -284,10 +284,19 @@ async fn compare(admin: &Admin, existing: &ArchivedVersion, id: SchemaId, candid
     if existing.definition() == candidate.definition {
         return Ok(());
     }
-    match optional(admin.registry_as::<Version>(Call::LookUp { candidate, deleted: Deleted::Include }).await)? {
-        Some(found) if found.schema.id == id => Ok(()),
-        _ => Err(conflict(format!("its id {id} belongs to another schema in this registry"))),
+    let own = Candidate { definition: existing.definition(), ..candidate.clone() };
+    let found = look_up(admin, candidate).await?;
+    // The source may have given an id to each spelling of one schema. A look-up returns only the latest of them.
+    if found == Some(id) || (found.is_some() && found == look_up(admin, own).await?) {
+        return Ok(());
     }
+    Err(conflict(format!("its id {id} belongs to another schema in this registry")))
+}
+
+/// The id under which the subject has the schema of `candidate`.
+async fn look_up(admin: &Admin, candidate: Candidate) -> Result<Option<SchemaId>> {
+    let found = admin.registry_as::<Version>(Call::LookUp { candidate, deleted: Deleted::Include }).await;
+    Ok(optional(found)?.map(|found| found.schema.id))
 }
 
 /// Returns true if setting `wanted` would change `current`.

@@ -2,6 +2,7 @@
 //!
 //! A key decides which algorithms it is good for. So a token cannot choose `none`, or have a public key taken for a shared secret.
 
+use ottla_protocol::plain_json;
 use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde_json::Value;
 
@@ -29,7 +30,7 @@ enum PublicKey {
 impl KeySet {
     /// Reads a set, without the keys for other purposes or algorithms.
     pub(super) fn parse(json: &str) -> Result<KeySet, String> {
-        let set: Value = serde_json::from_str(json).unwrap_or_default();
+        let set = plain_json::parse(json.as_bytes()).unwrap_or_default();
         match (set["keys"].as_array(), set["jwks_uri"].as_str()) {
             (Some(keys), _) => Ok(KeySet(keys.iter().filter_map(Key::parse).collect())),
             (None, Some(uri)) => Err(format!("this is the provider's discovery document; its JWKS is at {uri:?}")),

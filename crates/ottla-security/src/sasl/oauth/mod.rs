@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use ottla_base::Clock;
+use ottla_protocol::plain_json;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -91,7 +92,7 @@ impl Jwt<'_> {
     }
 
     fn claims(&self) -> Option<serde_json::Value> {
-        serde_json::from_slice(&decode(self.claims)?).ok()
+        plain_json::parse(&decode(self.claims)?).ok()
     }
 }
 

@@ -7,7 +7,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ottla_base::Timestamp;
 use ottla_net::timer;
 use ottla_net::transport::BoxFuture;
-use serde_json::Value;
+use ottla_protocol::plain_json;
 use tokio::sync::Mutex;
 
 use super::location::{Form, Location};
@@ -94,7 +94,7 @@ impl Source {
     async fn fetch(self: Arc<Source>, seams: Seams) -> Result<Token, String> {
         let mut text = self.location.read(&seams, self.form.as_ref()).await?.trim().to_owned();
         if self.form.is_some() {
-            let response: Value = serde_json::from_str(&text).unwrap_or_default();
+            let response = plain_json::parse(text.as_bytes()).unwrap_or_default();
             text = response["access_token"].as_str().ok_or("the response has no access_token")?.to_owned();
         }
         // A token that does not tell its end is used once.

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use ottla_admin::text::fields;
 use ottla_base::Timestamp;
 use ottla_client::ProducerRecord;
+use ottla_protocol::plain_json;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -28,7 +29,7 @@ pub(super) fn parse(
     partition: Option<i32>,
     now: Timestamp,
 ) -> anyhow::Result<ProducerRecord> {
-    let record: Value = serde_json::from_slice(&line.text)?;
+    let record = plain_json::parse(&line.text)?;
     check_names(&record, RECORD_FIELDS)?;
     // The console's downloads mark the records that they do not have in full.
     ensure!(!record["truncated"].is_object(), "it has the field `truncated`, so a part of it is missing");

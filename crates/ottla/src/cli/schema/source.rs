@@ -2,6 +2,7 @@
 //!
 //! No error quotes the URL's text or a response's body, since either may hold a secret.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -65,14 +66,27 @@ impl Source {
     }
 
     async fn read_archive(&self) -> anyhow::Result<Archive> {
-        // The first request is not retried, so that a wrong address is reported at once.
-        let path = "/subjects?deleted=true";
-        let names: Option<Vec<String>> = parse(path, self.send(path).await.map_err(|cause| anyhow!(cause))?)?;
-        let names = names.context("it has no /subjects: check that the URL is that of a schema registry")?;
+        let names = self.subject_names().await?;
         let config = self.config("/config").await?;
         let mode = self.mode("/mode").await?.unwrap_or_default();
         let subjects = stream::iter(names).map(|name| self.subject(name, mode)).buffered(CONCURRENT_SUBJECTS);
         Ok(Archive { config, mode, subjects: subjects.try_collect().await? })
+    }
+
+    /// Some registries shorten a long list without saying so, and others ignore `offset`. So this asks for the rest
+    /// until a response has no new name.
+    async fn subject_names(&self) -> anyhow::Result<BTreeSet<String>> {
+        // The first request is not retried, so that a wrong address is reported at once.
+        let path = "/subjects?deleted=true";
+        let names: Option<BTreeSet<String>> = parse(path, self.send(path).await.map_err(|cause| anyhow!(cause))?)?;
+        let mut names = names.context("it has no /subjects: check that the URL is that of a schema registry")?;
+        loop {
+            let offset = names.len();
+            names.extend(self.require::<Vec<String>>(&format!("{path}&offset={offset}")).await?);
+            if names.len() == offset {
+                return Ok(names);
+            }
+        }
     }
 
     async fn subject(&self, subject: String, registry_mode: Mode) -> anyhow::Result<ArchivedSubject> {

@@ -19,13 +19,13 @@ impl Shell {
 
     #[track_caller]
     fn run(&self, line: &str, input: &str) -> String {
-        self.0.run(&Vec::from_iter(line.split(' ')), input.as_bytes()).unwrap()
+        self.0.run(&Vec::from_iter(line.split(' ')), input.as_bytes()).expect("the command runs")
     }
 
     /// Runs a command that exits with `code`, and prints `expected` on either stream. Returns its standard output.
     #[track_caller]
     fn fail(&self, line: &str, input: &str, code: i32, expected: &str) -> String {
-        let ended = self.0.run_to_end(&Vec::from_iter(line.split(' ')), input.as_bytes()).unwrap();
+        let ended = self.0.run_to_end(&Vec::from_iter(line.split(' ')), input.as_bytes()).expect("the command runs");
         assert!(
             ended.code == Some(code) && [&ended.stdout, &ended.stderr].iter().any(|it| it.contains(expected)),
             "{ended:?}"

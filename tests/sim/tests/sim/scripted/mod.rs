@@ -10,5 +10,6 @@ mod leaders;
 mod new_topics;
 mod newcomers;
 mod recovery;
+mod registry;
 mod storage;
 mod transactions;

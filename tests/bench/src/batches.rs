@@ -9,10 +9,14 @@ use ottla_records::{BatchBuilder, Compression};
 
 use crate::case::BatchShape;
 
+/// The prefix of a value that has the schema with the id 1.
+const SCHEMA_ID: [u8; 5] = [0, 0, 0, 0, 1];
+
 /// One batch of `shape`, with base offset 0.
 pub(crate) fn build(shape: BatchShape) -> Result<Bytes> {
     let timestamp = now()?;
-    let value: Vec<u8> = (0..shape.value_bytes).map(|at| (at * 31 % 251) as u8).collect();
+    let filler = (0..).map(|at: usize| (at * 31 % 251) as u8);
+    let value: Vec<u8> = SCHEMA_ID.into_iter().chain(filler).take(shape.value_bytes).collect();
     let mut builder = BatchBuilder::new(Compression::None);
     for _ in 0..shape.records {
         builder.append(timestamp, None, Some(&value));

@@ -51,6 +51,7 @@ pub(crate) enum Table {
     HotPath,
     Queues,
     Streams,
+    Registry,
 }
 
 /// The nodes of a case.
@@ -95,6 +96,7 @@ pub(crate) enum Load {
     Stream(Stream),
     /// So many HTTP connections, each of which posts a record and waits for the response.
     Http(usize),
+    Registry(Registry),
 }
 
 /// Keyed records from producers that behave like Kafka's Java producer.
@@ -168,6 +170,16 @@ pub(crate) enum Stream {
     Work { count: u64 },
 }
 
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Registry {
+    /// Many HTTP connections, which read each schema by its id.
+    LookUp,
+    /// The loss of the registry's leader.
+    Failover,
+    /// The hot path of a topic that does or does not check schema ids.
+    Produce { load: HotPath, is_validated: bool },
+}
+
 /// The number and size of the records in a batch.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct BatchShape {
@@ -179,6 +191,8 @@ impl Case {
     pub(crate) fn subjects(&self) -> Vec<Subject> {
         use Subject::*;
         let others: &[Subject] = match self.load {
+            // Earlier builds have no registry.
+            Load::Registry(_) => return vec![Ottla],
             Load::Distance | Load::Http(_) => &[],
             Load::Stream(_) => &[Redis],
             Load::Queue(_) => &[Kafka, Redis],

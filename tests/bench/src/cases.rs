@@ -23,8 +23,11 @@ const BULK: Replay = Replay { batch: LARGE, in_flight: 5, is_tls: false };
 /// All cases. Those of a site are together, so that one Kafka cluster serves them.
 pub(crate) fn all() -> Vec<Case> {
     let distance = case("distance", "a new follower, 20 ms away", Table::Fetch, Load::Distance);
-    let one_node = [common(OneNode), conditions(), features(), hot_path(), queues_and_streams()].concat();
-    [one_node, common(ThreeNodes), small_replicated(), vec![Case { site: Distant, ..distance }]].concat()
+    let one_node = [common(OneNode), conditions(), features(), hot_path(), queues_and_streams(), registry()].concat();
+    let failover = Load::Registry(Registry::Failover);
+    let failover = case("registry-failover", "3 nodes: `kill -9` of its leader", Table::Registry, failover);
+    let rest = vec![Case { site: ThreeNodes, ..failover }, Case { site: Distant, ..distance }];
+    [one_node, common(ThreeNodes), small_replicated(), rest].concat()
 }
 
 pub(crate) fn named(name: &str) -> Result<Case> {
@@ -164,6 +167,21 @@ fn queues_and_streams() -> Vec<Case> {
         stream("stream-add-16", "XADD, 16 in a pipeline", Stream::Add { pipelined: 16 }),
         stream("stream-work-1", "XREADGROUP of 1, then XACK", Stream::Work { count: 1 }),
         stream("stream-work-10", "XREADGROUP of 10, then XACK", Stream::Work { count: 10 }),
+    ]
+}
+
+fn registry() -> Vec<Case> {
+    let registry =
+        |name, title, load| Case { acks: Cached, ..case(name, title, Table::Registry, Load::Registry(load)) };
+    let load = HotPath { batch: MEDIUM, is_fetch: false, connections: 1, in_flight: 5, requests_per_second: 7_500 };
+    vec![
+        registry("registry-look-up", "look up a schema by id, 50 connections", Registry::LookUp),
+        registry(
+            "registry-plain",
+            "produce 150 records, not validated",
+            Registry::Produce { load, is_validated: false },
+        ),
+        registry("registry-validated", "the same, with ids checked", Registry::Produce { load, is_validated: true }),
     ]
 }
 

@@ -41,6 +41,8 @@ pub(crate) struct Cluster {
     pub(crate) http_address: Option<SocketAddr>,
     /// The same for Redis' protocol.
     pub(crate) redis_address: Option<SocketAddr>,
+    /// The schema registry of each node, if its case needs it.
+    pub(crate) registry_addresses: Vec<SocketAddr>,
     tls: Option<Tls>,
     topics: AtomicU32,
     _processes: Box<dyn Debug + Sync>,
@@ -78,6 +80,7 @@ impl Cluster {
             nodes,
             http_address: None,
             redis_address: None,
+            registry_addresses: Vec::new(),
             tls: None,
             topics,
             _processes: processes,
@@ -97,6 +100,7 @@ impl Cluster {
         let tls = case.is_tls().then(Tls::new).transpose()?;
         let http_address = matches!(case.load, Load::Http(_)).then(free_address).transpose()?;
         let has_redis = matches!(case.load, Load::Stream(_));
+        let registry_addresses = if matches!(case.load, Load::Registry(_)) { addresses()? } else { Vec::new() };
         let mut brokers = Vec::new();
         for (index, (client, controller)) in clients.iter().zip(&controllers).enumerate() {
             let mut settings = vec![format!("node.id={}", index + 1)];
@@ -113,6 +117,8 @@ impl Cluster {
             if let Some(address) = http_address.filter(|_| index == 0) {
                 settings.extend([format!("admin.listeners=http://{address}"), "console.access=open".to_owned()]);
             }
+            settings
+                .extend(registry_addresses.get(index).map(|address| format!("registry.listeners=http://{address}")));
             let log_dir = directory.path().join((index + 1).to_string());
             let launcher = Launcher::default().binary(binary).listen_at(*client).data_dir(&log_dir);
             let launcher = if has_redis { launcher.redis()? } else { launcher };
@@ -124,7 +130,7 @@ impl Cluster {
         let redis_address = has_redis.then(|| brokers[0].redis_address());
         let cluster =
             Cluster::new(Server::Ottla { binary: binary.into() }, nodes, Box::new((brokers, relay)), directory);
-        Cluster { http_address, redis_address, tls, ..cluster }.joined()
+        Cluster { http_address, redis_address, registry_addresses, tls, ..cluster }.joined()
     }
 
     /// Starts Apache Kafka with its data below `parent`.

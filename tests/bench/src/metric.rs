@@ -26,6 +26,8 @@ pub(crate) enum Metric {
     NewP99Ms,
     /// The same after a burst.
     AfterBurstP99Ms,
+    /// The time from the death of a leader to the first change that its successor acknowledges.
+    FailoverMs,
     /// The time from a record's intended send time until a consumer has it.
     EndToEndP50Ms,
     EndToEndP99Ms,
@@ -72,6 +74,7 @@ impl Metric {
             Metric::P999Ms => "p99.9, ms",
             Metric::NewP99Ms => "p99 when new, ms",
             Metric::AfterBurstP99Ms => "p99 after a burst, ms",
+            Metric::FailoverMs => "failover, ms",
             Metric::EndToEndP50Ms => "end to end p50, ms",
             Metric::EndToEndP99Ms => "end to end p99, ms",
             Metric::EndToEndP999Ms => "end to end p99.9, ms",

@@ -193,6 +193,13 @@ mod tests {
         check("http-50", Metric::CpuUsPerRequest);
     }
 
+    // A turn fails unless every registration, look-up and validated record is accepted.
+    #[test]
+    fn registry_serves_every_id_and_accepts_its_records() {
+        check("registry-look-up", Metric::CpuUsPerRequest);
+        check("registry-validated", Metric::RequestsPerS);
+    }
+
     #[test]
     fn bulk_data_is_read_back_over_tls() {
         check("fetch-1-tls", Metric::MbPerS);

@@ -6,11 +6,13 @@ mod consumer;
 mod distance;
 pub(crate) mod hot_path;
 mod http;
+mod http_clients;
 mod java;
 mod keyed;
 mod neighbour;
 mod producer;
 mod queues;
+mod registry;
 mod streams;
 mod transactions;
 
@@ -20,7 +22,7 @@ use std::thread::ScopedJoinHandle;
 use anyhow::{Context, Result, anyhow};
 
 pub(crate) use self::java::JavaProducer;
-use crate::case::{Case, Load};
+use crate::case::{Case, Load, Registry};
 use crate::meter::Meter;
 use crate::metric::{Metric, Round};
 use crate::topic::Topic;
@@ -71,6 +73,14 @@ pub(crate) fn prepare<'c>(
         Load::Queue(load) => Box::new(queues::Jobs { cluster: topic.cluster, load }),
         Load::Stream(load) => Box::new(streams::Streams::connect(topic.cluster, load)?),
         Load::Http(connections) => Box::new(http::Posting::new(topic, connections)?),
+        Load::Registry(Registry::LookUp) => Box::new(registry::LookingUp::new(topic.cluster, seconds)?),
+        Load::Registry(Registry::Failover) => Box::new(registry::Failover::new(topic.cluster, seconds)?),
+        Load::Registry(Registry::Produce { load, is_validated }) => {
+            if is_validated {
+                registry::validate_ids(topic)?;
+            }
+            Box::new(hot_path::Replaying::new(case, load, topic)?)
+        }
     })
 }
 

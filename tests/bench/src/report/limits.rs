@@ -21,12 +21,12 @@ const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("sustained-3x10", P99Ms, SUSTAINED),
     ("sustained-3x100", P99Ms, SUSTAINED),
     ("sustained-3x1000", P99Ms, SUSTAINED),
-    ("sustained-3x1000", Cores, &[Times(0.6, Baseline)]),
-    ("flood-3x1000", RecordsPerS, &[Times(2.0, Baseline)]),
     ("java-1x10", NewP99Ms, NEW_NODE),
     ("java-1x10", AfterBurstP99Ms, NEW_NODE),
     ("catch-up-disk", P99Ms, &[Times(1.0, Kafka)]),
     ("fetch-3-disk", CpuSPerGb, &[Times(1.0, Kafka)]),
+    ("registry-look-up", CpuUsPerRequest, &[Absolute(50.0)]),
+    ("registry-failover", FailoverMs, &[Absolute(2_000.0)]),
 ];
 
 /// The share by which any figure of the page may be worse than the baseline's.

@@ -51,6 +51,7 @@ pub(super) fn layout(table: Table) -> Layout {
         Table::HotPath => short("hot path", &[RequestsPerS, CpuUsPerRequest]),
         Table::Queues => short("queues", &[RecordsPerS, CpuUsPerRecord, P50Ms]),
         Table::Streams => short("streams", &[RecordsPerS, CpuUsPerRecord]),
+        Table::Registry => short("registry", &[RequestsPerS, CpuUsPerRequest, FailoverMs]),
     }
 }
 

@@ -43,6 +43,8 @@ fn one_node_and_three_work_as_written() {
             let worker = Terminal::run(folder.path(), queue);
             worker.wait_for("a second later");
             worker.interrupt();
+            let [schemas] = commands("Schemas")[..] else { panic!("one block") };
+            assert!(succeed(schemas).output().lines().any(|line| line == r#"{"name":"Ada"}"#));
             node.interrupt();
 
             let [start, write_and_read] = commands("Redis Streams")[..] else { panic!("two blocks") };

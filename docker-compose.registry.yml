@@ -19,8 +19,12 @@ services:
 
   ottla-2:
     <<: *node
+    # Merged files lose the order of their services, and the first node builds the image.
+    depends_on: &first
+      ottla-1: {condition: service_started}
     ports: ["127.0.0.1:8181:8081"]
 
   ottla-3:
     <<: *node
+    depends_on: *first
     ports: ["127.0.0.1:8281:8081"]

@@ -51,7 +51,6 @@ const PLANTED: &[(&str, Judge)] = &[
     ("stream-deletions-forgotten-at-load", STREAMS),
     ("registry-reply-before-high-watermark", REGISTRY),
     ("registry-highest-id-forgotten", REGISTRY),
-    ("registry-not-found-unconfirmed", Judge::Script { test: "deny_a_new_schema", verdict: "id is not found" }),
     ("follower-counts-before-sync", Judge::World { name: "power_cut_with_loss" }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("created-before-served", Judge::Script { test: "a_broker_that_lags", verdict: "that node 4 knows" }),

@@ -12,6 +12,21 @@ pub mod queue_headers {
     pub const UNIQUE: &str = "ottla-unique";
     /// The only group whose queue delivers the record.
     pub const ONLY_GROUP: &str = "ottla-only-group";
+    /// The job's attempts, from 1 to [`ATTEMPTS_MAX`], in place of the group's.
+    pub const ATTEMPTS: &str = "ottla-attempts";
+    /// The job's first backoff in milliseconds, in place of the group's.
+    pub const BACKOFF_MS: &str = "ottla-backoff-ms";
+    /// `exponential`, the default, for a backoff that doubles with each attempt, or `fixed`.
+    pub const BACKOFF_TYPE: &str = "ottla-backoff-type";
+    /// The name of the schedule that has added the job.
+    pub const SCHEDULE: &str = "ottla-schedule";
+    /// The group of that schedule, unless it is named like the topic.
+    pub const SCHEDULE_GROUP: &str = "ottla-schedule-group";
+    /// The tick for which a schedule has added the job, in milliseconds since 1970.
+    pub const TICK: &str = "ottla-tick";
+
+    /// The highest value of [`ATTEMPTS`].
+    pub const ATTEMPTS_MAX: u16 = 1000;
 }
 
 /// The place of a delayed record in the order of delivery: by due time, and then by offset.
@@ -51,6 +66,17 @@ impl Mark {
             .iter()
             .fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
     }
+}
+
+/// The retry settings in the headers of one job.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RetryOverride {
+    /// `ottla-attempts`.
+    pub attempts: Option<u16>,
+    /// `ottla-backoff-ms`.
+    pub backoff_ms: Option<u32>,
+    /// True if `ottla-backoff-type` is `fixed`.
+    pub is_fixed: bool,
 }
 
 /// The entries of a due index that lie ahead of a queue's two cursors.

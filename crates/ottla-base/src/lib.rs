@@ -22,7 +22,7 @@ mod watch;
 mod workers;
 
 pub use clock::{Clock, Instant, Now, SystemClock, Timestamp};
-pub use due::{Delayed, DueKey, Lookahead, Mark, queue_headers};
+pub use due::{Delayed, DueKey, Lookahead, Mark, RetryOverride, queue_headers};
 pub use entropy::{Entropy, OsEntropy, SeededEntropy};
 pub use histogram::{BUCKET_BOUNDS, DurationCounts, DurationHistogram};
 pub use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerEpoch, ProducerId};

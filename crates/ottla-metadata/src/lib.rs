@@ -44,8 +44,8 @@ pub use decide::{
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{
-    FOUNDING_FEATURE, GROUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, REGISTRY_FEATURE,
-    REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE, supported_features,
+    FOUNDING_FEATURE, GROUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, QUEUE_FEATURE,
+    REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE, supported_features,
 };
 pub use image::{Acls, Broker, Brokers, Configs, Credentials, Image, Partition, Topic, TopicChanges, Topics};
 pub use invariants::check_invariants;

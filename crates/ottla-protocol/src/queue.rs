@@ -9,7 +9,9 @@ use bytes::Bytes;
 use ottla_base::{Offset, PartitionIndex, Timestamp, TopicId};
 use serde::{Deserialize, Serialize};
 
+use crate::job::JobStatus;
 use crate::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
+use crate::schedule::{ScheduleAction, ScheduleStatus};
 use crate::{BrokerProof, json_field, tags};
 
 /// The most commands in a request.
@@ -60,6 +62,41 @@ pub enum QueueAction {
     /// Returns [`QueueReply::IsDuplicate`] for the record at this offset. It concerns no group, and needs WRITE on the
     /// topic.
     CheckDuplicate(Offset),
+    /// Returns [`QueueReply::Job`]. It needs DESCRIBE on group and topic.
+    DescribeJob(Offset),
+    /// Cancels a waiting, delayed or retrying job, and returns [`QueueReply::Job`] with its state afterwards. It needs
+    /// READ on group and topic. Errors: POLICY_VIOLATION while too many cancelled jobs are ahead of the queue.
+    Cancel(Offset),
+    /// Ends the delay or the backoff of a job, and returns [`QueueReply::Job`] with its state afterwards. ACLs and
+    /// errors are those of `Cancel`.
+    Promote(Offset),
+    /// Returns [`QueueReply::Jobs`]: up to `count` waiting jobs from `from` on. Transaction markers and
+    /// aborted records may be among them. It needs DESCRIBE on group and topic.
+    ListWaiting {
+        /// The place to begin at; `None` for the start.
+        from: Option<ListPlace>,
+        /// The most jobs.
+        count: usize,
+    },
+    /// Like `ListWaiting`, for the delayed jobs by their due time.
+    ListDelayed {
+        /// The place to begin at; `None` for the start.
+        from: Option<ListPlace>,
+        /// The most jobs.
+        count: usize,
+    },
+    /// Returns [`QueueReply::Schedules`] or [`QueueReply::Invalid`].
+    Schedules(ScheduleAction),
+}
+
+/// The place of a job in a list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ListPlace {
+    /// The due time, for a job that is listed by it: a delayed one, or one whose delay has ended and that the queue has
+    /// not taken in yet. Such waiting jobs come after all others.
+    pub due: Option<Timestamp>,
+    /// The job's offset.
+    pub offset: Offset,
 }
 
 /// The result of a command, or its error code.
@@ -83,6 +120,19 @@ pub enum QueueReply {
     },
     /// True if queues skip the record, because it repeats a unique id.
     IsDuplicate(bool),
+    /// One job.
+    Job(JobStatus),
+    /// A part of a list of jobs, which have no reasons. It may be empty although more are left.
+    Jobs {
+        /// The jobs, each with its place.
+        jobs: Vec<(ListPlace, JobStatus)>,
+        /// The place of the rest; `None` at the end.
+        next: Option<ListPlace>,
+    },
+    /// Schedules, by name.
+    Schedules(Vec<ScheduleStatus>),
+    /// Nothing has changed, for this reason.
+    Invalid(String),
 }
 
 /// The state of a queue. The numbers of records count offsets, among which may be transaction markers and compacted records.
@@ -133,6 +183,8 @@ pub struct QueueTotals {
     pub lost: u64,
     /// Records that were skipped, because they repeat a unique id.
     pub duplicates: u64,
+    /// Records that were cancelled.
+    pub cancelled: u64,
     /// Accepted records by their delivery count, beginning with 1.
     pub attempts: Vec<u64>,
     /// Accepted records by the time from their last delivery, in the buckets of [`ottla_base::BUCKET_BOUNDS`] and one above them.

@@ -54,7 +54,9 @@ registry! {
     /// An empty field that asks for the group's `share.delivery.count.limit`, and that limit as a big-endian `u16`.
     DELIVERY_LIMIT = 10_000 in ShareFetchRequest, ShareFetchResponse;
     /// An empty field that asks to reject acknowledgements below the queue's start offset, which Kafka ignores.
-    STRICT_ACKNOWLEDGEMENT = 10_004 in ShareAcknowledgeRequest;
+    STRICT_ACKNOWLEDGEMENT = 10_004 in ShareAcknowledgeRequest, ShareFetchRequest;
+    /// A worker's reason, result or delay: [`AckNote`](crate::job::AckNote).
+    ACK_NOTE = 10_000 in share_acknowledge_request::AcknowledgementBatch, share_fetch_request::AcknowledgementBatch;
     /// A call of the schema registry, and its reply: [`registry`](crate::registry).
     REGISTRY_CALL = 10_005 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// A call that a broker has authorized and forwards to the leader of the schema registry, and its reply.

@@ -2,8 +2,10 @@
 //!
 //! - `queue/`: [`Queue`], which takes records in, hands them out, and handles acknowledgements and deadlines by its [`Policy`].
 //! - `open_set.rs`: the records that a queue has taken in and not finished. `rate.rs`: the limit of deliveries per second.
+//! - `key_order.rs`: the order among the records of a key. `history.rs`: the reasons and outcomes of jobs.
 //! - `partition_queues.rs`: [`PartitionQueues`], all queues of a partition, which are loaded and written together.
-//! - `stored.rs`: the keys and values in `__queue_state`.
+//! - `schedule/`: [`Schedules`], the repeating jobs of a partition.
+//! - `stored.rs`: the keys and values in `__queue_state`. `stored_map.rs`: a map of such entries.
 //!
 //! ```text
 //!              reserve           grant            deliver          accept
@@ -14,22 +16,31 @@
 //! ```
 //!
 //! A fetch reads the records while they are *reserved*, and waits for the write of their delivery while they are *granted*.
+//! In a queue that is ordered by key, a record is *blocked* before it is ready for the first time.
 //!
 //! **Architecture invariant:** this crate knows no log and no request, reads no clock and waits for nothing. Its caller tells no client of
 //! a change before [`PartitionQueues::take_changes`] has returned it and it is durable.
 
+mod history;
+mod key_order;
 mod open_set;
 mod partition_queues;
 mod policy;
 mod queue;
 mod rate;
+mod schedule;
 mod stored;
+mod stored_map;
 #[cfg(test)]
 mod tests;
 
+pub use key_order::KeyHash;
 pub use open_set::{Cause, Counts, Ticket};
 pub use partition_queues::PartitionQueues;
 pub use policy::Policy;
-pub use queue::{AckError, AckKind, Acknowledgement, Acquired, Cursors, DlqPending, Queue, Suspicion, Want};
+pub use queue::{
+    AckError, AckKind, Acknowledgement, Acquired, Corrections, Cursors, DlqPending, NoRoom, Queue, Suspicion, Want,
+};
 pub use rate::RateLimit;
+pub use schedule::{CheckedSchedule, IntendedJob, Intent, InvalidSchedule, ScheduleId, Schedules};
 pub use stored::{Change, Malformed};

@@ -6,10 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use ottla_base::{Instant, Offset, Timestamp};
+use ottla_base::{Instant, Offset, RetryOverride, Timestamp};
 
 /// The offsets in a *page*, which is the unit in which open records are stored.
 pub(crate) const PAGE_OFFSETS: i64 = 256;
+
+pub(crate) const EVERYTHING: Range<Offset> = Offset::ZERO..Offset::MAX;
 
 /// Identifies the records of one fetch between their reservation and their delivery. The caller uses each value once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +29,8 @@ pub enum Cause {
 /// The state of an open record. The crate's documentation has the transitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum State {
+    /// It waits for an earlier record of its key, or for its key to be read.
+    Blocked,
     Ready,
     Reserved(Ticket),
     Granted {
@@ -54,11 +58,21 @@ pub(crate) enum State {
 pub(crate) struct Condition {
     pub(crate) count: u16,
     pub(crate) state: State,
+    /// It is known from the first delivery on.
+    pub(crate) retry: RetryOverride,
+}
+
+impl Condition {
+    pub(crate) fn undelivered(state: State) -> Condition {
+        Condition { count: 0, state, retry: RetryOverride::default() }
+    }
 }
 
 /// The numbers of open records, by state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
+    /// Records that wait for their turn in their key.
+    pub blocked: u64,
     /// Records that a fetch can reserve.
     pub ready: u64,
     /// Records that are reserved, granted or held.
@@ -72,11 +86,12 @@ pub struct Counts {
 impl Counts {
     /// All open records.
     pub fn total(&self) -> u64 {
-        self.ready + self.locked + self.paused + self.dlq_pending
+        self.blocked + self.ready + self.locked + self.paused + self.dlq_pending
     }
 
     fn of(&mut self, state: &State) -> &mut u64 {
         match state {
+            State::Blocked => &mut self.blocked,
             State::Ready => &mut self.ready,
             State::Reserved(_) | State::Granted { .. } | State::Held { .. } => &mut self.locked,
             State::Paused { .. } | State::Early { .. } => &mut self.paused,
@@ -184,6 +199,15 @@ impl OpenSet {
         parts
     }
 
+    /// Changes the state of the parts of `offsets` that are in `from`. Both states must be stored alike.
+    pub(crate) fn relabel(&mut self, offsets: Range<Offset>, from: &State, to: &State) {
+        let changed_pages = std::mem::take(&mut self.changed_pages);
+        for (part, condition) in self.take(offsets, |state| state == from) {
+            self.insert(part, Condition { state: to.clone(), ..condition });
+        }
+        self.changed_pages = changed_pages;
+    }
+
     fn run(&self, start: Offset) -> (Range<Offset>, &Condition) {
         let (end, condition) = &self.runs[&start];
         (start..*end, condition)
@@ -202,7 +226,7 @@ impl OpenSet {
                 self.paused.insert((until, offsets.start))
             }
             State::DlqPending(_) => self.dlq_pending.insert(offsets.start),
-            State::Reserved(_) | State::Granted { .. } => false,
+            State::Blocked | State::Reserved(_) | State::Granted { .. } => false,
         };
         self.runs.insert(offsets.start, (offsets.end, condition));
     }
@@ -215,7 +239,7 @@ impl OpenSet {
             State::Held { until, .. } => self.held.remove(&(until, start)),
             State::Paused { until } | State::Early { check_at: until, .. } => self.paused.remove(&(until, start)),
             State::DlqPending(_) => self.dlq_pending.remove(&start),
-            State::Reserved(_) | State::Granted { .. } => false,
+            State::Blocked | State::Reserved(_) | State::Granted { .. } => false,
         };
         (end, condition)
     }

@@ -6,14 +6,16 @@ use std::sync::Arc;
 use ottla_base::{LeaderEpoch, Now, Offset};
 
 use crate::queue::Head;
-use crate::stored::{self, Change, Key, Malformed};
-use crate::{Policy, Queue};
+use crate::stored::{self, Change, Key, Malformed, Part};
+use crate::{Policy, Queue, Schedules};
 
 /// The queues of a partition, for one epoch of its leader.
 #[derive(Debug)]
 pub struct PartitionQueues {
     leader_epoch: LeaderEpoch,
     queues: BTreeMap<Arc<str>, Queue>,
+    /// The schedules of the queues.
+    pub schedules: Schedules,
     /// The stored keys of queues that were deleted or replaced.
     deleted_keys: BTreeSet<Vec<u8>>,
 }
@@ -30,26 +32,37 @@ impl PartitionQueues {
         end_of_epoch: impl Fn(LeaderEpoch) -> Offset,
         now: Now,
     ) -> Result<PartitionQueues, Malformed> {
-        let entries = entries.map(|(key, value)| Ok((Key::decode(key)?, value))).collect::<Result<Vec<_>, _>>()?;
+        let (of_schedules, entries): (Vec<_>, Vec<_>) = entries.partition(|(key, _)| Schedules::owns(key));
+        let schedules = Schedules::load(of_schedules.into_iter(), now)?;
+        let entries = entries.into_iter().map(|(key, value)| Ok((Key::decode(key)?, value)));
+        let entries = entries.collect::<Result<Vec<_>, _>>()?;
         let mut queues = BTreeMap::new();
-        for (Key { group_id, .. }, value) in entries.iter().filter(|(key, _)| key.page.is_none()) {
+        for (Key { group_id, .. }, value) in entries.iter().filter(|(key, _)| key.part == Part::Head) {
             let (head, written_in) = stored::decode_head(value)?;
             let mut queue = Queue::new(group_id, head, policy_of(group_id), now);
             queue.stored_head = Some(head);
             queues.insert(*group_id, (queue, end_of_epoch(written_in)));
         }
         for (key, value) in &entries {
-            let Some(page) = key.page else { continue };
             let (queue, _) = queues.get_mut(key.group_id).ok_or(Malformed)?;
-            stored::decode_page(&mut queue.open, page, value, now)?;
-            queue.stored_pages.insert(page);
+            match key.part {
+                Part::Head => (),
+                Part::Page(page) => {
+                    stored::decode_page(&mut queue.open, page, value, now)?;
+                    queue.stored_pages.insert(page);
+                }
+                Part::Note(offset) => queue.history.load(offset, stored::decode_note(value)?),
+                Part::Override(offset) => queue.overrides.load(offset, stored::decode_override(value)?),
+            }
         }
         let queues = queues.into_iter().map(|(group_id, (mut queue, end))| {
             queue.open.changed_pages.clear();
             queue.truncate(end);
+            let policy = *queue.policy();
+            queue.set_policy(policy);
             (Arc::from(group_id), queue)
         });
-        Ok(PartitionQueues { leader_epoch, queues: queues.collect(), deleted_keys: BTreeSet::new() })
+        Ok(PartitionQueues { leader_epoch, queues: queues.collect(), schedules, deleted_keys: BTreeSet::new() })
     }
 
     /// The queue of a group, if it has one.
@@ -65,20 +78,26 @@ impl PartitionQueues {
     /// Gives a group a queue that begins at `start`, in place of any that it has.
     pub fn reset(&mut self, group_id: &str, start: Offset, policy: Policy, now: Now) {
         self.delete(group_id);
-        self.queues.insert(group_id.into(), Queue::new(group_id, Head::at(start), policy, now));
+        let mut queue = Queue::new(group_id, Head::at(start), policy, now);
+        queue.set_policy(policy);
+        self.queues.insert(group_id.into(), queue);
     }
 
     /// Deletes the queue of a group, if it has one.
     pub fn delete(&mut self, group_id: &str) {
         let Some(queue) = self.queues.remove(group_id) else { return };
-        let pages = queue.stored_pages.into_iter().map(Some).chain(queue.stored_head.map(|_| None));
-        self.deleted_keys.extend(pages.map(|page| Key { group_id, page }.encode()));
+        let parts = queue.stored_head.map(|_| Part::Head).into_iter();
+        let parts = parts
+            .chain(queue.stored_pages.into_iter().map(Part::Page))
+            .chain(queue.history.notes.stored_offsets().map(Part::Note))
+            .chain(queue.overrides.stored_offsets().map(Part::Override));
+        self.deleted_keys.extend(parts.map(|part| Key { group_id, part }.encode()));
     }
 
     /// Returns false if [`PartitionQueues::take_changes`] would return nothing.
     pub fn has_changes(&self) -> bool {
-        let has_changed = |queue: &Queue| queue.stored_head != Some(queue.head) || !queue.open.changed_pages.is_empty();
-        !self.deleted_keys.is_empty() || self.queues.values().any(has_changed)
+        let has_changed = |queue: &Queue| needs_head(queue) || !queue.open.changed_pages.is_empty();
+        !self.deleted_keys.is_empty() || self.schedules.has_changes() || self.queues.values().any(has_changed)
     }
 
     /// Takes the changes since the last call. They must be stored all together, and after those of the last call.
@@ -86,9 +105,10 @@ impl PartitionQueues {
         let deleted = std::mem::take(&mut self.deleted_keys);
         let mut changes: BTreeMap<_, _> = deleted.into_iter().map(|key| (key, None)).collect();
         for (group_id, queue) in &mut self.queues {
-            if queue.stored_head.replace(queue.head) != Some(queue.head) {
-                let value = stored::encode_head(&queue.head, self.leader_epoch);
-                changes.insert(Key { group_id, page: None }.encode(), Some(value));
+            let mut change = |part, value| changes.insert(Key { group_id, part }.encode(), value);
+            if needs_head(queue) {
+                queue.stored_head = Some(queue.head);
+                change(Part::Head, Some(stored::encode_head(&queue.head, self.leader_epoch)));
             }
             for page in std::mem::take(&mut queue.open.changed_pages) {
                 let value = stored::encode_page(&queue.open, page, queue.policy().lock_duration, now);
@@ -97,9 +117,21 @@ impl PartitionQueues {
                 } else if !queue.stored_pages.remove(&page) {
                     continue;
                 }
-                changes.insert(Key { group_id, page: Some(page) }.encode(), value);
+                change(Part::Page(page), value);
+            }
+            for (offset, note) in queue.history.notes.take_changes() {
+                change(Part::Note(offset), note.map(stored::encode_note));
+            }
+            for (offset, it) in queue.overrides.take_changes() {
+                change(Part::Override(offset), it.map(stored::encode_override));
             }
         }
-        changes.into_iter().collect()
+        changes.into_iter().chain(self.schedules.take_changes()).collect()
     }
+}
+
+/// Returns true if the next write must have the head of `queue`. Notes and overrides may lie beyond the cursors, and a
+/// load keeps them only if the head's leader epoch covers their offsets.
+fn needs_head(queue: &Queue) -> bool {
+    queue.stored_head != Some(queue.head) || queue.history.notes.has_changes() || queue.overrides.has_changes()
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ottla_base::Offset;
+use ottla_base::{Offset, RetryOverride};
 
 use crate::RateLimit;
 
@@ -35,13 +35,32 @@ pub struct Policy {
     pub has_dead_letters: bool,
     /// The topic's `queue.headers`.
     pub obeys_headers: bool,
+    /// True if the topic is among `share.paused.topics`.
+    pub is_paused: bool,
+    /// `share.key.order.enable`.
+    pub orders_by_key: bool,
+    /// The memory for the reasons and outcomes of jobs; 0 while older nodes could not load them.
+    pub history_bytes_max: usize,
 }
 
 impl Policy {
+    /// Returns true if the queue remembers how its jobs have ended. A plain share group pays nothing for that.
+    pub(crate) fn keeps_history(&self) -> bool {
+        self.is_strict && self.history_bytes_max > 0
+    }
+
+    /// The most deliveries of a record with `retry`.
+    pub(crate) fn attempts(&self, retry: RetryOverride) -> u16 {
+        retry.attempts.unwrap_or(self.delivery_count_limit)
+    }
+
     /// The pause of the record at `offset` after its delivery number `count` has failed.
-    pub(crate) fn backoff_after(&self, count: u16, offset: Offset) -> Duration {
-        let factor = 1u32.checked_shl(count.saturating_sub(1).into()).unwrap_or(u32::MAX);
-        let full = self.backoff.saturating_mul(factor).min(self.backoff_max);
+    pub(crate) fn backoff_after(&self, count: u16, retry: RetryOverride, offset: Offset) -> Duration {
+        let own = retry.backoff_ms.map(|millis| Duration::from_millis(millis.into()));
+        let doublings = if retry.is_fixed { 0 } else { count.saturating_sub(1) };
+        let factor = 1u32.checked_shl(doublings.into()).unwrap_or(u32::MAX);
+        let longest = self.backoff_max.max(own.unwrap_or_default());
+        let full = own.unwrap_or(self.backoff).saturating_mul(factor).min(longest);
         // Fibonacci hashing spreads consecutive offsets evenly, which is all that a jitter is for.
         let hash = (offset.0.cast_unsigned() ^ (u64::from(count) << 48)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         full.mul_f64(1.0 - self.jitter.clamp(0.0, 1.0) * (hash as f64 / u64::MAX as f64))

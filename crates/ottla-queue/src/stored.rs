@@ -4,16 +4,20 @@
 //! |---|---|---|
 //! | head | 0 as u8, group id | [`StoredHead`] |
 //! | page | 1 as u8, page number as i64, group id | [`StoredPage`]; an empty page has no entry |
+//! | note | 2 as u8, offset as i64, group id | [`StoredNote`] |
+//! | override | 3 as u8, offset as i64, group id | [`StoredOverride`] |
 //!
-//! The numbers of fields never change, and a new field must be one that older versions can ignore.
+//! The numbers of fields never change, and a new field must be one that older versions can ignore. They cannot load
+//! notes, overrides and [schedules](crate::Schedules), which therefore need `ottla.queue.version`.
 
 use std::time::Duration;
 
-use ottla_base::{DueKey, LeaderEpoch, Now, Offset, Timestamp};
+use ottla_base::{DueKey, LeaderEpoch, Now, Offset, RetryOverride, Timestamp};
 use prost::Message;
 
+use crate::history::{Note, Outcome};
 use crate::open_set::{Cause, Condition, OpenSet, PAGE_OFFSETS, State};
-use crate::queue::{Cursors, Head, monotonic_time, wall_time};
+use crate::queue::{Cursors, Head, Override, monotonic_time, wall_time};
 
 /// A key, and its new value or `None` to delete it.
 pub type Change = (Vec<u8>, Option<Vec<u8>>);
@@ -27,8 +31,16 @@ pub struct Malformed;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Key<'a> {
     pub(crate) group_id: &'a str,
-    /// `None` for the head.
-    pub(crate) page: Option<i64>,
+    pub(crate) part: Part,
+}
+
+/// A part of a queue's state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Part {
+    Head,
+    Page(i64),
+    Note(Offset),
+    Override(Offset),
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -43,9 +55,12 @@ struct StoredHead {
     time_cursor_offset: i64,
     #[prost(bool, tag = "5")]
     obeys_headers: bool,
-    /// The epoch of the leader that wrote the head. Its log had every offset below the offset cursor.
+    /// The epoch of the leader that wrote the head. Its log had every offset below the offset cursor, and those of
+    /// all overrides.
     #[prost(int32, tag = "6")]
     leader_epoch: i32,
+    #[prost(int64, optional, tag = "7")]
+    history_from: Option<i64>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -77,7 +92,37 @@ struct StoredRun {
     /// The due time of a record that is ready only from then on.
     #[prost(int64, optional, tag = "7")]
     due: Option<i64>,
+    /// The fields of a [`RetryOverride`].
+    #[prost(uint32, optional, tag = "8")]
+    attempts: Option<u32>,
+    #[prost(uint32, optional, tag = "9")]
+    backoff_ms: Option<u32>,
+    #[prost(bool, tag = "10")]
+    is_backoff_fixed: bool,
 }
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredNote {
+    /// The index in [`OUTCOMES`].
+    #[prost(uint32, tag = "1")]
+    outcome: u32,
+    #[prost(uint32, tag = "2")]
+    attempts: u32,
+    #[prost(string, optional, tag = "3")]
+    text: Option<String>,
+    #[prost(uint64, tag = "4")]
+    sequence: u64,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredOverride {
+    #[prost(bool, tag = "1")]
+    is_cancelled: bool,
+    #[prost(int64, optional, tag = "2")]
+    due: Option<i64>,
+}
+
+const OUTCOMES: [Option<Outcome>; 4] = [None, Some(Outcome::Completed), Some(Outcome::Dead), Some(Outcome::Cancelled)];
 
 const READY: u32 = 0;
 const HELD: u32 = 1;
@@ -87,22 +132,26 @@ const EXHAUSTED: u32 = 4;
 
 impl<'a> Key<'a> {
     pub(crate) fn encode(self) -> Vec<u8> {
-        match self.page {
-            None => [&[0], self.group_id.as_bytes()].concat(),
-            Some(page) => [&[1], &page.to_be_bytes()[..], self.group_id.as_bytes()].concat(),
-        }
+        let (kind, number) = match self.part {
+            Part::Head => return [&[0], self.group_id.as_bytes()].concat(),
+            Part::Page(page) => (1, page),
+            Part::Note(offset) => (2, offset.0),
+            Part::Override(offset) => (3, offset.0),
+        };
+        [&[kind], &number.to_be_bytes()[..], self.group_id.as_bytes()].concat()
     }
 
     pub(crate) fn decode(bytes: &'a [u8]) -> Result<Key<'a>, Malformed> {
-        let (page, group_id) = match bytes.split_first() {
-            Some((0, rest)) => (None, rest),
-            Some((1, rest)) => {
-                let (page, rest) = rest.split_first_chunk().ok_or(Malformed)?;
-                (Some(i64::from_be_bytes(*page)), rest)
-            }
+        let (kind, rest) = bytes.split_first().ok_or(Malformed)?;
+        let numbered = rest.split_first_chunk().map(|(number, rest)| (i64::from_be_bytes(*number), rest));
+        let (part, group_id) = match (kind, numbered) {
+            (0, _) => (Part::Head, rest),
+            (1, Some((page, rest))) => (Part::Page(page), rest),
+            (2, Some((offset, rest))) => (Part::Note(Offset(offset)), rest),
+            (3, Some((offset, rest))) => (Part::Override(Offset(offset)), rest),
             _ => return Err(Malformed),
         };
-        Ok(Key { group_id: str::from_utf8(group_id).map_err(|_| Malformed)?, page })
+        Ok(Key { group_id: str::from_utf8(group_id).map_err(|_| Malformed)?, part })
     }
 }
 
@@ -114,6 +163,7 @@ pub(crate) fn encode_head(head: &Head, leader_epoch: LeaderEpoch) -> Vec<u8> {
         time_cursor_offset: head.cursors.time.offset.0,
         obeys_headers: head.obeys_headers,
         leader_epoch: leader_epoch.0,
+        history_from: head.history_from.map(|offset| offset.0),
     };
     stored.encode_to_vec()
 }
@@ -122,8 +172,30 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Result<(Head, LeaderEpoch), Malformed
     let stored = StoredHead::decode(bytes).map_err(|_| Malformed)?;
     let time = DueKey { at: Timestamp(stored.time_cursor_at), offset: Offset(stored.time_cursor_offset) };
     let cursors = Cursors { offset: Offset(stored.offset_cursor), time };
-    let head = Head { floor: Offset(stored.floor), cursors, obeys_headers: stored.obeys_headers };
+    let history_from = stored.history_from.map(Offset);
+    let head = Head { floor: Offset(stored.floor), cursors, obeys_headers: stored.obeys_headers, history_from };
     Ok((head, LeaderEpoch(stored.leader_epoch)))
+}
+
+pub(crate) fn encode_note(note: &Note) -> Vec<u8> {
+    let outcome = OUTCOMES.iter().position(|it| *it == note.outcome).expect("every outcome is listed") as u32;
+    StoredNote { outcome, attempts: note.attempts.into(), text: note.text.clone(), sequence: note.sequence }
+        .encode_to_vec()
+}
+
+pub(crate) fn decode_note(bytes: &[u8]) -> Result<Note, Malformed> {
+    let StoredNote { outcome, attempts, text, sequence } = StoredNote::decode(bytes).map_err(|_| Malformed)?;
+    let outcome = *OUTCOMES.get(outcome as usize).ok_or(Malformed)?;
+    Ok(Note { outcome, attempts: attempts.try_into().map_err(|_| Malformed)?, text, sequence })
+}
+
+pub(crate) fn encode_override(it: &Override) -> Vec<u8> {
+    StoredOverride { is_cancelled: it.is_cancelled, due: it.due.map(|due| due.0) }.encode_to_vec()
+}
+
+pub(crate) fn decode_override(bytes: &[u8]) -> Result<Override, Malformed> {
+    let StoredOverride { is_cancelled, due } = StoredOverride::decode(bytes).map_err(|_| Malformed)?;
+    Ok(Override { is_cancelled, due: due.map(Timestamp) })
 }
 
 /// The value of `page`; `None` if it has no open record. Granted records get a lock of `lock_duration`.
@@ -131,7 +203,7 @@ pub(crate) fn encode_page(open: &OpenSet, page: i64, lock_duration: Duration, no
     let first = Offset(page * PAGE_OFFSETS);
     let runs = open.within(first..first + PAGE_OFFSETS).map(|(offsets, condition)| {
         let (state, owner, until) = match &condition.state {
-            State::Ready | State::Reserved(_) | State::Early { .. } => (READY, "", now.monotonic),
+            State::Blocked | State::Ready | State::Reserved(_) | State::Early { .. } => (READY, "", now.monotonic),
             State::Granted { owner, .. } => (HELD, &**owner, now.monotonic + lock_duration),
             State::Held { owner, until, .. } => (HELD, &**owner, *until),
             State::Paused { until } => (PAUSED, "", *until),
@@ -146,6 +218,9 @@ pub(crate) fn encode_page(open: &OpenSet, page: i64, lock_duration: Duration, no
             owner: owner.to_owned(),
             remaining_ms: wall_time(until, now).0 - now.wall.0,
             due: if let State::Early { due, .. } = condition.state { Some(due.0) } else { None },
+            attempts: condition.retry.attempts.map(u32::from),
+            backoff_ms: condition.retry.backoff_ms,
+            is_backoff_fixed: condition.retry.is_fixed,
         }
     });
     let stored = StoredPage { runs: runs.collect(), written_at: now.wall.0 };
@@ -176,7 +251,9 @@ pub(crate) fn decode_page(open: &mut OpenSet, page: i64, bytes: &[u8], now: Now)
             _ => return Err(Malformed),
         };
         let count = run.delivery_count.try_into().map_err(|_| Malformed)?;
-        open.insert(first + run.start..first + run.end, Condition { count, state });
+        let attempts = run.attempts.map(u16::try_from).transpose().map_err(|_| Malformed)?;
+        let retry = RetryOverride { attempts, backoff_ms: run.backoff_ms, is_fixed: run.is_backoff_fixed };
+        open.insert(first + run.start..first + run.end, Condition { count, state, retry });
     }
     Ok(())
 }

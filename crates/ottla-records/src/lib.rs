@@ -42,7 +42,7 @@ pub use control::{ControlRecordType, EndTxnMarker, InvalidControlRecord, Transac
 pub use excerpt::{Excerpt, Field, decoded_range, excerpts};
 pub use filter::{DecodedBatch, KeyedRecord};
 pub use header::{CRC_COVERED_FROM, HEADER_LEN, Header, Malformed};
-pub use queue_headers::{QueueHeaderFault, QueueHeaders, check_queue_headers, read_queue_headers};
+pub use queue_headers::{QueueHeaderFault, QueueHeaders, check_queue_headers, read_queue_headers, retry_overrides};
 pub use record::{Record, RecordHeader, Records, RecordsError};
 pub use sequence::{NO_SEQUENCE, increment_sequence};
 pub use validate::{

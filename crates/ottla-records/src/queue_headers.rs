@@ -1,7 +1,9 @@
 //! [`read_queue_headers`]: the record headers that queues obey, read in bounded memory. [`check_queue_headers`] is the check of a leader.
 
-use ottla_base::queue_headers::{DELAY_MS, DELIVER_AT, ONLY_GROUP, UNIQUE};
-use ottla_base::{Offset, Timestamp};
+use ottla_base::queue_headers::{
+    ATTEMPTS, ATTEMPTS_MAX, BACKOFF_MS, BACKOFF_TYPE, DELAY_MS, DELIVER_AT, ONLY_GROUP, UNIQUE,
+};
+use ottla_base::{Offset, RetryOverride, Timestamp};
 use thiserror::Error;
 
 use crate::compression::Decoder;
@@ -10,7 +12,10 @@ use crate::{Batch, Compression, Header, RecordError, RecordErrorCause, RecordFau
 use crate::{TimestampType, ValidationError};
 
 /// The keys, in the order of [`RecordReader::values`].
-const KEYS: [&str; 4] = [DELIVER_AT, DELAY_MS, UNIQUE, ONLY_GROUP];
+const KEYS: [&str; 7] = [DELIVER_AT, DELAY_MS, UNIQUE, ONLY_GROUP, ATTEMPTS, BACKOFF_MS, BACKOFF_TYPE];
+
+/// The longest backoff of a job: 30 days.
+const BACKOFF_MS_MAX: u32 = 30 * 24 * 3600 * 1000;
 
 /// The longest value, which is the longest group id.
 const VALUE_BYTES_MAX: usize = i16::MAX as usize;
@@ -34,6 +39,8 @@ pub struct QueueHeaders<'a> {
     pub unique_id: Option<&'a [u8]>,
     /// The value of `ottla-only-group`. A record with one has no due time.
     pub only_group: Option<&'a [u8]>,
+    /// The retry settings.
+    pub retry: RetryOverride,
     /// The first fault of the headers.
     pub fault: Option<QueueHeaderFault>,
 }
@@ -50,6 +57,12 @@ pub enum QueueHeaderFault {
     /// The value of this header is not a number.
     #[error("header {0} needs a whole number of milliseconds as decimal text, such as 5000")]
     NotMillis(&'static str),
+    /// The value of this header is not a number in this range.
+    #[error("header {0} needs a whole number from {1} to {2} as decimal text")]
+    OutOfRange(&'static str, u32, u32),
+    /// The value of `ottla-backoff-type` is unknown.
+    #[error("header {BACKOFF_TYPE} needs the value exponential or fixed")]
+    UnknownBackoffType,
     /// The record has both of these headers.
     #[error("headers {0} and {1} cannot be combined")]
     Conflict(&'static str, &'static str),
@@ -102,11 +115,21 @@ pub fn read_queue_headers(batch: &Batch, visit: impl FnMut(QueueHeaders<'_>)) ->
     }
 }
 
+/// The records of a stored batch that have retry settings, ascending.
+pub fn retry_overrides(batch: &Batch) -> Vec<(Offset, RetryOverride)> {
+    let mut found = Vec::new();
+    // A record that cannot be read fails in its worker, under the group's settings.
+    let _ = read_queue_headers(batch, |headers| {
+        found.extend((headers.retry != RetryOverride::default()).then_some((headers.offset, headers.retry)));
+    });
+    found
+}
+
 struct RecordReader<C> {
     cursor: C,
     key: Vec<u8>,
     /// The current record's headers with the [`KEYS`].
-    values: [Value; 4],
+    values: [Value; KEYS.len()],
 }
 
 #[derive(Default)]
@@ -174,7 +197,9 @@ impl<C: Cursor> RecordReader<C> {
     }
 
     fn interpret(&self, offset: Offset, timestamp: Timestamp, is_transactional: bool) -> QueueHeaders<'_> {
-        let [deliver_at, delay, unique_id, only_group] = [0, 1, 2, 3].map(|at| self.values[at].get(KEYS[at]));
+        let [deliver_at, delay, unique_id, only_group, attempts, backoff, backoff_type] =
+            std::array::from_fn(|at| self.values[at].get(KEYS[at]));
+        let retry = attempts.and_then(|attempts| retry_override(attempts, backoff?, backoff_type?));
         let unique_id = unique_id.and_then(|id| match id {
             Some(_) if is_transactional => Err(QueueHeaderFault::UniqueInTransaction),
             Some(_) if timestamp < Timestamp(0) => Err(QueueHeaderFault::NoTimestamp(UNIQUE)),
@@ -188,7 +213,8 @@ impl<C: Cursor> RecordReader<C> {
             due: due.unwrap_or(None),
             unique_id: unique_id.unwrap_or(None),
             only_group: only_group.unwrap_or(None),
-            fault: due.err().or(unique_id.err()).or(only_group.err()),
+            retry: retry.unwrap_or_default(),
+            fault: due.err().or(unique_id.err()).or(only_group.err()).or(retry.err()),
         }
     }
 }
@@ -220,10 +246,33 @@ fn due_time(
     if has_group {
         return Err(QueueHeaderFault::Conflict(key, ONLY_GROUP));
     }
-    let add_digit =
-        |number: i64, byte: &u8| number.checked_mul(10)?.checked_add(char::from(*byte).to_digit(10)?.into());
-    let millis = text.iter().try_fold(0, add_digit).ok_or(QueueHeaderFault::NotMillis(key))?;
+    let millis = decimal(text).ok_or(QueueHeaderFault::NotMillis(key))?;
     Ok(Some(Timestamp(base.saturating_add(millis))))
+}
+
+fn retry_override(
+    attempts: Option<&[u8]>,
+    backoff: Option<&[u8]>,
+    backoff_type: Option<&[u8]>,
+) -> Result<RetryOverride, QueueHeaderFault> {
+    let within = |key, text: &[u8], min: u32, max: u32| {
+        let number = decimal(text).and_then(|number| u32::try_from(number).ok());
+        number.filter(|number| (min..=max).contains(number)).ok_or(QueueHeaderFault::OutOfRange(key, min, max))
+    };
+    let attempts = attempts.map(|text| within(ATTEMPTS, text, 1, ATTEMPTS_MAX.into())).transpose()?;
+    let backoff_ms = backoff.map(|text| within(BACKOFF_MS, text, 0, BACKOFF_MS_MAX)).transpose()?;
+    let is_fixed = match backoff_type {
+        None | Some(b"exponential") => false,
+        Some(b"fixed") => true,
+        Some(_) => return Err(QueueHeaderFault::UnknownBackoffType),
+    };
+    Ok(RetryOverride { attempts: attempts.map(|attempts| attempts as u16), backoff_ms, is_fixed })
+}
+
+/// The number in `text`, which has nothing but digits.
+fn decimal(text: &[u8]) -> Option<i64> {
+    text.iter()
+        .try_fold(0_i64, |number, byte| number.checked_mul(10)?.checked_add(char::from(*byte).to_digit(10)?.into()))
 }
 
 #[cfg(test)]
@@ -269,8 +318,15 @@ mod tests {
             let mut visits = 0;
             let visit = |headers: QueueHeaders<'_>| {
                 let (due, unique_id) = (Some(Timestamp(1250)), Some(&b"id"[..]));
-                let expected =
-                    QueueHeaders { offset: Offset(1), timestamp: NOW, due, unique_id, only_group: None, fault: None };
+                let expected = QueueHeaders {
+                    offset: Offset(1),
+                    timestamp: NOW,
+                    due,
+                    unique_id,
+                    only_group: None,
+                    retry: RetryOverride::default(),
+                    fault: None,
+                };
                 assert_eq!(headers, expected);
                 visits += 1;
             };
@@ -312,6 +368,22 @@ mod tests {
         check(&[(DELAY_MS, one), (ONLY_GROUP, one)], "headers ottla-delay-ms and ottla-only-group cannot be combined");
         let timeless = batch_of(BatchBuilder::new(Compression::None), Timestamp::NONE, &[(DELAY_MS, one)]);
         assert_eq!(fault(&timeless), "header ottla-delay-ms needs a record with a timestamp");
+    }
+
+    #[test]
+    fn retry_settings_are_read_within_their_limits() {
+        let batch = plain(&[(ATTEMPTS, Some(b"3")), (BACKOFF_MS, Some(b"0")), (BACKOFF_TYPE, Some(b"fixed"))]);
+        let expected = RetryOverride { attempts: Some(3), backoff_ms: Some(0), is_fixed: true };
+        assert_eq!(retry_overrides(&batch), [(Offset(1), expected)]);
+        for (key, value, needs) in [
+            (ATTEMPTS, "0", "a whole number from 1 to 1000 as decimal text"),
+            (ATTEMPTS, "65537", "a whole number from 1 to 1000 as decimal text"),
+            (BACKOFF_MS, "2s", "a whole number from 0 to 2592000000 as decimal text"),
+            (BACKOFF_TYPE, "linear", "the value exponential or fixed"),
+        ] {
+            let batch = plain(&[(key, Some(value.as_bytes()))]);
+            assert_eq!((fault(&batch), retry_overrides(&batch)), (format!("header {key} needs {needs}"), vec![]));
+        }
     }
 
     #[test]

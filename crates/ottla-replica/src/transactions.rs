@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use ottla_base::{BrokerEpoch, BrokerId, LeaderEpoch, ProducerEpoch, ProducerId, Timestamp};
 use ottla_records::{EndTxnMarker, Header, Origin, Rules, TransactionResult, validate};
@@ -198,6 +198,8 @@ pub(crate) enum Admission<'a> {
     InEpoch(LeaderEpoch),
     /// The same, for a stream's batch whose records name their offsets.
     Explicit(LeaderEpoch, ExplicitIds),
+    /// The batch is that of a task in this leader epoch, which sets the flag when it ends.
+    Until(LeaderEpoch, &'a AtomicBool),
     /// The batch is a producer's within a transaction.
     Guarded(&'a TransactionGuard),
     /// The batch is a marker.
@@ -211,6 +213,8 @@ impl Admission<'_> {
         match self {
             Admission::Free => Ok(()),
             Admission::InEpoch(leader_epoch) => check_leader_epoch(leader, Some(leader_epoch)),
+            Admission::Until(_, has_ended) if has_ended.load(Ordering::Acquire) => Err(Error::NotLeader),
+            Admission::Until(leader_epoch, _) => check_leader_epoch(leader, Some(leader_epoch)),
             Admission::Explicit(leader_epoch, ids) => {
                 check_leader_epoch(leader, Some(leader_epoch))?;
                 if ids.base_offset == log.log_end_offset() { Ok(()) } else { Err(Error::LogEndMoved) }
@@ -230,7 +234,7 @@ impl Admission<'_> {
     /// Called when the log has the batch of `header`.
     pub(crate) fn on_appended(self, header: &Header, leader: &mut Leader) {
         match self {
-            Admission::Free => {}
+            Admission::Free | Admission::Until(..) => {}
             Admission::Explicit(_, ids) => leader.append_times.hold(ids.next_time_min),
             Admission::InEpoch(_) | Admission::Guarded(_) => {
                 leader.transactions.beginnings.remove(&(header.producer_id, header.producer_epoch));

@@ -35,7 +35,7 @@ pub struct ShareGroupSettings {
     pub retry_backoff_max: Duration,
     /// `share.retry.backoff.jitter`, from 0 to 1.
     pub retry_jitter: f64,
-    /// `share.delivery.count.limit`.
+    /// `share.delivery.count.limit`, or 1 without `share.retry.enable`.
     pub delivery_count_limit: u16,
     /// `share.partition.max.record.locks`.
     pub record_locks_max: u32,
@@ -51,8 +51,14 @@ pub struct ShareGroupSettings {
     pub allows_renew: bool,
     /// `errors.deadletterqueue.copy.record.enable`.
     pub copies_dead_letters: bool,
-    /// `share.delivery.rate.max`, in records a second; never 0.
+    /// `share.delivery.rate.max`; never 0.
     pub delivery_rate_max: Option<u32>,
+    /// `share.delivery.rate.window.ms`; never 0.
+    pub delivery_rate_window_ms: u32,
+    /// `share.key.order.enable`.
+    pub orders_by_key: bool,
+    /// `share.paused.topics`.
+    pub paused_topics: Vec<String>,
     /// `share.fetch.max.records`; never 0.
     pub fetch_records_max: Option<u32>,
     /// `share.topic.priorities`, highest first.
@@ -83,7 +89,11 @@ impl ShareGroups {
         let session_timeout = millis("share.session.timeout.ms").unwrap_or(self.group_share_session_timeout);
         let interval = millis("share.heartbeat.interval.ms").unwrap_or(self.group_share_heartbeat_interval);
         let jitter = parsed(text("share.retry.backoff.jitter")).filter(|jitter: &f64| (0.0..=1.0).contains(jitter));
-        let priorities = text("share.topic.priorities").unwrap_or_default().split(',').map(str::trim);
+        let topics = |name| {
+            let topics = text(name).unwrap_or_default().split(',').map(str::trim);
+            topics.filter(|topic| !topic.is_empty()).map(str::to_owned).collect()
+        };
+        let attempts = parsed(text("share.delivery.count.limit")).unwrap_or(self.group_share_delivery_count_limit);
         let dead_letter_topic = text("errors.deadletterqueue.topic.name").filter(|name| !name.is_empty());
         ShareGroupSettings {
             session_timeout,
@@ -93,8 +103,7 @@ impl ShareGroups {
             retry_backoff: millis("share.retry.backoff.ms").unwrap_or_default(),
             retry_backoff_max: millis("share.retry.backoff.max.ms").unwrap_or(RETRY_BACKOFF_MAX),
             retry_jitter: jitter.unwrap_or_default(),
-            delivery_count_limit: parsed(text("share.delivery.count.limit"))
-                .unwrap_or(self.group_share_delivery_count_limit),
+            delivery_count_limit: if flag("share.retry.enable").unwrap_or(true) { attempts } else { 1 },
             record_locks_max: limit("share.partition.max.record.locks")
                 .unwrap_or(self.group_share_partition_max_record_locks),
             offset_reset: text("share.auto.offset.reset").and_then(OffsetReset::parse).unwrap_or(OffsetReset::Latest),
@@ -104,8 +113,11 @@ impl ShareGroups {
             allows_renew: flag("share.renew.acknowledge.enable").unwrap_or(true),
             copies_dead_letters: flag("errors.deadletterqueue.copy.record.enable").unwrap_or(true),
             delivery_rate_max: limit("share.delivery.rate.max"),
+            delivery_rate_window_ms: limit("share.delivery.rate.window.ms").unwrap_or(1000),
+            orders_by_key: flag("share.key.order.enable").unwrap_or(false),
+            paused_topics: topics("share.paused.topics"),
             fetch_records_max: limit("share.fetch.max.records"),
-            topic_priorities: priorities.filter(|topic| !topic.is_empty()).map(str::to_owned).collect(),
+            topic_priorities: topics("share.topic.priorities"),
             dead_letter_topic: dead_letter_topic.map(str::to_owned),
         }
     }
@@ -167,7 +179,7 @@ fn is_duration(text: &str) -> bool {
     !text.ends_with(['P', 'p', 'T', 't']) && form.expect("a valid expression").matches(text)
 }
 
-/// Checks a value of `share.topic.priorities`.
+/// Checks a list of topics.
 pub(crate) fn are_topic_names(value: &Value) -> Result<(), String> {
     value.to_string().split(',').filter(|name| !name.is_empty()).try_for_each(is_topic_name)
 }
@@ -205,7 +217,7 @@ mod tests {
     fn a_group_without_configs_has_the_defaults_of_the_table() {
         let ours = GROUP.settings().filter(|setting| !setting.name.starts_with("streams."));
         let defaults: Vec<_> = ours.filter_map(|setting| Some((setting.name, setting.default?))).collect();
-        assert_eq!(defaults.len(), 13);
+        assert_eq!(defaults.len(), 17);
         assert_eq!(set(&defaults).unwrap(), load(None, &[]).unwrap().broker.share_groups.of_group(None));
     }
 
@@ -228,6 +240,9 @@ mod tests {
             ("share.assign.all.partitions", "true"),
             ("share.delivery.strict", "True"),
             ("share.delivery.rate.max", "7"),
+            ("share.delivery.rate.window.ms", "60000"),
+            ("share.key.order.enable", "true"),
+            ("share.paused.topics", "bulk"),
             ("share.fetch.max.records", "1"),
             ("share.topic.priorities", "urgent , bulk"),
             ("errors.deadletterqueue.topic.name", "dlq.mail"),
@@ -249,11 +264,15 @@ mod tests {
             allows_renew: false,
             copies_dead_letters: false,
             delivery_rate_max: Some(7),
+            delivery_rate_window_ms: 60_000,
+            orders_by_key: true,
+            paused_topics: vec!["bulk".to_owned()],
             fetch_records_max: Some(1),
             topic_priorities: vec!["urgent".to_owned(), "bulk".to_owned()],
             dead_letter_topic: Some("dlq.mail".to_owned()),
         };
         assert_eq!(set(&configs), Ok(expected));
+        assert_eq!(set(&[("share.retry.enable", "false")]).unwrap().delivery_count_limit, 1);
     }
 
     #[test]

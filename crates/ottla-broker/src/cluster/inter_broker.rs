@@ -67,7 +67,9 @@ impl InterBroker {
         }
         let endpoint = self.cluster.endpoint_of(to).ok_or("it has no inter-broker listener")?;
         let client_id = wire::text(format_args!("broker-{}-{purpose}", self.cluster.broker_id()));
-        let options = ClientOptions { client_id, ..ClientOptions::default() };
+        // The state of a partition's queues comes in one response, and must load whatever its size.
+        let response_bytes_max = i32::MAX as usize;
+        let options = ClientOptions { client_id, response_bytes_max, ..ClientOptions::default() };
         let connected = Client::connect(&*self.transport, &endpoint, options, timeout, &self.scope).await;
         if connected.is_err() {
             self.idle.lock().remove(&key);

@@ -19,7 +19,7 @@ use ottla_settings::{Alteration, Operation, Owner};
 
 use super::loggers::alter_loggers;
 use super::request::{Mode, Operations, ResourceRequest, Target};
-use super::{ConfigManager, authorize, dead_letters, invalid, tls};
+use super::{ConfigManager, authorize, dead_letters, invalid, queue_settings, tls};
 use crate::audit::settle;
 use crate::error::Failure;
 use crate::validation;
@@ -157,6 +157,7 @@ impl Plan {
         }
         check_way_back(&image, &alteration)?;
         dead_letters::check(&image, &alteration)?;
+        queue_settings::check(&image, &alteration)?;
         if owner == Owner::Topic {
             validation::check_configs(&image, |name| alteration.changes.get(name)?.as_ref())?;
         }

@@ -7,6 +7,7 @@ mod alter;
 mod broker_config;
 mod dead_letters;
 mod loggers;
+mod queue_settings;
 pub mod request;
 mod tls;
 

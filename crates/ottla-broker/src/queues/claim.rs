@@ -8,18 +8,19 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use ottla_base::{Instant, Now, Offset, Timestamp};
+use bytes::BytesMut;
+use ottla_base::{Instant, Now, Offset, RetryOverride, Timestamp};
 use ottla_coordinator::PartitionId;
 use ottla_protocol::ErrorCode;
 use ottla_queue::{Acquired, Cursors, Policy, Queue, Suspicion, Ticket, Want};
-use ottla_records::{Batch, DecodedBatch, Header, batches};
+use ottla_records::{Batch, DecodedBatch, Header, batches, retry_overrides};
 use ottla_replica::OffsetLookup;
 use ottla_settings::OffsetReset;
 use ottla_storage::AbortedTxn;
 
 use super::ShareSession;
 use super::fetch::Delivery;
+use super::keys::read_keys;
 use super::leader::{LeaderQueues, isolation_of};
 use super::measure::follow_log_start;
 use super::read_ahead::{ReadAhead, is_light};
@@ -33,6 +34,9 @@ const CUT_BYTES_MIN: usize = 8 << 10;
 
 /// The most bytes to which a batch is decompressed to cut it down. A larger one is sent whole.
 const CUT_DECODED_BYTES_MAX: usize = 16 << 20;
+
+/// The records that an ordered queue takes in at a time, so that one read finds many keys.
+const ORDERED_INTAKE: u64 = 512;
 
 /// The limits of one claim.
 pub(super) struct ClaimTerms {
@@ -74,6 +78,8 @@ struct Scan {
     end: Offset,
     /// True if a batch was too much work for a read-ahead.
     has_heavy_batch: bool,
+    /// The records with retry settings of their own.
+    retries: Vec<(Offset, RetryOverride)>,
 }
 
 impl Claim {
@@ -126,6 +132,9 @@ impl Claim {
         let ticket = self.ticket;
         let end = self.leader.partition.visible_end(isolation_of(&terms.policy));
         let end = self.read_ahead.as_ref().map_or(end, |read_ahead| read_ahead.end());
+        if self.read_ahead.is_none() {
+            self.prepare_order(end, terms)?;
+        }
         self.reserve(terms.records_max, end, terms, |queue, want, now| queue.reserve(ticket, want, now))?;
         self.suspicion =
             self.reserved.first().and_then(|first| self.with_queue(|queue, _| queue.suspicion(first.start))?);
@@ -139,6 +148,7 @@ impl Claim {
         }
         self.with_queue(|queue, now| {
             scan.void.into_iter().for_each(|offsets| queue.discard(offsets, now));
+            scan.retries.into_iter().for_each(|(offset, retry)| queue.override_retry(ticket, offset, retry));
             for offsets in &self.reserved {
                 queue.grant(ticket, offsets.start..offsets.end.min(scan.end), &self.member_id);
                 queue.revoke(ticket, offsets.start.max(scan.end)..offsets.end, now);
@@ -204,6 +214,24 @@ impl Claim {
         })
     }
 
+    /// Has an ordered queue take in due records, and new ones below `end` if it is short of ready ones. Then reads their
+    /// keys.
+    fn prepare_order(&mut self, end: Offset, terms: &ClaimTerms) -> Result<(), Failure> {
+        let facts = self.with_queue(|queue, now| {
+            queue.is_ordered().then(|| (queue.counts().ready < terms.records_max, queue.may_have_due(now)))
+        });
+        let Some((is_short, may_have_due)) = facts.flatten() else { return Ok(()) };
+        if is_short || may_have_due {
+            let end = if is_short { end } else { Offset::ZERO };
+            self.reserve(terms.records_max.max(ORDERED_INTAKE), end, terms, |queue, want, now| {
+                queue.take_in_blocked(want, now);
+                Vec::new()
+            })?;
+        }
+        self.has_advanced |= read_keys(&self.leader, &self.group_id)?;
+        Ok(())
+    }
+
     /// Adds up to `count` offsets below `end` to the reserved ones. The due index is read without the lock.
     fn reserve(
         &mut self,
@@ -212,9 +240,11 @@ impl Claim {
         terms: &ClaimTerms,
         reserve: impl FnOnce(&mut Queue, Want<'_>, Now) -> Vec<Range<Offset>>,
     ) -> Result<(), Failure> {
-        let wants = self.with_queue(|queue, _| {
+        let wants = self.with_queue(|queue, now| {
             let count = count.min(queue.policy().locks_max);
-            (count, queue.delayed_from().map(|_| queue.cursors()), queue.lookahead_sizes(count as usize))
+            let may_take_in = queue.counts().ready < count || queue.may_have_due(now);
+            let cursors = queue.delayed_from().filter(|_| may_take_in).map(|_| queue.cursors());
+            (count, cursors, queue.lookahead_sizes(count as usize))
         });
         let Some((count @ 1.., cursors, (marks_max, due_max))) = wants else { return Ok(()) };
         let look_ahead = |at: Cursors| self.leader.partition.look_ahead(at.offset, marks_max, at.time, due_max);
@@ -243,7 +273,7 @@ impl Claim {
                 let offsets = batch.header().base_offset..batch.header().next_offset();
                 if is_void(batch.header(), &aborted) {
                     scan.void.push(scan.end..offsets.end);
-                } else if self.add(&batch, terms)? {
+                } else if self.add(&batch, terms, scan)? {
                     scan.void.extend(Some(scan.end..offsets.start).filter(|gap| !gap.is_empty()));
                 } else {
                     return Ok(());
@@ -274,7 +304,7 @@ impl Claim {
     }
 
     /// Adds `batch` to the response if it has reserved records. Returns false if it does not fit.
-    fn add(&mut self, batch: &Batch, terms: &ClaimTerms) -> Result<bool, Failure> {
+    fn add(&mut self, batch: &Batch, terms: &ClaimTerms, scan: &mut Scan) -> Result<bool, Failure> {
         let ticket = self.ticket;
         let offsets = batch.header().base_offset..batch.header().next_offset();
         let last_end = self.reserved.last().map_or(Offset::ZERO, |last| last.end);
@@ -290,23 +320,34 @@ impl Claim {
         }
         let is_worth_cutting =
             batch.size_in_bytes() >= CUT_BYTES_MIN && count * 4 <= batch.header().record_count.into();
-        let bytes = is_worth_cutting.then(|| self.cut_down(batch)).flatten().unwrap_or_else(|| batch.bytes());
+        let cut = is_worth_cutting.then(|| self.cut_down(batch)).flatten();
+        let batch = cut.as_ref().unwrap_or(batch);
+        let bytes = batch.bytes();
         if self.batches.len() + bytes.len() > terms.bytes_max && (terms.has_others || !self.batches.is_empty()) {
             return Ok(false);
         }
         self.batches.extend_from_slice(&bytes);
         self.record_count += count.cast_unsigned();
+        let is_reserved = |(offset, _): &(Offset, RetryOverride)| self.is_reserved(*offset);
+        match &self.read_ahead {
+            _ if !terms.policy.obeys_headers => (),
+            Some(read_ahead) => scan.retries.extend(read_ahead.retries_of(batch).iter().copied().filter(is_reserved)),
+            None => scan.retries.extend(retry_overrides(batch).into_iter().filter(is_reserved)),
+        }
         Ok(true)
     }
 
     /// `batch` with the reserved records only; `None` if it cannot be decoded here, or has none of them.
-    fn cut_down(&self, batch: &Batch) -> Option<Bytes> {
+    fn cut_down(&self, batch: &Batch) -> Option<Batch> {
         let decoded = DecodedBatch::new(batch, CUT_DECODED_BYTES_MAX).ok()?;
-        let is_reserved = |offset| self.reserved_within(offset..offset + 1).next().is_some();
         let is_kept: Vec<_> =
-            decoded.records().map(|record| Some(is_reserved(record.ok()?.offset))).collect::<Option<_>>()?;
+            decoded.records().map(|record| Some(self.is_reserved(record.ok()?.offset))).collect::<Option<_>>()?;
         let cut = decoded.filtered(&is_kept, batch.header().delete_horizon()).ok()?;
-        (cut.header().record_count > 0).then(|| cut.bytes())
+        (cut.header().record_count > 0).then_some(cut)
+    }
+
+    fn is_reserved(&self, offset: Offset) -> bool {
+        self.reserved_within(offset..offset + 1).next().is_some()
     }
 
     fn reserved_within(&self, offsets: Range<Offset>) -> impl Iterator<Item = Range<Offset>> + use<'_> {

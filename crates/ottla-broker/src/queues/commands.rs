@@ -7,11 +7,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_base::{DueKey, Lane, Mark, Offset, Timestamp};
-use ottla_metadata::{AclOperation, Image};
+use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use ottla_protocol::queue::{self, COMMANDS_MAX, QueueAction, QueueCommand, QueueReply, QueueResult, RECORDS_MAX};
+use ottla_protocol::schedule::ScheduleAction;
 use ottla_queue::{PartitionQueues, Queue};
 use ottla_records::batches;
 use ottla_replica::{Isolation, OffsetLookup, Partition};
@@ -19,12 +20,15 @@ use ottla_security::acl::{Resource, Rights};
 
 use super::leader::LeaderQueues;
 use super::measure::measure;
-use super::{Queues, check_group, check_topic, open, policy_of, settings_of, wait_max};
+use super::{Queues, check_group, check_topic, jobs, open, policy_of, schedules, settings_of, wait_max};
 use crate::ClusterView;
 use crate::cluster::inter_broker::INTERNAL_CALL_VERSION;
 use crate::cluster::links::BatchedRequest;
 use crate::error::Failure;
 use crate::topics::internal::QUEUE_STATE;
+
+/// The most lists of schedules in a request, each of which may be large.
+const SCHEDULE_LISTS_MAX: usize = 16;
 
 /// Sends each of `commands` to the leader of its partition, once.
 pub(crate) fn run_commands(
@@ -36,21 +40,57 @@ pub(crate) fn run_commands(
 
 /// Serves the encoded commands of a client with `rights`, or of another broker if there are none.
 pub async fn serve_commands(host: Arc<Queues>, rights: Option<Rights>, body: Bytes) -> Result<Bytes, ErrorCode> {
-    let commands =
-        queue::decode_commands(&body).filter(|it| it.len() <= COMMANDS_MAX).ok_or(ErrorCode::InvalidRequest)?;
+    let commands = queue::decode_commands(&body).and_then(bounded).ok_or(ErrorCode::InvalidRequest)?;
     drop(body);
-    let listings = commands.iter().filter(|command| matches!(command.action, QueueAction::ListOpen { .. })).count();
-    let serve = async |mut command: QueueCommand| {
-        if let QueueAction::ListOpen { count, .. } = &mut command.action {
-            *count = (*count).min(RECORDS_MAX / listings);
-        }
+    let serve = async |command: QueueCommand| {
+        let id = (command.topic_id, command.partition);
         rights.iter().try_for_each(|rights| authorize(&host.cluster.image(), rights, &command))?;
-        run(&host, command).await
+        let mut reply = run(&host, command).await?;
+        if let Some(rights) = &rights {
+            redact(&mut reply, || check_topic(&host.cluster.image(), rights, AclOperation::Read, id).is_ok());
+        }
+        Ok::<_, Failure>(reply)
     };
     let results = join_all(commands.into_iter().map(serve)).await;
     Ok(queue::encode_results(
         &results.into_iter().map(|result| result.map_err(|it| it.code.code())).collect::<Vec<_>>(),
     ))
+}
+
+/// Removes the data of jobs from `reply`, unless the client `may_read` their topic. Reasons and results may quote it.
+fn redact(reply: &mut QueueReply, may_read: impl Fn() -> bool) {
+    match reply {
+        QueueReply::Job(job) if (job.reason.is_some() || job.result.is_some()) && !may_read() => {
+            job.reason = None;
+            job.result = None;
+        }
+        QueueReply::Schedules(schedules) if !may_read() => {
+            for status in schedules {
+                status.schedule.value.clear();
+                status.schedule.headers.clear();
+            }
+        }
+        _ => (),
+    }
+}
+
+/// Gives the lists of jobs among `commands` equal shares of a response; `None` if there are too many commands.
+fn bounded(mut commands: Vec<QueueCommand>) -> Option<Vec<QueueCommand>> {
+    let lists_schedules = |it: &&QueueCommand| matches!(it.action, QueueAction::Schedules(ScheduleAction::List { .. }));
+    if commands.len() > COMMANDS_MAX || commands.iter().filter(lists_schedules).count() > SCHEDULE_LISTS_MAX {
+        return None;
+    }
+    let counts = Vec::from_iter(commands.iter_mut().filter_map(|command| match &mut command.action {
+        QueueAction::ListOpen { count, .. }
+        | QueueAction::ListWaiting { count, .. }
+        | QueueAction::ListDelayed { count, .. } => Some(count),
+        _ => None,
+    }));
+    let share = RECORDS_MAX / counts.len().max(1);
+    for count in counts {
+        *count = (*count).min(share);
+    }
+    Some(commands)
 }
 
 async fn route(host: Arc<Queues>, command: QueueCommand) -> QueueResult {
@@ -69,23 +109,41 @@ async fn route(host: Arc<Queues>, command: QueueCommand) -> QueueResult {
 }
 
 fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(), Failure> {
-    let operation = match command.action {
-        QueueAction::Describe | QueueAction::ListOpen { .. } => AclOperation::Describe,
-        QueueAction::Reopen(_) | QueueAction::RetryNow | QueueAction::Purge => AclOperation::Read,
-        QueueAction::CheckDuplicate(_) => {
-            return check_topic(image, rights, AclOperation::Write, (command.topic_id, command.partition));
-        }
+    use AclOperation::{Describe, Read, Write};
+    let id = (command.topic_id, command.partition);
+    let (on_group, on_topic) = match command.action {
+        QueueAction::Describe
+        | QueueAction::DescribeJob(_)
+        | QueueAction::ListOpen { .. }
+        | QueueAction::ListWaiting { .. }
+        | QueueAction::ListDelayed { .. } => (Describe, Describe),
+        QueueAction::Reopen(_)
+        | QueueAction::RetryNow
+        | QueueAction::Purge
+        | QueueAction::Cancel(_)
+        | QueueAction::Promote(_) => (Read, Read),
+        QueueAction::Schedules(ScheduleAction::List { .. }) => (Describe, Read),
+        QueueAction::Schedules(ScheduleAction::Set(_) | ScheduleAction::Delete(_)) => (Read, Write),
+        QueueAction::CheckDuplicate(_) => return check_topic(image, rights, Write, id),
         QueueAction::Create(_) | QueueAction::Reset(_) | QueueAction::Delete => {
             return Err(ErrorCode::ClusterAuthorizationFailed.into());
         }
     };
-    rights.check(operation, Resource::group(&command.group_id))?;
-    check_topic(image, rights, operation, (command.topic_id, command.partition))
+    rights.check(on_group, Resource::group(&command.group_id))?;
+    check_topic(image, rights, on_topic, id)
+}
+
+/// Returns true if `action` stores what older nodes cannot load.
+fn needs_queue_feature(action: &QueueAction) -> bool {
+    matches!(action, QueueAction::Cancel(_) | QueueAction::Promote(_) | QueueAction::Schedules(ScheduleAction::Set(_)))
 }
 
 async fn run(host: &Arc<Queues>, command: QueueCommand) -> Result<QueueReply, Failure> {
     let QueueCommand { group_id, topic_id, partition, action } = command;
     check_group(&host.cluster.image(), &group_id)?;
+    if needs_queue_feature(&action) && host.cluster.image().feature_level(QUEUE_FEATURE) == 0 {
+        return Err(ErrorCode::UnsupportedVersion.into());
+    }
     let partition = host.partitions.get_by_id(topic_id, partition)?;
     partition.leader_epoch()?;
     let creates = matches!(action, QueueAction::Create(_) | QueueAction::Reset(_));
@@ -104,11 +162,13 @@ async fn run(host: &Arc<Queues>, command: QueueCommand) -> Result<QueueReply, Fa
 
 /// Blocks.
 fn apply(host: &Queues, leader: &LeaderQueues, group_id: &str, action: QueueAction) -> Result<QueueReply, Failure> {
+    // An idle queue may not have its latest settings yet.
+    let policy = policy_of(host, &settings_of(host, group_id), &leader.partition);
+    leader.with_queue(group_id, |queue, _| queue.set_policy(policy));
     let change =
         |work: &dyn Fn(&mut Queue)| leader.with_queue(group_id, |queue, _| work(queue)).map(|()| QueueReply::Done);
     let reset = |start: Offset, is_forced: bool| {
         let start = start.max(leader.partition.log().log_start_offset());
-        let policy = policy_of(host, &settings_of(host, group_id), &leader.partition);
         leader.rewind(group_id, start, |queues: &mut PartitionQueues, now| {
             if is_forced || queues.get_mut(group_id).is_none() {
                 queues.reset(group_id, start, policy, now);
@@ -118,8 +178,15 @@ fn apply(host: &Queues, leader: &LeaderQueues, group_id: &str, action: QueueActi
     };
     let reply = match action {
         QueueAction::Describe => measure(leader, group_id)?.map(|it| QueueReply::Status(Box::new(it.status))),
-        QueueAction::ListOpen { from, count } => leader
-            .with_queue(group_id, |queue, now| QueueReply::Open(queue.open_records(from, now).take(count).collect())),
+        QueueAction::ListOpen { from, count } => leader.with_queue(group_id, |queue, now| {
+            QueueReply::Open(queue.open_records(from..Offset::MAX, now).take(count).collect())
+        }),
+        QueueAction::ListWaiting { from, count } => jobs::list_waiting(leader, group_id, from, count)?,
+        QueueAction::ListDelayed { from, count } => jobs::list_delayed(leader, group_id, from, count)?,
+        QueueAction::DescribeJob(offset) => jobs::change(leader, group_id, offset, |_, _, _, _| Ok(()))?,
+        QueueAction::Cancel(offset) => jobs::change(leader, group_id, offset, Queue::cancel)?,
+        QueueAction::Promote(offset) => jobs::change(leader, group_id, offset, Queue::promote)?,
+        QueueAction::Schedules(action) => Some(schedules::apply(leader, group_id, action)?),
         QueueAction::Reopen(offsets) => reopen(leader, group_id, offsets)?,
         QueueAction::RetryNow => change(&Queue::retry_now),
         QueueAction::Purge => {
@@ -134,6 +201,7 @@ fn apply(host: &Queues, leader: &LeaderQueues, group_id: &str, action: QueueActi
         QueueAction::Reset(start) => reset(start, true)?,
         QueueAction::Delete => leader.rewind(group_id, Offset::MAX, |queues, _| {
             queues.delete(group_id);
+            queues.schedules.delete_group(group_id);
             Ok(Some(QueueReply::Done))
         })?,
     };
@@ -169,7 +237,7 @@ fn reopen(leader: &LeaderQueues, group_id: &str, offsets: Vec<Offset>) -> Result
 }
 
 /// Returns false if retention or compaction has removed the record at `offset`, which is below the high watermark.
-fn has_record(partition: &Partition, offset: Offset) -> Result<bool, Failure> {
+pub(super) fn has_record(partition: &Partition, offset: Offset) -> Result<bool, Failure> {
     let is_in_log = offset >= partition.log().log_start_offset();
     if !is_in_log || partition.config().log.compaction.is_none() {
         return Ok(is_in_log);
@@ -181,7 +249,7 @@ fn has_record(partition: &Partition, offset: Offset) -> Result<bool, Failure> {
 
 /// The mark of the record at `offset`, if it has one. Errors: OFFSET_NOT_AVAILABLE while the due index has not reached
 /// it.
-fn mark_of(partition: &Partition, offset: Offset) -> Result<Option<Mark>, Failure> {
+pub(super) fn mark_of(partition: &Partition, offset: Offset) -> Result<Option<Mark>, Failure> {
     let ahead = partition.look_ahead(offset, 1, DueKey::last_due_at(Timestamp(i64::MAX)), 0)?;
     match ahead.marks.first() {
         _ if ahead.index_end <= offset => Err(ErrorCode::OffsetNotAvailable.into()),
@@ -191,7 +259,7 @@ fn mark_of(partition: &Partition, offset: Offset) -> Result<Option<Mark>, Failur
 }
 
 /// The high watermark, once a new leader knows it.
-fn end_offset(leader: &LeaderQueues) -> Result<Offset, Failure> {
+pub(super) fn end_offset(leader: &LeaderQueues) -> Result<Offset, Failure> {
     let found =
         leader.partition.find_offset(OffsetLookup::Latest, Isolation::ReadUncommitted, Some(leader.leader_epoch))?;
     Ok(found.ok_or(ErrorCode::OffsetNotAvailable)?.offset)

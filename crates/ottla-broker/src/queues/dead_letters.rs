@@ -190,13 +190,16 @@ fn compose(
                 );
             }
             handled.push((wanted.offset, record.is_some()));
+            if letters.size_in_bytes() >= BATCH_BYTES {
+                break;
+            }
         }
         rest = later;
     }
     Ok(Composed { batch: (letters.record_count() > 0).then(|| letters.build()), handled })
 }
 
-/// Kafka's headers of a letter, and the id of its source topic. The messages are Kafka's too.
+/// Kafka's headers of a letter with Kafka's messages, the id of its source topic, and the last reason.
 fn source_headers(leader: &LeaderQueues, group_id: &str, pending: &DlqPending) -> Vec<(String, String)> {
     let source = leader.partition.topic_partition();
     let message = match pending.cause {
@@ -212,7 +215,8 @@ fn source_headers(leader: &LeaderQueues, group_id: &str, pending: &DlqPending) -
         ("message", message.to_owned()),
         ("topic.id", leader.partition.topic_id().0.to_string()),
     ];
-    headers.into_iter().map(|(name, value)| (format!("{HEADER_PREFIX}{name}"), value)).collect()
+    let reason = leader.with_queue(group_id, |queue, _| Some(("reason", queue.reason(pending.offset)?.to_owned())));
+    headers.into_iter().chain(reason.flatten()).map(|(name, value)| (format!("{HEADER_PREFIX}{name}"), value)).collect()
 }
 
 fn append_letter(letters: &mut BatchBuilder, source: &[(String, String)], record: Option<&Record>, now: Timestamp) {

@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::leader::LeaderQueues;
-use super::{Queues, dead_letters, policy_of, settings_of, status};
+use super::{Queues, dead_letters, policy_of, schedules, settings_of, status};
 use crate::state_store::{StateLease, StoredState, leadership_ends};
 
 /// The pause after a load of state that this version cannot read.
@@ -46,6 +46,7 @@ async fn run(host: Arc<Queues>, leader: Arc<LeaderQueues>) {
             () = write_changes(&leader, lease) => (),
             () = keep_alarms(&leader) => (),
             () = dead_letters::write_dead_letters(&host, &leader) => (),
+            () = schedules::run_schedules(&host, &leader) => (),
             () = status::publish_statuses(&host, &leader) => (),
         }
     };

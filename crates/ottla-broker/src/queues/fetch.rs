@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 
 use super::claim::{Claim, ClaimTerms};
 use super::leader::{Turn, Waiter, Write};
-use super::{Acknowledged, Queues, ShareSession, check_topic, find, policy_of, wait_max};
+use super::{Acknowledged, Queues, ShareSession, check_topic, find, policy_of, settings_of, wait_max};
 use crate::error::Failure;
 
 /// The most bytes of records in a response, unless its first batch is larger. They are copies, unlike those of a Fetch.
@@ -87,8 +87,7 @@ pub async fn fetch(
                 if terms.added.contains(&id) && !terms.is_outsider {
                     leader.move_task_here();
                 }
-                let policy = policy_of(host, &terms.settings, &leader.partition);
-                waiters.push(Waiter::new(leader, session.group_id.clone(), notify.clone(), policy));
+                waiters.push(Waiter::new(leader, session.group_id.clone(), notify.clone()));
             }
             Err(failure) => fetched.failures.push((id, failure)),
         }
@@ -170,8 +169,11 @@ impl Fetched {
         waiters: &mut [Waiter],
     ) -> bool {
         let mut had_turn = false;
+        // The group may have been paused since the fetch arrived.
+        let settings = settings_of(host, &session.group_id);
         for waiter in waiters {
-            let turn = match waiter.try_turn(!terms.wait_max.is_zero()) {
+            let policy = policy_of(host, &settings, &waiter.leader.partition);
+            let turn = match waiter.try_turn(policy, !terms.wait_max.is_zero()) {
                 Ok(Some(turn)) => turn,
                 Ok(None) => continue,
                 Err(code) => {

@@ -2,7 +2,7 @@
 
 use ottla_base::{Delayed, DueKey, Offset, Timestamp};
 use ottla_protocol::queue::QueueStatus;
-use ottla_queue::{Cursors, Queue};
+use ottla_queue::{Corrections, Cursors, Queue};
 use ottla_replica::Partition;
 
 use super::leader::{LeaderQueues, Rewinds, isolation_of};
@@ -15,6 +15,8 @@ pub(super) struct Measurement {
     pub(super) status: QueueStatus,
     /// `None` if the queue has no delays, or if something has disturbed the counting.
     pub(super) skipped: Option<SkippedCount>,
+    /// The records for which the queue takes memory.
+    pub(super) tracked_jobs: u64,
 }
 
 /// A queue at one moment, so that the disk is read without its lock.
@@ -23,9 +25,11 @@ struct Snapshot {
     status: QueueStatus,
     cursors: Cursors,
     delayed_from: Option<Offset>,
-    first_ready: Option<Offset>,
+    first_waiting: Option<Offset>,
     skipped_balance: i64,
     is_read_committed: bool,
+    corrections: Corrections,
+    tracked_jobs: u64,
 }
 
 /// The delayed records that a queue has skipped and not come back to. Only the due index knows them, and it forgets
@@ -73,7 +77,7 @@ pub(super) fn measure(leader: &LeaderQueues, group_id: &str) -> Result<Option<Me
     let log_start_offset = partition.log().log_start_offset();
     follow_log_start(leader, group_id);
     let now = leader.now().wall;
-    let Some(mut queue) = leader.with_queue(group_id, |queue, _| snapshot(leader, queue)) else { return Ok(None) };
+    let Some(mut queue) = leader.with_queue(group_id, |queue, _| snapshot(leader, queue, now)) else { return Ok(None) };
     let mut skipped = None;
     if let Some(floor) = queue.delayed_from
         && let Some(count) = count_delayed(partition, &mut queue.status, queue.cursors, floor, now)?
@@ -83,11 +87,13 @@ pub(super) fn measure(leader: &LeaderQueues, group_id: &str) -> Result<Option<Me
         let beyond_balance = count.cast_signed() - queue.skipped_balance;
         skipped = Some(SkippedCount { beyond_balance, floor, rewinds, log_start_offset });
     }
+    queue.status.waiting = queue.status.waiting.saturating_add_signed(queue.corrections.waiting);
+    queue.status.delayed = queue.status.delayed.saturating_add_signed(queue.corrections.delayed);
     queue.status.oldest_waiting = oldest_waiting(partition, &queue, now)?;
-    Ok(Some(Measurement { status: queue.status, skipped }))
+    Ok(Some(Measurement { status: queue.status, skipped, tracked_jobs: queue.tracked_jobs }))
 }
 
-fn snapshot(leader: &LeaderQueues, queue: &Queue) -> Snapshot {
+fn snapshot(leader: &LeaderQueues, queue: &Queue, now: Timestamp) -> Snapshot {
     let counts = queue.counts();
     let unread = leader.partition.visible_end(isolation_of(queue.policy())) - queue.cursors().offset;
     Snapshot {
@@ -95,7 +101,7 @@ fn snapshot(leader: &LeaderQueues, queue: &Queue) -> Snapshot {
             start_offset: queue.start_offset(),
             leader_epoch: leader.leader_epoch.0,
             end_offset: leader.partition.high_watermark(),
-            waiting: counts.ready + unread.max(0).cast_unsigned(),
+            waiting: counts.blocked + counts.ready + unread.max(0).cast_unsigned(),
             active: counts.locked,
             retrying: counts.paused,
             dying: counts.dlq_pending,
@@ -104,13 +110,15 @@ fn snapshot(leader: &LeaderQueues, queue: &Queue) -> Snapshot {
         },
         cursors: queue.cursors(),
         delayed_from: queue.delayed_from(),
-        first_ready: queue.first_ready(),
+        first_waiting: queue.open_waiting(Offset::ZERO).next(),
         skipped_balance: queue.skipped_balance(),
         is_read_committed: queue.policy().is_read_committed,
+        corrections: queue.corrections(now),
+        tracked_jobs: queue.tracked_jobs(),
     }
 }
 
-/// The earliest time among the first retry, the first unread record without a delay, and the first due record.
+/// The earliest time among the first open record that waits, the first unread record without a delay, and the first due record.
 fn oldest_waiting(partition: &Partition, queue: &Snapshot, now: Timestamp) -> Result<Option<Timestamp>, Failure> {
     let mut first_unread = queue.cursors.offset;
     let mut first_due = None;
@@ -126,7 +134,7 @@ fn oldest_waiting(partition: &Partition, queue: &Snapshot, now: Timestamp) -> Re
     }
     let log = partition.log();
     let mut times = Vec::from_iter(first_due);
-    for offset in queue.first_ready.into_iter().chain([first_unread]) {
+    for offset in queue.first_waiting.into_iter().chain([first_unread]) {
         let offsets = offset..queue.status.end_offset;
         let record = if queue.is_read_committed { log.locate_committed(offsets)? } else { log.locate(offsets)? };
         times.extend(record.map(|record| record.timestamp));

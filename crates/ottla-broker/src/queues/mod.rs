@@ -7,8 +7,9 @@
 //! - `driver.rs`: their task, which loads and writes them and keeps their deadlines.
 //! - `sessions.rs`: share sessions. `acknowledge.rs`: applies a request's acknowledgements.
 //! - `fetch.rs`: the long poll of ShareFetch. `claim.rs`: reserves and reads records for it, if possible from
-//!   `read_ahead.rs`.
+//!   `read_ahead.rs`. `keys.rs`: reads the keys of an ordered queue.
 //! - `dead_letters.rs`: writes dead letters. `commands.rs`: the commands of operators.
+//! - `jobs.rs`: those on single jobs. `schedules`: adds the jobs of schedules.
 //! - `measure.rs`: counts the records of a queue. `status.rs`: publishes the counts, and holds retention back.
 
 mod acknowledge;
@@ -17,9 +18,12 @@ mod commands;
 mod dead_letters;
 mod driver;
 mod fetch;
+mod jobs;
+mod keys;
 mod leader;
 mod measure;
 mod read_ahead;
+mod schedules;
 mod sessions;
 mod status;
 
@@ -30,7 +34,7 @@ use std::time::Duration;
 
 use ottla_base::{Clock, Lane, TopicPartition, Workers};
 use ottla_coordinator::PartitionId;
-use ottla_metadata::{AclOperation, Image, SHARE_FEATURE};
+use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE, SHARE_FEATURE};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{QueueCommand, QueueStatus};
@@ -67,6 +71,11 @@ const GROUP_ID_BYTES_MAX: usize = 512;
 /// succeed.
 const NODE_OPEN_RECORDS_MAX: u64 = 2_000_000;
 
+/// The memory for the histories of a node's queues, which share it equally, and the limits of one queue's share.
+const NODE_HISTORY_BYTES_MAX: u64 = 256 << 20;
+const HISTORY_BYTES_MIN: u64 = 64 << 10;
+const HISTORY_BYTES_MAX: u64 = 16 << 20;
+
 /// The least time between two searches for partitions that are loaded without a request.
 const SEARCH_PAUSE: Duration = Duration::from_millis(500);
 
@@ -82,8 +91,11 @@ pub struct Queues {
     clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
     leaders: Mutex<BTreeMap<PartitionId, Arc<LeaderQueues>>>,
-    /// The open records in the published statuses of all queues.
+    /// The queues that have published statuses, and the records for which they take memory.
+    queue_count: AtomicU64,
     open_records: AtomicU64,
+    /// Those of ordered queues count apart, because a backlog is enough to fill them, and must not slow down others.
+    ordered_records: AtomicU64,
     /// The queues of a partition have ended although this broker still leads it.
     was_fenced: Notify,
     read_ahead_permits: Arc<Semaphore>,
@@ -110,7 +122,9 @@ impl Queues {
             store,
             appender,
             leaders: Mutex::default(),
+            queue_count: AtomicU64::new(0),
             open_records: AtomicU64::new(0),
+            ordered_records: AtomicU64::new(0),
             was_fenced: Notify::new(),
             read_ahead_permits: Arc::new(Semaphore::new(READ_AHEADS_MAX)),
             sessions: ShareSessions::default(),
@@ -224,11 +238,15 @@ fn open(host: &Arc<Queues>, partition: &Arc<Partition>) -> Result<Arc<LeaderQueu
 
 /// The policy of a group with these `settings` in `partition`.
 fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition) -> Policy {
-    let partitions =
-        || host.cluster.image().topics.by_id(partition.topic_id()).map_or(1, |topic| topic.partitions.len());
+    let image = host.cluster.image();
+    let topic = partition.topic_partition().topic.as_str();
+    let history_bytes = NODE_HISTORY_BYTES_MAX / host.queue_count.load(Ordering::Relaxed).max(1);
+    let history_bytes = history_bytes.clamp(HISTORY_BYTES_MIN, HISTORY_BYTES_MAX) as usize;
+    let partitions = || image.topics.by_id(partition.topic_id()).map_or(1, |topic| topic.partitions.len());
     let locks_max = settings.record_locks_max.into();
     let open_max = host.config.at_startup().share_groups.queue_max_open_records;
-    let is_node_full = host.open_records.load(Ordering::Relaxed) >= NODE_OPEN_RECORDS_MAX;
+    let of_node = if settings.orders_by_key { &host.ordered_records } else { &host.open_records };
+    let is_node_full = of_node.load(Ordering::Relaxed) >= NODE_OPEN_RECORDS_MAX;
     Policy {
         lock_duration: settings.lock_duration,
         delivery_count_limit: settings.delivery_count_limit,
@@ -237,8 +255,9 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
         backoff: settings.retry_backoff,
         backoff_max: settings.retry_backoff_max,
         jitter: settings.retry_jitter,
-        rate_max: settings.delivery_rate_max.map(|per_second| RateLimit {
-            per_second,
+        rate_max: settings.delivery_rate_max.map(|count| RateLimit {
+            count,
+            window_ms: settings.delivery_rate_window_ms,
             partition: partition.topic_partition().partition.0.cast_unsigned(),
             partition_count: partitions() as u32,
         }),
@@ -247,5 +266,8 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
         is_read_committed: settings.is_read_committed,
         has_dead_letters: settings.dead_letter_topic.is_some(),
         obeys_headers: partition.config().queue.obeys_headers,
+        is_paused: settings.paused_topics.iter().any(|paused| paused == topic),
+        orders_by_key: settings.orders_by_key,
+        history_bytes_max: if image.feature_level(QUEUE_FEATURE) > 0 { history_bytes } else { 0 },
     }
 }

@@ -4,9 +4,9 @@
 
 use std::ops::Range;
 
-use ottla_base::{Lookahead, Now, Offset};
+use ottla_base::{Lookahead, Now, Offset, RetryOverride};
 use ottla_queue::{Cursors, Queue};
-use ottla_records::{Batch, Compression, batches};
+use ottla_records::{Batch, Compression, batches, retry_overrides};
 use ottla_replica::Isolation;
 use ottla_storage::AbortedTxn;
 use tokio::sync::OwnedSemaphorePermit;
@@ -23,10 +23,13 @@ const BATCH_BYTES_MAX: usize = 16 << 10;
 /// The most marks of the due index in one.
 const MARKS_MAX: usize = 256;
 
+/// The most records in one that have retry settings of their own.
+const RETRIES_MAX: usize = 4096;
+
 /// The number of claims of the last one's size that a backlog must have to be read ahead.
 const CLAIMS_MIN: i64 = 4;
 
-/// Consecutive batches from a queue's offset cursor on, and the entries of the due index for them.
+/// Consecutive batches from a queue's next record on, and the entries of the due index for them.
 pub(super) struct ReadAhead {
     isolation: Isolation,
     /// The batches have all records with these offsets.
@@ -34,6 +37,8 @@ pub(super) struct ReadAhead {
     batches: Vec<Batch>,
     pub(super) aborted: Vec<AbortedTxn>,
     pub(super) index: Option<(Cursors, Lookahead)>,
+    /// They are read here, because a connection's thread must not decompress a batch.
+    retries: Vec<(Offset, RetryOverride)>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -54,21 +59,33 @@ impl ReadAhead {
         is_wanted: impl Fn(&Batch) -> bool,
     ) -> Option<ReadAhead> {
         let facts = leader.with_queue(group_id, |queue, now| {
-            takes_new_records(queue, now).then(|| (queue.cursors(), isolation_of(queue.policy()), queue.delayed_from()))
+            Some((next_offset(queue, records, now)?, queue.cursors(), *queue.policy(), needs_index(queue)))
         });
-        let (cursors, isolation, delayed_from) = facts.flatten()?;
+        let (from, cursors, policy, needs_index) = facts.flatten()?;
+        let isolation = isolation_of(&policy);
         let mut end = leader.partition.visible_end(isolation);
-        if end - cursors.offset < records.cast_signed() * CLAIMS_MIN || bytes > BYTES_MAX / CLAIMS_MIN as usize {
+        if end - from < records.cast_signed() * CLAIMS_MIN || bytes > BYTES_MAX / CLAIMS_MIN as usize {
             return None;
         }
         let _permit = leader.read_ahead_permits.clone().try_acquire_owned().ok()?;
-        let look_ahead = |_| leader.partition.look_ahead(cursors.offset, MARKS_MAX, cursors.time, 1);
-        let lookahead = delayed_from.map(look_ahead).transpose().ok()?;
+        let look_ahead = || leader.partition.look_ahead(from, MARKS_MAX, cursors.time, 1);
+        let lookahead = needs_index.then(look_ahead).transpose().ok()?;
         end = lookahead.as_ref().map_or(end, |lookahead| end.min(lookahead.marks_end));
-        let (bytes, aborted) = leader.partition.read_batches(cursors.offset..end, BYTES_MAX, isolation).ok()?;
+        let (bytes, aborted) = leader.partition.read_batches(from..end, BYTES_MAX, isolation).ok()?;
         let batches: Vec<_> = batches(bytes).map_while(Result::ok).take_while(is_wanted).collect();
-        let offsets = cursors.offset..end.min(batches.last()?.header().next_offset());
-        Some(ReadAhead { isolation, offsets, batches, aborted, index: lookahead.map(|it| (cursors, it)), _permit })
+        let offsets = from..end.min(batches.last()?.header().next_offset());
+        let with_headers = batches.iter().filter(|_| policy.obeys_headers);
+        let retries: Vec<_> = with_headers.flat_map(retry_overrides).take(RETRIES_MAX + 1).collect();
+        let index = lookahead.map(|it| (cursors, it));
+        (retries.len() <= RETRIES_MAX).then_some(ReadAhead {
+            isolation,
+            offsets,
+            batches,
+            aborted,
+            index,
+            retries,
+            _permit,
+        })
     }
 
     /// The end of the offsets that were read.
@@ -78,10 +95,15 @@ impl ReadAhead {
 
     /// Returns true if the next `count` records of `queue` are the next ones of these batches.
     pub(super) fn covers(&self, queue: &Queue, count: u64, now: Now) -> bool {
-        let from = queue.cursors().offset;
-        takes_new_records(queue, now)
-            && (self.isolation, self.index.is_some()) == (isolation_of(queue.policy()), queue.delayed_from().is_some())
-            && (self.offsets.contains(&from) && count <= (self.offsets.end - from).cast_unsigned())
+        let has_all = |from| self.offsets.contains(&from) && count <= (self.offsets.end - from).cast_unsigned();
+        next_offset(queue, count, now).is_some_and(has_all)
+            && (self.isolation, self.index.is_some()) == (isolation_of(queue.policy()), needs_index(queue))
+    }
+
+    /// The records in one of its batches that have retry settings of their own.
+    pub(super) fn retries_of(&self, batch: &Batch) -> &[(Offset, RetryOverride)] {
+        let index_of = |offset| self.retries.partition_point(|(at, _)| *at < offset);
+        &self.retries[index_of(batch.header().base_offset)..index_of(batch.header().next_offset())]
     }
 
     /// The batches up to the one that has the end of `offsets`, from the one that has their start or comes after it.
@@ -92,7 +114,18 @@ impl ReadAhead {
     }
 }
 
-/// Returns true if `queue` has no retry and no due record to deliver first.
-fn takes_new_records(queue: &Queue, now: Now) -> bool {
-    queue.counts().ready == 0 && !queue.may_have_due(now)
+/// The offset at which the next `count` records of `queue` begin. `None` if it has retries or due records to deliver
+/// first, or is ordered and must read keys.
+fn next_offset(queue: &Queue, count: u64, now: Now) -> Option<Offset> {
+    let ready = queue.counts().ready;
+    match queue.is_ordered() {
+        _ if queue.may_have_due(now) => None,
+        true => queue.first_ready().filter(|_| ready >= count),
+        false => (ready == 0).then(|| queue.cursors().offset),
+    }
+}
+
+/// Returns true if a claim from a read-ahead takes records in by the due index.
+fn needs_index(queue: &Queue) -> bool {
+    queue.delayed_from().is_some() && !queue.is_ordered()
 }

@@ -21,20 +21,20 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// The pause after a refresh, as a multiple of its duration. It competes with fetches for the due index.
 const PAUSE_FACTOR: u32 = 200;
 
-/// One partition's part of the node's open records.
-struct OpenRecords<'a> {
+/// One partition's part of a count of the node.
+struct Share<'a> {
     of_node: &'a AtomicU64,
     count: u64,
 }
 
-impl OpenRecords<'_> {
+impl Share<'_> {
     fn set(&mut self, count: u64) {
         self.of_node.fetch_add(count.wrapping_sub(self.count), Ordering::Relaxed);
         self.count = count;
     }
 }
 
-impl Drop for OpenRecords<'_> {
+impl Drop for Share<'_> {
     fn drop(&mut self) {
         self.set(0);
     }
@@ -54,16 +54,25 @@ type SkippedCounts = BTreeMap<Arc<str>, SkippedCount>;
 
 type Statuses = Vec<(Arc<str>, QueueStatus)>;
 
+/// The records for which the queues of a partition take memory.
+#[derive(Default)]
+struct Tracked {
+    unordered: u64,
+    ordered: u64,
+}
+
 /// The result of measuring all queues once.
 struct Refresh {
-    statuses: Result<Statuses, Failure>,
+    measured: Result<(Statuses, Tracked), Failure>,
     skipped: SkippedCounts,
     elapsed: Duration,
 }
 
 /// Publishes the statuses of the queues whenever they may have changed. Never returns.
 pub(super) async fn publish_statuses(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) {
-    let mut open_records = OpenRecords { of_node: &host.open_records, count: 0 };
+    let mut open_records = Share { of_node: &host.open_records, count: 0 };
+    let mut ordered_records = Share { of_node: &host.ordered_records, count: 0 };
+    let mut queue_count = Share { of_node: &host.queue_count, count: 0 };
     let mut skipped = SkippedCounts::new();
     // The inputs for which the published statuses stay correct.
     let mut valid_for = None;
@@ -83,11 +92,13 @@ pub(super) async fn publish_statuses(host: &Arc<Queues>, leader: &Arc<LeaderQueu
         let refresh = host.offload(Lane::ColdRead, leader, move |host, leader| refresh(host, leader, skipped)).await;
         skipped = refresh.skipped;
         // Retention must not delete a record that a failover would bring back.
-        if let Ok(statuses) = refresh.statuses
+        if let Ok((statuses, tracked)) = refresh.measured
             && leader.write().confirmed(timer::now() + wait_max(host)).await.is_ok()
         {
             valid_for = (!changes_with_time(leader, &statuses)).then_some(inputs);
-            open_records.set(statuses.iter().map(|(_, status)| status.active + status.retrying + status.dying).sum());
+            open_records.set(tracked.unordered);
+            ordered_records.set(tracked.ordered);
+            queue_count.set(statuses.len() as u64);
             leader.publish(statuses, rewinds);
         }
         timer::sleep((refresh.elapsed * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)).await;
@@ -102,18 +113,23 @@ fn changes_with_time(leader: &LeaderQueues, statuses: &Statuses) -> bool {
 /// Blocks.
 fn refresh(host: &Queues, leader: &LeaderQueues, mut skipped: SkippedCounts) -> Refresh {
     let began_at = host.clock.now();
-    let statuses = measure_all(host, leader, &mut skipped);
-    Refresh { statuses, skipped, elapsed: host.clock.now().since(began_at) }
+    let measured = measure_all(host, leader, &mut skipped);
+    Refresh { measured, skipped, elapsed: host.clock.now().since(began_at) }
 }
 
 /// Gives all queues their current settings, measures them, and reports delayed records that the log has lost.
-fn measure_all(host: &Queues, leader: &LeaderQueues, counts: &mut SkippedCounts) -> Result<Statuses, Failure> {
+fn measure_all(
+    host: &Queues,
+    leader: &LeaderQueues,
+    counts: &mut SkippedCounts,
+) -> Result<(Statuses, Tracked), Failure> {
     let groups = leader.with_queues(|queues, _| queues.iter_mut().map(|(id, _)| id.clone()).collect::<Vec<_>>());
     let mut statuses = Vec::new();
+    let mut tracked = Tracked::default();
     for group_id in groups.unwrap_or_default() {
         let policy = policy_of(host, &settings_of(host, &group_id), &leader.partition);
         leader.with_queue(&group_id, |queue, _| queue.set_policy(policy));
-        let Some(Measurement { mut status, skipped }) = measure(leader, &group_id)? else { continue };
+        let Some(Measurement { mut status, skipped, tracked_jobs }) = measure(leader, &group_id)? else { continue };
         if let Some(count) = skipped
             && let Some(earlier) = counts.insert(group_id.clone(), count)
             && let lost @ 1.. = count.lost_since(earlier)
@@ -123,7 +139,8 @@ fn measure_all(host: &Queues, leader: &LeaderQueues, counts: &mut SkippedCounts)
             report_loss(leader, &group_id, lost, count.log_start_offset);
         }
         statuses.push((group_id, status));
+        *if policy.orders_by_key { &mut tracked.ordered } else { &mut tracked.unordered } += tracked_jobs;
     }
     counts.retain(|_, count| count.rewinds == leader.rewinds());
-    Ok(statuses)
+    Ok((statuses, tracked))
 }

@@ -1,11 +1,19 @@
 //! The ends of a hold: an acknowledgement, an expired lock, or a closed session. Source: Kafka `SharePartition`.
 
 use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::{BUCKET_BOUNDS, Instant, Now, Offset};
+use ottla_protocol::job::AckNote;
 
 use super::Queue;
+use crate::history::Outcome;
 use crate::open_set::{Cause, Condition, State, len};
+
+/// The reasons of a job that has used up its attempts without any from a worker.
+const LOCK_EXPIRED: &str = "The job's lock has expired.";
+const WORKER_GONE: &str = "The worker has stopped or lost its connection while it held the job.";
 
 /// A member's verdict on a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +37,8 @@ pub struct Acknowledgement {
     pub offsets: Range<Offset>,
     /// The verdict.
     pub kind: AckKind,
+    /// The member's reason, result or delay.
+    pub note: Option<Arc<AckNote>>,
 }
 
 /// The cause for which acknowledgements are rejected.
@@ -56,25 +66,9 @@ impl Queue {
     ) -> Result<(), AckError> {
         self.on_time(now);
         acknowledgements.iter().try_for_each(|acknowledgement| self.check(member, acknowledgement))?;
-        for Acknowledgement { offsets, kind } in acknowledgements {
-            for (part, Condition { count, state }) in self.open.take(offsets.clone(), |_| true) {
-                let State::Held { owner, since, .. } = state else { unreachable!("the records were checked") };
-                match kind {
-                    AckKind::Gap => (),
-                    AckKind::Accept => self.count_accepted(len(&part), count, since, now),
-                    AckKind::Release => {
-                        self.totals.released += len(&part);
-                        self.retry_after_backoff(part, count, now);
-                    }
-                    AckKind::Reject => {
-                        self.totals.rejected += len(&part);
-                        self.give_up(part, count, Cause::Rejected);
-                    }
-                    AckKind::Renew => {
-                        let until = now.monotonic + self.policy.lock_duration;
-                        self.open.insert(part, Condition { count, state: State::Held { owner, since, until } });
-                    }
-                }
+        for acknowledgement in acknowledgements {
+            for (part, held) in self.open.take(acknowledgement.offsets.clone(), |_| true) {
+                self.end_hold(part, held, acknowledgement, now);
             }
         }
         Ok(())
@@ -86,8 +80,8 @@ impl Queue {
         let runs: Vec<_> = of_member.map(|(offsets, _)| offsets).collect();
         for (part, held) in runs.into_iter().flat_map(|run| self.open.take(run, |_| true)).collect::<Vec<_>>() {
             self.totals.released += len(&part);
-            self.on_abandoned(&part, held.count);
-            self.retry(part, held.count, State::Ready);
+            self.on_unacknowledged(&part, &held, WORKER_GONE);
+            self.retry(part, Condition { state: State::Ready, ..held });
         }
     }
 
@@ -104,21 +98,64 @@ impl Queue {
     /// Ends the locks and backoffs whose time is up.
     pub fn on_time(&mut self, now: Now) {
         while let Some((_, run)) = self.open.next_deadline().filter(|(until, _)| *until <= now.monotonic) {
-            for (part, Condition { count, state }) in self.open.take(run, |_| true) {
-                match state {
+            for (part, condition) in self.open.take(run, |_| true) {
+                match condition.state {
                     State::Held { .. } => {
                         self.totals.expired += len(&part);
-                        self.on_abandoned(&part, count);
-                        self.retry_after_backoff(part, count, now);
+                        self.on_unacknowledged(&part, &condition, LOCK_EXPIRED);
+                        self.retry_after_backoff(part, condition, now);
                     }
-                    State::Early { due, .. } => self.retry(part, count, State::due_at(due, now)),
-                    _ => self.retry(part, count, State::Ready),
+                    State::Early { due, .. } => self.open_when_due(part, due, now),
+                    _ => self.retry(part, Condition { state: State::Ready, ..condition }),
                 }
             }
         }
     }
 
-    fn check(&self, member: &str, Acknowledgement { offsets, kind }: &Acknowledgement) -> Result<(), AckError> {
+    fn end_hold(&mut self, offsets: Range<Offset>, held: Condition, acknowledgement: &Acknowledgement, now: Now) {
+        let State::Held { owner, since, .. } = held.state.clone() else { unreachable!("the records were checked") };
+        let Acknowledgement { kind, note, .. } = acknowledgement;
+        let text = note.as_ref().and_then(|note| note.text.as_deref());
+        if let (AckKind::Release | AckKind::Reject, Some(reason)) = (kind, text) {
+            self.note_reason(&offsets, reason);
+        }
+        match kind {
+            AckKind::Gap => self.forget(offsets),
+            AckKind::Accept => {
+                self.count_accepted(len(&offsets), held.count, since, now);
+                self.finish(offsets, held.count, Outcome::Completed, text);
+            }
+            AckKind::Release => {
+                self.totals.released += len(&offsets);
+                match note.as_ref().and_then(|note| note.delay_ms) {
+                    Some(millis) => self.retry_after(offsets, held, Duration::from_millis(millis), now),
+                    None => self.retry_after_backoff(offsets, held, now),
+                }
+            }
+            AckKind::Reject => {
+                self.totals.rejected += len(&offsets);
+                self.give_up(offsets, held, Cause::Rejected);
+            }
+            AckKind::Renew => {
+                let until = now.monotonic + self.policy.lock_duration;
+                self.open.insert(offsets, Condition { state: State::Held { owner, since, until }, ..held });
+            }
+        }
+    }
+
+    /// Notes that the delivery of `offsets` has ended without an acknowledgement.
+    fn on_unacknowledged(&mut self, offsets: &Range<Offset>, held: &Condition, reason: &str) {
+        self.on_abandoned(offsets, held);
+        if self.policy.keeps_history() && held.count >= self.policy.attempts(held.retry) {
+            for offset in (offsets.start.0..offsets.end.0).map(Offset) {
+                if self.reason(offset).is_none() {
+                    self.note_reason(&(offset..offset + 1), reason);
+                }
+            }
+        }
+    }
+
+    fn check(&self, member: &str, Acknowledgement { offsets, kind, .. }: &Acknowledgement) -> Result<(), AckError> {
         if *kind == AckKind::Renew && !self.policy.allows_renew {
             return Err(AckError::RenewDisabled);
         }
@@ -136,31 +173,34 @@ impl Queue {
         if next < offsets.end { Err(AckError::NotHeld(next)) } else { Ok(()) }
     }
 
-    fn retry_after_backoff(&mut self, offsets: Range<Offset>, count: u16, now: Now) {
-        if self.policy.backoff.is_zero() {
-            return self.retry(offsets, count, State::Ready);
-        }
+    fn retry_after_backoff(&mut self, offsets: Range<Offset>, failed: Condition, now: Now) {
         // With a jitter, each record has a backoff of its own.
         let step = if self.policy.jitter > 0.0 { 1 } else { offsets.end - offsets.start };
         for start in (offsets.start.0..offsets.end.0).step_by(step as usize).map(Offset) {
-            let until = now.monotonic + self.policy.backoff_after(count, start);
-            self.retry(start..start + step, count, State::Paused { until });
+            let backoff = self.policy.backoff_after(failed.count, failed.retry, start);
+            self.retry_after(start..start + step, failed.clone(), backoff, now);
         }
     }
 
-    /// Opens `offsets` again in `state`, unless their attempts are used up.
-    fn retry(&mut self, offsets: Range<Offset>, count: u16, state: State) {
-        if count >= self.policy.delivery_count_limit {
-            return self.give_up(offsets, count, Cause::Exhausted);
-        }
-        self.open.insert(offsets, Condition { count, state });
+    fn retry_after(&mut self, offsets: Range<Offset>, failed: Condition, pause: Duration, now: Now) {
+        let state = if pause.is_zero() { State::Ready } else { State::Paused { until: now.monotonic + pause } };
+        self.retry(offsets, Condition { state, ..failed });
     }
 
-    fn give_up(&mut self, offsets: Range<Offset>, count: u16, cause: Cause) {
+    /// Opens `offsets` again in `condition`, unless their attempts are used up.
+    fn retry(&mut self, offsets: Range<Offset>, condition: Condition) {
+        if condition.count >= self.policy.attempts(condition.retry) {
+            return self.give_up(offsets, condition, Cause::Exhausted);
+        }
+        self.open.insert(offsets, condition);
+    }
+
+    fn give_up(&mut self, offsets: Range<Offset>, failed: Condition, cause: Cause) {
         if self.policy.has_dead_letters {
-            self.open.insert(offsets, Condition { count, state: State::DlqPending(cause) });
+            self.open.insert(offsets, Condition { state: State::DlqPending(cause), ..failed });
         } else {
             self.totals.archived += len(&offsets);
+            self.finish(offsets, failed.count, Outcome::Dead, None);
         }
     }
 

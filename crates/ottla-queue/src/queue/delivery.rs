@@ -5,9 +5,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use ottla_base::{Instant, Lookahead, Now, Offset};
+use ottla_base::{Instant, Lookahead, Now, Offset, RetryOverride};
 
 use super::{Cursors, Queue, monotonic_time};
+use crate::key_order::KeyOrder;
 use crate::open_set::{Condition, State, Ticket, len};
 
 /// The records that a fetch asks for.
@@ -37,7 +38,8 @@ impl Queue {
     pub fn may_deliver(&self, end: Offset, now: Now) -> bool {
         let has_new = self.head.cursors.offset < end || self.may_have_due(now);
         let has_ready = self.first_ready().is_some_and(|offset| offset < end);
-        self.allowance(now) > 0 && (has_ready || (has_new && self.has_room()))
+        let has_unread_keys = self.order.as_ref().is_some_and(KeyOrder::has_unread);
+        self.allowance(now) > 0 && (has_ready || has_unread_keys || (has_new && self.has_room()))
     }
 
     /// Returns false if no delayed record has become due.
@@ -68,7 +70,7 @@ impl Queue {
     /// Reserves further records from `from` on, where those that `ticket` has end. A fetch rounds up to the end of a batch with this.
     pub fn reserve_more(&mut self, from: Offset, ticket: Ticket, want: Want<'_>, now: Now) -> Vec<Range<Offset>> {
         let last = self.open.within(from + -1..from).next();
-        if last.is_none_or(|(record, last)| self.suspect_portion(&record, last.count).is_some()) {
+        if last.is_none_or(|(record, last)| self.suspect_portion(&record, last).is_some()) {
             return Vec::new();
         }
         self.reserve_from(Some(from), ticket, want, now)
@@ -79,16 +81,25 @@ impl Queue {
         if offsets.contains(&self.head.cursors.offset) {
             self.head.cursors.offset = offsets.end;
         }
+        self.remove_overrides(offsets.clone());
         let discarded = self.open.take(offsets, |state| matches!(state, State::Ready | State::Reserved(_)));
         let reserved = discarded.iter().filter(|(_, condition)| condition.state != State::Ready);
         self.spend(reserved.map(|(part, _)| part.start - part.end).sum(), now);
+        discarded.into_iter().for_each(|(part, _)| self.forget(part));
+    }
+
+    /// Gives the record at `offset` the retry settings of its headers, if `ticket` has reserved it.
+    pub fn override_retry(&mut self, ticket: Ticket, offset: Offset, retry: RetryOverride) {
+        for (record, reserved) in self.open.take(offset..offset + 1, |state| *state == State::Reserved(ticket)) {
+            self.open.insert(record, Condition { retry, ..reserved });
+        }
     }
 
     /// Counts a delivery to `owner` of the records among `offsets` that `ticket` has reserved. From here on they are stored as held.
     pub fn grant(&mut self, ticket: Ticket, offsets: Range<Offset>, owner: &Arc<str>) {
         for (part, reserved) in self.open.take(offsets, |state| *state == State::Reserved(ticket)) {
             let state = State::Granted { ticket, owner: owner.clone() };
-            self.open.insert(part, Condition { count: reserved.count.saturating_add(1), state });
+            self.open.insert(part, Condition { count: reserved.count.saturating_add(1), state, ..reserved });
         }
     }
 
@@ -98,10 +109,10 @@ impl Queue {
         let changed_pages = std::mem::take(&mut self.open.changed_pages);
         let mut acquired = Vec::new();
         let is_granted = |state: &State| matches!(state, State::Granted { ticket: of, .. } if *of == ticket);
-        for (part, Condition { count, state }) in self.open.take(offsets, is_granted) {
+        for (part, Condition { count, state, retry }) in self.open.take(offsets, is_granted) {
             let State::Granted { owner, .. } = state else { unreachable!("only granted records are taken") };
             let state = State::Held { owner, since: now.monotonic, until: now.monotonic + self.policy.lock_duration };
-            self.open.insert(part.clone(), Condition { count, state });
+            self.open.insert(part.clone(), Condition { count, state, retry });
             self.forget_abandoned(&part);
             self.totals.delivered += len(&part);
             acquired.push(Acquired { offsets: part, delivery_count: count });
@@ -119,17 +130,18 @@ impl Queue {
     pub fn revoke(&mut self, ticket: Ticket, offsets: Range<Offset>, now: Now) {
         let is_claimed =
             |state: &State| matches!(state, State::Reserved(of) | State::Granted { ticket: of, .. } if *of == ticket);
-        for (part, Condition { count, state }) in self.open.take(offsets, is_claimed) {
+        for (part, Condition { count, state, retry }) in self.open.take(offsets, is_claimed) {
             let count = count - u16::from(matches!(state, State::Granted { .. }));
             self.spend(part.start - part.end, now);
-            self.open.insert(part, Condition { count, state: State::Ready });
+            self.open.insert(part, Condition { count, state: State::Ready, retry });
         }
     }
 
     /// Reserves the first ready records, or those from `from` on for a fetch that has some already.
     fn reserve_from(&mut self, from: Option<Offset>, ticket: Ticket, want: Want<'_>, now: Now) -> Vec<Range<Offset>> {
         let count = want.count.min(self.allowance(now));
-        if let Some(lacking) = count.checked_sub(self.counts().ready).filter(|lacking| *lacking > 0) {
+        let lacking = count.saturating_sub(self.counts().ready);
+        if lacking > 0 && !self.is_ordered() {
             self.take_in(lacking, want.end, want.index, now);
         }
         let reserved = self.choose(count, from, &want);
@@ -146,7 +158,7 @@ impl Queue {
         let mut chosen = Vec::new();
         for (run, condition) in self.open.ready(from.unwrap_or_default()) {
             let run = run.start..run.end.min(want.end);
-            let portion = self.suspect_portion(&run, condition.count);
+            let portion = self.suspect_portion(&run, condition);
             let has_others = from.is_some() || !chosen.is_empty() || (want.has_others && self.policy.is_strict);
             if count == 0 || run.is_empty() || (portion.is_some() && has_others) {
                 break;
@@ -158,13 +170,16 @@ impl Queue {
         chosen
     }
 
-    /// The records that the limits on locks and on the rate allow now.
+    /// The records that a pause and the limits on locks and on the rate allow now.
     fn allowance(&self, now: Now) -> u64 {
+        if self.policy.is_paused {
+            return 0;
+        }
         let by_rate = self.policy.rate_max.map_or(u64::MAX, |rate| self.rate.allowance(rate, now));
         self.policy.locks_max.saturating_sub(self.counts().locked).min(by_rate)
     }
 
-    fn has_room(&self) -> bool {
+    pub(super) fn has_room(&self) -> bool {
         self.counts().total() < self.policy.open_max
     }
 

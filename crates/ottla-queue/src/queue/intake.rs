@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use ottla_base::{DueKey, Lookahead, Mark, Now, Offset, Timestamp};
 
-use super::{Cursors, Queue, monotonic_time};
+use super::jobs::due_of;
+use super::{Cursors, Override, Queue, monotonic_time};
 use crate::open_set::{Condition, State, len};
 
 /// The pause, in milliseconds, before the time cursor looks again at an index that ends below the offset cursor.
@@ -16,8 +17,6 @@ const INDEX_RETRY_MS: i64 = 20;
 
 /// The longest time for which an early record does not look at the wall clock, which may be set right again.
 const EARLY_CHECK_MAX: Duration = Duration::from_secs(1);
-
-const UNDELIVERED: Condition = Condition { count: 0, state: State::Ready };
 
 /// The entries that a lookahead has for the records that a cursor passes without taking them in.
 const SKIPPED_ENTRIES_MAX: usize = 8192;
@@ -63,41 +62,61 @@ impl Queue {
         let mut marks = &marks[marks.partition_point(|(offset, _)| *offset < self.head.cursors.offset)..];
         while *room > 0 && self.head.cursors.offset < end {
             let from = self.head.cursors.offset;
-            self.head.cursors.offset = match marks {
-                [(offset, mark), rest @ ..] if *offset == from => {
-                    marks = rest;
-                    *room -= u64::from(self.take_in_marked(from, *mark, now));
-                    from + 1
-                }
-                _ => {
-                    let unmarked_end = marks.first().map_or(end, |(offset, _)| end.min(*offset));
-                    let taken = from..unmarked_end.min(from + room.cast_signed());
-                    *room -= len(&taken);
-                    self.open.insert(taken.clone(), UNDELIVERED);
-                    taken.end
-                }
-            };
+            let next_marked = marks.first().map_or(end, |(offset, _)| *offset);
+            let next_overridden = self.overrides.range(from..).next().map_or(end, |(offset, _)| *offset);
+            let plain = from..end.min(next_marked).min(next_overridden).min(from + room.cast_signed());
+            if plain.is_empty() {
+                let mark = if next_marked == from { marks.split_off_first().map(|(_, mark)| *mark) } else { None };
+                *room -= u64::from(self.take_in_marked(from, mark, now));
+                self.head.cursors.offset = from + 1;
+            } else {
+                *room -= len(&plain);
+                self.head.cursors.offset = plain.end;
+                self.open_undelivered(plain);
+            }
         }
     }
 
-    /// Returns true if the record is taken in.
-    fn take_in_marked(&mut self, offset: Offset, mark: Mark, now: Now) -> bool {
-        let state = match mark {
-            Mark::Due(at) if (DueKey { at, offset }) > self.head.cursors.time => {
-                self.next_due = Some(self.next_due.map_or(at, |next| next.min(at)));
-                self.skipped_balance += 1;
-                return false;
+    /// Passes a record that has a mark or an override. Returns true if it is taken in.
+    fn take_in_marked(&mut self, offset: Offset, mark: Option<Mark>, now: Now) -> bool {
+        let due = due_of(mark);
+        let later = due.filter(|at| DueKey { at: *at, offset } > self.head.cursors.time);
+        let overridden = self.overrides.remove(offset);
+        if let Some(at) = later {
+            self.next_due = Some(self.next_due.map_or(at, |next| next.min(at)));
+            self.skipped_balance += 1;
+            if let Some(overridden) = overridden {
+                // The time cursor has yet to pass the record.
+                self.overrides.insert(offset, Override { due, ..overridden });
             }
-            Mark::Due(at) => State::due_at(at, now),
-            Mark::OnlyFor(hash) if hash == self.group_hash => State::Ready,
-            Mark::OnlyFor(_) => return false,
-            Mark::Duplicate => {
-                self.totals.duplicates += 1;
-                return false;
-            }
-        };
-        self.open.insert(offset..offset + 1, Condition { count: 0, state });
+        }
+        self.totals.duplicates += u64::from(mark == Some(Mark::Duplicate));
+        let record = offset..offset + 1;
+        match (overridden, due) {
+            (Some(Override { is_cancelled: true, .. }), _) => return false,
+            (Some(_), _) => self.open_undelivered(record),
+            (None, _) if later.is_some() || mark.is_some_and(|mark| self.skips(mark)) => return false,
+            (None, Some(due)) => self.open_when_due(record, due, now),
+            (None, None) => self.open_undelivered(record),
+        }
         true
+    }
+
+    /// Returns true if the queue never delivers a record with `mark`.
+    pub(super) fn skips(&self, mark: Mark) -> bool {
+        match mark {
+            Mark::Due(_) => false,
+            Mark::OnlyFor(hash) => hash != self.group_hash,
+            Mark::Duplicate => true,
+        }
+    }
+
+    /// Opens records for their first attempt, which must not be before `due`.
+    pub(super) fn open_when_due(&mut self, offsets: Range<Offset>, due: Timestamp, now: Now) {
+        match State::due_at(due, now) {
+            State::Ready => self.open_undelivered(offsets),
+            early => self.open.insert(offsets, Condition::undelivered(early)),
+        }
     }
 
     /// Moves the time cursor toward `now`.
@@ -118,8 +137,9 @@ impl Queue {
             let record = key.offset..key.offset + 1;
             let was_skipped = self.skipped_offsets().contains(&key.offset);
             self.skipped_balance -= i64::from(was_skipped);
-            if was_skipped && self.open.within(record.clone()).next().is_none() {
-                self.open.insert(record, UNDELIVERED);
+            let is_wanted = was_skipped && self.overrides.remove(key.offset).is_none();
+            if is_wanted && self.open.within(record.clone()).next().is_none() {
+                self.open_undelivered(record);
                 *room -= 1;
             }
         }

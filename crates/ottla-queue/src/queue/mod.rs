@@ -5,16 +5,22 @@
 //!
 //! - `intake.rs`: moves the cursors. `delivery.rs`: hands records to a fetch.
 //! - `acknowledge.rs`: ends holds, by acknowledgements, deadlines and the ends of sessions.
+//! - `order.rs`: holds records back behind others of their key. `jobs.rs`: finds, cancels and promotes single ones.
+//! - `outcomes.rs`: finishes records, and remembers how.
 //! - `suspects.rs`: keeps records that may crash a member apart from others.
 //! - `upkeep.rs`: dead letters, changes of the log, and the commands of operators.
 
 mod acknowledge;
 mod delivery;
 mod intake;
+mod jobs;
+mod order;
+mod outcomes;
 mod suspects;
 mod upkeep;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::Duration;
 
 use ottla_base::{DueKey, Instant, Mark, Now, Offset, Timestamp};
@@ -22,12 +28,17 @@ use ottla_protocol::queue::{OpenRecord, OpenState, QueueTotals};
 
 pub use acknowledge::{AckError, AckKind, Acknowledgement};
 pub use delivery::{Acquired, Want};
+pub(crate) use jobs::Override;
+pub use jobs::{Corrections, NoRoom};
 pub use suspects::Suspicion;
 pub use upkeep::DlqPending;
 
 use crate::Policy;
+use crate::history::History;
+use crate::key_order::KeyOrder;
 use crate::open_set::{Counts, OpenSet, State};
 use crate::rate::Rate;
+use crate::stored_map::StoredMap;
 
 /// The places up to which a queue has taken records in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +57,8 @@ pub(crate) struct Head {
     pub(crate) cursors: Cursors,
     /// True once the topic has had `queue.headers`. It stays true, because records that were skipped as delayed would otherwise be lost.
     pub(crate) obeys_headers: bool,
+    /// The offset from which the history knows how each finished record has ended; `None` if the queue keeps none.
+    pub(crate) history_from: Option<Offset>,
 }
 
 /// One group's progress in one partition.
@@ -53,12 +66,17 @@ pub(crate) struct Head {
 pub struct Queue {
     pub(crate) head: Head,
     pub(crate) open: OpenSet,
+    pub(crate) history: History,
+    pub(crate) overrides: StoredMap<Override>,
     /// The head as it was last taken for a write, if it was.
     pub(crate) stored_head: Option<Head>,
     /// The pages that were not empty when they were last taken for a write.
     pub(crate) stored_pages: BTreeSet<i64>,
     group_hash: u64,
     policy: Policy,
+    /// `None` unless the queue is ordered by key.
+    order: Option<KeyOrder>,
+    log_start_offset: Offset,
     /// The time from which the due index may have a record for the time cursor; `None` if it has none.
     next_due: Option<Timestamp>,
     /// True if the time cursor has used up its last lookahead and had room left, as among the records from before the floor.
@@ -73,28 +91,36 @@ pub struct Queue {
 impl Head {
     /// The head of a queue that has taken in nothing from `start` on.
     pub(crate) fn at(start: Offset) -> Head {
-        Head { floor: start, cursors: Cursors { offset: start, time: DueKey::MIN }, obeys_headers: false }
+        Head {
+            floor: start,
+            cursors: Cursors { offset: start, time: DueKey::MIN },
+            obeys_headers: false,
+            history_from: None,
+        }
     }
 }
 
 impl Queue {
+    /// A queue without records. [`Queue::set_policy`] must follow once it has its stored ones.
     pub(crate) fn new(group_id: &str, head: Head, policy: Policy, now: Now) -> Queue {
-        let mut queue = Queue {
+        Queue {
             head,
             open: OpenSet::default(),
+            history: History::default(),
+            overrides: StoredMap::default(),
             stored_head: None,
             stored_pages: BTreeSet::new(),
             group_hash: Mark::group_hash(group_id.as_bytes()),
             policy,
+            order: None,
+            log_start_offset: Offset::ZERO,
             next_due: head.obeys_headers.then_some(DueKey::MIN.at),
             is_skipping_keys: false,
             skipped_balance: 0,
             abandoned: BTreeSet::new(),
             rate: Rate::new(now.monotonic),
             totals: QueueTotals::default(),
-        };
-        queue.set_policy(policy);
-        queue
+        }
     }
 
     /// The queue's settings.
@@ -109,6 +135,8 @@ impl Queue {
             self.head = Head { floor: self.head.cursors.offset, obeys_headers: true, ..self.head };
         }
         self.policy = policy;
+        self.follow_order_policy();
+        self.follow_history_policy();
     }
 
     /// The places up to which the queue has taken records in.
@@ -141,11 +169,11 @@ impl Queue {
         &self.totals
     }
 
-    /// The open records from `from` on, ascending.
-    pub fn open_records(&self, from: Offset, now: Now) -> impl Iterator<Item = OpenRecord> {
-        self.open.within(from..Offset::MAX).flat_map(move |(offsets, condition)| {
+    /// The open records among `offsets`, ascending.
+    pub fn open_records(&self, offsets: Range<Offset>, now: Now) -> impl Iterator<Item = OpenRecord> {
+        self.open.within(offsets).flat_map(move |(offsets, condition)| {
             let state = match &condition.state {
-                State::Ready | State::Reserved(_) => OpenState::Waiting,
+                State::Blocked | State::Ready | State::Reserved(_) => OpenState::Waiting,
                 State::Granted { owner, .. } => {
                     let until = wall_time(now.monotonic + self.policy.lock_duration, now);
                     OpenState::Active { member_id: owner.to_string(), until }

@@ -5,9 +5,8 @@ use std::ops::Range;
 use ottla_base::{DueKey, Offset, Timestamp};
 
 use super::Queue;
-use crate::open_set::{Cause, Condition, State, len};
-
-const EVERYTHING: Range<Offset> = Offset::ZERO..Offset::MAX;
+use crate::history::Outcome;
+use crate::open_set::{Cause, Condition, EVERYTHING, State, len};
 
 /// A record that waits for its dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +22,7 @@ pub struct DlqPending {
 impl Queue {
     /// The records that wait for their dead letters, ascending.
     pub fn dlq_pending(&self) -> impl Iterator<Item = DlqPending> {
-        self.open.dlq_pending().flat_map(|(offsets, Condition { count, state })| {
+        self.open.dlq_pending().flat_map(|(offsets, Condition { count, state, .. })| {
             let State::DlqPending(cause) = *state else { unreachable!("the index has only dlq_pending runs") };
             (offsets.start.0..offsets.end.0).map(move |offset| DlqPending {
                 offset: Offset(offset),
@@ -35,13 +34,13 @@ impl Queue {
 
     /// Finishes a DLQ-pending record, whose letter is durable if `has_letter`, and which the log no longer has otherwise.
     pub fn archive(&mut self, offset: Offset, has_letter: bool) {
-        let archived = self.open.take(offset..offset + 1, is_dlq_pending).len() as u64;
+        let archived = self.finish_dead(offset..offset + 1);
         *if has_letter { &mut self.totals.dead_lettered } else { &mut self.totals.lost } += archived;
     }
 
     /// Finishes all DLQ-pending records without letters, because the group no longer has a dead-letter topic.
     pub fn archive_dlq_pending(&mut self) {
-        self.totals.archived += self.remove(EVERYTHING, is_dlq_pending);
+        self.totals.archived += self.finish_dead(EVERYTHING);
     }
 
     /// Drops the unfinished records below the log's start, and returns their number. Those that a member has stay until it gives them back.
@@ -50,6 +49,8 @@ impl Queue {
         let unread = len(&(self.head.cursors.offset..log_start_offset));
         let lost = unread + self.remove(Offset::ZERO..log_start_offset, is_idle);
         self.head.cursors.offset = self.head.cursors.offset.max(log_start_offset);
+        self.log_start_offset = log_start_offset;
+        self.remove_overrides(Offset::ZERO..log_start_offset);
         self.totals.lost += lost;
         lost
     }
@@ -59,13 +60,15 @@ impl Queue {
         self.remove(end..Offset::MAX, |_| true);
         self.head.cursors.offset = self.head.cursors.offset.min(end);
         self.head.floor = self.head.floor.min(end);
+        self.head.history_from = self.head.history_from.map(|from| from.min(end));
+        self.history.remove_within(end..Offset::MAX, |_| true);
+        self.remove_overrides(end..Offset::MAX);
     }
 
     /// Makes the record at `offset`, which the log has, ready. If it was finished or given up, its attempts begin again. A record
-    /// with a `due` time that the queue has not reached stays delayed.
+    /// with a `due` time that the queue has not reached stays delayed, and a cancelled one stays so.
     pub fn reopen(&mut self, offset: Offset, due: Option<Timestamp>) {
-        let is_delayed = due.is_some_and(|at| DueKey { at, offset } > self.head.cursors.time);
-        if is_delayed && self.head.obeys_headers && self.skipped_offsets().contains(&offset) {
+        if due.is_some_and(|at| self.awaits_time_cursor(DueKey { at, offset })) || self.is_cancelled(offset) {
             return;
         }
         let record = offset..offset + 1;
@@ -73,7 +76,8 @@ impl Queue {
         self.remove(record.clone(), is_dlq_pending);
         // The offset cursor will take in the records from there on.
         if offset < self.head.cursors.offset && self.open.within(record.clone()).next().is_none() {
-            self.open.insert(record, Condition { count: 0, state: State::Ready });
+            self.history.remove(offset);
+            self.open_undelivered(record);
         }
     }
 
@@ -87,18 +91,27 @@ impl Queue {
         self.remove(EVERYTHING, |state| !is_dlq_pending(state));
         self.head.cursors.offset = self.head.cursors.offset.max(end);
         self.head.floor = self.head.cursors.offset;
+        self.remove_overrides(Offset::ZERO..self.head.floor);
+        self.imply_nothing_below(self.head.floor);
     }
 
-    fn end_backoffs(&mut self, offsets: Range<Offset>) {
+    pub(super) fn end_backoffs(&mut self, offsets: Range<Offset>) {
         for (part, paused) in self.open.take(offsets, |state| matches!(state, State::Paused { .. })) {
             self.open.insert(part, Condition { state: State::Ready, ..paused });
         }
     }
 
+    /// Finishes the DLQ-pending records among `offsets`, and returns their number.
+    fn finish_dead(&mut self, offsets: Range<Offset>) -> u64 {
+        let dead = self.open.take(offsets, is_dlq_pending);
+        dead.iter().for_each(|(part, condition)| self.finish(part.clone(), condition.count, Outcome::Dead, None));
+        dead.iter().map(|(part, _)| len(part)).sum()
+    }
+
     /// Returns the number of records removed.
     fn remove(&mut self, offsets: Range<Offset>, is_wanted: impl Fn(&State) -> bool) -> u64 {
         let removed = self.open.take(offsets, is_wanted);
-        removed.iter().for_each(|(part, _)| self.forget_abandoned(part));
+        removed.iter().for_each(|(part, _)| self.forget(part.clone()));
         removed.iter().map(|(part, _)| len(part)).sum()
     }
 }

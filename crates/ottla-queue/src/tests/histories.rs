@@ -11,6 +11,13 @@ use super::*;
 enum Step {
     Append {
         delay_ms: Option<i64>,
+        key: Option<KeyHash>,
+    },
+    Cancel {
+        choice: usize,
+    },
+    Promote {
+        choice: usize,
     },
     Fetch {
         member: usize,
@@ -43,7 +50,10 @@ const MEMBERS: [&str; 2] = ["a", "b"];
 fn step() -> impl Strategy<Value = Step> {
     let kind = prop::sample::select(&[AckKind::Accept, AckKind::Release, AckKind::Reject, AckKind::Renew][..]);
     prop_oneof![
-        6 => prop::option::of(-5000..20_000i64).prop_map(|delay_ms| Step::Append { delay_ms }),
+        6 => (prop::option::of(-5000..20_000i64), prop::option::of(0..3u64))
+            .prop_map(|(delay_ms, key)| Step::Append { delay_ms, key }),
+        1 => any::<usize>().prop_map(|choice| Step::Cancel { choice }),
+        1 => any::<usize>().prop_map(|choice| Step::Promote { choice }),
         5 => (0..2usize, 1..6u64, 0..3i64, 1..4usize)
             .prop_map(|(member, count, index_lag, entries_max)| Step::Fetch { member, count, index_lag, entries_max }),
         1 => (1..6u64).prop_map(|count| Step::Abandon { count }),
@@ -61,38 +71,77 @@ struct Seen {
     /// The last holder and the delivery count of each record.
     deliveries: BTreeMap<i64, (usize, u16)>,
     finished: BTreeSet<i64>,
+    cancelled: BTreeSet<i64>,
+    promoted: BTreeSet<i64>,
     /// A record that is ready stays so when the clock goes back.
     has_clock_gone_back: bool,
 }
 
 impl Seen {
-    fn on_fetched(&mut self, leader: &Leader, member: usize, records: &[(i64, u16)]) {
+    fn on_fetched(&mut self, leader: &mut Leader, member: usize, records: &[(i64, u16)]) {
         for &(offset, count) in records {
             assert!(!self.finished.contains(&offset), "{offset} comes after its acknowledgement");
             let before = self.deliveries.insert(offset, (member, count)).map_or(0, |(_, count)| count);
             assert_eq!(count, before + 1, "the delivery count of {offset}");
             assert!(count <= leader.policy.delivery_count_limit);
             let is_early = matches!(leader.log[offset as usize], Some(Mark::Due(at)) if at > leader.now.wall);
-            assert!(!is_early || count > 1 || self.has_clock_gone_back, "{offset} comes early");
+            let may_be_early = count > 1 || self.has_clock_gone_back || self.promoted.contains(&offset);
+            assert!(!is_early || may_be_early, "{offset} comes early");
+            if leader.policy.orders_by_key {
+                self.assert_in_order(leader, offset, count);
+            }
+        }
+    }
+
+    /// No other job of the key has begun and is unfinished, and none that is earlier and undelayed is passed.
+    fn assert_in_order(&self, leader: &mut Leader, offset: i64, count: u16) {
+        let Some(key) = leader.keys.get(&Offset(offset)).copied() else { return };
+        let others = Vec::from_iter(leader.keys.iter().filter(|it| *it.1 == key).map(|(other, _)| other.0));
+        for other in others.into_iter().filter(|other| *other != offset && !self.finished.contains(other)) {
+            assert!(!self.deliveries.contains_key(&other), "{offset} comes while {other} is unfinished");
+            assert!(count > 1 || other > offset || leader.log[other as usize].is_some(), "{offset} passes {other}");
         }
     }
 }
 
-fn run(steps: Vec<Step>) {
-    let policy =
-        Policy { backoff: Duration::from_secs(1), delivery_count_limit: 3, locks_max: 8, open_max: 12, ..POLICY };
+fn run(steps: Vec<Step>, orders_by_key: bool) {
+    let policy = Policy {
+        backoff: Duration::from_secs(1),
+        delivery_count_limit: 3,
+        locks_max: 8,
+        open_max: 12,
+        orders_by_key,
+        is_strict: true,
+        ..POLICY
+    };
     // The records straddle the end of a page.
     let (mut leader, mut seen) = (Leader::new(policy, 250), Seen::default());
     leader.queues.reset(GROUP, leader.end(), policy, leader.now);
     leader.write();
     for step in steps {
         match step {
-            Step::Append { delay_ms: Some(millis) } => leader.append_delayed(millis),
-            Step::Append { delay_ms: None } => leader.log.push(None),
+            Step::Append { delay_ms, key } => {
+                leader.keys.extend(key.map(|key| (Offset(leader.log.len() as i64), key)));
+                leader.log.push(delay_ms.map(|millis| Mark::Due(Timestamp(leader.now.wall.0 + millis))));
+            }
+            Step::Cancel { .. } | Step::Promote { .. } if leader.log.len() == 250 => (),
+            Step::Cancel { choice } => {
+                let offset = (250 + choice % (leader.log.len() - 250)) as i64;
+                if leader.queue().tracked_jobs() < policy.open_max && leader.cancel(offset) == JobState::Cancelled {
+                    seen.cancelled.insert(offset);
+                    seen.finished.insert(offset);
+                }
+            }
+            Step::Promote { choice } => {
+                let offset = (250 + choice % (leader.log.len() - 250)) as i64;
+                if leader.promote(offset) == Ok(JobState::Waiting) {
+                    seen.promoted.insert(offset);
+                }
+            }
             Step::Fetch { member, count, index_lag, entries_max } => {
                 let ahead = leader.look_ahead(leader.end() + -index_lag, entries_max);
                 let records = leader.fetch_with(MEMBERS[member], count, &ahead);
-                seen.on_fetched(&leader, member, &records);
+                seen.on_fetched(&mut leader, member, &records);
             }
             Step::Abandon { count } => {
                 let ahead = leader.look_ahead(leader.end(), usize::MAX);
@@ -121,6 +170,15 @@ fn run(steps: Vec<Step>) {
     }
     drain(&mut leader, &mut seen);
     assert_eq!(seen.finished, (250..leader.end().0).collect());
+    assert_eq!(leader.queue().tracked_jobs(), 0);
+    leader.write();
+    leader.fail_over();
+    for offset in 250..leader.end().0 {
+        let JobStatus { state, attempts, .. } = leader.job(offset);
+        assert!(matches!(state, JobState::Completed | JobState::Dead | JobState::Cancelled), "{offset}: {state:?}");
+        assert_eq!(state == JobState::Cancelled, seen.cancelled.contains(&offset));
+        assert_eq!(attempts, Some(seen.deliveries.get(&offset).map_or(0, |(_, count)| *count)), "{offset}");
+    }
 }
 
 /// Finishes every record, with a member that fetches only when the queue says that it may have something.
@@ -151,6 +209,11 @@ proptest! {
 
     #[test]
     fn each_record_is_taken_in_once_and_finished_in_the_end(steps in prop::collection::vec(step(), 0..150)) {
-        run(steps);
+        run(steps, false);
+    }
+
+    #[test]
+    fn the_records_of_a_key_come_one_at_a_time_and_in_order(steps in prop::collection::vec(step(), 0..150)) {
+        run(steps, true);
     }
 }

@@ -1,6 +1,8 @@
 //! The tests of the rules, and [`Leader`], which drives a queue as the server does.
 
 mod histories;
+mod jobs;
+mod order;
 mod rules;
 
 use std::collections::BTreeMap;
@@ -8,8 +10,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use ottla_base::{DueKey, Instant, LeaderEpoch, Lookahead, Mark, Now, Offset, Timestamp};
+use ottla_protocol::job::{AckNote, JobState, JobStatus};
 
-use crate::{AckError, AckKind, Acknowledgement, PartitionQueues, Policy, Queue, Ticket, Want};
+use crate::{AckError, AckKind, Acknowledgement, KeyHash, NoRoom, PartitionQueues, Policy, Queue, Ticket, Want};
 
 const GROUP: &str = "workers";
 
@@ -27,6 +30,9 @@ const POLICY: Policy = Policy {
     is_read_committed: false,
     has_dead_letters: true,
     obeys_headers: true,
+    is_paused: false,
+    orders_by_key: false,
+    history_bytes_max: 1 << 20,
 };
 
 /// A partition with one queue, its stored state, and a due index without tricks.
@@ -35,6 +41,7 @@ struct Leader {
     queues: PartitionQueues,
     stored: BTreeMap<Vec<u8>, Vec<u8>>,
     log: Vec<Option<Mark>>,
+    keys: BTreeMap<Offset, KeyHash>,
     now: Now,
     last_ticket: u64,
 }
@@ -45,7 +52,15 @@ impl Leader {
         let mut queues =
             PartitionQueues::load([].into_iter(), LeaderEpoch(0), |_| policy, |_| Offset::MAX, now).unwrap();
         queues.reset(GROUP, Offset::ZERO, policy, now);
-        Leader { policy, queues, stored: BTreeMap::new(), log: vec![None; records], now, last_ticket: 0 }
+        Leader {
+            policy,
+            queues,
+            stored: BTreeMap::new(),
+            log: vec![None; records],
+            keys: BTreeMap::new(),
+            now,
+            last_ticket: 0,
+        }
     }
 
     fn queue(&mut self) -> &mut Queue {
@@ -103,7 +118,13 @@ impl Leader {
         self.last_ticket += 1;
         let (ticket, end, now) = (Ticket(self.last_ticket), self.end(), self.now);
         let index = Some((self.queue().cursors(), ahead));
-        (ticket, self.queue().reserve(ticket, Want { count, end, has_others: false, index }, now))
+        let want = Want { count, end, has_others: false, index };
+        self.queue().take_in_blocked(Want { count: count + 4, ..want.clone() }, now);
+        while let Some(offsets) = self.queue().unread_keys() {
+            let keys = Vec::from_iter(self.keys.range(offsets.clone()).map(|(offset, key)| (*offset, *key)));
+            self.queue().on_keys_read(offsets, &keys);
+        }
+        (ticket, self.queue().reserve(ticket, want, now))
     }
 
     /// Returns offsets and delivery counts.
@@ -122,8 +143,36 @@ impl Leader {
 
     fn acknowledge(&mut self, member: &str, offsets: Range<i64>, kind: AckKind) -> Result<(), AckError> {
         let (offsets, now) = (Offset(offsets.start)..Offset(offsets.end), self.now);
-        self.queue().acknowledge(member, &[Acknowledgement { offsets, kind }], now)?;
+        self.queue().acknowledge(member, &[Acknowledgement { offsets, kind, note: None }], now)?;
         self.write();
         Ok(())
+    }
+
+    /// Acknowledges a record of the member `a`.
+    fn acknowledge_with(&mut self, offset: i64, kind: AckKind, text: Option<&str>, delay_ms: Option<u64>) {
+        let note = Some(AckNote { text: text.map(str::to_owned), delay_ms }.into());
+        let acknowledgement = Acknowledgement { offsets: Offset(offset)..Offset(offset + 1), kind, note };
+        let now = self.now;
+        self.queue().acknowledge("a", &[acknowledgement], now).unwrap();
+        self.write();
+    }
+
+    fn job(&mut self, offset: i64) -> JobStatus {
+        let (mark, now) = (self.log[offset as usize], self.now);
+        self.queue().job(Offset(offset), mark, now)
+    }
+
+    fn cancel(&mut self, offset: i64) -> JobState {
+        let (mark, now) = (self.log[offset as usize], self.now);
+        self.queue().cancel(Offset(offset), mark, now).unwrap();
+        self.write();
+        self.job(offset).state
+    }
+
+    fn promote(&mut self, offset: i64) -> Result<JobState, NoRoom> {
+        let (mark, now) = (self.log[offset as usize], self.now);
+        self.queue().promote(Offset(offset), mark, now)?;
+        self.write();
+        Ok(self.job(offset).state)
     }
 }

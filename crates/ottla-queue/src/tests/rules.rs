@@ -178,7 +178,7 @@ fn a_last_attempt_of_a_strict_queue_does_not_join_the_records_of_other_partition
 
 #[test]
 fn the_rate_limit_begins_empty_and_saves_up_a_quarter_of_a_second() {
-    let limit = RateLimit { per_second: 20, partition: 0, partition_count: 1 };
+    let limit = RateLimit { count: 20, window_ms: 1000, partition: 0, partition_count: 1 };
     let mut leader = Leader::new(Policy { rate_max: Some(limit), ..POLICY }, 100);
     assert_eq!(leader.fetch("a", 100), []);
     let now = leader.now;

@@ -13,6 +13,7 @@ mod tests;
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use ottla_base::{Delayed, DueKey, LeaderEpoch, Lookahead, Offset, Timestamp};
@@ -72,6 +73,25 @@ impl Partition {
         self.leader_epoch()?;
         self.check_disk_space(validated.batch.size_in_bytes(), now)?;
         self.append_validated(&validated, RequiredAcks::InSyncReplicas, Admission::Free, true, now)
+    }
+
+    /// Appends the jobs of schedules, as [`Partition::append`] does for [`RequiredAcks::InSyncReplicas`]. The error is
+    /// `NotLeader` in another epoch than `leader_epoch`, and once `has_ended` is set: whoever sets that, and then reads
+    /// the log's end with [`Partition::with_log`], knows that the batch is below it or is never appended. Blocks.
+    pub fn append_scheduled(
+        self: &Arc<Self>,
+        records: Bytes,
+        leader_epoch: LeaderEpoch,
+        has_ended: &AtomicBool,
+        now: Timestamp,
+    ) -> Result<AppendResult, Error> {
+        let config = self.config();
+        let validated = validate(records, &config.rules, now)?;
+        self.leader_epoch()?;
+        self.queue.check_batch(self, &validated.batch, &config, now)?;
+        self.check_disk_space(validated.batch.size_in_bytes(), now)?;
+        let admission = Admission::Until(leader_epoch, has_ended);
+        self.append_validated(&validated, RequiredAcks::InSyncReplicas, admission, true, now)
     }
 
     /// The first `marks_max` marks from the offset `from` on, and the first `due_max` keys above `after`, without

@@ -79,6 +79,19 @@ fn retained_from(fixture: &Fixture, now: i64) -> i64 {
 }
 
 #[test]
+fn scheduled_jobs_are_appended_only_in_their_epoch_and_while_their_task_runs() {
+    let fixture = queue(HEADERS, LogConfig::default());
+    let LeaderEpoch(epoch) = fixture.partition.leader_epoch().unwrap();
+    let append = |epoch, has_ended: bool| {
+        let batch = job(BatchBuilder::new(Compression::None), &[]);
+        fixture.partition.append_scheduled(batch, LeaderEpoch(epoch), &has_ended.into(), NOW)
+    };
+    assert!(matches!(append(epoch - 1, false), Err(Error::NotLeader)));
+    assert!(matches!(append(epoch, true), Err(Error::NotLeader)));
+    assert_eq!(append(epoch, false).unwrap().base_offset, Offset(0));
+}
+
+#[test]
 fn only_a_topic_with_queue_headers_checks_them_or_is_indexed() {
     let fixture = queue(QueueConfig::default(), LogConfig::default());
     assert_eq!(add(&fixture, &[(DELAY_MS, "soon")]).unwrap(), 0);

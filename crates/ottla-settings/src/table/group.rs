@@ -47,6 +47,10 @@ settings! {
         /// Lets a member keep a record for longer by asking for it.
         _ = Setting::boolean("share.renew.acknowledge.enable").default("true").of_group(&[]);
 
+        /// Delivers a record again after its release or the end of its lock. Otherwise it has one attempt, whatever
+        /// `share.delivery.count.limit` says.
+        _ = Setting::boolean("share.retry.enable").default("true").of_group(&[]).ours();
+
         /// Pause before a record is delivered again after its release or the end of its lock. It doubles with each attempt.
         _ = Setting::long("share.retry.backoff.ms").default("0").between(0, BACKOFF_MS_MAX).of_group(&[]).ours();
 
@@ -56,8 +60,18 @@ settings! {
         /// Maximum random fraction that is taken off a pause, so that records that failed together do not return together.
         _ = Setting::double("share.retry.backoff.jitter").default("0.0").between_decimals(0.0, 1.0).of_group(&[]).ours();
 
-        /// Maximum number of records a second that the group gets from a topic, split evenly over its partitions; 0 means no limit.
+        /// Maximum number of records that the group gets from a topic within `share.delivery.rate.window.ms`, split
+        /// evenly over its partitions; 0 means no limit.
         _ = Setting::int("share.delivery.rate.max").default("0").at_least(0).of_group(&[]).ours();
+
+        /// Time to which `share.delivery.rate.max` refers. The deliveries are spread evenly over it.
+        _ = Setting::int("share.delivery.rate.window.ms").default("1000").between(1, 86_400_000).of_group(&[]).ours();
+
+        /// Delivers the records of one key one at a time and in order, retries included. Records of other keys pass them.
+        _ = Setting::boolean("share.key.order.enable").default("false").of_group(&[]).ours();
+
+        /// Topics from which the group gets no records. Its members can still acknowledge those that they hold.
+        _ = Setting::list("share.paused.topics").default("").fitting(are_topic_names).of_group(&[]).ours();
 
         /// Maximum number of records that a member gets with one fetch, whatever it asks for; 0 means no limit.
         _ = Setting::int("share.fetch.max.records").default("0").at_least(0).of_group(&[]).ours();

@@ -49,6 +49,8 @@ pub(crate) struct LeaderQueues {
     pub(super) alarm_notify: Notify,
     /// Wakes it when a queue has DLQ-pending records.
     pub(super) dlq_notify: Notify,
+    /// Wakes it when a schedule has changed.
+    pub(super) schedule_notify: Notify,
 }
 
 #[derive(Default)]
@@ -108,6 +110,7 @@ impl LeaderQueues {
             write_notify: Notify::new(),
             alarm_notify: Notify::new(),
             dlq_notify: Notify::new(),
+            schedule_notify: Notify::new(),
         }
     }
 

@@ -22,9 +22,6 @@ pub(crate) struct Waiter {
     notify: Arc<Notify>,
     /// `None` while the fetch is not on the wait list.
     position: Option<u64>,
-    /// The group's policy when the fetch arrived. Only the first try applies it, because a long poll may outlast it.
-    policy: Policy,
-    is_first_try: bool,
 }
 
 /// A fetch's permission to claim records.
@@ -37,13 +34,13 @@ pub(crate) struct Turn {
 }
 
 impl Waiter {
-    pub(crate) fn new(leader: Arc<LeaderQueues>, group_id: Arc<str>, notify: Arc<Notify>, policy: Policy) -> Waiter {
-        Waiter { leader, group_id, notify, position: None, policy, is_first_try: true }
+    pub(crate) fn new(leader: Arc<LeaderQueues>, group_id: Arc<str>, notify: Arc<Notify>) -> Waiter {
+        Waiter { leader, group_id, notify, position: None }
     }
 
     /// Returns the fetch's turn if the queue may have records for it, and otherwise puts it on the wait list. A fetch
-    /// that cannot wait goes ahead of the others. Errors: NOT_LEADER_OR_FOLLOWER.
-    pub(crate) fn try_turn(&mut self, can_wait: bool) -> Result<Option<Turn>, ErrorCode> {
+    /// that cannot wait goes ahead of the others. The queue gets `policy` first. Errors: NOT_LEADER_OR_FOLLOWER.
+    pub(crate) fn try_turn(&mut self, policy: Policy, can_wait: bool) -> Result<Option<Turn>, ErrorCode> {
         let leader = &*self.leader;
         let state = &mut *leader.state.lock();
         if leader.progress.borrow().phase == Phase::Ended {
@@ -52,22 +49,19 @@ impl Waiter {
         state.last_ticket += 1;
         let ticket = Ticket(state.last_ticket);
         let now = leader.now();
-        let is_first_try = std::mem::take(&mut self.is_first_try);
 
         if let Some(queues) = &mut state.queues {
             let Some(queue) = queues.get_mut(&self.group_id) else {
                 // The claim creates the queue.
-                return Ok(Some(Turn { ticket, share: None, policy: self.policy }));
+                return Ok(Some(Turn { ticket, share: None, policy }));
             };
-            if is_first_try {
-                queue.set_policy(self.policy);
-            }
+            queue.set_policy(policy);
             let waiters = state.wait_lists.get(&self.group_id);
             let is_next = waiters.and_then(|it| it.keys().next()).is_none_or(|first| Some(*first) == self.position);
             if (is_next || !can_wait) && leader.may_deliver(queue, now) {
                 let others = waiters.map_or(0, WaitList::len) - usize::from(self.position.is_some());
                 let share = (others > 0).then(|| queue.fair_share(leader.visible_end(queue), others + 1, now));
-                return Ok(Some(Turn { ticket, share, policy: *queue.policy() }));
+                return Ok(Some(Turn { ticket, share, policy }));
             }
         }
 

@@ -1,6 +1,7 @@
 //! The parts that ShareFetch and ShareAcknowledge have in common: the member, and its acknowledgements. Source: Kafka `KafkaApis`.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use ottla_base::{Offset, PartitionIndex, TopicId, Uuid};
 use ottla_broker::error::Failure;
@@ -9,6 +10,7 @@ use ottla_broker::{Broker, wire};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::job::AckNote;
 use ottla_protocol::messages::{self, GroupId, StrBytes};
 use ottla_queue::{AckKind, Acknowledgement};
 use ottla_security::acl::{Resource, Rights};
@@ -16,8 +18,8 @@ use ottla_security::acl::{Resource, Rights};
 /// The longest member id, which is that of a UUID with hyphens.
 const MEMBER_ID_BYTES_MAX: usize = 36;
 
-/// The first offset, the last offset and the types of an acknowledgement batch.
-pub(super) type AckBatch<'a> = (i64, i64, &'a [i8]);
+/// The first offset, the last offset, the types and the note of an acknowledgement batch.
+pub(super) type AckBatch<'a> = (i64, i64, &'a [i8], AckNote);
 
 /// Checks the group and the member that a request names, and returns them.
 pub(super) fn member_of<'a>(
@@ -64,7 +66,8 @@ pub(super) fn by_topic<P>(partitions: impl IntoIterator<Item = (PartitionId, P)>
 /// `None` unless the batches ascend, and each has one valid type, or one for each offset.
 fn decode<'a>(batches: impl Iterator<Item = AckBatch<'a>>, may_renew: bool) -> Option<Vec<Acknowledgement>> {
     let mut decoded: Vec<Acknowledgement> = Vec::new();
-    for (first, last, types) in batches {
+    for (first, last, types, note) in batches {
+        let note = (note != AckNote::default()).then(|| Arc::new(note));
         let previous_end = decoded.last().map_or(0, |previous| previous.offsets.end.0);
         let count = last.checked_add(1).filter(|_| previous_end <= first && first <= last)? - first;
         let step = match types.len() {
@@ -75,9 +78,9 @@ fn decode<'a>(batches: impl Iterator<Item = AckBatch<'a>>, may_renew: bool) -> O
         for (index, code) in (0..).zip(types) {
             let (start, kind) =
                 (Offset(first + index * step), kind_of(*code).filter(|it| may_renew || *it != AckKind::Renew)?);
-            match decoded.last_mut().filter(|last| (last.offsets.end, last.kind) == (start, kind)) {
+            match decoded.last_mut().filter(|last| (last.offsets.end, last.kind, &last.note) == (start, kind, &note)) {
                 Some(last) => last.offsets.end += step,
-                None => decoded.push(Acknowledgement { offsets: start..start + step, kind }),
+                None => decoded.push(Acknowledgement { offsets: start..start + step, kind, note: note.clone() }),
             }
         }
     }
@@ -93,8 +96,11 @@ fn kind_of(code: i8) -> Option<AckKind> {
 mod tests {
     use super::*;
 
-    fn decoded(batches: &[AckBatch<'_>]) -> Option<Vec<(i64, i64, AckKind)>> {
-        let ranges = decode(batches.iter().copied(), false)?.into_iter();
+    type PlainBatch<'a> = (i64, i64, &'a [i8]);
+
+    fn decoded(batches: &[PlainBatch<'_>]) -> Option<Vec<(i64, i64, AckKind)>> {
+        let batches = batches.iter().map(|&(first, last, types)| (first, last, types, AckNote::default()));
+        let ranges = decode(batches, false)?.into_iter();
         Some(ranges.map(|it| (it.offsets.start.0, it.offsets.end.0, it.kind)).collect())
     }
 
@@ -105,8 +111,16 @@ mod tests {
     }
 
     #[test]
+    fn neighbours_keep_their_own_notes() {
+        let batch =
+            |offset, text: &str| (offset, offset, &[2][..], AckNote { text: Some(text.into()), delay_ms: None });
+        let decoded = decode([batch(0, "a"), batch(1, "b")].into_iter(), false).unwrap();
+        assert_eq!(Vec::from_iter(decoded.iter().map(|it| it.note.as_ref()?.text.as_deref())), [Some("a"), Some("b")]);
+    }
+
+    #[test]
     fn malformed_batches_are_rejected() {
-        let cases: [&[AckBatch<'_>]; 9] = [
+        let cases: [&[PlainBatch<'_>]; 9] = [
             &[(1, 0, &[1])],
             &[(-1, 0, &[1])],
             &[(0, i64::MAX, &[1])],

@@ -8,6 +8,7 @@ use ottla_broker::error::Failure;
 use ottla_broker::queues::{self, FINAL_EPOCH};
 use ottla_broker::{Broker, wire};
 use ottla_net::timer;
+use ottla_protocol::job::AckNote;
 use ottla_protocol::messages::share_acknowledge_response::{
     LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeTopicResponse,
 };
@@ -71,7 +72,9 @@ fn serve_member(broker: &Arc<Broker>, call: Call<'_>, request: &ShareAcknowledge
     let batches = request.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|partition| {
             let batches = partition.acknowledgement_batches.iter();
-            let batches = batches.map(|it| (it.first_offset, it.last_offset, &it.acknowledge_types[..]));
+            let batches = batches.map(|it| {
+                (it.first_offset, it.last_offset, &it.acknowledge_types[..], AckNote::of(&it.unknown_tagged_fields))
+            });
             (partition_id(topic.topic_id, partition.partition_index), batches)
         })
     });

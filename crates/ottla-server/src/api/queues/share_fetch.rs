@@ -13,6 +13,7 @@ use ottla_broker::queues::{self, FINAL_EPOCH, FetchTerms, Fetched, INITIAL_EPOCH
 use ottla_broker::{Broker, wire};
 use ottla_coordinator::PartitionId;
 use ottla_net::{Forwarded, timer};
+use ottla_protocol::job::AckNote;
 use ottla_protocol::messages::share_fetch_request::FetchPartition;
 use ottla_protocol::messages::share_fetch_response::{
     AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchableTopicResponse,
@@ -77,13 +78,13 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> O
     let batches = with_acks.map(|(id, partition)| {
         (
             id,
-            partition
-                .acknowledgement_batches
-                .iter()
-                .map(|it| (it.first_offset, it.last_offset, &it.acknowledge_types[..])),
+            partition.acknowledgement_batches.iter().map(|it| {
+                (it.first_offset, it.last_offset, &it.acknowledge_types[..], AckNote::of(&it.unknown_tagged_fields))
+            }),
         )
     });
     let acks = acknowledgements(batches, request.is_renew_ack());
+    let is_strict = request.unknown_tagged_fields.contains_key(&tags::STRICT_ACKNOWLEDGEMENT);
     let host = broker.queues.clone();
     let closes = request.share_session_epoch == FINAL_EPOCH;
     let Call { rights, memory, .. } = call;
@@ -93,7 +94,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> O
         .contains_key(&tags::DELIVERY_LIMIT)
         .then(|| (tags::DELIVERY_LIMIT, Bytes::copy_from_slice(&terms.settings.delivery_count_limit.to_be_bytes())));
     Outcome::begun(async move {
-        let mut acknowledged = queues::acknowledge(&host, &rights, &session, acks, false).await;
+        let mut acknowledged = queues::acknowledge(&host, &rights, &session, acks, is_strict).await;
         drop(memory);
         let mut fetched = Fetched::default();
         if closes {

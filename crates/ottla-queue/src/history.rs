@@ -1,0 +1,115 @@
+//! [`History`]: why open jobs have failed, and how the last finished ones have ended, within a limit of bytes.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use ottla_base::Offset;
+
+use crate::stored_map::StoredMap;
+
+/// The memory of a note, besides its text.
+const NOTE_OVERHEAD_BYTES: usize = 128;
+
+/// Finished jobs get one in this many bytes of a history. The rest is for reasons that dead letters may yet need.
+const FINISHED_SHARE: usize = 4;
+
+/// The way in which a job was finished.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Completed,
+    Dead,
+    Cancelled,
+}
+
+/// What is remembered of one job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Note {
+    /// `None` while the job is open.
+    pub(crate) outcome: Option<Outcome>,
+    /// The deliveries of a finished job.
+    pub(crate) attempts: u16,
+    /// The result of a completed job, and otherwise the last reason.
+    pub(crate) text: Option<String>,
+    /// Orders the notes of a queue by their age.
+    pub(crate) sequence: u64,
+}
+
+/// The notes of one queue.
+#[derive(Debug, Default)]
+pub(crate) struct History {
+    pub(crate) notes: StoredMap<Note>,
+    open: Ages,
+    finished: Ages,
+    last_sequence: u64,
+}
+
+/// Some notes by their age, and their size.
+#[derive(Debug, Default)]
+struct Ages {
+    order: BTreeSet<(u64, Offset)>,
+    bytes: usize,
+}
+
+impl Note {
+    fn size_in_bytes(&self) -> usize {
+        NOTE_OVERHEAD_BYTES + self.text.as_ref().map_or(0, String::len)
+    }
+}
+
+impl History {
+    /// Adds a note that is stored already.
+    pub(crate) fn load(&mut self, offset: Offset, note: Note) {
+        self.link(offset, &note);
+        self.notes.load(offset, note);
+    }
+
+    /// Replaces the note of a job.
+    pub(crate) fn set(&mut self, offset: Offset, outcome: Option<Outcome>, attempts: u16, text: Option<String>) {
+        self.remove(offset);
+        let note = Note { outcome, attempts, text, sequence: self.last_sequence + 1 };
+        self.link(offset, &note);
+        self.notes.insert(offset, note);
+    }
+
+    pub(crate) fn remove(&mut self, offset: Offset) -> Option<Note> {
+        let note = self.notes.remove(offset)?;
+        let ages = self.ages_of(&note);
+        ages.order.remove(&(note.sequence, offset));
+        ages.bytes -= note.size_in_bytes();
+        Some(note)
+    }
+
+    /// Removes the notes among `offsets` that fulfil `is_wanted`.
+    pub(crate) fn remove_within(&mut self, offsets: Range<Offset>, is_wanted: impl Fn(&Note) -> bool) {
+        let wanted = self.notes.range(offsets).filter(|(_, note)| is_wanted(note));
+        for offset in Vec::from_iter(wanted.map(|(offset, _)| *offset)) {
+            self.remove(offset);
+        }
+    }
+
+    /// Removes the oldest notes beyond `bytes_max`, those of finished jobs first. Returns the highest offset of a
+    /// finished job that it has forgotten.
+    pub(crate) fn evict(&mut self, bytes_max: usize) -> Option<Offset> {
+        let mut forgotten = None;
+        let finished_max = (bytes_max / FINISHED_SHARE).min(bytes_max.saturating_sub(self.open.bytes));
+        while let Some(&(_, offset)) = self.finished.order.first().filter(|_| self.finished.bytes > finished_max) {
+            self.remove(offset);
+            forgotten = forgotten.max(Some(offset));
+        }
+        while let Some(&(_, offset)) = self.open.order.first().filter(|_| self.open.bytes > bytes_max) {
+            self.remove(offset);
+        }
+        forgotten
+    }
+
+    fn link(&mut self, offset: Offset, note: &Note) {
+        self.last_sequence = self.last_sequence.max(note.sequence);
+        let ages = self.ages_of(note);
+        ages.order.insert((note.sequence, offset));
+        ages.bytes += note.size_in_bytes();
+    }
+
+    fn ages_of(&mut self, note: &Note) -> &mut Ages {
+        if note.outcome.is_some() { &mut self.finished } else { &mut self.open }
+    }
+}

@@ -50,6 +50,7 @@ pub(crate) enum Table {
     Compaction,
     HotPath,
     Queues,
+    Jobs,
     Streams,
     Registry,
 }
@@ -93,6 +94,8 @@ pub(crate) enum Load {
     Compaction,
     HotPath(HotPath),
     Queue(Queue),
+    /// A node whose schedules have no tick during the window.
+    Schedules,
     Stream(Stream),
     /// So many HTTP connections, each of which posts a record and waits for the response.
     Http(usize),
@@ -160,6 +163,10 @@ pub(crate) enum Queue {
     Throughput { workers: usize, at_a_time: usize },
     /// Single jobs for an idle worker.
     Latency,
+    /// Many workers finish a backlog of jobs with keys, each one at a time.
+    Keys { is_ordered: bool },
+    /// One `Worker` in Node.js finishes a backlog: that of Ottla's package, or BullMQ's.
+    NodeWorker { concurrency: usize },
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -191,8 +198,9 @@ impl Case {
     pub(crate) fn subjects(&self) -> Vec<Subject> {
         use Subject::*;
         let others: &[Subject] = match self.load {
-            // Earlier builds have no registry.
-            Load::Registry(_) => return vec![Ottla],
+            // Earlier builds lack these features.
+            Load::Registry(_) | Load::Schedules | Load::Queue(Queue::Keys { .. }) => return vec![Ottla],
+            Load::Queue(Queue::NodeWorker { .. }) => return vec![Ottla, Redis],
             Load::Distance | Load::Http(_) => &[],
             Load::Stream(_) => &[Redis],
             Load::Queue(_) => &[Kafka, Redis],

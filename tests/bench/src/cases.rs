@@ -23,7 +23,8 @@ const BULK: Replay = Replay { batch: LARGE, in_flight: 5, is_tls: false };
 /// All cases. Those of a site are together, so that one Kafka cluster serves them.
 pub(crate) fn all() -> Vec<Case> {
     let distance = case("distance", "a new follower, 20 ms away", Table::Fetch, Load::Distance);
-    let one_node = [common(OneNode), conditions(), features(), hot_path(), queues_and_streams(), registry()].concat();
+    let one_node =
+        [common(OneNode), conditions(), features(), hot_path(), queues_and_streams(), jobs(), registry()].concat();
     let failover = Load::Registry(Registry::Failover);
     let failover = case("registry-failover", "3 nodes: `kill -9` of its leader", Table::Registry, failover);
     let rest = vec![Case { site: ThreeNodes, ..failover }, Case { site: Distant, ..distance }];
@@ -167,6 +168,17 @@ fn queues_and_streams() -> Vec<Case> {
         stream("stream-add-16", "XADD, 16 in a pipeline", Stream::Add { pipelined: 16 }),
         stream("stream-work-1", "XREADGROUP of 1, then XACK", Stream::Work { count: 1 }),
         stream("stream-work-10", "XREADGROUP of 10, then XACK", Stream::Work { count: 10 }),
+    ]
+}
+
+fn jobs() -> Vec<Case> {
+    let queue = |name, title, load| case(name, title, Table::Jobs, Load::Queue(load));
+    vec![
+        queue("jobs-unordered", "100 workers, 10,000 keys", Queue::Keys { is_ordered: false }),
+        queue("jobs-ordered", "the same, in order by key", Queue::Keys { is_ordered: true }),
+        queue("jobs-node-10", "Node.js, a concurrency of 10", Queue::NodeWorker { concurrency: 10 }),
+        queue("jobs-node-100", "Node.js, a concurrency of 100", Queue::NodeWorker { concurrency: 100 }),
+        case("jobs-schedules", "10,000 schedules between ticks", Table::Jobs, Load::Schedules),
     ]
 }
 

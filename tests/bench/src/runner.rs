@@ -209,6 +209,8 @@ mod tests {
     fn workers_finish_jobs_and_stream_entries() {
         check("queue-10x10", Metric::RecordsPerS);
         check("queue-latency", Metric::P50Ms);
+        check("jobs-ordered", Metric::RecordsPerS);
+        check("jobs-schedules", Metric::ResidentMb);
         check("stream-work-10", Metric::RecordsPerS);
     }
 }

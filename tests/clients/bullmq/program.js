@@ -1,13 +1,14 @@
-// The load of tests/bench/src/load/queues on BullMQ.
+// The load of tests/bench/src/load/queues on BullMQ, or on the module with its interface that QUEUE_MODULE names.
 //
 //   throughput PORT QUEUE WORKERS AT_A_TIME SECONDS   prints 0 when it is connected. After a line of input it adds jobs and prints their
 //                                                     number; after another it finishes all of them and prints that number again.
+//   backlog PORT QUEUE CONCURRENCY JOBS SECONDS       the same, but it adds JOBS, and one worker finishes them for at most SECONDS
 //   latency PORT QUEUE SAMPLES                        prints, for each job, the microseconds from `add` until an idle worker has it
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 
-import { Queue, Worker } from "bullmq";
+const { Queue, Worker } = await import(process.env.QUEUE_MODULE ?? "bullmq");
 
 const [command, port, name, ...rest] = process.argv.slice(2);
 const connection = { host: "127.0.0.1", port: Number(port) };
@@ -46,6 +47,35 @@ async function throughput(workerCount, atATime, seconds) {
   console.log(finished);
 }
 
+async function backlog(concurrency, jobCount, seconds) {
+  const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+  const queue = new Queue(name, { connection });
+  const worker = new Worker(name, async () => {}, { connection, concurrency, autorun: false });
+  await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
+  console.log(0);
+
+  await input.next();
+  const jobs = Array.from({ length: 100 }, () => ({ name: "job", data }));
+  let added = 0;
+  const add = async () => {
+    while (added < jobCount) {
+      added += jobs.length;
+      await queue.addBulk(jobs);
+    }
+  };
+  await Promise.all(Array.from({ length: 10 }, add));
+  console.log(added);
+
+  await input.next();
+  let finished = 0;
+  await new Promise((resolve, reject) => {
+    worker.on("completed", () => ++finished === added && resolve()).on("error", reject);
+    worker.run().catch(reject);
+    setTimeout(resolve, seconds * 1000);
+  });
+  console.log(finished);
+}
+
 async function latency(samples) {
   const queue = new Queue(name, { connection });
   const worker = new Worker(name, async () => performance.now(), { connection });
@@ -58,6 +88,6 @@ async function latency(samples) {
   }
 }
 
-await { throughput, latency }[command](...rest.map(Number));
+await { throughput, backlog, latency }[command](...rest.map(Number));
 // The connections would keep the process alive.
 process.stdout.write("", () => process.exit(0));

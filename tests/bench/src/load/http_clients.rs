@@ -17,10 +17,12 @@ use crate::metric::{latency_histogram, nanoseconds};
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 const AT_ONCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 0 };
+const ONE_SECOND: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 
 pub(super) struct HttpClients {
     connections: Vec<Connection>,
     epoll: OwnedFd,
+    poll_timeout: Timespec,
 }
 
 /// A connection with at most one request in flight.
@@ -41,7 +43,12 @@ impl HttpClients {
             Ok(Connection { socket, sent_at: Instant::now(), response: Vec::new() })
         };
         let connections = (0..connections as u64).map(connect).collect::<Result<_>>()?;
-        Ok(HttpClients { connections, epoll })
+        Ok(HttpClients { connections, epoll, poll_timeout: AT_ONCE })
+    }
+
+    /// Lets them sleep after all, which leaves the cores to the nodes while nothing is measured.
+    pub(super) fn sleeping(self) -> HttpClients {
+        HttpClients { poll_timeout: ONE_SECOND, ..self }
     }
 
     /// Sends the `request` of each number below `count`, and returns the times to their responses.
@@ -54,7 +61,7 @@ impl HttpClients {
         let mut events = Vec::with_capacity(64);
         let mut last_response_at = Instant::now();
         while latency.len() < count {
-            epoll::wait(&self.epoll, rustix::buffer::spare_capacity(&mut events), Some(&AT_ONCE))?;
+            epoll::wait(&self.epoll, rustix::buffer::spare_capacity(&mut events), Some(&self.poll_timeout))?;
             ensure!(last_response_at.elapsed() < SILENCE_MAX, "no response for {SILENCE_MAX:?}");
             for event in events.drain(..) {
                 let connection = &mut self.connections[event.data.u64() as usize];

@@ -71,6 +71,7 @@ pub(crate) fn prepare<'c>(
         Load::Compaction => Box::new(compaction::Compaction::new(topic.cluster)),
         Load::HotPath(load) => Box::new(hot_path::Replaying::new(case, load, topic)?),
         Load::Queue(load) => Box::new(queues::Jobs { cluster: topic.cluster, load }),
+        Load::Schedules => Box::new(queues::Schedules::new(topic.cluster, seconds)?),
         Load::Stream(load) => Box::new(streams::Streams::connect(topic.cluster, load)?),
         Load::Http(connections) => Box::new(http::Posting::new(topic, connections)?),
         Load::Registry(Registry::LookUp) => Box::new(registry::LookingUp::new(topic.cluster, seconds)?),

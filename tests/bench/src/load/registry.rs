@@ -57,25 +57,17 @@ impl<'c> Failover<'c> {
     pub(super) fn new(cluster: &'c Cluster, seconds: f64) -> Result<Failover<'c>> {
         Ok(Failover { cluster, versions: fill(cluster, seconds)? })
     }
-
-    /// The index of the node that leads the registry's topic.
-    fn leader(&self) -> Result<usize> {
-        let request = MetadataRequest::default().with_topics(None);
-        let mut topics = self.cluster.connect(0)?.call(METADATA_VERSION, &request)?.topics.into_iter();
-        let topic = topics.find(|topic| topic.name.as_ref().is_some_and(|name| name.as_str() == "__schemas"));
-        Ok(usize::try_from(topic.context("the registry has no topic")?.partitions[0].leader_id.0 - 1)?)
-    }
 }
 
 impl Driver for Failover<'_> {
     fn turn(&mut self, _meter: &Meter, _seconds: f64) -> Result<Round> {
-        let leader = self.leader()?;
+        let leader = leader(self.cluster)?;
         let survivor = address(self.cluster, (leader + 1) % self.cluster.nodes.len())?;
         let pid = Pid::from_raw(self.cluster.nodes[leader].pid.try_into()?).context("the leader has no process")?;
         let killed_at = Instant::now();
         kill_process(pid, Signal::KILL).context("kill the leader")?;
         wait_for("a new leader", || {
-            Ok(HttpClients::connect(survivor, 1)?.run(1, |_| registration(self.versions)).ok())
+            Ok(HttpClients::connect(survivor, 1)?.sleeping().run(1, |_| registration(self.versions)).ok())
         })?;
         Ok(Round::from([(Metric::FailoverMs, killed_at.elapsed().as_secs_f64() * 1e3)]))
     }
@@ -95,8 +87,24 @@ pub(super) fn validate_ids(topic: &Topic<'_>) -> Result<()> {
 /// Registers the versions for a window of `seconds`, and returns their number.
 fn fill(cluster: &Cluster, seconds: f64) -> Result<u64> {
     let versions = (seconds * VERSIONS_PER_SECOND).ceil() as u64;
-    HttpClients::connect(address(cluster, 0)?, CONNECTIONS)?.run(versions, registration)?;
+    // Checks of compatibility, or a node that forwards, would only make this take longer.
+    set_compatibility(cluster, "NONE")?;
+    HttpClients::connect(address(cluster, leader(cluster)?)?, CONNECTIONS)?.sleeping().run(versions, registration)?;
+    set_compatibility(cluster, "BACKWARD")?;
     Ok(versions)
+}
+
+fn set_compatibility(cluster: &Cluster, level: &str) -> Result<()> {
+    let put = |_| request("PUT", "/config", MEDIA_TYPE, &json!({"compatibility": level}).to_string());
+    HttpClients::connect(address(cluster, 0)?, 1)?.sleeping().run(1, put).map(drop)
+}
+
+/// The index of the node that leads the registry's topic.
+fn leader(cluster: &Cluster) -> Result<usize> {
+    let request = MetadataRequest::default().with_topics(None);
+    let mut topics = cluster.connect(0)?.call(METADATA_VERSION, &request)?.topics.into_iter();
+    let topic = topics.find(|topic| topic.name.as_ref().is_some_and(|name| name.as_str() == "__schemas"));
+    Ok(usize::try_from(topic.context("the registry has no topic")?.partitions[0].leader_id.0 - 1)?)
 }
 
 /// Registers an Avro record of ten fields that no other `number` has, and that is compatible with all of theirs.

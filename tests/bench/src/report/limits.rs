@@ -1,12 +1,12 @@
 //! The limits that Ottla is held to, and their verdicts.
 
-use self::Bound::{Absolute, Times};
+use self::Bound::{Absolute, OfCase, Times};
 use super::results::{Results, Row};
 use super::tables;
 use crate::cases;
 use crate::metric::Metric::{self, *};
 use crate::metric::number;
-use crate::subject::Subject::{self, Baseline, Floor, Kafka, Ottla};
+use crate::subject::Subject::{self, Baseline, Floor, Kafka, Ottla, Redis};
 
 const PEAK: &[Bound] = &[Times(1.0, Kafka), Times(0.85, Floor)];
 const SUSTAINED: &[Bound] = &[Absolute(25.0), Times(1.5, Floor)];
@@ -25,6 +25,11 @@ const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("java-1x10", AfterBurstP99Ms, NEW_NODE),
     ("catch-up-disk", P99Ms, &[Times(1.0, Kafka)]),
     ("fetch-3-disk", CpuSPerGb, &[Times(1.0, Kafka)]),
+    ("jobs-ordered", RecordsPerS, &[OfCase(0.7, "jobs-unordered")]),
+    ("jobs-node-10", RecordsPerS, &[Times(1.0, Redis)]),
+    ("jobs-node-100", RecordsPerS, &[Times(1.0, Redis)]),
+    ("jobs-schedules", Cores, &[Absolute(0.01)]),
+    ("registry-validated", CpuUsPerRequest, &[OfCase(1.15, "registry-plain")]),
     ("registry-look-up", CpuUsPerRequest, &[Absolute(50.0)]),
     ("registry-failover", FailoverMs, &[Absolute(2_000.0)]),
 ];
@@ -36,7 +41,10 @@ const REGRESSION_MAX: f64 = 0.05;
 #[derive(Debug, Clone, Copy)]
 enum Bound {
     Absolute(f64),
+    /// A multiple of another subject's figure in the same case.
     Times(f64, Subject),
+    /// A multiple of Ottla's figure in another case.
+    OfCase(f64, &'static str),
 }
 
 /// A line for each limit that can be judged: first those against the baseline, then the [`LIMITS`].
@@ -54,13 +62,14 @@ pub(super) fn verdicts(results: &Results) -> Vec<String> {
 
 fn verdict(results: &Results, case: &str, metric: Metric, bounds: &[Bound]) -> Option<String> {
     let ottla = results.row(case, Ottla)?;
+    let multiple = |factor: f64, name: &str, other: &Row| {
+        let remark = if other.run == ottla.run { "" } else { " (another run)" };
+        Some((factor * other.median(metric)?, format!("{factor} × {name} {}{remark}", evidence(other, metric))))
+    };
     let resolve = |bound: &Bound| match *bound {
         Absolute(limit) => Some((limit, number(limit))),
-        Times(factor, subject) => {
-            let other = results.row(case, subject)?;
-            let remark = if other.run == ottla.run { "" } else { " (another run)" };
-            Some((factor * other.median(metric)?, format!("{factor} × {subject} {}{remark}", evidence(other, metric))))
-        }
+        Times(factor, subject) => multiple(factor, &subject.to_string(), results.row(case, subject)?),
+        OfCase(factor, other) => multiple(factor, other, results.row(other, Ottla)?),
     };
     let (limits, texts): (Vec<f64>, Vec<String>) = bounds.iter().filter_map(resolve).unzip();
     if limits.is_empty() {
@@ -68,7 +77,7 @@ fn verdict(results: &Results, case: &str, metric: Metric, bounds: &[Bound]) -> O
     }
     let is_met = ottla.median(metric).is_some_and(|own| limits.iter().any(|limit| metric.deficit(own, *limit) <= 0.0));
     let word = if is_met { "met" } else { "MISSED" };
-    Some(format!("{word:6} {case:17} {:21} {}; limit {}", metric.title(), evidence(ottla, metric), texts.join(" or ")))
+    Some(format!("{word:6} {case:18} {:21} {}; limit {}", metric.title(), evidence(ottla, metric), texts.join(" or ")))
 }
 
 fn evidence(row: &Row, metric: Metric) -> String {
@@ -98,6 +107,17 @@ mod tests {
         assert_eq!(is_met("flood-1x10", RecordsPerS, &[(Ottla, 90.0)]), None);
         assert_eq!(is_met("flood-1x10", RecordsPerS, &[(Ottla, 90.0), (Kafka, 100.0)]), Some(false));
         assert_eq!(is_met("flood-1x10", RecordsPerS, &[(Ottla, 90.0), (Kafka, 100.0), (Floor, 100.0)]), Some(true));
+    }
+
+    #[test]
+    fn bound_may_be_a_share_of_another_case() {
+        let verdict = |ordered| {
+            let mut results = measured("jobs-unordered", RecordsPerS, &[(Ottla, 100.0)]);
+            results.put(Row::new(&cases::named("jobs-ordered").unwrap(), Ottla, 1, &[[(RecordsPerS, ordered)].into()]));
+            verdicts(&results).remove(0)
+        };
+        assert!(verdict(71.0).starts_with("met"));
+        assert!(verdict(69.0).starts_with("MISSED"));
     }
 
     #[test]

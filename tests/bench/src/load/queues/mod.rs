@@ -1,13 +1,18 @@
 //! Jobs of 100 bytes in a queue with one partition. Ottla and Kafka get the same requests from [`share_groups`], and
-//! Redis those of [`bullmq`].
+//! Redis those of [`bullmq`], whose program also runs on Ottla's package for Node.js. [`keys`] and [`schedules`] measure
+//! features that only Ottla has.
 
 mod bullmq;
+mod keys;
+mod schedules;
 mod share_groups;
 
+use std::process::Command;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result, bail, ensure};
 
+pub(super) use self::schedules::Schedules;
 use super::{ACK_LATENCY, Driver};
 use crate::case::Queue;
 use crate::cluster::{Cluster, Server};
@@ -46,6 +51,12 @@ impl Driver for Jobs<'_> {
                 self.throughput(meter, share_groups::ShareGroup::open(self.cluster, workers, at_a_time, span)?)
             }
             Queue::Latency => self.latency(meter, (seconds * SAMPLES_PER_SECOND).ceil() as usize),
+            Queue::Keys { is_ordered } => {
+                self.throughput(meter, keys::KeyedJobs::open(self.cluster, is_ordered, span)?)
+            }
+            Queue::NodeWorker { concurrency } => {
+                self.throughput(meter, bullmq::BullMq::one_worker(self.cluster, concurrency, span)?)
+            }
         }
     }
 }
@@ -55,6 +66,7 @@ impl Jobs<'_> {
     fn throughput(&self, meter: &Meter, mut clients: impl Clients) -> Result<Round> {
         let (added, adding) = meter.measure(&self.cluster.pids(), || clients.add())?;
         let (finished, mut usage) = meter.measure(&self.cluster.pids(), || clients.finish(added))?;
+        ensure!(finished > 0, "no job was finished within the window");
         let cpu_seconds = adding.cpu_seconds / added as f64 + usage.cpu_seconds / finished as f64;
         usage.add(Metric::RecordsPerS, finished as f64 / usage.seconds);
         usage.add(Metric::CpuUsPerRecord, cpu_seconds * 1e6);
@@ -69,4 +81,15 @@ impl Jobs<'_> {
         usage.add_latency(ACK_LATENCY, &histogram);
         Ok(usage.round)
     }
+}
+
+/// Runs `ottla queue create`, and returns the name of the new queue.
+fn create_on_ottla(cluster: &Cluster) -> Result<String> {
+    let Server::Ottla { binary } = &cluster.server else { bail!("the nodes do not run Ottla") };
+    let queue = cluster.new_topic_name();
+    let mut create = Command::new(binary);
+    create.args(["queue", "create", &queue, "--partitions", "1", "--bootstrap-server"]);
+    let output = create.arg(cluster.nodes[0].address.to_string()).output().context("run ottla")?;
+    ensure!(output.status.success(), "create a queue: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(queue)
 }

@@ -1,18 +1,17 @@
 //! [`ShareGroup`]: Ottla or Apache Kafka as a queue with one partition, under producers and share sessions that each
 //! have a thread.
 
-use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use ottla_protocol::messages::{FindCoordinatorRequest, GroupId, ProduceRequest, ShareGroupHeartbeatRequest, StrBytes};
 use testkit::requests::{self, PRODUCE_VERSION};
 use testkit::{Client, ShareSession, wait};
 
-use super::Clients;
+use super::{Clients, create_on_ottla};
 use crate::batches;
 use crate::case::BatchShape;
 use crate::cluster::{Cluster, Server};
@@ -24,7 +23,7 @@ const JOBS_MAX: u64 = 2_000_000;
 /// The pause before each job whose latency is measured, in which the worker's next fetch begins to wait.
 const IDLE: Duration = Duration::from_millis(10);
 
-const GROUP_RESOURCE: i8 = 32;
+pub(super) const GROUP_RESOURCE: i8 = 32;
 
 pub(super) struct ShareGroup {
     producers: Vec<Client>,
@@ -96,18 +95,16 @@ pub(super) fn latencies(cluster: &Cluster, samples: usize) -> Result<Vec<Duratio
     })
 }
 
-fn create_queue(cluster: &Cluster) -> Result<String> {
-    let queue = cluster.new_topic_name();
+pub(super) fn create_queue(cluster: &Cluster) -> Result<String> {
     let mut client = cluster.connect(0)?;
-    if let Server::Ottla { binary } = &cluster.server {
-        let mut create = Command::new(binary);
-        create.args(["queue", "create", &queue, "--partitions", "1", "--bootstrap-server"]);
-        let output = create.arg(cluster.nodes[0].address.to_string()).output().context("run ottla")?;
-        ensure!(output.status.success(), "create a queue: {}", String::from_utf8_lossy(&output.stderr));
-    } else {
+    let queue = if cluster.server == Server::Kafka {
+        let queue = cluster.new_topic_name();
         requests::make_topic(&mut client, &queue, 1, &[]);
         cluster.configure(GROUP_RESOURCE, &queue, "share.auto.offset.reset", "earliest")?;
-    }
+        queue
+    } else {
+        create_on_ottla(cluster)?
+    };
     join(&mut client, &queue)?;
     Ok(queue)
 }
@@ -129,7 +126,7 @@ fn join(client: &mut Client, queue: &str) -> Result<()> {
     assigned.with_context(|| format!("{queue} is not assigned"))?
 }
 
-fn produce(client: &mut Client, request: &ProduceRequest) -> Result<()> {
+pub(super) fn produce(client: &mut Client, request: &ProduceRequest) -> Result<()> {
     producer::check(&client.call(PRODUCE_VERSION, request)?, 1)
 }
 
@@ -142,7 +139,7 @@ fn take_exactly(worker: &mut ShareSession, mut count: usize) -> Result<()> {
 
 /// Has each client repeat `step` until it returns false or `span` is over, and then `finish`. Returns the steps that
 /// returned true.
-fn repeat_in_threads<C: Send>(
+pub(super) fn repeat_in_threads<C: Send>(
     clients: &mut [C],
     span: Duration,
     step: impl Fn(&mut C) -> Result<bool> + Sync,

@@ -7,5 +7,7 @@ mod examples;
 mod faults;
 mod held;
 mod kafkas_tools;
+mod key_order;
+mod node_package;
 pub(crate) mod support;
 pub(crate) mod worker;

@@ -38,6 +38,7 @@ fn under_queues_and_streams(released: &Path, order: [u8; 3]) -> Result<()> {
             queues.add_jobs()?;
             upgrade_node(cluster, id);
             queues.add_jobs()?;
+            queues.check_new_commands_are_rejected()?;
             queues.check_idle_queue()?;
             check_pending_entry(cluster)?;
             streams.list_pending(id.into())?;

@@ -1,6 +1,6 @@
 //! [`Queues`]: two queues that the last release creates, and that the command lines of both versions use.
 //!
-//! `busy` has a worker of each version throughout. `idle` has none, and keeps one job in each state.
+//! `busy` has a worker of each version throughout. `idle` keeps jobs in each state, and its only worker holds one of them.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -8,21 +8,30 @@ use std::process::{Child, Command};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use tempfile::NamedTempFile;
 use testkit::{binary, wait};
 
-/// The program of the workers. A job's name decides its fate, and is its result.
+/// The program of the workers. A job's name decides its fate, and is its result. The job `held` lasts until the file
+/// in its header is gone.
 const SCRIPT: &str = r#"
     job=$(cat)
     case $job:$OTTLA_JOB_ATTEMPT in dead*) exit 65;; retried*:1) exit 1;; esac
+    while [ -e "$OTTLA_JOB_HEADER_FILE" ]; do sleep 0.2; done
     printf %s "$job"
 "#;
 
 const STATES: [&str; 6] = ["waiting", "active", "retrying", "delayed", "dying", "dead"];
 
+/// The ids of two of the delayed jobs of `idle`.
+const CANCELLED: &str = "idle:0:5";
+const PROMOTED: &str = "idle:0:6";
+
 pub(super) struct Queues {
     old: Cli,
     new: Cli,
     workers: Vec<Child>,
+    /// The file of the job `held`, until that job may end.
+    hold: Option<NamedTempFile>,
     added: BTreeSet<String>,
 }
 
@@ -39,14 +48,18 @@ impl Queues {
         old.run("queue create idle --backoff 1h")?;
         old.run("queue add idle finished retried dead")?;
         old.run("queue work idle --max-jobs 3")?;
+        let hold = NamedTempFile::new()?;
+        old.run(&format!("queue add idle held --header file={}", hold.path().display()))?;
         old.run("queue add idle waiting")?;
-        old.run("queue add idle delayed --delay 1h")?;
+        old.run("queue add idle cancelled promoted delayed --delay 1h")?;
         // The rate keeps the workers busy while a node restarts.
         old.run("queue create busy --partitions 3 --attempts 10 --backoff 1s --backoff-max 1s --lock 15s --rate 20")?;
-        let mut queues = Queues { old, new, workers: Vec::new(), added: BTreeSet::new() };
+        let mut queues = Queues { old, new, workers: Vec::new(), hold: Some(hold), added: BTreeSet::new() };
         for cli in [&queues.old, &queues.new] {
             queues.workers.push(cli.command("queue work busy --concurrency 2 --results results").spawn()?);
         }
+        queues.workers.push(queues.old.command("queue work idle --max-jobs 1 --results late").spawn()?);
+        queues.check_new_commands_are_rejected()?;
         queues.check_idle_queue()?;
         Ok(queues)
     }
@@ -66,7 +79,16 @@ impl Queues {
     }
 
     pub(super) fn check_idle_queue(&self) -> Result<()> {
-        [&self.old, &self.new].iter().try_for_each(|cli| cli.wait_for_counts("idle", &[1, 0, 1, 1, 0, 1]))
+        [&self.old, &self.new].iter().try_for_each(|cli| cli.wait_for_counts("idle", &[1, 1, 1, 3, 0, 1]))
+    }
+
+    /// This holds until `ottla cluster upgrade`, whichever version the nodes have.
+    pub(super) fn check_new_commands_are_rejected(&self) -> Result<()> {
+        for line in [&format!("queue cancel {CANCELLED}"), "queue schedule idle tick --every 1h", "queue pause idle"] {
+            let error = self.new.run(line).err().with_context(|| format!("`{line}` has succeeded"))?;
+            ensure!(error.to_string().contains("ottla cluster upgrade"), "{error}");
+        }
+        Ok(())
     }
 
     /// Checks that each job of `busy` has a result or a dead letter, and that the open jobs of `idle` can still run.
@@ -79,12 +101,19 @@ impl Queues {
         let (dead, finished): (BTreeSet<_>, _) = self.added.iter().cloned().partition(|job| job.starts_with("dead"));
         assert_eq!(self.new.values("results")?, finished);
         assert_eq!(self.new.values("dlq.busy")?, dead);
+        self.finish_idle_queue()
+    }
 
+    fn finish_idle_queue(&mut self) -> Result<()> {
+        self.check_idle_queue()?;
+        self.hold = None;
+        self.new.run(&format!("queue cancel {CANCELLED}"))?;
+        self.new.run(&format!("queue promote {PROMOTED}"))?;
         self.old.run("queue redrive idle --retrying")?;
         self.new.run("queue redrive idle")?;
-        self.new.wait_for_counts("idle", &[3, 0, 0, 1, 0, 0])?;
+        self.new.wait_for_counts("idle", &[4, 0, 0, 1, 0, 0])?;
         self.new.run("queue work idle --exit --results late")?;
-        assert_eq!(Vec::from_iter(self.new.values("late")?), ["retried", "waiting"]);
+        assert_eq!(Vec::from_iter(self.new.values("late")?), ["held", "promoted", "retried", "waiting"]);
         Ok(())
     }
 }

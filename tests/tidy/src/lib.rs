@@ -84,7 +84,7 @@ pub fn read(path: &str) -> String {
 }
 
 /// Folders with files that are generated or not text.
-const SKIPPED_FOLDERS: &[&str] = &["target", "data", ".git", "artifacts", "corpus", "seeds"];
+const SKIPPED_FOLDERS: &[&str] = &["target", "data", ".git", "artifacts", "corpus", "seeds", "node_modules"];
 const TEXT: &[&str] = &["rs", "toml", "md", "properties", "yml", "yaml", "sh", "py"];
 
 fn collect(root: &Path, folder: &Path, sources: &mut Vec<Source>) {

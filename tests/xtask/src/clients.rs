@@ -4,7 +4,9 @@
 use std::thread;
 
 use testkit::ClientProgram::{FranzGo, Java, Sarama};
-use testkit::{Browser, ClientProgram, ClientSuite, Example, KafkaTools, Redis, RedisProgram, Serializers};
+use testkit::{
+    Browser, ClientProgram, ClientSuite, Example, KafkaTools, NodePackage, Redis, RedisProgram, Serializers,
+};
 
 /// Installs all that is not there yet, with the package managers side by side.
 pub(crate) fn install() -> anyhow::Result<()> {
@@ -25,6 +27,7 @@ pub(crate) fn install() -> anyhow::Result<()> {
             // These install the other programs and examples in their languages too.
             scope.spawn(|| RedisProgram::RedisPy.command().and_then(|_| RedisProgram::Ioredis.command()).map(drop)),
             scope.spawn(|| [Serializers::Python, Serializers::Node].into_iter().try_for_each(Serializers::install)),
+            scope.spawn(|| NodePackage::install().map(drop)),
             scope.spawn(|| Browser::get().map(drop)),
             scope.spawn(|| Redis::program("redis-server").map(drop)),
         ];

@@ -1,11 +1,12 @@
 //! [`Example`]: the programs under `examples`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
 
-use super::install::{KIND, Program, maven_project, npm_project};
+use super::install::{KIND, Program, maven_project, npm_install_and_check};
+use super::node_package::{self, NodePackage};
 use crate::build::workspace_dir;
 use crate::home::{Home, run, text_files};
 
@@ -16,7 +17,7 @@ pub enum Example {
     Python,
     /// On Apache Kafka's own client.
     Java,
-    /// On the HTTP API.
+    /// On the package of `packaging/node`.
     Node,
 }
 
@@ -32,7 +33,7 @@ impl Example {
         let program = match self {
             Self::Python => python(&home, self),
             Self::Java => maven_project(&home, &source, "Worker"),
-            Self::Node => npm_project(&home, &source, "worker.js"),
+            Self::Node => node(&home, self),
         };
         Ok(program.with_context(|| format!("install examples/{}", self.name()))?.command())
     }
@@ -57,4 +58,18 @@ fn python(home: &Home, example: Example) -> Result<Program> {
     })?;
     let arguments = vec![worker.display().to_string()];
     Ok(Program { command: home.path.join("venv/bin/python"), arguments, variables: Vec::new() })
+}
+
+/// The example names the package by its relative path, so both are copied to their places below `home`.
+fn node(home: &Home, example: Example) -> Result<Program> {
+    let folder = Path::new("examples").join(example.name());
+    let mut files = node_package::below(&folder, text_files(&example.sources(), &["js", "json"])?);
+    files.extend(node_package::below(Path::new(NodePackage::FOLDER), NodePackage::files()?));
+    let folder = home.path.join(folder);
+    home.install(&files, || {
+        home.copy(&files)?;
+        npm_install_and_check(&folder)
+    })?;
+    let arguments = vec![folder.join("worker.js").display().to_string()];
+    Ok(Program { command: "node".into(), arguments, variables: Vec::new() })
 }

@@ -64,11 +64,16 @@ pub(super) fn npm_project(home: &Home, source: &Path, main: &str) -> Result<Prog
     let files = text_files(source, &["js", "json"])?;
     home.install(&files, || {
         home.copy(&files)?;
-        run(Command::new("npm").args(["ci", "--no-audit", "--no-fund"]).current_dir(&home.path))?;
-        run(Command::new("npm").args(["run", "check", "--if-present"]).current_dir(&home.path))
+        npm_install_and_check(&home.path)
     })?;
     let program = home.path.join(main).display().to_string();
     Ok(Program { command: "node".into(), arguments: vec![program], variables: Vec::new() })
+}
+
+/// Installs the dependencies of the JavaScript package in `folder`, and runs its script `check` if it has one.
+pub(super) fn npm_install_and_check(folder: &Path) -> Result<()> {
+    run(Command::new("npm").args(["ci", "--no-audit", "--no-fund"]).current_dir(folder))?;
+    run(Command::new("npm").args(["run", "check", "--if-present"]).current_dir(folder))
 }
 
 /// A Go program. All of them belong to one module. Go itself is installed as a Python package, since Debian's version is too old for them.

@@ -3,6 +3,7 @@
 mod browser;
 mod example;
 mod install;
+mod node_package;
 mod redis;
 mod serializers;
 mod typed_python;
@@ -16,6 +17,7 @@ use anyhow::{Context as _, Result, ensure};
 pub use browser::Browser;
 pub use example::Example;
 use install::{Program, beside_the_tests, debian_python, go, java, node, python};
+pub use node_package::NodePackage;
 pub use redis::RedisProgram;
 pub use serializers::{RunningSerializers, Serializers};
 pub use typed_python::typed_python;

@@ -1,0 +1,49 @@
+// The errors of the package.
+import { inspect } from "node:util";
+/** Thrown by a processor, it makes the job fail for good, whatever attempts it has left. */
+export class UnrecoverableError extends Error {
+    name = "UnrecoverableError";
+}
+/** A request that a node has rejected, or that got no response. */
+export class RequestError extends Error {
+    name = "RequestError";
+    /** The HTTP status, if there was a response: for example 403 without an ACL, or 429 for a full queue. */
+    status;
+    /** Node's code for a request without a response, such as `ECONNREFUSED`. */
+    code;
+    /** True if the request may succeed later or at another node. It may also have taken effect already. */
+    retriable;
+    constructor(message, { status, code, retriable, cause }) {
+        super(message, cause === undefined ? {} : { cause });
+        this.status = status;
+        this.code = code;
+        this.retriable = retriable;
+    }
+}
+/** The error for a response with this status. */
+export function rejection(status, message) {
+    return new RequestError(message, { status, retriable: [408, 502, 503, 504].includes(status) });
+}
+export function isRetriable(error) {
+    return error instanceof RequestError && error.retriable;
+}
+export function hasStatus(error, ...statuses) {
+    return error instanceof RequestError && error.status !== undefined && statuses.includes(error.status);
+}
+/** Resolves with `undefined` if `request` is rejected with one of `statuses`. */
+export async function unless(statuses, request) {
+    try {
+        return await request;
+    }
+    catch (error) {
+        if (hasStatus(error, ...statuses))
+            return undefined;
+        throw error;
+    }
+}
+/** JavaScript can throw any value. */
+export function toError(thrown) {
+    if (thrown instanceof Error)
+        return thrown;
+    return new Error(typeof thrown === "string" ? thrown : inspect(thrown), { cause: thrown });
+}

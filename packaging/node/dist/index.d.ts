@@ -1,0 +1,7 @@
+export type { ConnectionOptions, NodeAddress } from "./connection.js";
+export { RequestError, UnrecoverableError } from "./errors.js";
+export { Job, type JobState } from "./job.js";
+export type { BackoffOptions, JobsOptions } from "./job-options.js";
+export { type BulkJob, type JobCounts, Queue, type QueueOptions } from "./queue.js";
+export type { JobScheduler, JobTemplate, RepeatOptions } from "./scheduler.js";
+export { type Processor, Worker, type WorkerEvents, type WorkerOptions } from "./worker.js";

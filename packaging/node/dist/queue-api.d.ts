@@ -1,0 +1,27 @@
+import { Cluster } from "./cluster.js";
+import type { ConnectionOptions } from "./connection.js";
+import type { Request } from "./endpoint.js";
+import type * as wire from "./wire.js";
+/** The options that `Queue` and `Worker` share. */
+export interface QueueBaseOptions {
+    connection?: ConnectionOptions;
+    /** The share group. By default it has the queue's name. */
+    shareGroup?: string;
+    /** Runs the jobs of one `group.id` one at a time and in order. It is stored as a setting of the queue. */
+    orderByKey?: boolean;
+}
+export declare const BASE_OPTIONS: string[];
+export type Query = Record<string, string | number | undefined>;
+export declare class QueueApi {
+    #private;
+    readonly topic: string;
+    readonly cluster: Cluster;
+    constructor(name: string, options: QueueBaseOptions, rate?: wire.Settings["rate"]);
+    /** Resolves once the queue is set up. After a failure, the next call begins again. */
+    ready(): Promise<void>;
+    /** The path of a `route` below that of the queue. */
+    path(route: string, query?: Query): string;
+    /** The route of the job with this `id`. */
+    jobRoute(id: string | undefined): string;
+    call<T>(method: Request["method"], route: string, body?: string): Promise<T>;
+}

@@ -1,0 +1,94 @@
+// `Job`: one job as it was when it was added, fetched or delivered.
+
+import { unless } from "./errors.js";
+import { decodeHeaders, type JobsOptions } from "./job-options.js";
+import type { QueueApi } from "./queue-api.js";
+import type * as wire from "./wire.js";
+
+/** A job is `unknown` if it was removed or skipped, or has ended too long ago. */
+export type JobState = "waiting" | "delayed" | "active" | "completed" | "failed" | "unknown";
+
+const STATES = new Map<string | undefined, JobState>([
+  ["waiting", "waiting"],
+  ["delayed", "delayed"],
+  ["retrying", "delayed"],
+  ["active", "active"],
+  ["completed", "completed"],
+  ["dying", "failed"],
+  ["dead", "failed"],
+]);
+
+// biome-ignore lint/suspicious/noExplicitAny: programs for BullMQ use the data of a job without declaring its type.
+export type Untyped = any;
+
+type Content<Data, Name> = { id: string | undefined; name: Name; data: Data; opts: JobsOptions; timestamp: number };
+
+export class Job<Data = Untyped, Result = Untyped, Name extends string = string> {
+  /** `QUEUE:PARTITION:OFFSET`. It is missing in the rare case that a node has stored a new job and lost its offset. */
+  readonly id: string | undefined;
+  readonly queueName: string;
+  readonly name: Name;
+  /** A value that is not JSON is a string, or a `Buffer` if it is not text. */
+  readonly data: Data;
+  readonly opts: JobsOptions;
+  /** The time at which it was added, in milliseconds since 1970. */
+  readonly timestamp: number;
+  /** From `add`: true if the job repeats a `jobId`, and so never runs; `undefined` if the node could not tell. */
+  duplicate: boolean | undefined;
+  /** The attempts that have ended: 0 during the first. */
+  attemptsMade = 0;
+  /** The message of the last error. */
+  failedReason: string | undefined;
+  returnvalue: Result | undefined;
+  readonly #api: QueueApi;
+
+  /** Jobs come from a `Queue` or a `Worker`. */
+  constructor(api: QueueApi, content: Content<Data, Name>) {
+    this.#api = api;
+    this.id = content.id;
+    this.queueName = api.topic;
+    this.name = content.name;
+    this.data = content.data;
+    this.opts = content.opts;
+    this.timestamp = content.timestamp;
+  }
+
+  async getState(): Promise<JobState> {
+    const job = await unless([404], this.#api.call<wire.Job>("GET", this.#api.jobRoute(this.id)));
+    return STATES.get(job?.state) ?? "unknown";
+  }
+
+  /** Makes a delayed job due now. Rejects if it is active or has ended. */
+  async promote(): Promise<void> {
+    await this.#api.call("POST", `${this.#api.jobRoute(this.id)}/promote`);
+  }
+
+  /** Cancels a waiting or delayed job. Rejects if it is active or has ended. */
+  async remove(): Promise<void> {
+    await this.#api.call("POST", `${this.#api.jobRoute(this.id)}/cancel`);
+  }
+}
+
+/** The job in `record`. Without one, because retention has deleted it, the job has neither name nor data. */
+export function jobOfRecord(api: QueueApi, id: string, record: wire.Record | null): Job<Untyped, Untyped, Untyped> {
+  const { name, opts } = decodeHeaders(record?.headers ?? [], record?.key);
+  const data = record?.value_base64 ? Buffer.from(record.value_base64, "base64") : parseOrKeep(record?.value);
+  return new Job(api, { id, name, data, opts, timestamp: record?.timestamp ?? 0 });
+}
+
+export function jobOfStatus(api: QueueApi, status: wire.Job): Job<Untyped, Untyped, Untyped> {
+  const job = jobOfRecord(api, status.id, status.record);
+  job.attemptsMade = Math.max(0, (status.attempts ?? 0) - (status.state === "active" ? 1 : 0));
+  job.failedReason = status.reason ?? undefined;
+  job.returnvalue = parseOrKeep(status.result ?? undefined);
+  return job;
+}
+
+/** Other producers and workers write what they like, and a long result is truncated. */
+export function parseOrKeep(value: string | null | undefined): unknown {
+  try {
+    return typeof value === "string" ? JSON.parse(value) : value;
+  } catch {
+    return value;
+  }
+}

@@ -1,0 +1,93 @@
+// The routes of one queue. The first call creates the queue if it is missing.
+
+import { inspect } from "node:util";
+
+import { optional, text } from "./check.js";
+import { Cluster } from "./cluster.js";
+import type { ConnectionOptions } from "./connection.js";
+import type { Request } from "./endpoint.js";
+import { hasStatus, unless } from "./errors.js";
+import type * as wire from "./wire.js";
+
+const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
+const JOB_ID = /^(?<topic>[^:]+):(?<partition>\d+):(?<offset>\d+)$/;
+
+/** The options that `Queue` and `Worker` share. */
+export interface QueueBaseOptions {
+  connection?: ConnectionOptions;
+  /** The share group. By default it has the queue's name. */
+  shareGroup?: string;
+  /** Runs the jobs of one `group.id` one at a time and in order. It is stored as a setting of the queue. */
+  orderByKey?: boolean;
+}
+
+export const BASE_OPTIONS = ["connection", "shareGroup", "orderByKey"];
+
+export type Query = Record<string, string | number | undefined>;
+
+export class QueueApi {
+  readonly topic: string;
+  readonly cluster: Cluster;
+  readonly #group: string | undefined;
+  readonly #settings: wire.Settings;
+  #ready: Promise<void> | undefined;
+
+  constructor(name: string, options: QueueBaseOptions, rate?: wire.Settings["rate"]) {
+    if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
+      throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${inspect(name)}`);
+    }
+    this.topic = name;
+    this.cluster = new Cluster(options.connection);
+    this.#group = optional(options.shareGroup, (group) => text("shareGroup", group));
+    this.#settings = { order_by_key: optional(options.orderByKey, Boolean), rate };
+  }
+
+  /** Resolves once the queue is set up. After a failure, the next call begins again. */
+  ready(): Promise<void> {
+    this.#ready ??= this.#setUp().catch((error) => {
+      this.#ready = undefined;
+      throw error;
+    });
+    return this.#ready;
+  }
+
+  /** The path of a `route` below that of the queue. */
+  path(route: string, query: Query = {}): string {
+    const given = Object.entries({ group: this.#group, ...query }).filter(([, value]) => value !== undefined);
+    const search = given.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
+    return `/api/v1/queues/${this.topic}${route}${search && "?"}${search}`;
+  }
+
+  /** The route of the job with this `id`. */
+  jobRoute(id: string | undefined): string {
+    const parts = JOB_ID.exec(String(id))?.groups;
+    if (parts?.topic === this.topic) return `/jobs/${parts.partition}/${parts.offset}`;
+    const form = `${this.topic}:PARTITION:OFFSET`;
+    throw new TypeError(`${inspect(id)} is not a job's id, which is ${form}; use \`job.id\`, not the option \`jobId\``);
+  }
+
+  async call<T>(method: Request["method"], route: string, body?: string): Promise<T> {
+    await this.ready();
+    return this.cluster.send({ method, path: this.path(route), body });
+  }
+
+  /** Changes nothing of an existing queue but the settings that the options name. */
+  async #setUp(): Promise<void> {
+    const path = this.path("");
+    const queue = await unless([403, 404], this.cluster.send<wire.Queue>({ method: "GET", path }));
+    if (queue && this.#isSatisfiedBy(queue.settings)) return;
+    try {
+      await this.cluster.send({ method: "PUT", path, body: JSON.stringify(this.#settings) });
+    } catch (error) {
+      // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
+      if (!hasStatus(error, 403) || queue?.settings) throw error;
+    }
+  }
+
+  #isSatisfiedBy(actual: wire.Queue["settings"]): boolean {
+    const { order_by_key, rate } = this.#settings;
+    const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
+    const hasRate = !rate || (rate.max === actual?.rate_max && rate.window_ms === (actual.rate_window_ms ?? 1000));
+    return hasOrder && hasRate;
+  }
+}

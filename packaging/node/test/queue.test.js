@@ -1,0 +1,116 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { MockNode, openQueue } from "./mock.js";
+
+const failure = (status, message = "no") => [status, { message }];
+const values = (request) => request.body.jobs.map((job) => JSON.parse(job.value));
+
+test("a missing queue is created, and an existing one gets only the settings that differ", async (t) => {
+  const node = await MockNode.start(t);
+  await openQueue(t, node.address).waitUntilReady();
+  await openQueue(t, node.address, { orderByKey: false }).waitUntilReady();
+  await openQueue(t, node.address, { orderByKey: true }).waitUntilReady();
+  node.intercept = ({ route }) => (route === "GET" ? failure(404) : undefined);
+  await openQueue(t, node.address).waitUntilReady();
+
+  const changes = node.sent("PUT").map((request) => request.body);
+  assert.deepEqual(changes, [{ order_by_key: true }, {}]);
+});
+
+test("a user who may not create queues adds jobs, unless a setting is known to differ", async (t) => {
+  const node = await MockNode.start(t);
+  node.intercept = ({ route }) => (route === "POST /jobs" ? undefined : failure(403));
+  assert.equal((await openQueue(t, node.address).add("a", 1)).id, "mail:0:0");
+
+  node.intercept = ({ route }) => (route === "PUT" ? failure(403) : undefined);
+  await assert.rejects(openQueue(t, node.address, { orderByKey: true }).add("a", 1), { status: 403 });
+});
+
+test("concurrent adds share requests and keep their order, and close waits for them", async (t) => {
+  const node = await MockNode.start(t);
+  const queue = openQueue(t, node.address);
+  const numbers = Array.from({ length: 1502 }, (_, number) => number);
+
+  const bulk = numbers.slice(1, -1).map((data) => ({ name: "a", data }));
+  const adding = Promise.all([queue.add("a", 0), queue.addBulk(bulk), queue.add("a", 1501)]);
+  await queue.close();
+
+  const ids = (await adding).flat().map((job) => job.id);
+  assert.deepEqual(
+    ids,
+    numbers.map((number) => `mail:0:${number}`),
+  );
+  assert.deepEqual(node.sent("POST /jobs").flatMap(values), numbers);
+  assert.equal(node.sent("POST /jobs").length, 3);
+  await assert.rejects(queue.add("a", 0), /closed/);
+});
+
+test("an invalid job fails only its own call", async (t) => {
+  const node = await MockNode.start(t);
+  node.intercept = (request) => (request.body && values(request).includes("bad") ? failure(400) : undefined);
+  const queue = openQueue(t, node.address);
+
+  const outcomes = await Promise.allSettled(["good", "bad", "good"].map((data) => queue.add("a", data)));
+  assert.deepEqual(
+    outcomes.map((outcome) => outcome.status),
+    ["fulfilled", "rejected", "fulfilled"],
+  );
+});
+
+test("an add leaves a killed, a hung and an unavailable node", async (t) => {
+  const nodes = await Promise.all([1, 2, 3, 4].map(() => MockNode.start(t)));
+  const queue = openQueue(t, { nodes: nodes.map((node) => node.address), silenceTimeout: 200 });
+  await queue.waitUntilReady();
+  nodes[0].kill();
+  nodes[1].hang();
+  nodes[2].intercept = () => failure(503);
+
+  await queue.add("a", 1);
+  assert.deepEqual(
+    nodes.map((node) => node.sent("POST /jobs").length),
+    [0, 1, 1, 1],
+  );
+});
+
+test("a slow node that is alive is not left, which would add the job twice", async (t) => {
+  const [slow, other] = await Promise.all([MockNode.start(t), MockNode.start(t)]);
+  slow.intercept = ({ route }) => (route === "POST /jobs" ? sleep(600) : undefined);
+
+  await openQueue(t, { nodes: [slow.address, other.address], silenceTimeout: 400 }).add("a", 1);
+  assert.deepEqual(other.requests, []);
+});
+
+test("a full queue fails at once, and an unavailable one after retryTimeout", async (t) => {
+  const node = await MockNode.start(t);
+  const queue = openQueue(t, { ...node.address, retryTimeout: 200 });
+  await queue.waitUntilReady();
+
+  node.intercept = () => failure(429, "the queue is full");
+  await assert.rejects(queue.add("a", 1), { status: 429, message: "the queue is full" });
+  assert.equal(node.sent("POST /jobs").length, 1);
+  node.intercept = () => failure(503);
+  await assert.rejects(queue.add("a", 1), { status: 503 });
+  assert.ok(node.sent("POST /jobs").length > 2);
+});
+
+test("a list follows its cursor, also over an empty page, and no further than needed", async (t) => {
+  const node = await MockNode.start(t);
+  const page = (offsets, cursor) => [200, { items: offsets.map((offset) => ({ id: `mail:0:${offset}` })), cursor }];
+  const pages = { first: page([0, 1], "b"), b: page([], "c"), c: page([2, 3], "d") };
+  node.intercept = ({ route, query }) => (route === "GET /jobs" ? pages[query.cursor ?? "first"] : undefined);
+
+  const jobs = await openQueue(t, node.address).getWaiting(1, 2);
+  assert.deepEqual(
+    jobs.map((job) => job.id),
+    ["mail:0:1", "mail:0:2"],
+  );
+  assert.equal(node.sent("GET /jobs").length, 3);
+});
+
+test("a list that lacks a partition fails", async (t) => {
+  const node = await MockNode.start(t);
+  node.intercept = () => [200, { items: [], cursor: null, unavailable_partitions: [0] }];
+  await assert.rejects(openQueue(t, node.address).getDelayed(), { status: 503 });
+});

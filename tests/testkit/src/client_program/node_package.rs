@@ -1,0 +1,82 @@
+//! [`NodePackage`]: the package `ottla` for Node.js, and a program that has installed it from a packed file.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::install::{KIND, npm_install_and_check};
+use super::sources;
+use crate::build::workspace_dir;
+use crate::home::{Home, SourceFile, run, run_text, text_files};
+
+/// The folder of the program, below `tests/clients` and in the installation.
+const PROGRAM: &str = "node-package";
+
+/// A copy of the package that has passed the compiler and the linter, and whose `dist` is current.
+#[derive(Debug)]
+pub struct NodePackage {
+    home: PathBuf,
+}
+
+impl NodePackage {
+    /// The package's folder within the workspace.
+    pub(super) const FOLDER: &str = "packaging/node";
+
+    /// The package's folder.
+    pub fn sources() -> PathBuf {
+        workspace_dir().join(Self::FOLDER)
+    }
+
+    /// Checks, packs and installs it, unless that was done for the same sources.
+    pub fn install() -> Result<NodePackage> {
+        let home = Home::new(KIND, "node-package");
+        let mut files = below(Path::new(Self::FOLDER), Self::files()?);
+        files.extend(below(Path::new(PROGRAM), text_files(&sources().join(PROGRAM), &["js", "json"])?));
+        let package = home.path.join(Self::FOLDER);
+        let install = || {
+            home.copy(&files)?;
+            npm_install_and_check(&package)?;
+            check_dist(&package)?;
+            install_packed(&package, &home.path.join(PROGRAM))
+        };
+        home.install(&files, install).with_context(|| format!("install {}", Self::FOLDER))?;
+        Ok(NodePackage { home: home.path })
+    }
+
+    /// Runs the package's own tests. Errors: one fails; the error contains their output.
+    pub fn run_unit_tests(&self) -> Result<()> {
+        run(Command::new("npm").arg("test").current_dir(self.home.join(Self::FOLDER)))
+    }
+
+    /// The command that runs `tests/clients/node-package/program.js`.
+    pub fn program(&self) -> Command {
+        let mut command = Command::new("node");
+        command.arg(self.home.join(PROGRAM).join("program.js"));
+        command
+    }
+
+    pub(super) fn files() -> Result<Vec<SourceFile>> {
+        text_files(&Self::sources(), &["js", "json", "ts"])
+    }
+}
+
+/// `files`, moved into `folder`.
+pub(super) fn below(folder: &Path, files: Vec<SourceFile>) -> Vec<SourceFile> {
+    files.into_iter().map(|(path, text)| (folder.join(path), text)).collect()
+}
+
+/// `dist` is in the repository, so that the package installs without a compiler.
+fn check_dist(package: &Path) -> Result<()> {
+    run(Command::new("npm").args(["run", "build", "--", "--outDir", "fresh"]).current_dir(package))?;
+    let compiled = |folder: &str| text_files(&package.join(folder), &["js", "ts"]);
+    ensure!(compiled("dist")? == compiled("fresh")?, "dist is outdated: delete it, and run `npm run build`");
+    Ok(())
+}
+
+fn install_packed(package: &Path, program: &Path) -> Result<()> {
+    let packed = run_text(Command::new("npm").args(["pack", "--silent"]).current_dir(package))?;
+    let mut install = Command::new("npm");
+    install.args(["install", "--offline", "--no-audit", "--no-fund"]).arg(package.join(packed.trim()));
+    run(install.current_dir(program))
+}

@@ -1,17 +1,22 @@
 //! [`Acknowledger`]: sends each acknowledgement to its partition's current leader, and retries it.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::job::AckNote;
 use ottla_protocol::messages::{StrBytes, Uuid};
 
 use super::context::Context;
-use super::session::Ranges;
 use super::{PartitionId, RecordId};
 use crate::{Error, Rejection, Result, Retry};
+
+/// Acknowledgements without notes for each partition: ascending ranges of offsets, each with Kafka's code of its type.
+pub(super) type Ranges = BTreeMap<PartitionId, Vec<(RangeInclusive<i64>, i8)>>;
 
 /// A consumer's verdict on a record that it holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,6 +43,14 @@ pub(super) struct Acknowledgement {
     pub(super) offsets: RangeInclusive<i64>,
     /// Kafka's code of its type.
     pub(super) code: i8,
+    /// Its encoded note, if it has one.
+    pub(super) tagged_fields: BTreeMap<i32, Bytes>,
+}
+
+impl Acknowledgement {
+    pub(super) fn new(partition: PartitionId, offsets: RangeInclusive<i64>, code: i8) -> Acknowledgement {
+        Acknowledgement { partition, offsets, code, tagged_fields: BTreeMap::new() }
+    }
 }
 
 impl AcknowledgeType {
@@ -64,8 +77,20 @@ impl Acknowledger {
     /// Errors: a retriable one leaves the outcome open. `INVALID_RECORD_STATE` says that the consumer does not hold the
     /// record: its lock has ended, its topic is deleted, or an earlier attempt has succeeded and lost its response.
     pub async fn acknowledge(&self, record: RecordId, kind: AcknowledgeType) -> Result<(), Rejection> {
+        self.acknowledge_with(record, kind, &AckNote::default()).await
+    }
+
+    /// Like [`acknowledge`](Self::acknowledge), with a reason, a result or a delay. Kafka's brokers ignore the note.
+    pub async fn acknowledge_with(
+        &self,
+        record: RecordId,
+        kind: AcknowledgeType,
+        note: &AckNote,
+    ) -> Result<(), Rejection> {
         let partition = (Uuid::from_bytes(record.topic_id.0.0), record.partition);
-        self.send(Acknowledgement { partition, offsets: record.offset..=record.offset, code: kind.code() }).await
+        let mut acknowledgement = Acknowledgement::new(partition, record.offset..=record.offset, kind.code());
+        note.add_to(&mut acknowledgement.tagged_fields);
+        self.send(acknowledgement).await
     }
 
     /// Acknowledges all of `records`, and returns their outcomes in the same order.
@@ -78,7 +103,7 @@ impl Acknowledger {
         let mut sends = Vec::new();
         for (partition, ranges) in ranges {
             sends.extend(
-                ranges.into_iter().map(|(offsets, code)| self.send(Acknowledgement { partition, offsets, code })),
+                ranges.into_iter().map(|(offsets, code)| self.send(Acknowledgement::new(partition, offsets, code))),
             );
         }
         join_all(sends).await;
@@ -87,7 +112,7 @@ impl Acknowledger {
     async fn send(&self, acknowledgement: Acknowledgement) -> Result<(), Rejection> {
         let mut retry = Retry::within(self.lock_duration());
         loop {
-            let rejection = match self.send_once(acknowledgement.clone()).await.map_err(rejection_of) {
+            let rejection = match self.send_once(acknowledgement.clone()).await.map_err(|error| rejection_of(&error)) {
                 Err(rejection) if rejection.is_retriable() => rejection,
                 outcome => return outcome,
             };
@@ -109,7 +134,7 @@ impl Acknowledger {
 }
 
 /// The outcome of all acknowledgements in a request that has failed.
-pub(super) fn rejection_of(error: Error) -> Rejection {
+pub(super) fn rejection_of(error: &Error) -> Rejection {
     match error.rejection() {
         Some(rejection) => rejection.clone(),
         None if error.is_network_failure() => {

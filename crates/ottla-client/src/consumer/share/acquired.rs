@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use ottla_base::TopicId;
+use ottla_base::{TopicId, queue_headers};
 use ottla_protocol::messages::share_fetch_response::{AcquiredRecords, PartitionData};
 use ottla_protocol::messages::{ShareFetchResponse, Uuid};
 use ottla_protocol::tags;
 use ottla_records::{Malformed, Record, RecordHeader, batches};
 
 use super::AcknowledgeType;
-use super::session::Ranges;
+use super::acknowledge::Ranges;
 use crate::{Error, Rejection, Result};
 
 /// Kafka's code of the acknowledgement of an offset that has no record.
@@ -57,14 +57,27 @@ impl AcquiredRecord {
     /// Returns true if the caller should acquire nothing more until it has processed this record, which is running out
     /// of attempts. A record that crashes its consumers would otherwise use up the attempts of all records beside it.
     pub fn needs_isolation(&self) -> bool {
-        self.delivery_count >= first_isolated_delivery(self.delivery_limit)
+        first_isolated_delivery(self.attempts_max()).is_some_and(|first| self.delivery_count >= first)
+    }
+
+    /// The number of the record's last delivery: that in its header `ottla-attempts`, or else the group's. The consumer
+    /// cannot tell whether the topic ignores such headers.
+    pub fn attempts_max(&self) -> u16 {
+        let header = self.record.headers.iter().rfind(|it| it.key == queue_headers::ATTEMPTS.as_bytes());
+        let attempts = header.and_then(|it| str::from_utf8(it.value.as_deref()?).ok()?.parse::<u16>().ok());
+        attempts.filter(|it| (1..=queue_headers::ATTEMPTS_MAX).contains(it)).unwrap_or(self.delivery_limit)
     }
 }
 
 /// The last delivery but one is isolated too, which spares the records that are one attempt ahead of the culprit. A
 /// single failure is too common to pay for with concurrency, unless only one attempt is left.
-fn first_isolated_delivery(limit: u16) -> u16 {
-    if limit > 3 { limit - 1 } else { limit.max(2) }
+fn first_isolated_delivery(limit: u16) -> Option<u16> {
+    match limit {
+        // Every delivery is the last, so the records would only ever run one at a time.
+        0 | 1 => None,
+        2 | 3 => Some(limit),
+        _ => Some(limit - 1),
+    }
 }
 
 /// The content of a response.
@@ -191,7 +204,7 @@ fn gaps(ranges: &[AcquiredRecords], offsets: impl Iterator<Item = i64>) -> Vec<R
 
 #[cfg(test)]
 mod tests {
-    use ottla_base::Timestamp;
+    use ottla_base::{Offset, Timestamp};
     use ottla_protocol::messages::share_fetch_response::ShareFetchableTopicResponse;
     use ottla_records::{BatchBuilder, Compression};
 
@@ -219,7 +232,27 @@ mod tests {
 
     #[test]
     fn the_last_delivery_is_always_isolated_and_the_first_never() {
-        assert_eq!([1, 2, 3, 4, 5, 10].map(first_isolated_delivery), [2, 2, 3, 3, 4, 9]);
+        assert_eq!([2, 3, 4, 5, 10].map(first_isolated_delivery), [2, 3, 3, 4, 9].map(Some));
+        assert_eq!(first_isolated_delivery(1), None);
+    }
+
+    #[test]
+    fn a_valid_header_replaces_the_attempts_of_the_group() {
+        let second_delivery = |attempts: &'static str| {
+            let headers = vec![RecordHeader { key: queue_headers::ATTEMPTS.into(), value: Some(attempts.into()) }];
+            let record = Record { offset: Offset(0), timestamp: Timestamp(1), key: None, value: None, headers };
+            let acquired = AcquiredRecord {
+                topic: "jobs".to_owned(),
+                topic_id: TopicId(ottla_base::Uuid([0; 16])),
+                partition: 0,
+                delivery_count: 2,
+                delivery_limit: 5,
+                record,
+            };
+            (acquired.attempts_max(), acquired.needs_isolation())
+        };
+        assert_eq!(["1", "2", "1000"].map(second_delivery), [(1, false), (2, true), (1000, false)]);
+        assert_eq!(["0", "1001", "two"].map(second_delivery), [(5, false); 3]);
     }
 
     /// A gap would finish them.

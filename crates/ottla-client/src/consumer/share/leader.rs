@@ -3,20 +3,20 @@
 //! A broker releases a session's records when its connection closes, but not when another session replaces it. So the
 //! connection of a failed session stays open until its successor is there, and running jobs survive a timeout.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::messages::{BrokerId, ShareFetchResponse};
+use ottla_protocol::messages::{BrokerId, ShareAcknowledgeResponse, ShareFetchResponse};
 use ottla_protocol::share::LockTimeout;
 use tokio::sync::{mpsc, oneshot};
 
-use super::acknowledge::{Acknowledgement, rejection_of};
+use super::acknowledge::{Acknowledgement, Ranges, rejection_of};
+use super::bundle::{self, Bundle, Outcomes};
 use super::context::Context;
-use super::session::{Fetch, Ranges, Session};
-use super::{AcknowledgeType, Acknowledger, PartitionId};
+use super::session::{Fetch, Session};
+use super::{AcknowledgeType, Acknowledger};
 use crate::{Error, Rejection, Result};
 
 /// The most commands that wait for the task, and so the most acknowledgements of a request.
@@ -85,7 +85,6 @@ impl Task {
     async fn run(mut self, mut receiver: mpsc::Receiver<Command>) {
         let mut commands = Vec::new();
         while receiver.recv_many(&mut commands, COMMANDS_MAX).await > 0 {
-            // Acknowledgements go first, because a fetch may wait.
             let mut acknowledgements = Vec::new();
             let mut last_fetch = None;
             let mut closing = None;
@@ -97,7 +96,11 @@ impl Task {
                     Command::Close(reply) => closing = Some(reply),
                 }
             }
-            self.acknowledge(acknowledgements).await;
+            // Acknowledgements go first, unless the fetch can carry them.
+            let mut bundles = Bundle::pack(acknowledgements);
+            let carrier = last_fetch.as_ref().filter(|_| closing.is_none());
+            let carried = bundles.pop_if(|last| carrier.is_some_and(|(fetch, _)| last.fits(fetch)));
+            self.acknowledge(bundles).await;
             if let Some(reply) = closing {
                 if let Some(session) = self.session {
                     session.close().await;
@@ -105,7 +108,8 @@ impl Task {
                 return drop(reply.send(Ok(())));
             }
             if let Some((fetch, reply)) = last_fetch {
-                self.fetch(fetch, reply).await;
+                let undecided = self.fetch(fetch, carried.unwrap_or_default(), reply).await;
+                self.acknowledge(undecided).await;
             }
         }
     }
@@ -122,74 +126,47 @@ impl Task {
         Ok(self.session.as_mut().expect("it has been opened"))
     }
 
-    async fn fetch(&mut self, fetch: Fetch, mut reply: Reply<ShareFetchResponse>) {
+    /// Returns those of the `carried` acknowledgements that have no outcome yet.
+    async fn fetch(&mut self, fetch: Fetch, mut carried: Bundle, mut reply: Reply<ShareFetchResponse>) -> Vec<Bundle> {
         let timeout = fetch.wait + self.context.request_timeout();
         let mut fetching = match self.open().await {
-            Ok(_) if reply.is_closed() => return,
-            Ok(session) => Box::pin(within(timeout, session.fetch(fetch))),
-            Err(error) => return drop(reply.send(Err(error))),
+            Ok(_) if reply.is_closed() => return vec![carried],
+            Ok(session) => Box::pin(within(timeout, session.fetch(fetch, &carried.batches()))),
+            Err(error) => return finish(Err(error), carried, reply),
         };
         tokio::select! {
             biased;
             () = reply.closed() => {
                 self.has_failed = true;
-                self.context.scope.spawn(release_late(Acknowledger(self.context.clone()), fetching));
+                self.context.scope.spawn(finish_late(Acknowledger(self.context.clone()), fetching, carried));
+                Vec::new()
             }
             response = &mut fetching => {
                 self.has_failed = response.is_err();
-                drop(reply.send(response));
+                finish(response, carried, reply)
             }
         }
     }
 
-    /// A partition's acknowledgements fail together, so one lost lock would fail the records that the consumer does
-    /// hold. Those are found by halving.
-    async fn acknowledge(&mut self, mut all: Vec<(Acknowledgement, Reply<()>)>) {
-        all.sort_by_key(|(it, _)| (it.partition, *it.offsets.start()));
-        let mut batches = vec![all];
-        while let Some(mut batch) = batches.pop() {
-            batch.retain(|(_, reply)| !reply.is_closed());
-            if batch.is_empty() {
-                continue;
+    /// Sends `bundles` in order, until each acknowledgement has its outcome.
+    async fn acknowledge(&mut self, mut bundles: Vec<Bundle>) {
+        bundles.reverse();
+        while let Some(mut bundle) = bundles.pop() {
+            let batches = bundle.batches();
+            if !batches.is_empty() {
+                let response = self.send(&batches).await;
+                let outcomes = response.as_ref().map(bundle::acknowledged).map_err(rejection_of);
+                bundles.extend(bundle.settle(&outcomes).into_iter().rev());
             }
-            let ranges = ranges(batch.iter().map(|(it, _)| it));
-            let rejections = self.send(&ranges).await.map_err(rejection_of);
-            let is_single = batch.len() == 1;
-            let mut undecided = Vec::new();
-            for (acknowledgement, reply) in batch {
-                let rejection = rejections.as_ref().map_or_else(Some, |all| all.get(&acknowledgement.partition));
-                match rejection.and_then(Rejection::code) {
-                    Some(ErrorCode::InvalidRecordState | ErrorCode::InvalidRequest) if !is_single => {
-                        undecided.push((acknowledgement, reply));
-                    }
-                    _ => drop(reply.send(rejection.map_or(Ok(()), |rejection| Err(rejection.clone().into())))),
-                }
-            }
-            batches.push(undecided.split_off(undecided.len() / 2));
-            batches.push(undecided);
         }
     }
 
-    /// Returns the errors of single partitions.
-    async fn send(&mut self, ranges: &Ranges) -> Result<BTreeMap<PartitionId, Rejection>> {
+    async fn send(&mut self, batches: &[Acknowledgement]) -> Result<ShareAcknowledgeResponse> {
         let timeout = self.context.request_timeout();
         let session = self.open().await?;
-        let response = within(timeout, session.acknowledge(ranges)).await;
+        let response = within(timeout, session.acknowledge(batches)).await;
         self.has_failed = response.is_err();
-        let response = response?;
-        self.context.note_lock_duration(response.acquisition_lock_timeout_ms());
-        let mut missing = BTreeSet::from_iter(ranges.keys().copied());
-        let mut rejections = BTreeMap::new();
-        for topic in &response.responses {
-            for data in &topic.partitions {
-                let partition = (topic.topic_id, data.partition_index);
-                missing.remove(&partition);
-                rejections
-                    .extend(Rejection::of(data.error_code, data.error_message.as_ref()).map(|it| (partition, it)));
-            }
-        }
-        rejections.extend(missing.into_iter().map(|partition| (partition, ErrorCode::UnknownServerError.into())));
-        Ok(rejections)
+        response.inspect(|response| self.context.note_lock_duration(response.acquisition_lock_timeout_ms()))
     }
 }
 
@@ -202,9 +179,30 @@ async fn within<T>(timeout: Duration, request: impl Future<Output = Result<T>>) 
     timer::timeout(timeout, request).await.map_err(|_| timed_out())?
 }
 
-/// Releases any records that an abandoned fetch still acquires. They would otherwise wait for the end of their locks.
-async fn release_late(acknowledger: Acknowledger, fetching: impl Future<Output = Result<ShareFetchResponse>>) {
-    let Ok(response) = fetching.await else { return };
+/// Ends a fetch, and returns the acknowledgements that have no outcome yet. The others get theirs first, because a
+/// released record may be back in the same response.
+fn finish(response: Result<ShareFetchResponse>, carried: Bundle, reply: Reply<ShareFetchResponse>) -> Vec<Bundle> {
+    let undecided = carried.settle(&outcomes_of(&response));
+    drop(reply.send(response));
+    undecided.into()
+}
+
+fn outcomes_of(response: &Result<ShareFetchResponse>) -> Outcomes {
+    response.as_ref().map(bundle::carried).map_err(rejection_of)
+}
+
+/// Ends an abandoned fetch. Releases any records that it still acquires, which would otherwise wait for the end of their locks.
+async fn finish_late(
+    acknowledger: Acknowledger,
+    fetching: impl Future<Output = Result<ShareFetchResponse>>,
+    carried: Bundle,
+) {
+    let response = fetching.await;
+    for undecided in carried.settle(&outcomes_of(&response)) {
+        // Their callers retry.
+        undecided.settle(&Err(ErrorCode::RequestTimedOut.into()));
+    }
+    let Ok(response) = response else { return };
     let code = AcknowledgeType::Release.code();
     let mut ranges = Ranges::new();
     for topic in &response.responses {
@@ -214,34 +212,4 @@ async fn release_late(acknowledger: Acknowledger, fetching: impl Future<Output =
         }
     }
     acknowledger.send_all(ranges).await;
-}
-
-/// Joins the neighbours of one type among `acknowledgements`, which ascend.
-fn ranges<'a>(acknowledgements: impl Iterator<Item = &'a Acknowledgement>) -> Ranges {
-    let mut by_partition = Ranges::new();
-    for Acknowledgement { partition, offsets, code } in acknowledgements {
-        let ranges = by_partition.entry(*partition).or_default();
-        match ranges.last_mut() {
-            Some((last, last_code)) if last_code == code && last.end().checked_add(1) == Some(*offsets.start()) => {
-                *last = *last.start()..=*offsets.end();
-            }
-            _ => ranges.push((offsets.clone(), *code)),
-        }
-    }
-    by_partition
-}
-
-#[cfg(test)]
-mod tests {
-    use ottla_protocol::messages::Uuid;
-
-    use super::*;
-
-    #[test]
-    fn neighbours_of_one_type_are_one_range() {
-        let partition = (Uuid::nil(), 0);
-        let one = |(offset, code)| Acknowledgement { partition, offsets: offset..=offset, code };
-        let all = [(3, 1), (4, 1), (5, 4), (6, 1), (8, 1)].map(one);
-        assert_eq!(ranges(all.iter())[&partition], [(3..=4, 1), (5..=5, 4), (6..=6, 1), (8..=8, 1)]);
-    }
 }

@@ -2,10 +2,12 @@
 //!
 //! Everything that can hang has a task of its own: the heartbeats (`membership.rs`), the metadata (`routes.rs`), and the
 //! requests to each leader (`leader.rs`, over a `session.rs`). They share `context.rs`. A poll asks the leaders that
-//! `health.rs` allows, and `acquired.rs` reads their responses. `acknowledge.rs` routes and retries acknowledgements.
+//! `health.rs` allows, and `acquired.rs` reads their responses. `acknowledge.rs` routes and retries acknowledgements,
+//! and `bundle.rs` packs them into requests.
 
 mod acknowledge;
 mod acquired;
+mod bundle;
 mod context;
 mod health;
 mod leader;
@@ -102,6 +104,9 @@ impl ShareConsumer {
     /// Acquires up to `records_max` records, and waits up to `wait` for the first. Each available leader is asked at
     /// least once. Dropping the future may cost the records of its fetch an attempt.
     ///
+    /// If `wait` is zero, a fetch carries the acknowledgements that are waiting for its leader, so that both share one
+    /// request and one write. For that, begin them just before the poll, and do not yield in between.
+    ///
     /// Errors: a permanent rejection, a deleted topic, a corrupt batch. A retriable error is returned only once no fetch
     /// has succeeded for the client's timeout; the consumer can go on after it.
     pub async fn poll(&mut self, records_max: usize, wait: Duration) -> Result<Vec<AcquiredRecord>> {
@@ -109,7 +114,7 @@ impl ShareConsumer {
         // The first round waits at none of several leaders.
         let mut turn = Duration::ZERO;
         loop {
-            let records = self.ask_leaders(records_max.max(1), deadline, turn).await?;
+            let records = self.ask_leaders(records_max.max(1), deadline, turn, wait.is_zero()).await?;
             if !records.is_empty() || timer::now() >= deadline {
                 return Ok(records);
             }
@@ -148,6 +153,7 @@ impl ShareConsumer {
         records_max: usize,
         deadline: Instant,
         turn: Duration,
+        is_carrier: bool,
     ) -> Result<Vec<AcquiredRecord>> {
         if let Err(error) = self.context.routes.check_topics().await {
             self.tolerate(error)?;
@@ -157,7 +163,7 @@ impl ShareConsumer {
         let mut has_response = false;
         for (leader, partitions) in leaders {
             let wait = deadline.saturating_duration_since(timer::now()).min(if has_others { turn } else { WAIT_MAX });
-            let fetch = Fetch { partitions, records_max, bytes_max: self.fetch_bytes_max, wait };
+            let fetch = Fetch { partitions, records_max, bytes_max: self.fetch_bytes_max, wait, is_carrier };
             let fetched = match self.health.entry(leader).or_default().is_available() {
                 Ok(true) => self.fetch(leader, fetch, has_others).await,
                 Ok(false) => {

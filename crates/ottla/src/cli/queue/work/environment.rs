@@ -25,6 +25,7 @@ pub(super) fn variables(job: &AcquiredRecord) -> Vec<(String, OsString)> {
         ("PARTITION", job.partition.to_string()),
         ("OFFSET", job.record.offset.0.to_string()),
         ("ATTEMPT", job.delivery_count.to_string()),
+        ("ATTEMPTS_MAX", job.attempts_max().to_string()),
         ("TIMESTAMP", job.record.timestamp.0.to_string()),
     ];
     let mut variables: Vec<(String, OsString)> =
@@ -79,6 +80,7 @@ mod tests {
                 "PARTITION=2",
                 "OFFSET=17",
                 "ATTEMPT=3",
+                "ATTEMPTS_MAX=5",
                 "TIMESTAMP=9",
                 "HEADER_TRACE_ID_=7"
             ]

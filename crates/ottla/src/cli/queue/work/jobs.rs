@@ -16,6 +16,7 @@ use tokio::task::{JoinError, JoinSet};
 use super::environment::job_id;
 use super::report::Report;
 use super::runner::{Runner, Verdict, is_output_closed};
+use super::stderr::Tail;
 use crate::cli::terminal::output::note;
 
 /// The number of renewals within the duration of a lock, so that one may time out.
@@ -144,7 +145,7 @@ impl<'a> Jobs<'a> {
                 let acknowledger = self.acknowledger.clone();
                 self.by_id.insert(id, Job { is_running: false, ..job });
                 self.tasks.spawn(async move {
-                    let confirmation = acknowledger.acknowledge(id, verdict.kind).await;
+                    let confirmation = acknowledger.acknowledge_with(id, verdict.kind, &verdict.note).await;
                     (id, Step::Acknowledged(verdict, confirmation))
                 });
             }
@@ -160,10 +161,12 @@ impl<'a> Jobs<'a> {
     fn check(&mut self, verdict: anyhow::Result<Verdict>) -> Verdict {
         let verdict = verdict.unwrap_or_else(|error| {
             self.fail(error);
-            Verdict { kind: AcknowledgeType::Release, failure: Some("its command did not start".to_owned()) }
+            Verdict::failed(AcknowledgeType::Release, "its command did not start".to_owned(), &Tail::default())
         });
         if verdict.failure.is_some() && is_output_closed() {
             self.fail(anyhow!("a command has failed, and its standard output or standard error is closed"));
+        } else if verdict.has_unsent_output && is_output_closed() {
+            self.fail(anyhow!("a command has printed to standard error, which is closed"));
         }
         verdict
     }

@@ -1,12 +1,15 @@
 //! `ottla queue work`: runs a command for each job.
 //!
 //! `worker.rs` takes jobs, `jobs.rs` renews their locks and acknowledges them, and `report.rs` prints their ends.
-//! `runner.rs` runs the command for one job, and `environment.rs` has its variables.
+//! `runner.rs` runs the command for one job, with the variables of `environment.rs`. `process.rs` ends its processes,
+//! and `stderr.rs` reads its standard error.
 
 mod environment;
 mod jobs;
+mod process;
 mod report;
 mod runner;
+mod stderr;
 mod worker;
 
 use std::ffi::OsString;
@@ -20,11 +23,14 @@ use ottla_admin::{Admin, Error};
 use ottla_client::ShareConsumer;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
+use ottla_storage::disk::raise_open_files_limit;
+use rustix::process::{Resource, getrlimit};
 use tokio::sync::watch;
 
 use self::runner::Runner;
 use self::worker::Worker;
 use super::advise;
+use crate::cli::args::duration;
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::{Output, note};
 use crate::cli::terminal::stop_signal::StopSignal;
@@ -32,15 +38,21 @@ use crate::cli::terminal::stop_signal::StopSignal;
 /// The time in which further signals count as the first. `timeout` and some supervisors signal both a process and its group.
 const SAME_SIGNAL: Duration = Duration::from_millis(500);
 
+/// The open files of a worker: the pipes of each command, and a reserve for connections.
+const FILES_PER_JOB: u64 = 3;
+const FILES_RESERVE: u64 = 256;
+
 /// The arguments of `ottla queue work`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "COMMAND gets the job's data on standard input, and its exit code decides:
     0        the job is done
     65       the job can never succeed, and is dead at once
     others   the job is retried after its backoff, and is dead after its last attempt
+The exit code and the end of standard error are kept as the reason of a failure. A last line such as `ottla-retry-after: 30s`
+there replaces the backoff. Standard error is a pipe, so redirect that of a background process that outlasts the worker.
 
 It also gets OTTLA_JOB_ID (TOPIC:PARTITION:OFFSET), OTTLA_JOB_TOPIC, OTTLA_JOB_PARTITION, OTTLA_JOB_OFFSET, OTTLA_JOB_ATTEMPT (from 1),
-OTTLA_JOB_TOPIC_ID, OTTLA_JOB_TIMESTAMP, OTTLA_JOB_KEY, and OTTLA_JOB_HEADER_NAME for each header.
+OTTLA_JOB_ATTEMPTS_MAX, OTTLA_JOB_TOPIC_ID, OTTLA_JOB_TIMESTAMP, OTTLA_JOB_KEY, and OTTLA_JOB_HEADER_NAME for each header.
 
 A job's lock is renewed for as long as its command runs. Ctrl-C or SIGTERM lets the running commands finish; a second signal kills them.
 With --json, each finished job is a line on standard output, and the commands' output goes to standard error.
@@ -48,7 +60,7 @@ With --json, each finished job is a line on standard output, and the commands' o
 Examples:
     ottla queue work mail --concurrency 10 -- ./send-mail.py
     ottla queue work thumbnails --exit -- sh -c 'f=$(cat); convert \"$f\" -resize 200 \"small/$f\"'
-    ottla queue work sums --results sums.results -- timeout 60 sha256sum")]
+    ottla queue work sums --results sums.results --job-timeout 1m -- sha256sum")]
 pub(super) struct Work {
     /// The queue; several need --group
     #[arg(required = true, value_name = "NAME")]
@@ -65,6 +77,10 @@ pub(super) struct Work {
     /// Write the standard output of each job that succeeds to this topic, with the job's id as the key; it is created if necessary
     #[arg(long, value_name = "TOPIC")]
     results: Option<String>,
+
+    /// Fail an attempt after this time, as in 90s or 15m; its processes get SIGTERM, and SIGKILL 5 s later
+    #[arg(long, value_name = "SPAN", allow_hyphen_values = true, value_parser = duration::parse)]
+    job_timeout: Option<Duration>,
 
     /// Exit once no job is waiting, active or retrying; delayed jobs are not waited for
     #[arg(short, long)]
@@ -94,7 +110,9 @@ pub(super) fn run(work: &Work) -> anyhow::Result<()> {
         work.results.as_ref().is_none_or(|topic| !work.topics.contains(topic)),
         "each result would be a new job: name another topic"
     );
+    ensure!(work.job_timeout != Some(Duration::ZERO), "--job-timeout must be above 0; leave it out for no limit");
     runner::check_program(&work.command[0])?;
+    provide_files(work.concurrency);
     let queues: Vec<QueueName> = work.topics.iter().map(|topic| QueueName::new(topic, work.group.as_deref())).collect();
     work.connect.run(async |session| {
         for queue in &queues {
@@ -108,6 +126,7 @@ pub(super) fn run(work: &Work) -> anyhow::Result<()> {
         let runner = Runner {
             command: work.command.clone(),
             results: work.results.clone().map(|topic| (session.client().clone(), topic)),
+            timeout: work.job_timeout,
             prints_to_stderr: work.output.json,
         };
         let (signals, (stop, is_stopping)) = (StopSignal::listen()?, watch::channel(false));
@@ -120,6 +139,14 @@ pub(super) fn run(work: &Work) -> anyhow::Result<()> {
         }
         worker.close().await
     })
+}
+
+/// Raises the limit of open files, but only if it is too low, because the commands inherit it.
+fn provide_files(concurrency: NonZeroU16) {
+    let needed = FILES_RESERVE + FILES_PER_JOB * u64::from(concurrency.get());
+    if getrlimit(Resource::Nofile).current.is_some_and(|limit| limit < needed) {
+        raise_open_files_limit();
+    }
 }
 
 /// A group that was never set up would begin after the jobs that wait, and drop those that fail. Most likely its name is misspelt.

@@ -7,21 +7,24 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
-use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
+use std::process::{ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use ottla_admin::text::size;
+use ottla_admin::text::{size, span};
 use ottla_base::{Clock as _, SystemClock};
 use ottla_client::{AcknowledgeType, AcquiredRecord, ClusterClient, Producer, ProducerOptions, ProducerRecord, Topics};
+use ottla_net::timer;
+use ottla_protocol::job::{AckNote, NOTE_BYTES_MAX};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{Access, FileType, access, stat};
-use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::unix::pipe;
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::environment::{PREFIX, job_id, variables};
+use super::process::Running;
+use super::stderr::{Relay, Tail};
 
 /// The exit code that rejects a job: `EX_DATAERR` of sysexits(3), "the input data was incorrect".
 const REJECT: i32 = 65;
@@ -39,6 +42,8 @@ pub(super) struct Runner {
     pub(super) command: Vec<OsString>,
     /// The topic for the commands' output.
     pub(super) results: Option<(Arc<ClusterClient>, String)>,
+    /// The longest time of an attempt.
+    pub(super) timeout: Option<Duration>,
     /// True if standard output is not free for the commands.
     pub(super) prints_to_stderr: bool,
 }
@@ -49,33 +54,77 @@ pub(super) struct Verdict {
     pub(super) kind: AcknowledgeType,
     /// The cause, unless the job is accepted.
     pub(super) failure: Option<String>,
+    /// The cause with the end of standard error, or the result.
+    pub(super) note: AckNote,
+    /// True if some of the command's standard error could not be passed on.
+    pub(super) has_unsent_output: bool,
 }
 
-/// A command that is killed with all its descendants if it is dropped before its end.
-struct Running(Child);
+/// The end of a command.
+enum End {
+    /// It has ended by itself, with this standard output if that is its result.
+    Exited(ExitStatus, Vec<u8>),
+    TimedOut(Duration),
+}
+
+impl Verdict {
+    pub(super) fn failed(kind: AcknowledgeType, failure: String, stderr: &Tail) -> Verdict {
+        let delay_ms = stderr.retry_after_ms().filter(|_| kind == AcknowledgeType::Release);
+        let note = AckNote { text: Some(stderr.reason(&failure)), delay_ms };
+        Verdict { kind, failure: Some(failure), note, has_unsent_output: stderr.is_unsent }
+    }
+}
 
 impl Runner {
     /// Errors: the command cannot be started, which is no fault of the job.
     pub(super) async fn run(&self, job: &AcquiredRecord) -> anyhow::Result<Verdict> {
-        let context = || format!("run {}", self.command[0].display());
-        let mut running = Running(self.command(job).spawn().with_context(context)?);
-        let (stdin, stdout) = (running.0.stdin.take(), running.0.stdout.take());
-        let ended = async { tokio::try_join!(running.wait(), read_result(stdout)) };
-        let (status, output) = tokio::select! {
-            biased;
-            ended = ended => ended.with_context(context)?,
-            error = feed(stdin, job.record.value.as_deref().unwrap_or_default()) => return Err(error).with_context(context),
+        let (end, stderr) = self.execute(job).await.with_context(|| format!("run {}", self.command[0].display()))?;
+        let released = |failure| Verdict::failed(AcknowledgeType::Release, failure, &stderr);
+        let (status, output) = match end {
+            End::Exited(status, output) => (status, output),
+            End::TimedOut(limit) => return Ok(released(format!("timed out after {}", span(limit.as_secs_f64())))),
         };
-        let failed = |kind, failure| Verdict { kind, failure: Some(failure) };
         Ok(match status.code() {
-            Some(0) => match self.write_result(job, output).await {
-                Ok(()) => Verdict { kind: AcknowledgeType::Accept, failure: None },
-                Err(error) => failed(AcknowledgeType::Release, format!("its result cannot be written: {error:#}")),
-            },
-            Some(REJECT) => failed(AcknowledgeType::Reject, format!("exit code {REJECT}")),
-            Some(code) => failed(AcknowledgeType::Release, format!("exit code {code}")),
-            None => failed(AcknowledgeType::Release, format!("signal {}", status.signal().unwrap_or_default())),
+            Some(0) => {
+                let note = result_note(&output);
+                let has_unsent_output = stderr.is_unsent;
+                match self.write_result(job, output).await {
+                    Ok(()) => Verdict { kind: AcknowledgeType::Accept, failure: None, note, has_unsent_output },
+                    Err(error) => released(format!("its result cannot be written: {error:#}")),
+                }
+            }
+            Some(REJECT) => Verdict::failed(AcknowledgeType::Reject, format!("exit code {REJECT}"), &stderr),
+            Some(code) => released(format!("exit code {code}")),
+            None => released(format!("signal {}", status.signal().unwrap_or_default())),
         })
+    }
+
+    async fn execute(&self, job: &AcquiredRecord) -> io::Result<(End, Tail)> {
+        let mut running = Running(self.command(job).spawn()?);
+        let relay = Relay::start(running.0.stderr.take().expect("standard error is a pipe"))?;
+        let stdin = running.0.stdin.take();
+        let end = tokio::select! {
+            biased;
+            end = self.await_end(&mut running) => end?,
+            error = feed(stdin, job.record.value.as_deref().unwrap_or_default()) => return Err(error),
+        };
+        Ok((end, relay.finish().await))
+    }
+
+    async fn await_end(&self, running: &mut Running) -> io::Result<End> {
+        let stdout = running.0.stdout.take();
+        let mut stdout = stdout.map(|stdout| pipe::Receiver::from_owned_fd(stdout.into())).transpose()?;
+        // The process is waited for last, so that its group can still be signalled while a descendant keeps the output open.
+        let exit = async {
+            let output = read_result(stdout.as_mut()).await?;
+            running.wait().await.map(|status| End::Exited(status, output))
+        };
+        let Some(limit) = self.timeout else { return exit.await };
+        if let Ok(end) = timer::timeout(limit, exit).await {
+            return end;
+        }
+        running.terminate().await;
+        Ok(End::TimedOut(limit))
     }
 
     fn command(&self, job: &AcquiredRecord) -> Command {
@@ -89,8 +138,9 @@ impl Runner {
             None if self.prints_to_stderr => io::stderr().into(),
             None => Stdio::inherit(),
         };
+        command.stdin(Stdio::piped()).stdout(stdout).stderr(Stdio::piped());
         // In a process group of its own, the command does not get the terminal's Ctrl-C.
-        command.args(&self.command[1..]).envs(variables(job)).stdin(Stdio::piped()).stdout(stdout).process_group(0);
+        command.args(&self.command[1..]).envs(variables(job)).process_group(0);
         command
     }
 
@@ -115,28 +165,7 @@ impl Runner {
     }
 }
 
-impl Running {
-    async fn wait(&mut self) -> io::Result<ExitStatus> {
-        let mut exits = signal(SignalKind::child())?;
-        loop {
-            if let Some(status) = self.0.try_wait()? {
-                return Ok(status);
-            }
-            exits.recv().await;
-        }
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // Until the process is waited for, no other can have its id.
-        if let Ok(None) = self.0.try_wait() {
-            let _ = kill_process_group(Pid::from_child(&self.0), Signal::KILL);
-        }
-    }
-}
-
-/// Returns true if nobody reads this process's standard output or standard error any more, which commands inherit.
+/// Returns true if nobody reads this process's standard output or standard error any more, to which commands print.
 pub(super) fn is_output_closed() -> bool {
     let (stdout, stderr) = (io::stdout(), io::stderr());
     let mut outputs = [PollFd::new(&stdout, PollFlags::empty()), PollFd::new(&stderr, PollFlags::empty())];
@@ -176,12 +205,17 @@ async fn feed(stdin: Option<ChildStdin>, data: &[u8]) -> io::Error {
 }
 
 /// Reads the command's output to its end, and keeps one byte more than a result may have.
-async fn read_result(stdout: Option<ChildStdout>) -> io::Result<Vec<u8>> {
+async fn read_result(stdout: Option<&mut pipe::Receiver>) -> io::Result<Vec<u8>> {
     let mut output = Vec::new();
     if let Some(stdout) = stdout {
-        let mut stdout = pipe::Receiver::from_owned_fd(stdout.into())?;
-        (&mut stdout).take(RESULT_BYTES_MAX + 1).read_to_end(&mut output).await?;
-        tokio::io::copy(&mut stdout, &mut tokio::io::sink()).await?;
+        (&mut *stdout).take(RESULT_BYTES_MAX + 1).read_to_end(&mut output).await?;
+        tokio::io::copy(stdout, &mut tokio::io::sink()).await?;
     }
     Ok(output)
+}
+
+/// The beginning of `output`. It has a byte more than fits, so that the note is marked as truncated.
+fn result_note(output: &[u8]) -> AckNote {
+    let text = String::from_utf8_lossy(&output[..output.len().min(NOTE_BYTES_MAX + 1)]);
+    AckNote { text: (!text.is_empty()).then(|| text.into_owned()), delay_ms: None }
 }

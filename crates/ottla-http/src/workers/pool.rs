@@ -12,7 +12,6 @@ use ottla_net::timer::{self, Instant};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::Lock;
 use super::hold::Holds;
 use crate::Console;
 use crate::call::Call;
@@ -51,7 +50,7 @@ struct Idle {
 /// A share consumer of one user. Dropping it closes its connections, which releases its jobs.
 pub(super) struct Consumer {
     pub(super) inner: ShareConsumer,
-    pub(super) owner: Owner,
+    pub(super) owner: Arc<Owner>,
     checked_at: Instant,
     _slot: OwnedSemaphorePermit,
 }
@@ -79,7 +78,7 @@ impl Consumers {
     /// The one that was used last, so that surplus ones stay idle and are closed.
     fn take_idle(&self, owner: &Owner) -> Option<Consumer> {
         let mut idle = self.idle.lock();
-        let index = idle.consumers.iter().rposition(|(consumer, _)| consumer.owner == *owner)?;
+        let index = idle.consumers.iter().rposition(|(consumer, _)| *consumer.owner == *owner)?;
         Some(idle.consumers.remove(index).0)
     }
 
@@ -96,21 +95,14 @@ impl Consumers {
     }
 }
 
-impl Consumer {
-    pub(super) fn lock_duration(&self) -> Duration {
-        self.inner.acknowledger().lock_duration()
-    }
-
-    /// The lock on a job that the consumer has just acquired or renewed.
-    pub(super) fn lock(&self, console: &Console) -> Lock {
-        let lock_ms = self.lock_duration().as_millis() as i64;
-        Lock { locked_until: console.now().0 + lock_ms, lock_ms }
+impl Owner {
+    pub(super) fn new(call: &Call, queue: QueueName) -> Owner {
+        Owner { principal: call.principal().clone(), address: call.peer.info.peer_address.ip(), queue }
     }
 }
 
-/// A consumer of `queue` that acts for the user of `call`, and holds no job.
-pub(super) async fn borrow(call: &Call, queue: QueueName) -> Result<Consumer> {
-    let owner = Owner { principal: call.principal().clone(), address: call.peer.info.peer_address.ip(), queue };
+/// A consumer of `owner`, who has made `call`, that holds no job.
+pub(super) async fn borrow(call: &Call, owner: Owner) -> Result<Consumer> {
     let Some(mut consumer) = call.console.consumers.take_idle(&owner) else { return open(call, owner).await };
     if timer::now() >= consumer.checked_at + CHECK_INTERVAL {
         // Leaders serve the queue also while its coordinator is away.
@@ -124,7 +116,8 @@ pub(super) async fn borrow(call: &Call, queue: QueueName) -> Result<Consumer> {
 
 /// Keeps `consumer`, which holds no job, for as long as a lock lasts.
 pub(super) fn give_back(console: &Arc<Console>, consumer: Consumer) {
-    let (mut idle, until) = (console.consumers.idle.lock(), timer::now() + consumer.lock_duration());
+    let until = timer::now() + consumer.inner.acknowledger().lock_duration();
+    let mut idle = console.consumers.idle.lock();
     idle.consumers.push((consumer, until));
     if !std::mem::replace(&mut idle.is_swept, true) {
         console.spawn(sweep(console.clone()));
@@ -140,7 +133,7 @@ async fn open(call: &Call, owner: Owner) -> Result<Consumer> {
         return Err(unknown(owner.queue));
     }
     let inner = inner.with_limits(FETCH_BYTES_MAX, DECODED_BYTES_MAX);
-    Ok(Consumer { inner, owner, checked_at: timer::now(), _slot: slot })
+    Ok(Consumer { inner, owner: Arc::new(owner), checked_at: timer::now(), _slot: slot })
 }
 
 async fn exists(call: &Call, queue: &QueueName) -> Result<bool> {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use testkit::{Broker, ClusterPlan, HttpClient, Page, wait};
+use testkit::{Broker, ClusterPlan, HttpClient, OttlaCli, Page, wait};
 
 use super::support::{V2_JSON, assert_fails, client_of, elements, now_ms, number, open_node, ottla, place, text};
 
@@ -23,6 +23,10 @@ fn a_worker_needs_only_http() -> Result<()> {
         .start()?;
     a_job_is_retried_given_up_redriven_and_accepted(&node)?;
     a_waiting_take_holds_up_no_other_request(&node)?;
+    a_verdict_has_a_reason_a_delay_or_a_result(&node)?;
+    a_take_ends_jobs_and_gets_the_next(&node)?;
+    takes_that_share_a_consumer_get_different_jobs(&node)?;
+    the_command_line_worker_says_how_its_commands_ended(&node)?;
     a_job_comes_again_when_its_lock_ends(&node)?;
     a_job_that_is_gone_cannot_be_acknowledged(&node)?;
     mistakes_are_named_and_change_nothing(&node)?;
@@ -117,9 +121,94 @@ fn a_waiting_take_holds_up_no_other_request(node: &Broker) -> Result<()> {
     }
     queue.end(&held, "renew")?.json()?;
     drop(gone);
-    queue.end(&held, "accept")?.json()?;
+    assert_eq!(statuses(&queue.exchange("?wait=60", &[verdict(&held, "accept")])?), [200]);
     queue.add("", "awaited")?;
     assert_eq!(patient.receive()?.json()?["jobs"][0]["value"], "awaited");
+    Ok(())
+}
+
+fn a_verdict_has_a_reason_a_delay_or_a_result(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "noted", "--backoff 1h --lock 1h")?;
+    queue.add_many(2, None)?;
+    let (first, second) = (queue.take()?, queue.take()?);
+    assert_eq!(json!([first["id"], first["attempts_max"]]), json!(["noted:0:0", 5]));
+    assert_fails(&queue.end_with(&first, "release", json!({ "delay_ms": 2_592_000_001_u64 }))?, 400, "30 days");
+    assert_fails(&queue.end_with(&first, "accept", json!({ "reason": "none" }))?, 400, "unknown field");
+
+    queue.end_with(&first, "release", json!({ "reason": "busy", "delay_ms": 0 }))?.json()?;
+    let again = queue.take()?;
+    assert_eq!(queue.get("/jobs/0/0")?["reason"], "busy");
+    queue.end_with(&again, "accept", json!({ "result": "sent" }))?.json()?;
+    assert_eq!(queue.get("/jobs/0/0")?["result"], "sent");
+    queue.end_with(&second, "reject", json!({ "reason": "x".repeat(5000) }))?.json()?;
+    assert_eq!(queue.get("/jobs/0/1")?["reason"], "x".repeat(4093) + "…");
+    Ok(())
+}
+
+fn a_take_ends_jobs_and_gets_the_next(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "chained", "--backoff 0s --lock 1h")?;
+    queue.add_many(3, None)?;
+    let (a, b) = (queue.take()?, queue.take()?);
+    let with_result = json!({ "receipt": a["receipt"], "verdict": "accept", "result": "done" });
+    let taken = queue
+        .exchange("?max=3", &[with_result, verdict(&json!({ "receipt": "?" }), "accept"), verdict(&b, "release")])?;
+    assert_eq!(statuses(&taken), [200, 400, 200]);
+    let [b_again, c] = elements(&taken["jobs"]) else { panic!("{taken}") };
+    assert_eq!(json!([b_again["offset"], b_again["attempt"], c["offset"]]), json!([1, 2, 2]));
+    assert_eq!(queue.get("/jobs/0/0")?["result"], "done");
+
+    // The same consumer holds the job again, but not for the old receipt.
+    let renewed = queue.exchange("?max=0", &[verdict(&b, "accept"), verdict(b_again, "renew")])?;
+    assert_eq!((statuses(&renewed), number(&renewed["acknowledged"][1]["lock_ms"])), (vec![409, 200], 3_600_000));
+    assert_eq!(statuses(&queue.exchange("", &[verdict(b_again, "accept"), verdict(b_again, "accept")])?), [200, 409]);
+
+    let failed = queue.exchange("?group=typo", &[verdict(c, "accept")])?;
+    assert_eq!((statuses(&failed), number(&failed["take_failure"]["status"])), (vec![200], 404));
+    queue.wait_for(json!({ "waiting": 0, "active": 0, "retrying": 0 }));
+    Ok(())
+}
+
+fn takes_that_share_a_consumer_get_different_jobs(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "shared", "--lock 1h")?;
+    queue.add_many(16, None)?;
+    let first = queue.post("/take?max=8&wait=20", "")?.json()?;
+    let mut connections = Vec::new();
+    for job in elements(&first["jobs"]) {
+        let mut connection = queue.client.connect()?;
+        let body = json!({ "acknowledge": [verdict(job, "accept")] });
+        connection.send("POST", "/api/v1/queues/shared/take", body.to_string())?;
+        connections.push(connection);
+    }
+    let mut offsets = BTreeSet::new();
+    for connection in &mut connections {
+        let taken = connection.receive()?.json()?;
+        assert_eq!((statuses(&taken), elements(&taken["jobs"]).len()), (vec![200], 1));
+        offsets.insert(number(&taken["jobs"][0]["offset"]));
+    }
+    assert_eq!(offsets, BTreeSet::from_iter(8..16));
+    Ok(())
+}
+
+fn the_command_line_worker_says_how_its_commands_ended(node: &Broker) -> Result<()> {
+    let (queue, gate) = (Queue::create(node, "run", "--backoff 1h --lock 1h")?, tempfile::tempdir()?);
+    let work = |options: &str| {
+        let line = format!("queue work run --bootstrap-server {} {options} -- sh", node.bootstrap());
+        OttlaCli::offline().run(&Vec::from_iter(line.split(' ')), b"")
+    };
+    // The background process keeps standard error open until the test ends.
+    let background = format!("while [ -d {} ]; do sleep 0.1; done >/dev/null &", gate.path().display());
+    queue.add("", format!("{background} seq 5000 >&2; exit 3"))?;
+    queue.add("", "printf 42")?;
+    work("--max-jobs 2 --results results")?;
+    let failed = queue.get("/jobs/0/0")?;
+    let reason = text(&failed["reason"]);
+    assert!(reason.starts_with("exit code 3: …") && reason.ends_with("\n4999\n5000"), "{reason}");
+    assert_eq!(queue.get("/jobs/0/1")?["result"], "42");
+
+    queue.add("", "exec sleep 600")?;
+    work("--max-jobs 1 --job-timeout 50ms")?;
+    let slow = queue.get("/jobs/0/2")?;
+    assert_eq!(json!([slow["state"], slow["reason"]]), json!(["retrying", "timed out after 50 ms"]));
     Ok(())
 }
 
@@ -248,6 +337,14 @@ fn a_node_hands_out_the_jobs_of_all_leaders_and_its_receipts_outlast_one() -> Re
     Ok(())
 }
 
+fn verdict(job: &Value, verdict: &str) -> Value {
+    json!({ "receipt": job["receipt"], "verdict": verdict })
+}
+
+fn statuses(taken: &Value) -> Vec<i64> {
+    elements(&taken["acknowledged"]).iter().map(|outcome| number(&outcome["status"])).collect()
+}
+
 impl Queue {
     fn create(node: &Broker, name: &'static str, options: &str) -> Result<Queue> {
         ottla(&node.bootstrap(), &format!("queue create {name} {options}"))?;
@@ -284,6 +381,17 @@ impl Queue {
 
     fn end(&self, job: &Value, verb: &str) -> Result<Page> {
         self.client.call("POST", &format!("/api/v1/receipts/{}/{verb}", text(&job["receipt"])), "")
+    }
+
+    /// Sends the body as `curl -d` does.
+    fn end_with(&self, job: &Value, verb: &str, body: Value) -> Result<Page> {
+        let client = self.client.header("Content-Type", "application/x-www-form-urlencoded");
+        client.call("POST", &format!("/api/v1/receipts/{}/{verb}", text(&job["receipt"])), body.to_string())
+    }
+
+    /// A take with acknowledgements.
+    fn exchange(&self, query: &str, verdicts: &[Value]) -> Result<Value> {
+        self.post(&format!("/take{query}"), &json!({ "acknowledge": verdicts }).to_string())?.json()
     }
 
     /// Returns the description once it has all `fields`.
